@@ -365,6 +365,8 @@ std::vector<FetchRequest> CatchUp::follow_up(const Position& position) {
 
 void CatchUp::entered(const NewView& message) {
     wanted_.clear();
+    siblings_.clear();
+    keeps_sibling_ = false;
     new_view_rotation_.asked.reset();
     body_rotation_.asked.reset();
     buffer_.drop_proposals_above(message.base.block.height);
@@ -404,19 +406,23 @@ Fetch CatchUp::want_bodies(const std::vector<BlockRef>& missing) {
     LOYAL_ASSERT(!missing.empty(), "a request by ID must name a block");
     Fetch fetch{Fetch::What::by_id, Height(), {}};
     for (std::size_t i = 0; i < std::min(missing.size(), limits::fetch_ids_max); ++i) {
-        wanted_.emplace(missing[i].id, Wanted{missing[i].height, std::nullopt});
+        wanted_.emplace(missing[i].id, missing[i].height);
         fetch.ids.push_back(missing[i].id);
     }
     return fetch;
 }
 
-std::optional<Fetch> CatchUp::ask_for_sibling(View view, const BlockRef& block) {
-    if (sibling_asked_ == view) {
+// A voter is asked even if another one was asked for the same block, because that one may withhold it.
+std::optional<Fetch> CatchUp::ask_for_sibling(MemberIndex voter, View view, const BlockRef& block) {
+    if (!siblings_.emplace(voter, Sibling{view, block}).second) {
         return std::nullopt;
     }
-    sibling_asked_ = view;
-    wanted_.emplace(block.id, Wanted{block.height, view});
     return Fetch{Fetch::What::by_id, Height(), {block.id}};
+}
+
+bool CatchUp::awaits_sibling(ReplicaIndex from, const Block& block) const {
+    const auto found = siblings_.find(from);
+    return found != siblings_.end() && !found->second.has_arrived && found->second.block.id == block.id;
 }
 
 // ---- Using responses
@@ -431,7 +437,7 @@ void CatchUp::answered(ReplicaIndex from, const Blocks& message, const Position&
     bool may_be_by_id = false;
     for (const BlockPtr& block : message.blocks) {
         const Header& header = block->header;
-        const bool is_wanted = wanted_.contains(block->id);
+        const bool is_wanted = wanted_.contains(block->id) || awaits_sibling(from, *block);
         may_be_by_id = may_be_by_id || is_wanted;
         const bool of_view = position.in_view && header.view == position.entered;
         const bool is_near = header.height <= std::max(buffer_.top(), position.prepared).plus(4 * setup_.window);
@@ -478,20 +484,30 @@ bool CatchUp::takes_more(const Position& position) const {
 }
 
 // A vote can name any block ID, so the fetched block must have the view and height that the vote claimed. A block with
-// another view or height might never be pruned from memory.
-bool CatchUp::take_wanted(ReplicaIndex from, const Block& block) {
-    const auto found = wanted_.find(block.id);
-    if (found == wanted_.end()) {
+// another view or height might never be pruned from memory. One sibling is kept, because the others may commit it.
+// Further ones would let a Byzantine primary store a block for each voter, and are only examined for evidence.
+bool CatchUp::take_sibling(ReplicaIndex from, const Block& block) {
+    if (!awaits_sibling(from, block)) {
         return false;
     }
-    const Wanted wanted = found->second;
+    Sibling& sibling = siblings_.at(from);
+    sibling.has_arrived = true;
+    const bool as_said = block.header.height == sibling.block.height && block.header.view == sibling.view;
+    return (as_said || !setup_.rules.has("N10-wanted")) && !std::exchange(keeps_sibling_, true);
+}
+
+bool CatchUp::take_wanted(ReplicaIndex from, const Block& block) {
+    const bool is_kept_sibling = take_sibling(from, block);
+    const auto found = wanted_.find(block.id);
+    if (found == wanted_.end()) {
+        return is_kept_sibling;
+    }
+    const bool as_said = block.header.height == found->second;
     wanted_.erase(found);
-    const bool as_said =
-        block.header.height == wanted.height && block.header.view == wanted.view.value_or(block.header.view);
     if (as_said) {
         body_source_ = from;
     }
-    return as_said || !setup_.rules.has("N10-wanted");
+    return as_said || is_kept_sibling || !setup_.rules.has("N10-wanted");
 }
 
 void CatchUp::log_damaged(const std::vector<BlockRef>& blocks) {

@@ -64,13 +64,13 @@ class CatchUp {
     [[nodiscard]] bool has_news() const { return has_news_; }
     // Returns the requests that need not wait for the next tick.
     [[nodiscard]] std::vector<FetchRequest> follow_up(const Position& position);
-    // Returns a request to fetch `block`. Call it when a peer has voted for `block`, but this replica has a different
-    // block at the same height. The two blocks together may prove that the primary equivocated. Returns nullopt if such
-    // a request was already made in `view`.
-    [[nodiscard]] std::optional<Fetch> ask_for_sibling(View view, const BlockRef& block);
+    // Returns a request to fetch `block` from `voter`. Call it when that peer has voted for `block` in the current
+    // `view`, but this replica has a different block at the same height. The two blocks together may prove that the
+    // primary equivocated. Returns nullopt if `voter` was already asked in this view.
+    [[nodiscard]] std::optional<Fetch> ask_for_sibling(MemberIndex voter, View view, const BlockRef& block);
     // Checks a block that arrived from peer `from`. Returns true if this replica requested the block by its ID, and the
     // block has the height and view that were expected when the request was made. The request is then no longer
-    // pending.
+    // pending. Of the blocks that ask_for_sibling() requested, it returns true for only one in each view.
     [[nodiscard]] bool take_wanted(ReplicaIndex from, const Block& block);
     // Called when this replica enters a new view. Cancels the pending requests for individual blocks, and calls
     // needs_base().
@@ -80,8 +80,8 @@ class CatchUp {
     // be sent a request for it.
     void needs_base(const NewView& message);
     // Returns true if the buffered blocks and the outstanding requests for individual blocks are within their memory
-    // limits. The second limit allows for the blocks needed to start a new view, the blocks lost from the local log,
-    // and one block that is fetched to prove that the primary equivocated.
+    // limits. The second limit allows for the blocks needed to start a new view, and the blocks lost from the local
+    // log.
     [[nodiscard]] bool within_bounds() const {
         return wanted_.size() <= 8 * setup_.window + 2 && buffer_.within_bounds();
     }
@@ -153,6 +153,8 @@ class CatchUp {
     [[nodiscard]] FetchRequest ask(Rotation& rotation, ReplicaIndex peer, Fetch what) const;
     [[nodiscard]] std::optional<ReplicaIndex> next_body_source(const Position& position);
     [[nodiscard]] Fetch want_bodies(const std::vector<BlockRef>& missing);
+    [[nodiscard]] bool awaits_sibling(ReplicaIndex from, const Block& block) const;
+    [[nodiscard]] bool take_sibling(ReplicaIndex from, const Block& block);
     [[nodiscard]] std::optional<FetchRequest> ask_for_repair(const Position& position);
 
     const Setup& setup_;
@@ -168,12 +170,8 @@ class CatchUp {
     FetchedBlocks buffer_;
     RangeScheduler ranges_;
     bool has_news_ = false;
-    bool is_verifying_ = false;  // See Tick::is_verifying_proposal.
-    struct Wanted {
-        Height height;
-        std::optional<View> view;  // The expected view of the block; nullopt accepts any view.
-    };
-    std::map<crypto::Digest, Wanted> wanted_;  // Blocks that were requested by ID and have not arrived.
+    bool is_verifying_ = false;                // See Tick::is_verifying_proposal.
+    std::map<crypto::Digest, Height> wanted_;  // Missing blocks that were requested by ID and have not arrived.
     // The peers to try first when fetching the block that the current view starts from (its base). Their VIEW-CHANGE
     // messages reported an accepted block at that height or above. A peer is removed from the list when it is sent a
     // request.
@@ -186,7 +184,15 @@ class CatchUp {
         std::uint64_t until_ms = 0;  // The time at which all responses should have been sent.
     };
     std::map<ReplicaIndex, Served> served_by_id_;
-    std::optional<View> sibling_asked_;
+    // The block that each voter was asked for in the current view. A vote is only a claim, so it is kept apart from
+    // `wanted_` and from the votes of other replicas.
+    struct Sibling {
+        View view;
+        BlockRef block;
+        bool has_arrived = false;
+    };
+    std::map<ReplicaIndex, Sibling> siblings_;
+    bool keeps_sibling_ = false;                       // True once take_wanted() has returned true for one of them.
     std::vector<std::uint64_t> last_new_view_served_;  // For each peer, the tick at which it was last sent a NEW-VIEW.
     std::map<crypto::Digest, Height> damaged_;         // Committed blocks that are corrupt in the local log.
 };

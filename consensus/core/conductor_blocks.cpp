@@ -293,7 +293,7 @@ void Core::Conductor::take_vote(MemberIndex from, const Vote& vote, bool proven)
     const bool conflicts = (held != nullptr && held->id != vote.prep.id) ||
                            (own && *own != vote.prep.id && vote.prep.height > voter_.base().height);
     if (conflicts) {
-        if (auto fetch = catch_up_.ask_for_sibling(voter_.entered(), vote.prep)) {
+        if (auto fetch = catch_up_.ask_for_sibling(from, voter_.entered(), vote.prep)) {
             out_.send(from, std::move(*fetch));
         }
     }

@@ -196,6 +196,61 @@ TEST(ConsensusAccountability, a_conflicting_proposal_for_a_committed_height_make
     EXPECT_EQ(cluster.status(1).promised, View(1));
 }
 
+// R0 is the Byzantine primary. All backup replicas hold the block `first`, and R1 and R2 get different blocks on top of
+// it. Only their votes can reveal that.
+class ConsensusDecoyVotes : public ::testing::Test {
+ protected:
+    void SetUp() override {
+        for (const std::size_t replica : {1U, 2U, 3U}) {
+            ASSERT_TRUE(cluster.inject(0, replica, Propose{first, Height()}));
+        }
+        ASSERT_TRUE(cluster.inject(0, 1, Propose{one, Height()}));
+        ASSERT_TRUE(cluster.inject(0, 2, Propose{other, Height()}));
+    }
+    // Sends R1 a vote of the primary for `decoy`, before the votes of the correct replicas arrive.
+    [[nodiscard]] bool finds_equivocation_after(const BlockRef& decoy) {
+        EXPECT_TRUE(cluster.inject(0, 1, cluster.vote(0, View(0), decoy)));
+        EXPECT_EQ(requests_to(0), 1);
+        cluster.deliver([](const Packet& packet) { return from_to(packet, 2, 1) || from_to(packet, 1, 2); });
+        return std::ranges::any_of(cluster.replicas[1].accusations, [](const Accuse& accuse) {
+            return accuse.evidence.kind == EvidenceKind::two_proposals && accuse.evidence.culprit == ReplicaIndex(0);
+        });
+    }
+    [[nodiscard]] std::ptrdiff_t requests_to(std::size_t voter) const {
+        return std::ranges::count_if(
+            cluster.history, [&](const Packet& packet) { return is<Fetch>(packet) && from_to(packet, 1, voter); });
+    }
+    [[nodiscard]] static BlockRef unknown_block(std::size_t number) {
+        return {Height(2), crypto::digest_of("test", view_of(std::to_string(number)))};
+    }
+
+    TestCluster cluster{shape_of({}, {0})};
+    const BlockPtr first = cluster.block(0, View(0), cluster.genesis(), Hlc(), "first");
+    const BlockPtr one = cluster.block(0, View(0), first->ref(), first->header.hlc, "one");
+    const BlockPtr other = cluster.block(0, View(0), first->ref(), first->header.hlc, "other");
+};
+
+TEST_F(ConsensusDecoyVotes, a_vote_for_a_block_that_does_not_exist_does_not_hide_an_equivocation) {
+    EXPECT_TRUE(finds_equivocation_after(unknown_block(0)));
+}
+
+TEST_F(ConsensusDecoyVotes, a_voter_that_withholds_the_other_block_does_not_hide_an_equivocation) {
+    EXPECT_TRUE(finds_equivocation_after(other->ref()));
+}
+
+TEST_F(ConsensusDecoyVotes, a_vote_for_the_other_block_at_a_false_height_does_not_hide_an_equivocation) {
+    EXPECT_TRUE(finds_equivocation_after({Height(1), other->id}));
+}
+
+TEST_F(ConsensusDecoyVotes, each_voter_causes_one_request_in_a_view) {
+    for (std::size_t i = 0; i < 100; ++i) {
+        const std::size_t voter = i % 2 == 0 ? 0 : 3;
+        ASSERT_TRUE(cluster.inject(voter, 1, cluster.vote(voter, View(0), unknown_block(i))));
+    }
+    EXPECT_EQ(requests_to(0), 1);
+    EXPECT_EQ(requests_to(3), 1);
+}
+
 // A replica that voted for the losing side of an equivocation, and cannot tell any more what won at that height, must
 // not vote in this view again.
 TEST(ConsensusAccountability, a_replica_never_votes_for_both_chains_of_an_equivocating_primary_in_one_view) {

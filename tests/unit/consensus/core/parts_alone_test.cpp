@@ -463,6 +463,25 @@ TEST_F(CatchUpBlockFetcher, requests_for_a_missing_block_or_new_view_message_are
     EXPECT_EQ(asked[Fetch::What::by_id], 4U);
 }
 
+TEST_F(CatchUpBlockFetcher, only_one_block_that_votes_have_named_is_kept_in_each_view) {
+    for (const View view : {View(1), View(2)}) {
+        NewView message;
+        message.view = view;
+        catch_up.entered(message);
+        std::vector<bool> kept;
+        for (std::uint16_t peer = 1; peer <= 3; ++peer) {
+            const MemberIndex voter = setup.members.find(ReplicaIndex(peer)).value();
+            const BlockPtr block = keys.block(view.value, view, keys.genesis(), Hlc(), std::to_string(peer));
+            const Height claimed(peer == 1 ? 2 : 1);  // The first voter lies.
+            ASSERT_TRUE(catch_up.ask_for_sibling(voter, view, {claimed, block->id}));
+            EXPECT_FALSE(catch_up.take_wanted(ReplicaIndex(peer % 3 + 1), *block)) << "another peer was not asked";
+            kept.push_back(catch_up.take_wanted(voter, *block));
+            EXPECT_FALSE(catch_up.ask_for_sibling(voter, view, block->ref())) << "a response earns no further request";
+        }
+        EXPECT_EQ(kept, (std::vector{false, true, false}));
+    }
+}
+
 TEST_F(CatchUpBlockFetcher, a_distant_peer_is_asked_for_blocks_after_a_near_peer_sends_an_empty_response) {
     for (std::uint16_t peer = 1; peer <= 3; ++peer) {
         distances.add_round_trip(ReplicaIndex(peer), peer == 1 ? 1'000 : 300'000, 100);
