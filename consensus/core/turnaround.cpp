@@ -152,7 +152,9 @@ void Turnaround::judge(const Sample& sample, bool on_trial, Allowance most, Inst
     // The primary proposes once its previous block is prepared, so the votes that it waited for may not be complete.
     const std::uint64_t overlapping_votes_ms =
         std::max(sample.voting_ms, setup_.elapsed_ms(uncommitted_.front().accepted, now));
-    const std::uint64_t allowance_ms = allowance_for(most, sample.sync_ms, overlapping_votes_ms);
+    // If the local disk has stalled recently, those votes may be waiting for such a stall of another disk.
+    const std::uint64_t allowance_ms =
+        allowance_for({most.disk_ms, std::max(most.disk_ms, most.votes_ms)}, sample.sync_ms, overlapping_votes_ms);
     // When the whole network suddenly becomes slow, the mean follows too late.
     const auto rounds_ms = static_cast<std::uint64_t>(voting_rounds_allowed * voting_ms_.mean());
     const std::uint64_t limit_ms =
@@ -161,10 +163,12 @@ void Turnaround::judge(const Sample& sample, bool on_trial, Allowance most, Inst
     // A primary can also delay the votes, by sending its proposals to some replicas late. That shows only in comparison
     // with other primaries. More load raises the latency too, but then the throughput is not low. Byzantine backup
     // replicas can make a quorum depend on distant members in this turn only, so the limit allows for that.
-    // The mean voting time includes blocks from before the sample, so it has its own allowance.
     const auto usual_ms = usual_of_others_ms();
+    // The mean voting time includes blocks from before the sample, so their delays count too. Slow votes are no excuse
+    // here unless f+1 primaries have confirmed them.
     const std::uint64_t with_voting_ms =
-        std::max(allowance_ms, allowance_for(most, static_cast<std::uint64_t>(voting_sync_ms_.mean()), voting_ms));
+        allowance_for(most, std::max(sample.sync_ms, static_cast<std::uint64_t>(voting_sync_ms_.mean())),
+                      std::max(overlapping_votes_ms, voting_ms));
     const bool is_worse =
         usual_ms &&
         turnaround_ms + voting_ms > 2 * (*usual_ms + distances_.reach_ms(primary_) + with_voting_ms) + noise_ms &&

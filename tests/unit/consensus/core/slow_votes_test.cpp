@@ -128,16 +128,20 @@ TEST(SlowVoteViewTimeouts, the_timeouts_shrink_when_the_disks_are_fast_again) {
 
 // ---- The turnaround check (T7) grants the allowance only to the samples that a slow sync or vote has held up.
 
-// Every replica needs `sync_ms` for one sync, and its disk is fast for a second afterwards.
-void stall_disks_once(TimedCluster& timed, std::uint64_t sync_ms) {
-    run_with_disks(timed, everybody, sync_ms, sync_ms);
-    run_with_disks(timed, everybody, 0, 1'000);
+void make_disks_instant(TimedCluster& timed) {
     for (const std::size_t replica : everybody) {
         while (!timed.cluster.replicas[replica].unsynced.empty()) {
             timed.cluster.persist_one(replica);
         }
         timed.cluster.replicas[replica].auto_persist = true;
     }
+}
+
+// Every replica needs `sync_ms` for one sync, and its disk is fast for a second afterwards.
+void stall_disks_once(TimedCluster& timed, std::uint64_t sync_ms) {
+    run_with_disks(timed, everybody, sync_ms, sync_ms);
+    make_disks_instant(timed);
+    timed.run(1'000);
 }
 
 bool is_replaced_for_delay(TimedCluster& timed, View view, std::uint64_t within_ms) {
@@ -211,6 +215,23 @@ TEST(SlowVoteTurnaround, disks_that_stall_again_and_again_do_not_get_a_correct_p
         const std::uint64_t before = primaries_deposed(timed);
         stall_for(20'000);
         EXPECT_EQ(primaries_deposed(timed), before) << slow.size() << " slow disks";
+    }
+}
+
+// Replica 3 is down, so each stall holds up the votes. Most of them overlap no slow sync of the replica that judges.
+TEST(SlowVoteTurnaround, disks_that_stall_one_after_another_do_not_get_a_correct_primary_replaced) {
+    const Members up{0, 1, 2};
+    for (const std::size_t callers : {2UL, 4UL}) {
+        TimedCluster timed(with_turns_of(30'000));
+        timed.down = {3};
+        timed.load = {0, callers, up};
+        timed.network = [](const Packet& packet) { return std::optional<std::uint64_t>(is<Vote>(packet) ? 10 : 0); };
+        for (std::size_t stall = 0; stall < 30; ++stall) {
+            make_disks_instant(timed);
+            timed.run(200);
+            run_with_disks(timed, {stall % 3}, 280, 280);
+        }
+        EXPECT_EQ(timed.highest_view(), View(0)) << callers << " callers";
     }
 }
 
