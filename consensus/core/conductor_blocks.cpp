@@ -209,7 +209,7 @@ void Core::Conductor::accept_held() {
         gaps_.accepted(parent, next->block->header);
         if (times_primary()) {
             turnaround_.accepted(*next->block, proposals_.pool(), ranking_.on_trial(voter_.primary()),
-                                 pacemaker_.allowance_ms(), instant());
+                                 {pacemaker_.slow_disk_ms(), pacemaker_.slow_votes_ms()}, instant());
         }
     }
     proposals_.drop_held(voter_.head_in_view() ? voter_.head().height : Height(0));
@@ -293,7 +293,7 @@ void Core::Conductor::take_vote(MemberIndex from, const Vote& vote, bool proven)
     const bool conflicts = (held != nullptr && held->id != vote.prep.id) ||
                            (own && *own != vote.prep.id && vote.prep.height > voter_.base().height);
     if (conflicts) {
-        if (auto fetch = catch_up_.ask_for_sibling(voter_.entered(), vote.prep)) {
+        if (auto fetch = catch_up_.ask_for_sibling(from, voter_.entered(), vote.prep)) {
             out_.send(from, std::move(*fetch));
         }
     }
