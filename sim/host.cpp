@@ -108,10 +108,12 @@ Bytes Host::handovers_for(const consensus::Membership& asker, std::size_t most) 
 
 void Host::learn(ByteView handovers) {
     process.crash();
+    const consensus::Epoch before = membership.epoch();
     if (const auto learnt = membership.learn(handovers, world_.signatures_); !learnt) {
         return world_.violation("HANDOVER: " + learnt.error().message);
     }
     world_.on_handovers(handovers);
+    world_.premises_at_entry(number, false, before, membership);
     start();
 }
 
@@ -214,6 +216,7 @@ void Host::on_recovered(Index replica, const consensus::Recovered& recovered) {
 
 void Host::on_executed(Index /*replica*/, const consensus::Block& block, const kvstore::ExecutedBlock& result) {
     world_.on_executed(*this, block, result);
+    world_.premises_at_execution(*this, block, result);
 }
 
 void Host::on_crashed(Index /*replica*/) {

@@ -290,6 +290,10 @@ class World final : private ClientWorld {
     void premises_at_start(const Host& host, const consensus::Recovered& recovered);
     void premises_at_step(const Host& host, const consensus::CoreState& status);
     void premises_at_send(const Host& host, const consensus::PeerMessage& message);
+    void premises_at_execution(const Host& host, const consensus::Block& block, const kvstore::ExecutedBlock& result);
+    // The host or client `actor` has advanced from the epoch `before` to that of `known`.
+    void premises_at_entry(std::size_t actor, bool by_client, consensus::Epoch before,
+                           const consensus::Membership& known);
 
     // Functions that enable membership changes and let hosts and clients learn of them. They are implemented in
     // world_epochs.cpp.

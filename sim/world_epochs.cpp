@@ -190,9 +190,11 @@ void World::client_follows_epochs(std::size_t client) {
     if (page.empty()) {
         return;
     }
+    const consensus::Epoch before = known.epoch();
     if (const auto learnt = known.learn(page, signatures_); !learnt) {
         return violation("HANDOVER: " + learnt.error().message);
     }
+    premises_at_entry(client, true, before, known);
     for (ClientLink& link : links_[client]) {
         close(link);
     }

@@ -50,6 +50,11 @@ void World::on_breach(std::string_view premise, const premises::Event& event) {
         (hosts_[event.actor].record.put_back || hosts_[event.actor].record.unaware)) {
         return;
     }
+    // A replica whose state was silently changed counts as faulty for what it derives from that state.
+    constexpr std::array<std::string_view, 3> about_the_state = {"G5-end", "G5-last-flag", "G12-not-over"};
+    if (std::ranges::count(about_the_state, premise) > 0 && hosts_[event.actor].record.ever_deceived) {
+        return;
+    }
     if (event.by_client) {
         violation(fmt::format("PREMISE {}: broken by the {} of client {}", premise, event.kind, event.actor));
     } else {
@@ -85,6 +90,25 @@ void World::premises_at_send(const Host& host, const consensus::PeerMessage& mes
         voting_premises_.learn(host.number, host.process.node().core_state().committed);
     }
     voting_premises_.sent(host.number, message);
+}
+
+void World::premises_at_execution(const Host& host, const consensus::Block& block,
+                                  const kvstore::ExecutedBlock& result) {
+    const consensus::Epoch epoch = consensus::epoch_of(block.header.view);
+    if (host.is_correct() && !host.record.diverged && result.governance && result.governance->decision &&
+        result.governance->epoch() == epoch) {
+        voting_premises_.decided(epoch, block.header.height);
+    }
+}
+
+void World::premises_at_entry(std::size_t actor, bool by_client, consensus::Epoch before,
+                              const consensus::Membership& known) {
+    if (!by_client && !hosts_[actor].is_correct()) {
+        return;
+    }
+    for (consensus::Epoch ended = before; ended < std::min(known.epoch(), membership_.epoch()); ended = ended.next()) {
+        voting_premises_.handover(actor, by_client, ended, *known.handovers[ended.value]);
+    }
 }
 
 void World::write_accepted(std::size_t client, const client::WriteResult& result) {

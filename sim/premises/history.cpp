@@ -24,4 +24,8 @@ const ReplicaInView& ReplicaInEpoch::in(View view) const {
     return found == views.end() ? nothing : found->second;
 }
 
+void History::check_entry(const Event& event, consensus::Epoch epoch) const {
+    event.require("G7-entry", epoch.value == 0 || epochs.at(epoch.value - 1).has_ended);
+}
+
 }  // namespace loyal::sim::premises

@@ -25,6 +25,9 @@ using consensus::View;
     return ancestor(headers, block, lower.height) == lower;
 }
 [[nodiscard]] bool has_fast_version(const Headers& headers, const BlockRef& block);
+[[nodiscard]] inline bool is_last(const consensus::Header& header) {
+    return (header.flags & consensus::flag_last) != 0;
+}
 
 struct Event;
 using OnBreach = std::function<void(std::string_view premise, const Event& event)>;
@@ -70,6 +73,12 @@ struct EpochHistory {
     std::vector<std::size_t> members;                     // Host numbers, by replica index.
     std::map<std::size_t, ReplicaInEpoch> replicas = {};  // By host number.
     std::set<View> voted_views = {};
+    std::optional<Height> decided_at = {};  // The block that decides the membership change.
+    bool has_ended = false;                 // True once a correct replica or client has accepted a certificate for it.
+
+    [[nodiscard]] std::optional<Height> end() const {
+        return decided_at ? std::optional(decided_at->plus(window)) : std::nullopt;
+    }
 };
 
 struct History {
@@ -89,6 +98,7 @@ struct History {
     [[nodiscard]] bool has_learned(std::size_t host, const BlockRef& block) {
         return block.height <= learned[host] && committed.contains(block);
     }
+    void check_entry(const Event& event, consensus::Epoch epoch) const;
 };
 
 }  // namespace loyal::sim::premises

@@ -37,6 +37,7 @@ ReadPremises::Floor ReadPremises::floor_of(std::size_t host, View view) {
 }
 
 void ReadPremises::check_target(const Event& event, const Floor& floor) {
+    event.require("G7-target", event.height >= history_.epoch_of(event.view).genesis.height);
     event.require("R2-view", !floor.has_later_vote);
     event.require("R2-base", event.height >= floor.base);
     event.require("R2-lock", event.height >= floor.lock);
@@ -59,6 +60,9 @@ void ReadPremises::responded(std::size_t host, View view, std::size_t client, co
         return;
     }
     const Event event{history_.on_breach, "read response", host, view, reply.lock};
+    const std::optional<Height> end = history_.epoch_of(view).end();
+    event.require("G12-same-epoch", request->epochs.contains(consensus::epoch_of(view)));
+    event.require("G12-not-over", !end || reply.lock < *end);
     event.require("R2-wait", reply.executed >= reply.lock);
     event.require("N7-committed-state", reply.executed <= history_.learned[host]);
     // After a view change, the response does not show in which view its target was chosen.
@@ -71,9 +75,14 @@ void ReadPremises::responded(std::size_t host, View view, std::size_t client, co
 
 void ReadPremises::requested(std::size_t client, const wire::Read& request, TimeUs now) {
     Requests& requests = clients_[client];
-    if (!request.stale && requests.by_nonce.try_emplace(request.nonce, requests.in_order.size()).second) {
+    if (request.stale) {
+        return;
+    }
+    const auto [position, is_new] = requests.by_nonce.try_emplace(request.nonce, requests.in_order.size());
+    if (is_new) {
         requests.in_order.push_back({now, query_identity(request.query)});
     }
+    requests.in_order[position->second].epochs.insert(Epoch(request.epochs).minus(1));
 }
 
 void ReadPremises::received(std::size_t client, Epoch epoch, ReplicaIndex from, const wire::ReadReply& reply) {
@@ -109,6 +118,7 @@ void ReadPremises::read_accepted(std::size_t client, Epoch epoch, const kvstore:
         return senders(matches) >= quorum.q || (senders(is_as_new) >= quorum.w && senders(is_reached) >= quorum.q);
     };
     const Event event{history_.on_breach, "accepted read", client, {}, {}, true};
+    history_.check_entry(event, epoch);
     if (event.require("R1-fresh-responses", senders(is_named) == matching.size()) &&
         event.require("quorum-size", senders([](const Response&) { return true; }) >= quorum.q)) {
         event.require("R3-accept", std::ranges::any_of(fresh, justifies));

@@ -40,7 +40,9 @@ void VotingPremises::durable(std::size_t host, const std::vector<consensus::LogR
             logged_.push_back(logged->block->ref());
         } else if (const auto* commit = std::get_if<consensus::CommitRecord>(&record); commit && is_correct) {
             if (commit->certificate) {
-                commit_certificate(host, commit->block, *commit->certificate);
+                const View view = commit->certificate->view;
+                check_commit_certificate({history_.on_breach, "commit certificate", host, view, commit->block.height},
+                                         commit->block, *commit->certificate);
             }
             learn(host, commit->block);
         }
@@ -116,14 +118,17 @@ void VotingPremises::voting_state(std::size_t host, const consensus::VotingState
 
 bool VotingPremises::trace_head(std::size_t host, View view, const BlockRef& block) {
     ReplicaInView& own = history_.replica(host, view).views[view];
-    if (own.heads.contains(block) || (consensus::opens_epoch(view) && block == history_.epoch_of(view).genesis)) {
+    const BlockRef& genesis = history_.epoch_of(view).genesis;
+    if (own.heads.contains(block) || (consensus::opens_epoch(view) && block == genesis)) {
         return true;
     }
-    const bool has_origin =
-        history_.byzantine ? own.bases.contains(block) ||
-                                 (history_.has_learned(host, block) && history_.headers.at(block.id).view == view) ||
-                                 trace_proposal(host, view, block)
-                           : chains_[view].bases.contains(block) || chains_[view].proposals.contains(block);
+    const auto follows_commit = [&] {
+        return block.height > genesis.height && history_.has_learned(host, block) &&
+               history_.headers.at(block.id).view == view;
+    };
+    const bool has_origin = history_.byzantine
+                                ? own.bases.contains(block) || follows_commit() || trace_proposal(host, view, block)
+                                : chains_[view].bases.contains(block) || chains_[view].proposals.contains(block);
     if (has_origin) {
         own.heads.insert(block);
     }
@@ -136,15 +141,13 @@ bool VotingPremises::trace_proposal(std::size_t host, View view, const BlockRef&
         return false;
     }
     const Event event{history_.on_breach, "accepted proposal", host, view, block.height};
-    const EpochHistory& epoch = history_.epoch_of(view);
     const Headers& headers = history_.headers;
     const consensus::Header& header = headers.at(block.id);
     const BlockRef parent{block.height.minus(1), header.parent};
     event.require("N3-view", header.view == view);
     event.require("N3-parent", trace_head(host, view, parent));
     event.require("N3-version", has_fast_version(headers, block) || !has_fast_version(headers, parent));
-    event.require("N3-window",
-                  block.height <= std::max(history_.learned[host], epoch.genesis.height).plus(epoch.window));
+    check_height(event, header);
     return true;
 }
 
@@ -213,7 +216,9 @@ std::vector<const Message*> VotingPremises::cited(const Event& event, const std:
         }
         ++senders;
         if (const std::size_t host = epoch.members[index.value]; !history_.is_faulty(host)) {
-            event.require("authentic-messages", has_signed(epoch.replicas[host], *message));
+            const bool is_authentic = has_signed(epoch.replicas[host], *message);
+            event.require("authentic-messages", is_authentic || epoch.has_ended);
+            event.require("G10-old-keys", is_authentic || !epoch.has_ended);
             correct.push_back(&*message);
         }
     }
@@ -257,6 +262,7 @@ BlockRef VotingPremises::prepare_certificate(std::size_t host, const Certificate
     const BlockRef block{certificate.target.height, consensus::header_id(history_.context, certificate.target)};
     const Event event{history_.on_breach, "prepare certificate", host, certificate.view, block.height};
     certified_.emplace(certificate.view, block);
+    event.require("cert-epoch", block.height > history_.epoch_of(certificate.view).genesis.height);
     for (const Vote* each : cited(event, certificate.votes)) {
         if (!event.require("cert-path",
                            each->view == certificate.view && extends(history_.headers, each->prep, block))) {
@@ -269,8 +275,8 @@ BlockRef VotingPremises::prepare_certificate(std::size_t host, const Certificate
     return block;
 }
 
-void VotingPremises::commit_certificate(std::size_t host, const BlockRef& block, const Certificate& certificate) {
-    const Event event{history_.on_breach, "commit certificate", host, certificate.view, block.height};
+void VotingPremises::check_commit_certificate(const Event& event, const BlockRef& block,
+                                              const Certificate& certificate) {
     for (const Vote* each : cited(event, certificate.votes)) {
         if (event.require("N6-locked", each->has_commit() && each->view == certificate.view)) {
             event.require("N6-votes-cover", extends(history_.headers, each->com, block));
@@ -289,6 +295,7 @@ void VotingPremises::learn(std::size_t host, const BlockRef& block) {
     const bool is_known = header != history_.headers.end();
     const Event event{history_.on_breach, "commit", host, is_known ? header->second.view : View(), block.height};
     if (event.require("N10-commit-origin", is_known)) {
+        history_.check_entry(event, consensus::epoch_of(event.view));
         check_commit_votes(event, block);
     }
     while (header != history_.headers.end() &&
@@ -341,6 +348,13 @@ void VotingPremises::propose(std::size_t host, const consensus::Block& block) {
     Headers& headers = history_.headers;
     headers.try_emplace(block.id, block.header);
     const Event event{history_.on_breach, "proposal", host, view, block.header.height};
+    const BlockRef& genesis = history_.epoch_of(view).genesis;
+    const BlockRef parent{block.header.height.minus(1), block.header.parent};
+    const auto parent_header = headers.find(parent.id);
+    event.require("N2-parent", parent == genesis || chains_[view].bases.contains(parent) ||
+                                   (parent_header != headers.end() &&
+                                    chains_[parent_header->second.view].proposals.contains(parent)));
+    check_height(event, block.header);
     std::optional<BlockRef>& top = chains_[view].top;
     if (top && extends(headers, block.ref(), *top)) {
         top = block.ref();
@@ -348,8 +362,9 @@ void VotingPremises::propose(std::size_t host, const consensus::Block& block) {
     }
     event.require("D3-one-chain", !top || extends(headers, *top, block.ref()));
     const auto is_below = [&](const BlockRef& base) { return extends(headers, block.ref(), base); };
-    event.require("N2-extends-base", consensus::opens_epoch(view) ||
-                                         std::ranges::any_of(history_.replica(host, view).in(view).bases, is_below));
+    event.require("N2-extends-base", consensus::opens_epoch(view)
+                                         ? is_below(genesis)
+                                         : std::ranges::any_of(history_.replica(host, view).in(view).bases, is_below));
     top = top.value_or(block.ref());
 }
 

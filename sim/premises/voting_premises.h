@@ -3,6 +3,7 @@
 #pragma once
 
 #include "consensus/input_effect.h"
+#include "consensus/roster.h"
 #include "sim/premises/history.h"
 
 namespace loyal::sim::premises {
@@ -16,6 +17,10 @@ class VotingPremises {
     void sent(std::size_t host, const consensus::PeerMessage& message);
     // Call it when the replica has marked the block as committed.
     void learn(std::size_t host, const BlockRef& block);
+    // Call it when a correct replica's state holds the decision that ends `epoch`, after the block at `height`.
+    void decided(consensus::Epoch epoch, Height height);
+    // Call it when a correct replica or a client has accepted the certificate for the end of the epoch `ended`.
+    void handover(std::size_t actor, bool by_client, consensus::Epoch ended, const consensus::Handover& certificate);
 
  private:
     struct PrimaryChain {  // A view of the crash model.
@@ -28,6 +33,8 @@ class VotingPremises {
     // Records a prepare head and those that led to it. Returns false if the head has no origin.
     [[nodiscard]] bool trace_head(std::size_t host, View view, const BlockRef& block);
     [[nodiscard]] bool trace_proposal(std::size_t host, View view, const BlockRef& block);
+    // Checks the height of a block that the replica accepts, or proposes in the crash model.
+    void check_height(const Event& event, const consensus::Header& header);
     void vote(std::size_t host, const consensus::Vote& message);
     void report(std::size_t host, const consensus::ViewChange& message);
     void enter(std::size_t host, const consensus::NewView& message);
@@ -35,7 +42,7 @@ class VotingPremises {
     template <class Message>
     std::vector<const Message*> cited(const Event& event, const std::vector<Message>& messages);
     BlockRef prepare_certificate(std::size_t host, const consensus::Certificate& certificate);  // Returns its block.
-    void commit_certificate(std::size_t host, const BlockRef& block, const consensus::Certificate& certificate);
+    void check_commit_certificate(const Event& event, const BlockRef& block, const consensus::Certificate& certificate);
     void check_commit_votes(const Event& event, const BlockRef& block);
     void propose(std::size_t host, const consensus::Block& block);
     void announce(std::size_t host, View view, Height height);

@@ -1,5 +1,5 @@
 """For each premise, an execution that satisfies all other premises and violates a named lemma."""
-from examples import crash, fast_commit, first_block, slow_commit, votes_at_2w
+from examples import crash, epoch_ended, fast_commit, first_block, second_epoch, slow_commit, votes_at_2w
 from execution import Execution
 
 
@@ -34,9 +34,37 @@ def announcement_from_old_head() -> Execution:
     return run.emit("announce", "2", block="a").learn("1", "b")
 
 
+def fork_at_end(run: Execution, block: str) -> Execution:
+    """The next epoch starts on `block`, which the old members have gone beyond or never committed."""
+    return run.hand_over("0", block).next_epoch("456", faulty="3" if run.byzantine else "").decide("45", block + "x")
+
+
+def lock_below_genesis() -> Execution:
+    """A certificate of the second epoch is for the root, so its next view starts there."""
+    run = second_epoch().accept("045", "abc").lock("4", "", voters="45").change_view("45", 1, "")
+    return run.decide("45", "x")
+
+
+def unchecked_last_block() -> Execution:
+    """The primary proposes "abc" on a parent with the LAST flag that nobody has proposed."""
+    return fork_at_end(crash().end("z", "ab").decide("01", "abc").learn("0", "ab"), "ab")
+
+
+def written_in_second_epoch() -> Execution:
+    return second_epoch().decide("45", "abc").acknowledge("4", "abc")
+
+
 AGREEMENT = {
     "fault-bound": Execution(faulty="23").decide("0", "a").decide("1", "b"),
     "authentic-messages": slow_commit().commit("2", "b", cites=[], senders=frozenset(range(4))),
+    "G10-old-keys": second_epoch().commit("2", "ax", cites=[], senders=frozenset(range(4))),
+    "G7-entry": slow_commit().next_epoch("456", faulty="3").decide("45", "x"),
+    "G5-end": fork_at_end(epoch_ended().learn("1", "ab").decide("01", "abc"), "ab"),
+    "G5-last-flag": fork_at_end(first_block().end("z", "a").decide("01", "ab").learn("0", "a"), "a"),
+    "G6-last": fork_at_end(first_block().decide("01", "ab").learn("0", "a"), "a"),
+    "G6-committed": fork_at_end(first_block().end("a", "ay").decide("01", "ab"), "ay"),
+    "cert-epoch": lock_below_genesis(),
+    "N2-parent": unchecked_last_block(),
     "quorum-size": slow_commit().decide("2", "b"),
     "N3-one-chain": slow_commit().set("1", lock_view=-1).decide("12", "b"),
     "N3-parent": slow_commit().change_view("12", 1, "a", adopt=False).decide("12", "b"),
@@ -88,6 +116,9 @@ AGREEMENT = {
 READS = {
     "P2-replies": Execution().accept("0", "a").acknowledge("0", "a").respond("12", "").read("12"),
     "R1-fresh-responses": Execution().respond("12", "").decide("01", "a").acknowledge("0", "a").read("12"),
+    "G7-target": second_epoch().acknowledge("0", "ab").respond("45", "a").read("45"),
+    "G12-same-epoch": second_epoch().acknowledge("0", "ab").respond("45", "a", epoch=0).read("45"),
+    "G12-not-over": written_in_second_epoch().learn("12", "ab").respond("12", "ab").read("12"),
     "R2-view": (
         Execution().change_view("01", 1, "").decide("01", "a").acknowledge("0", "a").respond("12", "", view=0)
         .read("12")),

@@ -11,9 +11,9 @@ from statements import Statement, Term, Theory, show
 Function = Callable[..., Any]
 Compiled = Callable[[dict[Term, Any]], Any]
 
-KINDS = "head vote report enter certificate commit learn propose announce response write read".split()
+KINDS = "head vote report enter certificate commit learn propose announce response write read handover".split()
 FIELDS = """time replica view block lock lock-view head-view by-proposal has-commit fast target began senders
-            matching""".split()
+            matching executed""".split()
 OPERATORS: dict[str, Function] = {
     "true": lambda: True, "not": operator.not_, "=": operator.eq, "distinct": operator.ne,
     "<": operator.lt, ">": operator.gt, ">=": operator.ge, "<=": lambda *xs: all(a <= b for a, b in pairwise(xs)),
@@ -21,26 +21,31 @@ OPERATORS: dict[str, Function] = {
 }
 
 
-def _is_kind(kind: str, event: Event) -> bool:
-    return event.kind == kind
+def _is_kind(kind: str, epoch: int, event: Event) -> bool:
+    return event.kind == kind and event.epoch == epoch
 
 
 class Evaluation:
     def __init__(self, theory: Theory, run: Execution) -> None:
         self._theory = theory
+        ids = 1 + max(max(each.members) for each in run.epochs)
         self._domains: dict[Term, Sequence[Any]] = {
             "Event": run.events,
             "Block": sorted({b[:i] for e in run.events for b in (e.block, e.lock) for i in range(len(b) + 1)}),
-            "Index": range(-1, run.n + 1),
-            "Group": [frozenset(s) for size in range(run.n + 1) for s in combinations(range(run.n), size)],
+            "Epoch": range(len(run.epochs) + 1),  # The last one stands for all that have no events.
+            "Id": range(-1, ids + 1),
+            "Group": [frozenset(s) for size in range(ids + 1) for s in combinations(range(ids), size)],
         }
         self._functions: dict[str, Function] = {
             **OPERATORS,
             **{kind: partial(_is_kind, kind) for kind in KINDS},
             **{name: operator.attrgetter(name.replace("-", "_")) for name in FIELDS},
-            "byzantine": lambda: run.byzantine, "n": lambda: run.n, "faulty": lambda: run.faulty,
-            "in": lambda i, group: i in group, "count": lambda group, k: sum(i < k for i in group),
-            "genesis": lambda: "", "W": lambda: run.window, "extends": str.startswith, "height": len,
+            "byzantine": lambda: run.byzantine, "in": lambda i, group: i in group, "unused-id": lambda _: ids,
+            "members": lambda epoch: run.at(epoch).members, "faulty": lambda epoch: run.at(epoch).faulty,
+            "count": lambda epoch, group, k: sum(i < k for i in group & run.at(epoch).members),
+            "genesis": run.genesis, "W": lambda epoch: run.at(epoch).window,
+            "decides": lambda epoch, b: (epoch, b) in run.decisions, "last": lambda b: b in run.last_blocks,
+            "root": lambda: "", "extends": str.startswith, "height": len,
             "proposed-in": lambda b: run.proposed_in.get(b, 0), "fast-version": lambda b: b not in run.old_version,
             "cites": lambda e, m: m in e.cites, "returns": lambda e, m: m in e.returns, "supporters": run.supporters,
         }
@@ -71,6 +76,10 @@ class Evaluation:
             body = self._compile(term[2], bound.union(names))
             quantify = all if term[0] == "forall" else any
             return lambda env: quantify(body({**env, **dict(zip(names, values))}) for values in product(*domains))
+        if term[0] == "let":
+            name, value = term[1][0][0], self._compile(term[1][0][1], bound)
+            inner = self._compile(term[2], bound | {name})
+            return lambda env: inner({**env, name: value(env)})
         parts = [self._compile(each, bound) for each in term[1:]]
         if term[0] in ("and", "or"):
             combine = all if term[0] == "and" else any

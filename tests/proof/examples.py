@@ -4,8 +4,8 @@ from typing import Any
 from execution import Execution
 
 
-def crash(n: int = 3) -> Execution:
-    return Execution(n, faulty="", byzantine=False)
+def crash(n: int = 3, window: int = 4) -> Execution:
+    return Execution(n, faulty="", byzantine=False, window=window)
 
 
 def slow_commit() -> Execution:
@@ -36,6 +36,30 @@ def late_new_view() -> Execution:
     return run.learn("1", "abc").respond("4", "a").respond("01", "abc").read("014", matching="01")
 
 
+def epoch_ended() -> Execution:
+    """The block "a" has decided a change, and replica 0 has a certificate for the last block "ab"."""
+    return first_block().end("a", "ab").decide("012", "ab").hand_over("0", "ab")
+
+
+def second_epoch() -> Execution:
+    """Replicas 4 and 5 have replaced 1 and 2, which have not noticed."""
+    return epoch_ended().next_epoch("045", faulty="3").learn("045", "ab")
+
+
+def three_epochs() -> Execution:
+    """Each epoch has another Byzantine replica, and the last shares no correct member with the first."""
+    run = second_epoch().acknowledge("0", "ab").respond("04", "ab").read("04").end("abc", "abcd")
+    run.decide("045", "abc").learn("4", "abc").decide("04", "abcd").hand_over("04", "abcd")
+    run.next_epoch("456", faulty="1", window=2).change_view("45", 1, "abcd").decide("45", "abcde")
+    return run.acknowledge("4", "abcde").learn("5", "abcde").respond("45", "abcde").read("45")
+
+
+def crash_epochs() -> Execution:
+    run = crash(window=1).end("a", "ab").decide("01", "a").decide("01", "ab").hand_over("0", "ab")
+    run.next_epoch("234", faulty="").decide("23", "abc").acknowledge("2", "abc").learn("3", "abc")
+    return run.respond("23", "abc").read("23")
+
+
 EXAMPLES: dict[str, tuple[Execution, str]] = {
     "equivocation": (
         Execution().accept("2", "b").decide("01", "a").acknowledge("0", "a").change_view("12", 2, "a")
@@ -54,6 +78,9 @@ EXAMPLES: dict[str, tuple[Execution, str]] = {
         .enter("12", 3, "").decide("12", "b").learn("0", "b").adopt("0", "b"),
         """(exists ((e Event) (m Event))
              (and (enter e) (vote m) (own-earlier e m) (same-view e m) (not (one-chain (block e) (block m)))))"""),
+    "three-epochs": (
+        three_epochs(), "(exists ((a Event) (d Event)) (and (at 1 (write a)) (at 2 (read d)) (before a d)))"),
+    "crash-epochs": (crash_epochs(), "(exists ((d Event)) (at 1 (read d)))"),
     "crash-failover": (
         crash().decide("01", "a").accept("0", "ab").change_view("12", 1, "a").decide("12", "ac").acknowledge("1", "ac")
         .emit("announce", "1").learn("2", "ac").respond("12", "ac").read("12"),

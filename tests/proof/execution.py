@@ -1,6 +1,6 @@
 """Builds finite executions in the vocabulary of theory/history.smt.
 
-A block is named by its path from genesis, so "ab" is a child of "a", and "" is genesis. A string of digits names
+A block is named by its path from the root, so "ab" is a child of "a", and "" is the root. A string of digits names
 correct replicas. The Byzantine replicas join every quorum. Keyword arguments override the fields of an event. The
 builder enforces no rule: evaluation.py decides which premises an execution satisfies.
 """
@@ -13,11 +13,13 @@ class Event:
     kind: str
     time: int
     replica: int
+    epoch: int
     view: int
     block: str
     lock: str
     lock_view: int
     head_view: int
+    executed: str
     by_proposal: bool = False
     has_commit: bool = False
     fast: bool = False
@@ -30,17 +32,53 @@ class Event:
     reach: int = 2  # a NEW-VIEW counts votes up to this many windows above its highest lock
 
 
+@dataclass(frozen=True)
+class Configuration:
+    members: frozenset[int]
+    faulty: frozenset[int]
+    window: int
+
+
+def _ids(who: str) -> frozenset[int]:
+    return frozenset(map(int, who))
+
+
 class Execution:
     def __init__(self, n: int = 4, faulty: str = "3", byzantine: bool = True, window: int = 1,
                  old_version: tuple[str, ...] = ()) -> None:
-        self.n, self.byzantine, self.window, self.old_version = n, byzantine, window, ("", *old_version)
-        self.faulty = frozenset(map(int, faulty))
+        self.byzantine, self.old_version = byzantine, ("", *old_version)
+        self.epochs = [Configuration(frozenset(range(n)), _ids(faulty), window)]
         self.events: list[Event] = []
         self.proposed_in: dict[str, int] = {}
-        self._state: dict[str, dict[str, Any]] = {
-            str(i): dict(view=0, block="", lock="", lock_view=-1, head_view=0) for i in range(n) if i not in self.faulty
-        }
-        self.emit("head", "".join(self._state))
+        self.decisions: set[tuple[int, str]] = set()
+        self.last_blocks: set[str] = set()
+        self._state: dict[str, dict[str, Any]] = {str(i): dict(executed="") for i in range(10)}
+        self.start("".join(str(i) for i in range(n) if str(i) not in faulty), 0)
+
+    def at(self, epoch: int) -> Configuration:
+        return self.epochs[min(epoch, len(self.epochs) - 1)]
+
+    def genesis(self, epoch: int) -> str:
+        return next((e.block for e in self.events if e.kind == "handover" and e.epoch == epoch - 1), "")
+
+    def start(self, who: str, epoch: int) -> Self:
+        """Gives replicas the voting state with which an epoch begins."""
+        genesis = self.genesis(epoch)
+        self.set(who, epoch=epoch, view=0, block=genesis, lock=genesis, lock_view=-1, head_view=0)
+        return self.emit("head", who)
+
+    def end(self, decision: str, last: str) -> Self:
+        """Names the block that decides a change in the newest epoch, and a block with the LAST flag."""
+        self.decisions.add((len(self.epochs) - 1, decision))
+        self.last_blocks.add(last)
+        return self
+
+    def hand_over(self, who: str, block: str) -> Self:
+        return self.emit("handover", who, block=block)
+
+    def next_epoch(self, correct: str, faulty: str, window: int = 1) -> Self:
+        self.epochs.append(Configuration(_ids(correct + faulty), _ids(faulty), window))
+        return self.start(correct, len(self.epochs) - 1).set(correct, executed=self.genesis(len(self.epochs) - 1))
 
     def emit(self, kind: str, who: str, **fields: Any) -> Self:
         for i in who:
@@ -56,8 +94,11 @@ class Execution:
     def _latest(self, kind: str, who: str) -> list[Event]:
         return list({e.replica: e for e in self.events if e.kind == kind and str(e.replica) in who}.values())
 
+    def _configuration(self, who: str) -> Configuration:
+        return self.at(self._state[who[0]]["epoch"])
+
     def _group(self, who: str) -> frozenset[int]:
-        return self.faulty | frozenset(map(int, who))
+        return self._configuration(who).faulty | _ids(who)
 
     def _quorum(self, kind: str, who: str) -> dict[str, Any]:
         return dict(senders=self._group(who), cites=self._latest(kind, who))
@@ -80,7 +121,8 @@ class Execution:
         view = self._state[who[0]]["view"]
         self.proposed_in.setdefault(block, view)
         if not self.byzantine:
-            self.emit("propose", str(view % self.n), view=view, block=block)
+            members = sorted(self._configuration(who).members)
+            self.emit("propose", str(members[view % len(members)]), view=view, block=block)
         return self.adopt(who, block, by_proposal=True)
 
     def lock(self, who: str, block: str, voters: str = "") -> Self:
@@ -93,7 +135,7 @@ class Execution:
         return self.learn(voters[0], block)
 
     def learn(self, who: str, block: str) -> Self:
-        return self.emit("learn", who, block=block)
+        return self.emit("learn", who, block=block).set(who, executed=block)
 
     def decide(self, who: str, block: str, **fields: Any) -> Self:
         """Takes a block from its proposal to a commit by commit votes."""
@@ -131,7 +173,7 @@ class Execution:
         """The Byzantine replicas report a vote for the base."""
         if block == enter.lock or not block.startswith(enter.lock):
             return frozenset()
-        top = len(enter.lock) + enter.reach * self.window
+        top = len(enter.lock) + enter.reach * self.at(enter.epoch).window
         correct = frozenset(r.replica for r in enter.cites
                             if r.head_view >= enter.lock_view and r.block.startswith(block) and len(r.block) <= top)
-        return correct | self.faulty if enter.block.startswith(block) else correct
+        return correct | self.at(enter.epoch).faulty if enter.block.startswith(block) else correct

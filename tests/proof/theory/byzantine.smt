@@ -1,7 +1,7 @@
 ; Commits agree in the Byzantine fault model. The main lemma, commit-survives, is an induction over time and not over
 ; views, because a late report makes a view depend on later ones. In all lemmas, k is the commit that must survive.
 
-(assuming byzantine)
+(assuming (and sound byzantine))
 
 (lemma one-chain-per-view ((a Event) (b Event))
   (=> (and (or (certificate a) (commit a)) (or (certificate b) (commit b)) (same-view a b))
@@ -30,14 +30,19 @@
            (exists ((m Event)) (and (cites k m) (extends (lock e) (lock m))))))
   :using (locks-are-reported V5-certificate N6-locked N5-certificate one-chain-per-view naturals tree))
 
+(lemma commit-lock-past-genesis ((k Event) (m Event))
+  (=> (and (commit k) (cites k m)) (past-genesis (lock m)))
+  :using (N6-locked N5-certificate cert-epoch))
+
 (lemma lock-version ((e Event) (b Block))
-  (=> (and (enter e) (>= (lock-view e) 0) (extends (lock e) b) (fast-version b)) (fast-version (lock e)))
+  (=> (and (enter e) (>= (lock-view e) 0) (extends (lock e) b) (past-genesis b) (fast-version b))
+      (fast-version (lock e)))
   :using (V5-certificate certified-was-head versions-rise))
 
 (lemma only-fast-commits-exceed-lock ((e Event) (k Event))
   (=> (and (starts-after e k) (safe-until e) (not (extends (lock e) (block k))))
       (and (fast k) (= (lock-view e) (view k)) (above (block k) (lock e)) (fast-version (lock e))))
-  :using (lock-of-later-view lock-of-same-view N6-votes-cover N6-version lock-version naturals tree))
+  :using (lock-of-later-view lock-of-same-view N6-votes-cover N6-version lock-version commit-lock-past-genesis naturals tree))
 
 ; ---- The limit of 2W
 
@@ -47,7 +52,7 @@
 
 (lemma report-within-2W ((e Event) (r Event))
   (=> (and (enter e) (cites e r) (safe-until e) (not (late e))) (<= (level r) (+ (height (lock e)) (* 2 W))))
-  :using (V5-reports V2-reports-head head-near-commit commit-near-lock late window tree))
+  :using (V5-reports V2-reports-head head-near-commit commit-near-lock base-extends-genesis late window tree))
 
 ; ---- The base
 
@@ -55,11 +60,11 @@
   (forall ((r Event))
     (=> (and (cites e r) (correct (replica r))) (and (>= (head-view r) (view k)) (extends (block r) (block k))))))
 
-(lemma reports-give-support ((e Event) (k Event) (i Index))
+(lemma reports-give-support ((e Event) (k Event) (i Id))
   (=> (and (enter e) (safe-until e) (not (late e)) (all-report e k) (= (lock-view e) (view k))
            (above (block k) (lock e)) (correct i) (in i (senders e)))
       (in i (supporters e (block k))))
-  :using (all-report report-within-2W V4-count authentic-messages))
+  :using (all-report report-within-2W V4-count authentic))
 
 (lemma base-is-high-enough ((e Event) (k Event))
   (=> (and (starts-after e k) (safe-until e) (not (late e)) (all-report e k) (not (extends (lock e) (block k))))
@@ -143,7 +148,7 @@
 (lemma certificate-not-below-commit ((p Event) (m Event) (k Event))
   (=> (and (certificate p) (cites p m) (commit k) (< (view k) (view p)) (extends (block m) (block k)))
       (extends (block p) (block k)))
-  :using (cert-path cert-base commit-was-head no-block-of-later-view tree))
+  :using (cert-path cert-base cert-epoch commit-was-head no-block-of-later-view tree))
 
 (lemma commit-survives ((p Event) (k Event))
   (=> (and (certificate p) (commit k) (< (view k) (view p))) (extends (block p) (block k)))

@@ -1,6 +1,6 @@
 ; Commits agree in the crash fault model.
 
-(assuming (not byzantine))
+(assuming (and sound (not byzantine)))
 
 (define-fun leads ((e Event)) Bool (or (enter e) (propose e)))
 
@@ -10,7 +10,7 @@
 
 (lemma crash-one-chain-per-view ((a Event) (b Event))
   (=> (and (or (head a) (leads a)) (or (head b) (leads b)) (same-view a b)) (one-chain (block a) (block b)))
-  :using (primary-has-one-chain crash-head-origin tree))
+  :using (primary-has-one-chain crash-head-origin D3-one-base N2-extends-base tree))
 
 (lemma crash-lock-was-adopted ((e Event))
   (=> (and (enter e) (>= (lock-view e) 0))
@@ -39,3 +39,17 @@
   (=> (and (announce a) (adopts h) (same-view h a) (extends (block h) b) (<= (height b) (level a)))
       (exists ((l Event)) (and (learn l) (before l a) (extends (block l) b))))
   :using (crash-announce crash-one-chain-per-view tree))
+
+(lemma crash-base-repeats ((e Event))
+  (=> (and (enter e) (distinct (block e) genesis))
+      (exists ((h Event)) (and (adopts h) (before h e) (= (block h) (block e)))))
+  :using (crash-lock-reported crash-lock-origin V5-reports V4-base-extends-lock tree))
+
+(lemma crash-extends-genesis ((e Event))
+  (=> (or (head e) (leads e)) (extends (block e) genesis))
+  :induction (time e) :using (crash-base-repeats crash-head-origin N2-extends-base naturals tree))
+
+(lemma crash-validity ((e Event) (b Block))
+  (=> (and (or (head e) (leads e)) (extends (block e) b) (past-genesis b))
+      (exists ((p Event)) (and (propose p) (= (block p) b))))
+  :induction (time e) :using (crash-base-repeats crash-head-origin N2-parent child naturals tree))

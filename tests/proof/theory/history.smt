@@ -1,32 +1,37 @@
-; The vocabulary: blocks, and the events of one execution in one epoch.
+; The vocabulary: blocks, and the events of one execution.
 
-; ---- Blocks form a tree, because hashes do not collide. Views and heights count from the start of the epoch.
+; ---- Blocks form a tree, because hashes do not collide. Views count from the start of their epoch.
 
 (declare-sort Block 0)
-(declare-fun genesis () Block)
-(declare-fun W () Int)
+(declare-fun root () Block)  ; the block at height 0
+(declare-per-epoch genesis () Block)  ; the block on which the epoch starts; see the axiom `start`
+(declare-per-epoch W () Int)
 (declare-fun extends (Block Block) Bool)  ; the first block is the second one, or a descendant of it
 (declare-fun height (Block) Int)
 (declare-fun proposed-in (Block) Int)  ; the view in the header
 (declare-fun fast-version (Block) Bool)  ; the feature version is 2 or later
+(declare-fun last (Block) Bool)  ; the header has the LAST flag
+(declare-per-epoch decides (Block) Bool)  ; executing the block decides the change that ends this epoch (G4)
+(define-fun past-genesis ((b Block)) Bool (> (height b) (height genesis)))
 (define-fun one-chain ((a Block) (b Block)) Bool (or (extends a b) (extends b a)))
 (define-fun above ((a Block) (b Block)) Bool (and (extends a b) (distinct a b)))
 (define child ((b Block) (parent Block))
   (and (above b parent) (forall ((a Block)) (=> (above b a) (extends parent a)))))
 
 (axiom tree ()
-  (and (= (height genesis) 0)
-       (forall ((a Block)) (and (extends a a) (extends a genesis)))
+  (and (= (height root) 0)
+       (forall ((a Block)) (and (extends a a) (extends a root)))
        (forall ((a Block) (b Block)) (=> (above a b) (> (height a) (height b))))
        (forall ((a Block) (b Block) (c Block)) (=> (and (extends a b) (extends b c)) (extends a c)))
        (forall ((a Block) (b Block) (c Block)) (=> (and (extends a b) (extends a c)) (one-chain b c)))))
 
 ; ---- An event is a step of a correct replica or client. Byzantine replicas have no events, so they may sign anything.
-; A change of the voting state that a crash erases before it is durable is not an event (D1).
+; A change of the voting state that a crash erases before it is durable is not an event (D1). The kinds of
+; events are declared per epoch, so a message that counts in an epoch was sent in that epoch (G2).
 
 (declare-sort Event 0)
 (declare-fun time (Event) Int)  ; the position in the execution; no replica can read it
-(declare-fun replica (Event) Index)
+(declare-fun replica (Event) Id)
 (declare-fun view (Event) Int)
 (declare-fun block (Event) Block)
 (declare-fun lock (Event) Block)
@@ -34,35 +39,38 @@
 (declare-fun head-view (Event) Int)
 
 ; The prepare head moves to `block`. Every replica starts with such an event for genesis in view 0.
-(declare-fun head (Event) Bool)
+(declare-per-epoch head (Event) Bool)
 ; The head moves because the replica accepts a proposal (Voter::accept).
 (declare-fun by-proposal (Event) Bool)
+(declare-fun executed (Event) Block)  ; the last block that the replica has executed when it accepts or proposes one
 ; The replica signs a VOTE to prepare `block`, and, if `has-commit`, to commit `lock`.
-(declare-fun vote (Event) Bool)
+(declare-per-epoch vote (Event) Bool)
 (declare-fun has-commit (Event) Bool)
 ; The replica signs a VIEW-CHANGE for `view`. It reports (lock-view, lock) and the prepare head (head-view, block).
-(declare-fun report (Event) Bool)
+(declare-per-epoch report (Event) Bool)
 ; The replica accepts a NEW-VIEW with the base `block` and the highest lock (lock-view, lock).
-(declare-fun enter (Event) Bool)
+(declare-per-epoch enter (Event) Bool)
 ; The replica builds or verifies a prepare certificate of `view` for `block`.
-(declare-fun certificate (Event) Bool)
+(declare-per-epoch certificate (Event) Bool)
 ; The replica finds that votes of `view` commit `block`, directly or in a commit certificate; in one round if `fast`.
-(declare-fun commit (Event) Bool)
+(declare-per-epoch commit (Event) Bool)
 (declare-fun fast (Event) Bool)
-; The replica marks `block` as committed, for any reason.
-(declare-fun learn (Event) Bool)
+; The replica marks `block` as committed, for any reason. The event belongs to the epoch whose messages show that.
+(declare-per-epoch learn (Event) Bool)
 ; Crash model: the primary proposes `block`, or announces the nonzero height of `block` as committed.
-(declare-fun propose (Event) Bool)
-(declare-fun announce (Event) Bool)
+(declare-per-epoch propose (Event) Bool)
+(declare-per-epoch announce (Event) Bool)
 ; The replica makes its last choice of a read's target height, in `view`. It later responds from the state at `block`.
-(declare-fun response (Event) Bool)
+(declare-per-epoch response (Event) Bool)
 (declare-fun target (Event) Int)
 ; A client accepts the outcome of a write in `block`, or the result of a read that it `began` at an earlier time.
-(declare-fun write (Event) Bool)
-(declare-fun read (Event) Bool)
+(declare-per-epoch write (Event) Bool)
+(declare-per-epoch read (Event) Bool)
 (declare-fun began (Event) Int)
 (declare-fun matching (Event) Group)  ; the replicas that the client counts as having sent that outcome or result
 (declare-fun returns (Event Event) Bool)  ; the read's result is that of this response
+; A replica or client accepts an epoch-change certificate for the end of this epoch, whose header is that of `block`.
+(declare-per-epoch handover (Event) Bool)
 
 ; An event that rests on a quorum of messages has their `senders`, and `cites` the messages of the correct ones.
 ; The quorum of a fast commit consists of the votes that carry a recent lock.
@@ -73,12 +81,25 @@
 (axiom naturals ((e Event)) (and (>= (time e) 0) (>= (view e) 0)))
 (axiom window () (>= W 1))
 
+; Nothing here says that the certificates for an epoch's end agree. `genesis` is merely the block of one of them, and
+; the members and W are those of the configuration that this block names.
+(define-fun opens ((c Event)) Bool (at (- E 1) (handover c)))
+(axiom start ((c Event))
+  (and (=> (= E 0) (= genesis root))
+       (=> (opens c) (exists ((x Event)) (and (opens x) (= (block x) genesis))))))
+(define one-start () (forall ((c Event)) (=> (opens c) (= (block c) genesis))))
+; The condition of the lemmas about a single epoch. epochs.smt proves that every epoch meets it.
+(define-fun sound () Bool one-start)
+
 (define-fun before ((a Event) (b Event)) Bool (< (time a) (time b)))
 (define-fun same-view ((a Event) (b Event)) Bool (= (view a) (view b)))
 (define-fun same-replica ((a Event) (b Event)) Bool (= (replica a) (replica b)))
 (define-fun own-earlier ((a Event) (b Event)) Bool (and (same-replica a b) (before a b)))
 (define-fun level ((e Event)) Int (height (block e)))
 (define-fun adopts ((e Event)) Bool (or (head e) (enter e)))
+(define-fun checks ((e Event)) Bool (ite byzantine (and (head e) (by-proposal e)) (propose e)))
+(define-fun ended-before ((e Event)) Bool (exists ((c Event)) (and (handover c) (before c e))))
+(define-fun takes-part ((e Event)) Bool (or (commit e) (learn e) (read e) (handover e)))
 (define-fun initial ((e Event)) Bool (and (= (view e) 0) (= (block e) genesis)))
 (define-fun needs-quorum ((e Event)) Bool (or (certificate e) (commit e) (enter e) (read e)))
 (define-fun has-genesis-lock ((e Event)) Bool (and (= (lock-view e) (- 1)) (= (lock e) genesis)))

@@ -1,9 +1,15 @@
 ; What the intersection of quorums means for events, in both fault models.
 
+(assuming sound)
+
+(lemma authentic ((e Event) (i Id))
+  (really-sent e i)
+  :using (authentic-messages G10-old-keys))
+
 (lemma common-sender ((a Event) (b Event))
   (=> (and (needs-quorum a) (needs-quorum b))
       (exists ((x Event) (y Event)) (and (cites a x) (cites b y) (same-replica x y) (correct (replica x)))))
-  :using (quorum-size quorums-intersect authentic-messages))
+  :using (quorum-size quorums-intersect authentic))
 
 (lemma correct-sender ((e Event))
   (=> (needs-quorum e) (exists ((m Event)) (and (cites e m) (correct (replica m)))))

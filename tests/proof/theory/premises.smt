@@ -1,13 +1,28 @@
 ; What the proof assumes about correct replicas and clients. Each comment names the code that must make it true.
 
+; Membership::learn: replicas and clients start in epoch 0, and need a certificate for each further one.
+(premise G7-entry ((e Event))
+  (=> (and (takes-part e) (distinct E 0)) (and (> E 0) (exists ((c Event)) (and (opens c) (before c e))))))
+
+; The other premises apply only to an epoch that all replicas and clients enter with the same block and configuration.
+(assuming one-start)
+
 ; ---- Both fault models
 
-; Signatures and authenticated connections: a message that is counted for a correct replica came from that replica.
-(premise authentic-messages ((e Event) (i Index))
-  (=> (and (needs-quorum e) (correct i) (in i (senders e)))
-      (exists ((m Event)) (and (cites e m) (= (replica m) i)))))
+(define-fun really-sent ((e Event) (i Id)) Bool
+  (=> (and (needs-quorum e) (correct i) (in i (senders e))) (exists ((m Event)) (and (cites e m) (= (replica m) i)))))
 
-; check_certificate, check_new_view_content, Voter::next_commit, Voter::learn_unanimous_commit, accepted_result.
+; Signatures and authenticated connections: a message that is counted for a correct replica came from that replica.
+(premise authentic-messages ((e Event) (i Id))
+  (=> (not (ended-before e)) (really-sent e i)))
+
+; The same holds after the epoch has ended, for a replica or client that lags. A removed member erases its key, but no
+; code can ensure that there is no copy.
+(premise G10-old-keys ((e Event) (i Id))
+  (=> (ended-before e) (really-sent e i)))
+
+; Only members of the epoch count: check_certificate, check_new_view_content, Voter::next_commit,
+; Voter::learn_unanimous_commit, accepted_result.
 (premise quorum-size ((e Event))
   (=> (needs-quorum e) (>= (size (senders e)) q)))
 
@@ -28,10 +43,12 @@
   (=> (and (commit k) (cites k m)) (extends (ite (and byzantine (fast k)) (block m) (lock m)) (block k))))
 
 ; Callers of Conductor::commit: the replica has the votes, or a correct replica has already learned the block (state
-; transfer; catch-up in the crash model), or the primary of its view has announced the height (8c).
+; transfer; catch-up in the crash model), or the primary of its view has announced the height (8c), or the block leads
+; to the start of the epoch (G7).
 (premise N10-commit-origin ((e Event))
   (=> (learn e)
-      (or (exists ((k Event)) (and (or (commit k) (learn k)) (before k e) (extends (block k) (block e))))
+      (or (extends genesis (block e))
+          (exists ((k Event)) (and (or (commit k) (learn k)) (before k e) (extends (block k) (block e))))
           (and (not byzantine)
                (exists ((a Event) (h Event))
                  (and (announce a) (before a e) (<= (level e) (level a))
@@ -57,19 +74,57 @@
 (premise V4-base-extends-lock ((e Event))
   (=> (enter e) (extends (block e) (lock e))))
 
+; Proposals::fits, Conductor::propose. The block W heights below may have been committed in any view, even a later one.
+(premise N3-window ((h Event))
+  (=> (and (checks h) (> (level h) (+ (height genesis) W)))
+      (and (<= (level h) (+ (height (executed h)) W))
+           (exists ((l Event)) (and (learn l) (own-earlier l h) (extends (block l) (executed h)))))))
+
+; ---- The end of an epoch, in both fault models
+
+; Conductor::next_place, here and in the next: a replica knows of a decision only if it has executed it.
+(premise G5-end ((h Event) (d Block))
+  (=> (and (checks h) (decides d) (extends (executed h) d)) (<= (level h) (+ (height d) W))))
+
+(premise G5-last-flag ((h Event))
+  (=> (and (checks h) (last (block h)))
+      (exists ((d Block)) (and (decides d) (past-genesis d) (extends (executed h) d) (= (level h) (+ (height d) W))))))
+
+; Membership::check: condition 1 of a valid certificate.
+(premise G6-last ((c Event))
+  (=> (handover c) (and (last (block c)) (past-genesis (block c)))))
+
+; Membership::check verifies the commit certificate. The crash model has none, so there the certificate must stem from
+; own_handover (G17).
+(premise G6-committed ((c Event))
+  (=> (handover c) (exists ((k Event)) (and (or (commit k) (learn k)) (before k c) (= (block k) (block c))))))
+
 ; ---- Clients and reads, in both fault models
 
 ; Session: w replicas have replied, and a correct one replies only after it has executed the block (N7).
 (premise P2-replies ((a Event))
   (=> (write a)
       (and (>= (size (matching a)) w)
-           (forall ((i Index))
+           (forall ((i Id))
              (=> (and (correct i) (in i (matching a)))
-                 (exists ((l Event)) (and (learn l) (= (replica l) i) (before l a) (extends (block l) (block a)))))))))
+                 (exists ((X Epoch) (l Event))
+                   (and (at X (learn l)) (= (replica l) i) (before l a) (extends (block l) (block a)))))))))
 
 ; The nonce of a read: a client counts only responses to this read.
 (premise R1-fresh-responses ((d Event) (r Event))
-  (=> (and (read d) (cites d r)) (and (response r) (correct (replica r)) (<= (began d) (time r)))))
+  (=> (and (read d) (cites d r)) (and (correct (replica r)) (<= (began d) (time r)))))
+
+; ClientRequests::is_of_epoch, here and in the next: a replica responds only to a client of its own epoch, and not after
+; it has executed the epoch's last block.
+(premise G12-same-epoch ((d Event) (r Event))
+  (=> (and (read d) (cites d r)) (response r)))
+
+(premise G12-not-over ((r Event) (d Block))
+  (=> (and (response r) (decides d) (extends (block r) d)) (< (target r) (+ (height d) W))))
+
+; voting_start: the base of an epoch's first view is its genesis block.
+(premise G7-target ((r Event))
+  (=> (response r) (>= (target r) (height genesis))))
 
 ; Voter::read_target, here and in the next two: the target is not from a view that the replica has left for another.
 (premise R2-view ((r Event) (m Event))
@@ -88,15 +143,15 @@
 
 ; Chain: only committed blocks are executed.
 (premise N7-committed-state ((r Event))
-  (=> (and (response r) (distinct (block r) genesis))
-      (exists ((l Event)) (and (learn l) (same-replica l r) (extends (block l) (block r))))))
+  (=> (and (response r) (distinct (block r) root))
+      (exists ((X Epoch) (l Event)) (and (at X (learn l)) (same-replica l r) (extends (block l) (block r))))))
 
 ; accepted_result: the whole quorum matches, or w replicas match that have executed all targets of the quorum.
 (premise R3-accept ((d Event))
   (=> (read d)
       (or (forall ((r Event)) (=> (cites d r) (returns d r)))
           (and (>= (size (matching d)) w)
-               (forall ((i Index))
+               (forall ((i Id))
                  (=> (and (correct i) (in i (matching d)))
                      (exists ((s Event))
                        (and (response s) (= (replica s) i) (returns d s)
@@ -104,7 +159,7 @@
 
 ; ---- The Byzantine fault model
 
-(assuming byzantine)
+(assuming (and one-start byzantine))
 
 ; Voter::accept, Voter::follow_commit: a vote extends the replica's earlier votes of that view.
 (premise N3-one-chain ((a Event) (b Event))
@@ -117,14 +172,14 @@
       (or (initial h)
           (by-proposal h)
           (exists ((e Event)) (and (enter e) (own-earlier e h) (same-view e h) (= (block e) (block h))))
-          (and (distinct (block h) genesis) (= (proposed-in (block h)) (view h))
+          (and (past-genesis (block h)) (= (proposed-in (block h)) (view h))
                (exists ((l Event)) (and (learn l) (own-earlier l h) (= (block l) (block h))))))))
 
 ; Callers of Conductor::hold_proposal, and Proposals::propose.
 (premise N3-view ((h Event))
   (=> (and (head h) (by-proposal h)) (= (proposed-in (block h)) (view h))))
 
-; Proposals::fits, or Proposals::propose for a primary's own block, here and in the next two.
+; Proposals::fits, or Proposals::propose for a primary's own block, here and in the next.
 (premise N3-parent ((h Event))
   (=> (and (head h) (by-proposal h))
       (exists ((p Event)) (and (head p) (own-earlier p h) (same-view p h) (child (block h) (block p))))))
@@ -132,10 +187,9 @@
 (premise N3-version ((h Event) (parent Block))
   (=> (and (head h) (by-proposal h) (child (block h) parent) (fast-version parent)) (fast-version (block h))))
 
-; The block W heights below may have been committed in any view, including a later one.
-(premise N3-window ((h Event))
-  (=> (and (head h) (by-proposal h) (> (level h) W))
-      (exists ((l Event)) (and (learn l) (own-earlier l h) (<= (level h) (+ (level l) W))))))
+; check_certificate: condition 1 of cert_ok.
+(premise cert-epoch ((p Event))
+  (=> (certificate p) (past-genesis (block p))))
 
 ; check_certificate: conditions 3 and 4 of cert_ok.
 (premise cert-path ((p Event) (m Event))
@@ -152,7 +206,7 @@
       (exists ((p Event)) (and (certificate p) (before p m) (same-view p m) (= (block p) (lock m))))))
 
 ; Voter::learn_unanimous_commit, here and in the next two.
-(premise N6-all-vote ((k Event) (i Index))
+(premise N6-all-vote ((k Event) (i Id))
   (=> (and (commit k) (fast k) (correct i))
       (exists ((m Event)) (and (vote m) (= (replica m) i) (before m k) (same-view m k) (extends (block m) (block k))))))
 
@@ -190,7 +244,7 @@
 (define-fun enough-support ((e Event) (b Block)) Bool (>= (+ (size (supporters e b)) fb) (size (senders e))))
 
 ; raise_base, here and in the next two.
-(premise V4-count ((e Event) (b Block) (i Index))
+(premise V4-count ((e Event) (b Block) (i Id))
   (=> (and (enter e) (correct i))
       (= (in i (supporters e b)) (exists ((r Event)) (and (cites e r) (= (replica r) i) (counts-for e r b))))))
 
@@ -214,7 +268,7 @@
 
 ; ---- The crash fault model
 
-(assuming (not byzantine))
+(assuming (and one-start (not byzantine)))
 
 ; Conductor::try_new_view: a view has one NEW-VIEW, even if its primary restarts.
 (premise D3-one-base ((a Event) (b Event))
@@ -224,10 +278,16 @@
 (premise D3-one-chain ((a Event) (b Event))
   (=> (and (propose a) (propose b) (same-view a b)) (one-chain (block a) (block b))))
 
-; Conductor::propose.
+; Conductor::propose, here and in the next.
 (premise N2-extends-base ((p Event))
-  (=> (and (propose p) (> (view p) 0))
-      (exists ((e Event)) (and (enter e) (own-earlier e p) (same-view e p) (extends (block p) (block e))))))
+  (=> (propose p)
+      (ite (= (view p) 0) (extends (block p) genesis)
+           (exists ((e Event)) (and (enter e) (own-earlier e p) (same-view e p) (extends (block p) (block e)))))))
+
+(premise N2-parent ((p Event))
+  (=> (propose p)
+      (or (child (block p) genesis)
+          (exists ((e Event)) (and (or (enter e) (propose e)) (before e p) (child (block p) (block e)))))))
 
 ; Voter::accept, Voter::accept_base, Voter::follow_commit: a head is the base or a proposal of its view.
 (premise crash-head-origin ((h Event))
@@ -241,9 +301,11 @@
       (or (has-genesis-lock r)
           (exists ((h Event)) (and (adopts h) (own-earlier h r) (= (view h) (lock-view r)) (= (block h) (lock r)))))))
 
-; select_base: the highest lock is one of those reported.
+; select_base: the highest lock is one of those reported, and the base is not raised above it.
 (premise crash-lock-reported ((e Event))
-  (=> (enter e) (exists ((r Event)) (and (cites e r) (= (lock-view r) (lock-view e)) (= (lock r) (lock e))))))
+  (=> (enter e)
+      (and (extends (lock e) (block e))
+           (exists ((r Event)) (and (cites e r) (= (lock-view r) (lock-view e)) (= (lock r) (lock e)))))))
 
 ; Conductor::committed_to_tell: the block is committed, and on the chain of the primary's own view (8c).
 (premise crash-announce ((a Event))

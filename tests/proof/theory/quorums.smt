@@ -1,17 +1,23 @@
-; Quorum sizes, and what follows from them about sets of replicas. Replicas are numbered from 0 to n-1.
+; Quorum sizes, and what follows from them about the members of one epoch. A replica has the same ID in all epochs.
 
-(define-sort Index () Int)
+(define-sort Epoch () Int)
+(define-sort Id () Int)
 (declare-sort Group 0)
 (declare-fun byzantine () Bool)  ; the fault model; false is the crash model
-(declare-fun n () Int)
-(declare-fun faulty () Group)  ; the Byzantine replicas; a replica that crashes and restarts is correct
-(declare-fun in (Index Group) Bool)
-(declare-fun count (Group Index) Int)  ; the number of members below an index
-(define-fun size ((s Group)) Int (count s n))
-(define correct ((i Index)) (and (<= 0 i) (< i n) (not (in i faulty))))
+(declare-per-epoch members () Group)
+(declare-per-epoch unused-id () Id)  ; the members have lower IDs
+; The Byzantine replicas, and those whose key for this epoch ever leaks, even after their removal. A replica that
+; crashes and restarts is correct.
+(declare-per-epoch faulty () Group)
+(declare-fun in (Id Group) Bool)
+(declare-per-epoch count (Group Id) Int)  ; the number of the epoch's members that are in the group and below an ID
+(define-fun size ((s Group)) Int (count s unused-id))
+(define-fun n () Int (size members))
+(define correct ((i Id)) (and (<= 0 i) (< i unused-id) (in i members) (not (in i faulty))))
 
-(axiom counting ((s Group) (k Index))
-  (= (count s k) (ite (<= k 0) 0 (+ (count s (- k 1)) (ite (in (- k 1) s) 1 0)))))
+(axiom counting ((s Group) (k Id))
+  (= (count s k)
+     (ite (<= k 0) 0 (+ (count s (- k 1)) (ite (and (in (- k 1) s) (in (- k 1) members)) 1 0)))))
 
 (quote "consensus/quorum.h"
   "quorum.f = model == FaultModel::byzantine ? (n - 1) / 3 : (n - 1) / 2;
@@ -30,28 +36,28 @@
 (lemma quorum-arithmetic ()
   (=> (>= n 1) (and (> (- (* 2 q) n) fb) (<= q (- n f)) (> (- q fb) fb) (> w fb) (<= w q))))
 
-(lemma count-of-overlap ((a Group) (b Group) (k Index))
-  (=> (and (<= 0 k n) (> (+ (count a k) (count b k)) (+ k (count faulty k))))
-      (exists ((i Index)) (and (correct i) (in i a) (in i b))))
+(lemma count-of-overlap ((a Group) (b Group) (k Id))
+  (=> (and (<= k unused-id) (> (+ (count a k) (count b k)) (+ (count members k) (count faulty k))))
+      (exists ((i Id)) (and (correct i) (in i a) (in i b))))
   :induction k :using (counting correct))
 
-(lemma count-of-difference ((a Group) (b Group) (k Index))
-  (=> (and (<= 0 k n) (> (count a k) (+ (count b k) (count faulty k))))
-      (exists ((i Index)) (and (correct i) (in i a) (not (in i b)))))
+(lemma count-of-difference ((a Group) (b Group) (k Id))
+  (=> (and (<= k unused-id) (> (count a k) (+ (count b k) (count faulty k))))
+      (exists ((i Id)) (and (correct i) (in i a) (not (in i b)))))
   :induction k :using (counting correct))
 
-(lemma count-of-correct ((a Group) (k Index))
-  (=> (and (<= 0 k n) (> (count a k) (count faulty k))) (exists ((i Index)) (and (correct i) (in i a))))
+(lemma count-of-correct ((a Group) (k Id))
+  (=> (and (<= k unused-id) (> (count a k) (count faulty k))) (exists ((i Id)) (and (correct i) (in i a))))
   :induction k :using (counting correct))
 
 (lemma quorums-intersect ((a Group) (b Group))
-  (=> (and (>= (size a) q) (>= (size b) q)) (exists ((i Index)) (and (correct i) (in i a) (in i b))))
+  (=> (and (>= (size a) q) (>= (size b) q)) (exists ((i Id)) (and (correct i) (in i a) (in i b))))
   :using (count-of-overlap fault-bound quorum-arithmetic))
 
 (lemma w-include-a-correct-replica ((a Group))
-  (=> (>= (size a) w) (exists ((i Index)) (and (correct i) (in i a))))
+  (=> (>= (size a) w) (exists ((i Id)) (and (correct i) (in i a))))
   :using (count-of-correct fault-bound))
 
 (lemma correct-are-all-but-fb ((a Group) (b Group))
-  (=> (< (+ (size b) fb) (size a)) (exists ((i Index)) (and (correct i) (in i a) (not (in i b)))))
+  (=> (< (+ (size b) fb) (size a)) (exists ((i Id)) (and (correct i) (in i a) (not (in i b)))))
   :using (count-of-difference fault-bound))

@@ -1,6 +1,8 @@
 ; Every quorum of read responses has a target at or above each earlier commit k. A single voter's response does not
 ; suffice, because a late NEW-VIEW can lower its target. By then, however, a quorum has locked the block of k.
 
+(assuming sound)
+
 ; The quorum of the commit c has locked the block of k, or descendants of it.
 (define anchors ((c Event) (k Event))
   (and (commit c) (commit k) (>= (view c) (view k))
@@ -19,7 +21,7 @@
   (=> (and (commit k) (not (and byzantine (fast k)))) (anchors k k))
   :using (anchors N6-votes-cover))
 
-(assuming byzantine)
+(assuming (and sound byzantine))
 
 (lemma later-commit-anchors ((c Event) (k Event))
   (=> (and (commit c) (commit k) (< (view k) (view c))) (anchors c k))
@@ -34,22 +36,23 @@
   (and (response r) (correct (replica r)) (commit k) (fast k) (before k r)))
 
 (lemma overtaken-is-anchored ((r Event) (k Event))
-  (=> (and (responds-after-fast r k) (same-view r k) (overtaken r)) (anchored-before k r))
+  (=> (and (responds-after-fast r k) (same-view r k) (past-genesis (block k)) (overtaken r)) (anchored-before k r))
   :using (overtaken learned-was-committed N6-all-vote higher-commit-anchors tree))
 
 (lemma fast-vote-version ((m Event) (k Event))
-  (=> (and (commit k) (fast k) (vote m) (extends (block m) (block k))) (fast-version (block m)))
+  (=> (and (commit k) (fast k) (vote m) (extends (block m) (block k)) (past-genesis (block k)))
+      (fast-version (block m)))
   :using (correct-sender N6-version N4-vote-for-head versions-rise tree))
 
 (lemma target-in-same-view ((r Event) (k Event))
   (=> (and (responds-after-fast r k) (<= (view r) (view k))) (or (>= (target r) (level k)) (anchored-before k r)))
-  :using (N6-all-vote R2-view R2-vote fast-vote-version overtaken-is-anchored tree))
+  :using (N6-all-vote R2-view R2-vote G7-target fast-vote-version overtaken-is-anchored tree))
 
 (lemma target-in-later-view ((r Event) (k Event))
   (=> (and (responds-after-fast r k) (> (view r) (view k))) (or (>= (target r) (level k)) (anchored-before k r)))
   :using (R2-base only-late-events-drop drops always-safe late later-commit-anchors naturals tree))
 
-(assuming true)
+(assuming sound)
 
 (lemma low-target-is-anchored ((r Event) (k Event))
   (=> (and (response r) (correct (replica r)) (commit k) (before k r) (< (target r) (level k))) (anchored-before k r))
@@ -58,22 +61,14 @@
 (lemma anchored-quorum ((d Event) (x Event) (c Event) (k Event))
   (=> (and (read d) (cites-first d x) (commit c) (anchors c k) (before c x))
       (exists ((r Event)) (and (cites d r) (>= (target r) (level k)))))
-  :using (cites-first common-sender R1-fresh-responses anchored-target))
+  :using (cites-first common-sender R1-fresh-responses G12-same-epoch anchored-target))
 
 (lemma quorum-covers-commit ((d Event) (k Event))
   (=> (and (read d) (commit k) (< (time k) (began d)))
       (exists ((r Event)) (and (cites d r) (>= (target r) (level k)))))
-  :using (correct-sender first-message cites-first R1-fresh-responses low-target-is-anchored anchored-quorum anchors))
+  :using (correct-sender first-message cites-first R1-fresh-responses G12-same-epoch low-target-is-anchored anchored-quorum anchors))
 
 (lemma result-covers-commit ((d Event) (k Event))
   (=> (and (read d) (commit k) (< (time k) (began d)))
       (exists ((r Event)) (and (response r) (returns d r) (>= (level r) (level k)))))
-  :using (quorum-covers-commit R3-accept R1-fresh-responses R2-wait w-include-a-correct-replica))
-
-(lemma state-contains-commit ((r Event) (k Event))
-  (=> (and (response r) (commit k) (>= (level r) (level k))) (extends (block r) (block k)))
-  :using (N7-committed-state learned-was-committed byzantine-commits-agree crash-commits-agree tree))
-
-(lemma write-was-committed ((a Event))
-  (=> (write a) (exists ((k Event)) (and (commit k) (before k a) (extends (block k) (block a)))))
-  :using (P2-replies w-include-a-correct-replica learned-was-committed tree))
+  :using (quorum-covers-commit R3-accept R1-fresh-responses G12-same-epoch R2-wait w-include-a-correct-replica))

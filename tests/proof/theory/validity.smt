@@ -1,17 +1,22 @@
 ; Where blocks come from: votes committed every learned block, and a correct replica checked every adopted one.
 
+(assuming sound)
+
 (lemma learned-from-earlier ((l Event))
-  (=> (learn l) (exists ((k Event)) (and (or (commit k) (learn k)) (before k l) (extends (block k) (block l)))))
+  (=> (and (learn l) (not (extends genesis (block l))))
+      (exists ((k Event)) (and (or (commit k) (learn k)) (before k l) (extends (block k) (block l)))))
   :using (N10-commit-origin announced-height-names-block))
 
 (lemma learned-was-committed ((l Event))
-  (=> (learn l) (exists ((k Event)) (and (commit k) (before k l) (extends (block k) (block l)))))
+  (=> (and (learn l) (not (extends genesis (block l))))
+      (exists ((k Event)) (and (commit k) (before k l) (extends (block k) (block l)))))
   :induction (time l) :using (learned-from-earlier naturals tree))
 
-(assuming byzantine)
+(assuming (and sound byzantine))
 
 (lemma learned-was-head ((l Event))
-  (=> (learn l) (exists ((h Event)) (and (head h) (before h l) (extends (block h) (block l)))))
+  (=> (and (learn l) (past-genesis (block l)))
+      (exists ((h Event)) (and (head h) (before h l) (extends (block h) (block l)))))
   :using (learned-was-committed commit-was-head tree))
 
 (lemma certified-was-head ((p Event))
@@ -29,18 +34,18 @@
   :using (raised-base-was-reported V5-reports V2-reports-head V5-certificate V5-lock-view certified-was-head))
 
 (lemma head-inherits ((h Event) (b Block))
-  (=> (and (head h) (extends (block h) b) (distinct b genesis))
+  (=> (and (head h) (extends (block h) b) (past-genesis b))
       (or (and (by-proposal h) (= (block h) b))
           (exists ((p Event)) (and (head p) (before p h) (extends (block p) b)))))
   :using (V5-head-origin N3-parent child base-was-head learned-was-head tree))
 
 (lemma validity ((h Event) (b Block))
-  (=> (and (head h) (extends (block h) b) (distinct b genesis))
+  (=> (and (head h) (extends (block h) b) (past-genesis b))
       (exists ((p Event)) (and (head p) (by-proposal p) (= (block p) b) (not (before h p)))))
   :induction (time h) :using (head-inherits naturals))
 
 (lemma learned-was-accepted ((l Event))
-  (=> (and (learn l) (distinct (block l) genesis))
+  (=> (and (learn l) (past-genesis (block l)))
       (exists ((p Event)) (and (head p) (before p l) (= (block p) (block l)) (= (view p) (proposed-in (block l))))))
   :using (learned-was-head validity N3-view))
 
@@ -54,20 +59,29 @@
       (exists ((p Event)) (and (adopts p) (before p h) (same-view p h) (extends (block h) (block p)))))
   :using (head-repeats N3-parent child tree))
 
+(lemma base-extends-genesis ((e Event))
+  (=> (and (enter e) (distinct (lock e) genesis))
+      (exists ((h Event)) (and (head h) (before h e) (extends (block h) (lock e)) (past-genesis (lock e)))))
+  :using (V5-certificate certified-was-head cert-epoch))
+
+(lemma byzantine-extends-genesis ((h Event))
+  (=> (adopts h) (extends (block h) genesis))
+  :induction (time h) :using (head-repeats base-extends-genesis V4-base-extends-lock N3-parent child naturals tree))
+
 (lemma no-block-of-later-view ((h Event) (b Block))
-  (=> (and (adopts h) (extends (block h) b) (distinct b genesis)) (<= (proposed-in b) (view h)))
+  (=> (and (adopts h) (extends (block h) b) (past-genesis b)) (<= (proposed-in b) (view h)))
   :induction (time h) :using (head-repeats base-was-head N3-parent N3-view child naturals tree))
 
 (lemma version-of-parent ((h Event) (b Block))
-  (=> (and (head h) (extends (block h) b) (distinct b genesis))
+  (=> (and (head h) (extends (block h) b) (past-genesis b))
       (exists ((a Block)) (and (child b a) (=> (fast-version a) (fast-version b)))))
   :using (validity N3-parent N3-version))
 
 (lemma versions-rise ((h Event) (a Block) (b Block))
-  (=> (and (head h) (extends (block h) b) (extends b a) (fast-version a)) (fast-version b))
+  (=> (and (head h) (extends (block h) b) (extends b a) (past-genesis a) (fast-version a)) (fast-version b))
   :induction (height b) :using (version-of-parent child tree))
 
 (lemma head-near-commit ((h Event))
-  (=> (and (head h) (> (level h) W))
+  (=> (and (head h) (> (level h) (+ (height genesis) W)))
       (exists ((c Event)) (and (commit c) (before c h) (<= (level h) (+ (level c) W)))))
   :using (validity N3-window learned-was-committed window tree))

@@ -33,16 +33,26 @@ class SimProofAssumptionChecker : public testing::Test {
         EXPECT_EQ(std::exchange(broken_, {}), std::set{premise});
     }
 
-    BlockRef block(const BlockRef& parent, std::uint64_t view = 0, std::uint8_t version = 2) {
+    BlockRef block(const BlockRef& parent, std::uint64_t view = 0, std::uint8_t version = 2, std::uint8_t flags = 0) {
         auto made = std::make_shared<consensus::Block>();
         made->header.view = View(view);
         made->header.height = parent.height.next();
         made->header.parent = parent.id;
         made->header.hlc = consensus::Hlc(blocks_.size());
         made->header.execution_rules = version;
+        made->header.flags = flags;
         made->id = consensus::header_id({}, made->header);
         history_.headers.emplace(made->id, made->header);
         return blocks_.emplace(made->ref(), made).first->first;
+    }
+    BlockRef last_block(const BlockRef& parent) { return block(parent, 0, 2, consensus::flag_last); }
+    // Adds an epoch with the same members, and returns its first view.
+    std::uint64_t add_epoch(const BlockRef& genesis) {
+        history_.epochs.push_back({history_.epochs[0].quorum, 2, genesis, {0, 1, 2, 3}});
+        return consensus::first_view_of(consensus::Epoch(1)).value;
+    }
+    void hand_over(const BlockRef& last, const std::optional<Certificate>& proof) {
+        voting_.handover(0, false, {}, {blocks_.at(last)->header, {}, proof});
     }
     static Lock lock(const BlockRef& at, std::uint64_t view = 0) { return {LockView(View(view)), at}; }
     static consensus::VotingState head(const BlockRef& at, std::uint64_t view = 0) {
@@ -301,6 +311,78 @@ TEST_F(SimProofAssumptionChecker, detects_a_client_that_accepts_a_result_without
     reads_.received(0, {}, ReplicaIndex(3), reply(0, 0));
     accept_read();
     expect_breach("R1-fresh-responses", [&] { reads_.read_accepted(0, {}, {}, 11, two); });
+}
+
+TEST_F(SimProofAssumptionChecker, detects_a_block_beyond_the_end_of_its_epoch_or_a_misplaced_last_block) {
+    commit(a_);
+    expect_breach("G5-last-flag", [&] { accept(0, last_block(a_)); });
+    voting_.decided({}, a_.height);
+    expect_breach("G5-last-flag", [&] { accept(1, last_block(a_)); });
+    commit(b_);
+    const BlockRef last = last_block(b_);
+    commit(last);
+    voting_.decided({}, b_.height);  // The state still holds the decision.
+    expect_breach("G5-end", [&] { accept(0, block(last)); });
+}
+
+TEST_F(SimProofAssumptionChecker, detects_an_epoch_change_certificate_without_a_committed_last_block) {
+    commit(a_);
+    voting_.decided({}, a_.height);
+    const Certificate of_b = commit(b_);
+    const BlockRef last = last_block(b_);
+    expect_breach("G6-last", [&] { hand_over(b_, of_b); });
+    expect_breach("G6-committed", [&] { hand_over(last, of_b); });
+    expect_breach("N6-locked", [&] {
+        hand_over(last, Certificate{{}, {}, blocks_.at(last)->header, {}, prepare(last).votes});
+    });
+    hand_over(last, commit(last));
+    history_.byzantine = false;
+    hand_over(last, {});
+    expect_breach("G6-committed", [&] { hand_over(last_block(b_), {}); });
+}
+
+TEST_F(SimProofAssumptionChecker, detects_votes_that_were_forged_after_their_epoch_ended) {
+    Certificate forged = commit(a_);
+    history_.epochs[0].has_ended = true;
+    forged.votes[0].prep = b_;
+    expect_breach("G10-old-keys", [&] { voting_.durable(0, {consensus::CommitRecord{a_, forged}}); });
+}
+
+TEST_F(SimProofAssumptionChecker, detects_a_commit_in_an_epoch_that_has_no_certificate) {
+    const std::uint64_t view = add_epoch(genesis_);
+    const BlockRef first = block(genesis_, view);
+    store(prepare(first, all_, view));
+    for (const std::uint16_t host : all_) {
+        vote(host, first, first, view);
+    }
+    expect_breach("G7-entry", [&] { learn(first); });
+}
+
+TEST_F(SimProofAssumptionChecker, detects_a_prepare_certificate_for_a_block_of_the_previous_epoch) {
+    commit(a_);
+    const std::uint64_t view = add_epoch(a_);
+    Certificate certificate = prepare(block(a_, view), all_, view);
+    certificate.target = blocks_.at(a_)->header;
+    expect_breach("cert-epoch", [&] { store(certificate); });
+}
+
+TEST_F(SimProofAssumptionChecker, detects_a_proposal_on_a_parent_that_was_never_proposed_in_crash_mode) {
+    history_.byzantine = false;
+    expect_breach("N2-parent", [&] { propose(0, b_); });
+}
+
+TEST_F(SimProofAssumptionChecker, detects_a_read_that_is_served_outside_of_its_epoch) {
+    for (const BlockRef& each : {a_, b_, c_}) {
+        commit(each);
+    }
+    voting_.decided({}, a_.height);
+    const View next(add_epoch(c_));
+    reads_.requested(0, {}, 0);
+    reads_.responded(0, View(0), 0, reply(2, 2));
+    expect_breach("G12-not-over", [&] { reads_.responded(0, View(0), 0, reply(3, 3)); });
+    expect_breach("G12-same-epoch", [&] { reads_.responded(0, next, 0, reply(3, 3)); });
+    reads_.target(0, next, c_.height);
+    expect_breach("G7-target", [&] { reads_.target(0, next, b_.height); });
 }
 
 TEST(SimProofAssumptionCheckerRun, disabling_a_protocol_rule_is_reported_as_a_violated_assumption_of_the_safety_proof) {
