@@ -22,7 +22,7 @@ loyal_library(loyal_sim
             swarm.cpp view_change_checker.cpp witness.cpp world.cpp world_checks.cpp world_cues.cpp world_epochs.cpp
             world_faults.cpp world_messages.cpp world_premises.cpp
             premises/base_choice.cpp premises/epoch_premises.cpp premises/history.cpp premises/read_premises.cpp
-            premises/voting_premises.cpp
+            premises/recovery_premises.cpp premises/voting_premises.cpp
             rounds/forger.cpp rounds/guide.cpp rounds/rounds.cpp
             rules/rule_search.cpp rules/rule_table.cpp
     PUBLIC loyal_reference_model loyal_node loyal_faults loyal_client loyal_kvstore loyal_consensus loyal_wire

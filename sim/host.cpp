@@ -124,6 +124,7 @@ void Host::lose_disk(DiskPart part, const std::optional<crypto::Digest>& new_dir
     if (part != DiskPart::state) {
         new_directory ? record.signatures.disk_rolled_back({}) : record.signatures.disk_lost();
         record.epochs.votes_lost();
+        world_.recovery_premises_.lost_votes(number);
     }
     if (part == DiskPart::all) {
         directory = new_directory.value_or(crypto::Digest());
@@ -231,8 +232,10 @@ void Host::on_root(Index /*replica*/, const consensus::StateRoot& root) {
     world_.on_root(*this, root);
 }
 
-void Host::on_installed(Index /*replica*/, const consensus::Recovered& recovered) {
+void Host::on_installed(Index /*replica*/, const consensus::FetchState& fetched,
+                        const consensus::Recovered& recovered) {
     world_.on_installed(*this, recovered);
+    world_.premises_at_install(*this, fetched);
     world_.premises_at_start(*this, recovered);
 }
 

@@ -141,7 +141,8 @@ class Host final : private ReplicaWorld {
     void on_crashed(Index replica) override;
     void on_ended_itself(Index replica) override;
     void on_root(Index replica, const consensus::StateRoot& root) override;
-    void on_installed(Index replica, const consensus::Recovered& recovered) override;
+    void on_installed(Index replica, const consensus::FetchState& fetched,
+                      const consensus::Recovered& recovered) override;
     void on_dropped(Index by, Index peer, const std::string& why) override;
     void on_step(Index replica, const consensus::CoreState& status) override;
     void on_accused(Index by, const consensus::Accuse& evidence) override;

@@ -55,7 +55,8 @@ class ReplicaWorld : public replica::ProposalQueues {
     virtual void on_root(consensus::ReplicaIndex replica, const consensus::StateRoot& root) = 0;
     // Called when the replica has replaced its state, either by state transfer or by rebuilding the initial state.
     // Consensus restarts from the position in `recovered`.
-    virtual void on_installed(consensus::ReplicaIndex replica, const consensus::Recovered& recovered) = 0;
+    virtual void on_installed(consensus::ReplicaIndex replica, const consensus::FetchState& fetched,
+                              const consensus::Recovered& recovered) = 0;
     // Called when the replica `by` stops fetching state from `peer` during a state transfer.
     virtual void on_dropped(consensus::ReplicaIndex by, consensus::ReplicaIndex peer, const std::string& why) = 0;
     virtual void on_step(consensus::ReplicaIndex replica, const consensus::CoreState& status) = 0;

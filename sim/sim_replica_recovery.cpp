@@ -318,6 +318,7 @@ void SimReplica::install(replica::StateRebuilt state) {
     stop_executor();
     requests_.clear();
     ++installs_;
+    const consensus::FetchState fetched = state.from;
     const auto recovered = replica::StateRecovery::install(std::move(state), state_, *log_, *this, this);
     if (dying_) {
         return;
@@ -328,7 +329,7 @@ void SimReplica::install(replica::StateRebuilt state) {
     }
     adopt_state();
     background_soon();
-    context_.world.on_installed(id_, *recovered);
+    context_.world.on_installed(id_, fetched, *recovered);
     node_->restart(*recovered, *evidence);
 }
 

@@ -29,6 +29,7 @@
 #include "sim/host.h"
 #include "sim/latency_checker.h"
 #include "sim/premises/read_premises.h"
+#include "sim/premises/recovery_premises.h"
 #include "sim/premises/voting_premises.h"
 #include "sim/view_change_checker.h"
 #include "sim/witness.h"
@@ -288,6 +289,8 @@ class World final : private ClientWorld {
     void record_epochs();
     void on_breach(std::string_view premise, const premises::Event& event);
     void premises_at_start(const Host& host, const consensus::Recovered& recovered);
+    void premises_at_install(const Host& host, const consensus::FetchState& fetched);
+    void observe_amnesia(const Host& host, const consensus::CoreState& status);
     void premises_at_step(const Host& host, const consensus::CoreState& status);
     void premises_at_send(const Host& host, const consensus::PeerMessage& message);
     void premises_at_execution(const Host& host, const consensus::Block& block, const kvstore::ExecutedBlock& result);
@@ -392,6 +395,7 @@ class World final : private ClientWorld {
     premises::History history_ = empty_history();
     premises::VotingPremises voting_premises_{history_};
     premises::ReadPremises read_premises_{history_};
+    premises::RecoveryPremises recovery_premises_{history_};
     consensus::Height served_certificate_;  // The highest block whose commit certificate was in a fetch response.
     ChainChecker chain_;
     ChangeLedger changes_;

@@ -192,6 +192,7 @@ void World::on_root(Host& host, const consensus::StateRoot& root) {
                               host.number, root.height.value));
     }
     report(validity_.root_computed(root));
+    voting_premises_.computed(root);
 }
 
 void World::on_installed(Host& host, const consensus::Recovered& recovered) {

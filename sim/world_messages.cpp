@@ -482,7 +482,9 @@ void World::client_send(const Host& from, replica::LinkId link, const wire::Repl
     }
     const std::size_t client = ends->second.first;
     if (const auto* reply = std::get_if<wire::ReadReply>(&message); reply != nullptr && from.is_correct()) {
-        read_premises_.responded(from.number, from.process.node().core_state().entered, client, *reply);
+        const consensus::CoreState status = from.process.node().core_state();
+        observe_amnesia(from, status);
+        read_premises_.responded(from.number, status.entered, client, *reply);
     }
     if (drops_response && drops_response(from, client, message)) {
         return;

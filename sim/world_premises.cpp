@@ -44,14 +44,16 @@ void World::on_breach(std::string_view premise, const premises::Event& event) {
         return;
     }
     // A replica whose disk was rolled back cannot honor the events that it has forgotten, until it notices.
-    constexpr std::array<std::string_view, 5> about_the_past = {"R2-view", "R2-lock", "R2-vote", "D3-one-base",
-                                                                "D3-one-chain"};
+    constexpr std::array<std::string_view, 9> about_the_past = {"A3-recent",   "A5-resume", "A5-keeps-lock",
+                                                                "R2-view",     "R2-lock",   "R2-vote",
+                                                                "D3-one-base", "A2-silent", "D3-one-chain"};
     if ((contradicts || std::ranges::count(about_the_past, premise) > 0) &&
         (hosts_[event.actor].record.put_back || hosts_[event.actor].record.unaware)) {
         return;
     }
     // A replica whose state was silently changed counts as faulty for what it derives from that state.
-    constexpr std::array<std::string_view, 3> about_the_state = {"G5-end", "G5-last-flag", "G12-not-over"};
+    constexpr std::array<std::string_view, 4> about_the_state = {"G5-end", "G5-last-flag", "G12-not-over",
+                                                                 "S4-own-root"};
     if (std::ranges::count(about_the_state, premise) > 0 && hosts_[event.actor].record.ever_deceived) {
         return;
     }
@@ -65,9 +67,20 @@ void World::on_breach(std::string_view premise, const premises::Event& event) {
 
 void World::premises_at_start(const Host& host, const consensus::Recovered& recovered) {
     if (host.is_correct()) {
+        recovery_premises_.started(host.number);
         voting_premises_.learn(host.number, recovered.committed);
         voting_premises_.learn(host.number, {recovered.executed, recovered.executed_id});
     }
+}
+
+void World::premises_at_install(const Host& host, const consensus::FetchState& fetched) {
+    if (host.is_correct()) {
+        voting_premises_.install(host.number, fetched);
+    }
+}
+
+void World::observe_amnesia(const Host& host, const consensus::CoreState& status) {
+    recovery_premises_.observe(host.number, status.amnesiac, status.promised, status.lock);
 }
 
 void World::premises_at_step(const Host& host, const consensus::CoreState& status) {
@@ -75,6 +88,7 @@ void World::premises_at_step(const Host& host, const consensus::CoreState& statu
         return;
     }
     voting_premises_.learn(host.number, status.committed);
+    observe_amnesia(host, status);
     const replica::Node& node = host.process.node();
     if (host.is_member() && node.core().serving() && !node.state().checking_epoch_entry) {
         const consensus::ReadTarget target = node.core().read_target();
@@ -88,6 +102,14 @@ void World::premises_at_send(const Host& host, const consensus::PeerMessage& mes
         std::holds_alternative<consensus::Heartbeat>(message) || std::holds_alternative<consensus::Propose>(message);
     if (may_announce && !history_.byzantine && host.is_correct()) {
         voting_premises_.learn(host.number, host.process.node().core_state().committed);
+    }
+    if (const auto* request = std::get_if<consensus::Recover>(&message); request != nullptr && host.is_correct()) {
+        recovery_premises_.requested(host.number, *request);
+    }
+    // Likewise, a replica can complete its recovery and respond to another amnesiac within one step.
+    if (const auto* response = std::get_if<consensus::RecoverAck>(&message); response != nullptr && host.is_correct()) {
+        observe_amnesia(host, host.process.node().core_state());
+        recovery_premises_.responded(host.number, *response);
     }
     voting_premises_.sent(host.number, message);
 }

@@ -81,6 +81,20 @@ struct EpochHistory {
     }
 };
 
+struct PrimaryChain {  // A view of the crash model.
+    std::set<BlockRef> bases, proposals;
+    std::optional<BlockRef> top;  // The highest proposal.
+};
+
+// What a replica has done since it last lost its votes.
+struct Life {
+    std::size_t losses = 0;
+    std::set<consensus::Epoch> forgotten = {};  // The epochs in which it had signed something before.
+    std::set<consensus::Epoch> signed_in = {};
+    std::map<consensus::Epoch, View> reported = {};    // The highest view of a report.
+    std::map<consensus::Epoch, View> recoveries = {};  // The view of the lock with which it recovered.
+};
+
 struct History {
     consensus::ClusterContext context;
     bool byzantine = true;  // The fault model.
@@ -92,6 +106,8 @@ struct History {
     Headers headers = {};
     std::set<BlockRef> committed = {};           // The blocks that any correct replica has learned.
     std::map<std::size_t, Height> learned = {};  // The highest block that each host has learned.
+    std::map<View, PrimaryChain> chains = {};
+    std::map<std::size_t, Life> lives = {};  // By host number.
 
     [[nodiscard]] EpochHistory& epoch_of(View view) { return epochs.at(consensus::epoch_of(view).value); }
     [[nodiscard]] ReplicaInEpoch& replica(std::size_t host, View view) { return epoch_of(view).replicas[host]; }

@@ -4,6 +4,7 @@
 #include <bit>
 
 #include "kvstore/operation/long_keys.h"
+#include "sim/premises/recovery_premises.h"
 
 namespace loyal::sim::premises {
 
@@ -32,11 +33,16 @@ ReadPremises::Floor ReadPremises::floor_of(std::size_t host, View view) {
     const ReplicaInEpoch& replica = history_.replica(host, view);
     const ReplicaInView& own = replica.in(view);
     const bool is_fast = history_.byzantine && has_fast_version(history_.headers, own.prep);
-    return {view, replica.voted_in > view, own.bases.empty() ? Height() : own.bases.begin()->height, own.com.height,
-            is_fast ? own.prep.height : Height()};
+    return {view,
+            replica.voted_in > view,
+            own.bases.empty() ? Height() : own.bases.begin()->height,
+            own.com.height,
+            is_fast ? own.prep.height : Height(),
+            history_.lives[host].losses};
 }
 
 void ReadPremises::check_target(const Event& event, const Floor& floor) {
+    check_action(history_, event);
     event.require("G7-target", event.height >= history_.epoch_of(event.view).genesis.height);
     event.require("R2-view", !floor.has_later_vote);
     event.require("R2-base", event.height >= floor.base);
@@ -65,8 +71,10 @@ void ReadPremises::responded(std::size_t host, View view, std::size_t client, co
     event.require("G12-not-over", !end || reply.lock < *end);
     event.require("R2-wait", reply.executed >= reply.lock);
     event.require("N7-committed-state", reply.executed <= history_.learned[host]);
-    // After a view change, the response does not show in which view its target was chosen.
-    if (const auto floor = request->floors.find(host); floor != request->floors.end() && floor->second.view == view) {
+    // After a view change, the response does not show in which view its target was chosen. A replica that notices a
+    // rollback still completes the reads whose targets it had chosen before.
+    if (const auto floor = request->floors.find(host); floor != request->floors.end() && floor->second.view == view &&
+                                                       floor->second.losses == history_.lives[host].losses) {
         check_target(event, floor->second);
     }
 }

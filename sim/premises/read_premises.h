@@ -32,6 +32,7 @@ class ReadPremises {
         View view;
         bool has_later_vote = false;
         Height base, lock, fast_vote;
+        std::size_t losses = 0;
     };
     struct Response {
         consensus::Epoch epoch;

@@ -5,6 +5,7 @@
 
 #include "base/overloaded.h"
 #include "sim/premises/base_choice.h"
+#include "sim/premises/recovery_premises.h"
 
 namespace loyal::sim::premises {
 
@@ -75,8 +76,10 @@ void VotingPremises::sent(std::size_t host, const consensus::PeerMessage& messag
                    [&](const Vote& each) { vote(host, each); },
                    [&](const ViewChange& each) { report(host, each); },
                    [&](const consensus::Propose& each) {
+                       const consensus::Header& header = each.block->header;
+                       check_signing(history_, {history_.on_breach, "PROPOSE", host, header.view, header.height});
                        propose(host, *each.block);
-                       announce(host, each.block->header.view, each.committed);
+                       announce(host, header.view, each.committed);
                    },
                    [&](const consensus::Blocks& each) {
                        for (const consensus::BlockPtr& block : each.blocks) {
@@ -126,9 +129,10 @@ bool VotingPremises::trace_head(std::size_t host, View view, const BlockRef& blo
         return block.height > genesis.height && history_.has_learned(host, block) &&
                history_.headers.at(block.id).view == view;
     };
-    const bool has_origin = history_.byzantine
-                                ? own.bases.contains(block) || follows_commit() || trace_proposal(host, view, block)
-                                : chains_[view].bases.contains(block) || chains_[view].proposals.contains(block);
+    const bool has_origin =
+        history_.byzantine
+            ? own.bases.contains(block) || follows_commit() || trace_proposal(host, view, block)
+            : history_.chains[view].bases.contains(block) || history_.chains[view].proposals.contains(block);
     if (has_origin) {
         own.heads.insert(block);
     }
@@ -148,6 +152,9 @@ bool VotingPremises::trace_proposal(std::size_t host, View view, const BlockRef&
     event.require("N3-parent", trace_head(host, view, parent));
     event.require("N3-version", has_fast_version(headers, block) || !has_fast_version(headers, parent));
     check_height(event, header);
+    event.require("S4-own-root", header.checkpoint.value == 0 ||
+                                     (header.checkpoint < header.height &&
+                                      header.checkpoint <= history_.learned[host] && has_true_root(header)));
     return true;
 }
 
@@ -162,6 +169,7 @@ void VotingPremises::vote(std::size_t host, const Vote& message) {
         return;
     }
     const Event event{history_.on_breach, "VOTE", host, view, message.prep.height};
+    check_signing(history_, event);
     event.require("N4-vote-for-head", own.heads.contains(message.prep));
     event.require("N3-one-chain", own.votes.size() == 1 || extends(history_.headers, message.prep, own.prep));
     event.require("V2-promise", view >= replica.promised);
@@ -184,10 +192,11 @@ void VotingPremises::report(std::size_t host, const ViewChange& message) {
     }
     const Lock& lock = message.lock;
     const consensus::Prepared& head = message.last_prep;
+    const Event event{history_.on_breach, "VIEW-CHANGE", host, view, head.block.height};
+    check_report(history_, event, message);
     replica.views[view].reports.push_back({view, lock, head, {}, {}, {}});
     replica.promised = std::max(replica.promised, view);
 
-    const Event event{history_.on_breach, "VIEW-CHANGE", host, view, head.block.height};
     event.require("V2-reports-head", head.view < view && trace_head(host, head.view, head.block));
     if (const auto last = replica.voted_in) {
         const bool covers = head.view == *last && extends(history_.headers, head.block, replica.in(*last).prep);
@@ -237,7 +246,10 @@ void VotingPremises::enter(std::size_t host, const consensus::NewView& message) 
     }
     BaseChoice choice{message.view_changes, message.base, base};
     if (!history_.byzantine) {
-        if (std::set<BlockRef>& bases = chains_[view].bases; bases.insert(base).second) {
+        if (leads(host, view)) {
+            check_signing(history_, event);
+        }
+        if (std::set<BlockRef>& bases = history_.chains[view].bases; bases.insert(base).second) {
             event.require("D3-one-base", bases.size() == 1 && !consensus::opens_epoch(view));
         }
         return check_highest_lock(event, choice, history_.headers);
@@ -338,11 +350,42 @@ void VotingPremises::check_commit_votes(const Event& event, const BlockRef& bloc
     }
 }
 
+// ---- State transfer
+
+bool VotingPremises::has_true_root(const consensus::Header& header) const {
+    const auto root = roots_.find(header.checkpoint);
+    return root == roots_.end() || root->second == header.checkpoint_root;
+}
+
+// The proof of the checkpoint is not visible, so it suffices that any header with its root has enough votes.
+void VotingPremises::install(std::size_t host, const consensus::FetchState& fetched) {
+    if (!history_.byzantine || fetched.checkpoint.height.value == 0) {
+        return;
+    }
+    const BlockRef block{fetched.block.height, consensus::header_id(history_.context, fetched.block)};
+    const auto is_certified = [&](const auto& known) {
+        const consensus::Header& header = known.second;
+        const BlockRef carrier{header.height, known.first};
+        if (consensus::StateRoot{header.checkpoint, header.checkpoint_root} != fetched.checkpoint ||
+            block.height != header.checkpoint || !extends(history_.headers, carrier, block)) {
+            return false;
+        }
+        bool has_votes = consensus::epoch_of(header.view).value < history_.epochs.size();
+        if (has_votes && !history_.committed.contains(carrier)) {
+            const OnBreach lacks_votes = [&](std::string_view, const Event&) { has_votes = false; };
+            check_commit_votes({lacks_votes, "", host, header.view, header.height}, carrier);
+        }
+        return has_votes;
+    };
+    const Event event{history_.on_breach, "state transfer", host, fetched.block.view, block.height};
+    event.require("S6-certified", std::ranges::any_of(history_.headers, is_certified));
+}
+
 // ---- The primary of the crash model
 
 void VotingPremises::propose(std::size_t host, const consensus::Block& block) {
     const View view = block.header.view;
-    if (history_.byzantine || !leads(host, view) || !chains_[view].proposals.insert(block.ref()).second) {
+    if (history_.byzantine || !leads(host, view) || !history_.chains[view].proposals.insert(block.ref()).second) {
         return;
     }
     Headers& headers = history_.headers;
@@ -351,11 +394,11 @@ void VotingPremises::propose(std::size_t host, const consensus::Block& block) {
     const BlockRef& genesis = history_.epoch_of(view).genesis;
     const BlockRef parent{block.header.height.minus(1), block.header.parent};
     const auto parent_header = headers.find(parent.id);
-    event.require("N2-parent", parent == genesis || chains_[view].bases.contains(parent) ||
+    event.require("N2-parent", parent == genesis || history_.chains[view].bases.contains(parent) ||
                                    (parent_header != headers.end() &&
-                                    chains_[parent_header->second.view].proposals.contains(parent)));
+                                    history_.chains[parent_header->second.view].proposals.contains(parent)));
     check_height(event, block.header);
-    std::optional<BlockRef>& top = chains_[view].top;
+    std::optional<BlockRef>& top = history_.chains[view].top;
     if (top && extends(headers, block.ref(), *top)) {
         top = block.ref();
         return;
@@ -376,7 +419,7 @@ void VotingPremises::announce(std::size_t host, View view, Height height) {
         const auto block = ancestor(history_.headers, head, height);
         return block && history_.has_learned(host, *block);
     };
-    const PrimaryChain& chain = chains_[view];
+    const PrimaryChain& chain = history_.chains[view];
     const Event event{history_.on_breach, "announced height", host, view, height};
     event.require("crash-announce", std::any_of(chain.proposals.rbegin(), chain.proposals.rend(), is_committed_below) ||
                                         std::ranges::any_of(chain.bases, is_committed_below));

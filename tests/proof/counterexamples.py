@@ -1,5 +1,6 @@
 """For each premise, an execution that satisfies all other premises and violates a named lemma."""
-from examples import crash, epoch_ended, fast_commit, first_block, second_epoch, slow_commit, votes_at_2w
+from examples import (crash, epoch_ended, fast_commit, first_block, recovered, rotate, second_epoch, slow_commit,
+                      votes_at_2w)
 from execution import Execution
 
 
@@ -54,6 +55,41 @@ def written_in_second_epoch() -> Execution:
     return second_epoch().decide("45", "abc").acknowledge("4", "abc")
 
 
+def commit_in_view_4(run: Execution) -> Execution:
+    """Replicas 0 and 1 commit "ab" in view 4, and replica 1 loses its disk. Replica 2 is still in view 0."""
+    return rotate(run, "01", 3, "a").change_view("01", 4, "a").decide("01", "ab").lose_disk("1")
+
+
+def recover_too_early(run: Execution, responders: str = "02") -> Execution:
+    run.recover("1", responders, 3, "a").learn("1", "a").report("1", 5).report("2", 5)
+    return run.enter("12", 5, "a").decide("21", "ac")
+
+
+def forgotten_jump() -> Execution:
+    """Replica 1 requests view 9 on its own, and the request outlives its disk."""
+    run = first_block().emit("report", "1", view=9)
+    stale = run.events[-1]
+    rotate(run.lose_disk("1").prove_view("02"), "02", 3, "a").recover("1", "02", 3, "a").learn("1", "a")
+    run.change_view("01", 4, "a").decide("01", "ab").emit("report", "2", view=9)
+    return run.enter("12", 9, "a", cites=[stale, run.events[-1]]).decide("12", "ac")
+
+
+def vote_in_forgotten_view() -> Execution:
+    run = slow_commit().accept("2", "b")
+    earlier = run.events[-1]
+    rotate(run.lose_disk("1").prove_view("02"), "02", 3, "a").recover("1", "02", 3, "a").start("1", 0).accept("1", "b")
+    return run.emit("certificate", "1", senders=frozenset({1, 2, 3}), cites=[earlier, run.events[-1]])
+
+
+def voted_in_second_epoch() -> Execution:
+    """Replica 0 helps to commit "abc", loses its disk, and gets responses from the members that were removed."""
+    return second_epoch().decide("04", "abc").lose_disk("0").prove_view("12")
+
+
+def vote_again(run: Execution) -> Execution:
+    return run.start("0", 1).decide("05", "abx")
+
+
 AGREEMENT = {
     "fault-bound": Execution(faulty="23").decide("0", "a").decide("1", "b"),
     "authentic-messages": slow_commit().commit("2", "b", cites=[], senders=frozenset(range(4))),
@@ -83,6 +119,17 @@ AGREEMENT = {
     "N6-lock-near": lose_ab(votes_at_2w().commit("012", "abc", fast=True).learn("1", "abc").accept("1", "abcd")),
     "N6-version": lose_ab(fast_commit(old_version=("a",))),
     "N10-commit-origin": slow_commit().learn("2", "b"),
+    "V1-one-step": forgotten_jump(),
+    "A2-silent": slow_commit().lose_disk("1").decide("12", "b"),
+    "A3-quorum": recover_too_early(commit_in_view_4(first_block()).prove_view("2"), responders="2"),
+    "A3-fresh": recover_too_early(commit_in_view_4(first_block().prove_view("02"))),
+    "A3-recent": recover_too_early(commit_in_view_4(first_block()).prove_view("02", view=0)),
+    "A5-lock": recover_too_early(commit_in_view_4(first_block()).prove_view("02")),
+    "A5-certificate": vote_again(voted_in_second_epoch().recover("0", "12", 3, "a")),
+    "A5-keeps-lock": recovered().start("1", 0).change_view("12", 4, "").decide("12", "b"),
+    "G8-end": vote_again(rotate(voted_in_second_epoch(), "12", 3, "ab").recover("0", "12", 3, "ab")),
+    "S4-own-root": first_block().checkpoint("ab", "z").decide("01", "ab").install("2", "z"),
+    "S6-certified": slow_commit().install("2", "z"),
     "cert-path": (
         slow_commit().accept("2", "b").lock("2", "b", voters="12").change_view("12", 1, "b", lock="b").lock("12", "b")
         .commit("21", "b")),
@@ -139,6 +186,7 @@ COUNTEREXAMPLES: dict[str, tuple[str, Execution]] = {
         "commit-votes-extend",
         Execution().accept("2", "b").accept("01", "a").lock("12", "a", voters="01").commit("12", "a")),
     "N5-certificate": ("later-locks-extend", commit_vote_below_base()),
+    "A5-resume": ("one-chain-per-view", vote_in_forgotten_view()),
     "V5-lock-view": (
         "base-was-head",
         Execution().change_view("12", 1, "").decide("12", "a").enter("0", 1, "a", "12", lock="a", lock_view=1)),

@@ -11,9 +11,10 @@ from statements import Statement, Term, Theory, show
 Function = Callable[..., Any]
 Compiled = Callable[[dict[Term, Any]], Any]
 
-KINDS = "head vote report enter certificate commit learn propose announce response write read handover".split()
+KINDS = """head vote report enter certificate commit learn propose announce new-view recover-ack recover response write
+           read handover""".split()
 FIELDS = """time replica view block lock lock-view head-view by-proposal has-commit fast target began senders
-            matching executed""".split()
+            matching executed lost-at installs""".split()
 OPERATORS: dict[str, Function] = {
     "true": lambda: True, "not": operator.not_, "=": operator.eq, "distinct": operator.ne,
     "<": operator.lt, ">": operator.gt, ">=": operator.ge, "<=": lambda *xs: all(a <= b for a, b in pairwise(xs)),
@@ -45,6 +46,7 @@ class Evaluation:
             "count": lambda epoch, group, k: sum(i < k for i in group & run.at(epoch).members),
             "genesis": run.genesis, "W": lambda epoch: run.at(epoch).window,
             "decides": lambda epoch, b: (epoch, b) in run.decisions, "last": lambda b: b in run.last_blocks,
+            "carries": lambda b, state: (b, state) in run.checkpoints,
             "root": lambda: "", "extends": str.startswith, "height": len,
             "proposed-in": lambda b: run.proposed_in.get(b, 0), "fast-version": lambda b: b not in run.old_version,
             "cites": lambda e, m: m in e.cites, "returns": lambda e, m: m in e.returns, "supporters": run.supporters,

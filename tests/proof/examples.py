@@ -56,8 +56,37 @@ def three_epochs() -> Execution:
 
 def crash_epochs() -> Execution:
     run = crash(window=1).end("a", "ab").decide("01", "a").decide("01", "ab").hand_over("0", "ab")
-    run.next_epoch("234", faulty="").decide("23", "abc").acknowledge("2", "abc").learn("3", "abc")
+    run.next_epoch("234", faulty="").lose_disk("4", epoch=1).prove_view("23").change_view("23", 3, "ab")
+    run.recover("4", "23", 3, "ab").decide("23", "abc").acknowledge("2", "abc").learn("3", "abc")
     return run.respond("23", "abc").read("23")
+
+
+def rotate(run: Execution, who: str, view: int, base: str) -> Execution:
+    """Changes to `view`, in which the replicas vote for the base, and the first of them locks it."""
+    return run.change_view(who, view, base).lock(who[0], base, voters=who)
+
+
+def recovered() -> Execution:
+    """Replica 1 has helped to commit "a", lost its disk, and recovered. Replica 2 has no lock."""
+    return rotate(slow_commit().lose_disk("1").prove_view("02"), "02", 3, "a").recover("1", "02", 3, "a")
+
+
+def two_losses() -> Execution:
+    """Replica 0 loses its disk too, recovers with the help of replica 1, and fetches a checkpoint."""
+    run = rotate(recovered().lose_disk("0").prove_view("12"), "12", 6, "a").recover("0", "12", 6, "a")
+    run.learn("12", "a").checkpoint("ab", "a").decide("12", "ab").learn("2", "ab").acknowledge("1", "ab")
+    return run.install("0", "a").change_view("01", 7, "ab").learn("0", "ab").respond("01", "ab").read("01")
+
+
+def crash_recovery() -> Execution:
+    run = crash().decide("01", "a").acknowledge("0", "a").lose_disk("0").prove_view("12").change_view("12", 4, "a")
+    run.emit("new-view", "1").recover("0", "12", 4, "a").change_view("02", 5, "a").decide("20", "ab")
+    return run.install("0", "ab").respond("02", "ab").read("02")
+
+
+def recovery_in_second_epoch() -> Execution:
+    run = second_epoch().checkpoint("abc", "a").decide("04", "abc").lose_disk("0", epoch=1).prove_view("45")
+    return rotate(run, "45", 3, "abc").install("0", "a").recover("0", "45", 3, "abc").change_view("05", 4, "abc")
 
 
 EXAMPLES: dict[str, tuple[Execution, str]] = {
@@ -80,7 +109,16 @@ EXAMPLES: dict[str, tuple[Execution, str]] = {
              (and (enter e) (vote m) (own-earlier e m) (same-view e m) (not (one-chain (block e) (block m)))))"""),
     "three-epochs": (
         three_epochs(), "(exists ((a Event) (d Event)) (and (at 1 (write a)) (at 2 (read d)) (before a d)))"),
-    "crash-epochs": (crash_epochs(), "(exists ((d Event)) (at 1 (read d)))"),
+    "crash-epochs": (
+        crash_epochs(), "(exists ((c Event) (d Event)) (at 1 (and (recover c) (= (lock c) genesis) (read d))))"),
+    "two-losses": (
+        two_losses(),
+        """(exists ((m Event) (c Event) (d Event) (r Event))
+             (and (recover c) (cites c m) (>= (lost-at m) 0) (read d) (cites d r) (remembers r c)))"""),
+    "crash-recovery": (crash_recovery(), "(exists ((p Event) (m Event)) (and (propose p) (vote m) (two-lives p m)))"),
+    "recovery-in-second-epoch": (
+        recovery_in_second_epoch(),
+        "(exists ((l Event) (c Event)) (at 1 (and (installs l) (learn l) (above genesis (block l)) (recover c))))"),
     "crash-failover": (
         crash().decide("01", "a").accept("0", "ab").change_view("12", 1, "a").decide("12", "ac").acknowledge("1", "ac")
         .emit("announce", "1").learn("2", "ac").respond("12", "ac").read("12"),

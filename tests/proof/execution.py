@@ -20,7 +20,9 @@ class Event:
     lock_view: int
     head_view: int
     executed: str
+    lost_at: int
     by_proposal: bool = False
+    installs: bool = False
     has_commit: bool = False
     fast: bool = False
     target: int = 0
@@ -52,7 +54,8 @@ class Execution:
         self.proposed_in: dict[str, int] = {}
         self.decisions: set[tuple[int, str]] = set()
         self.last_blocks: set[str] = set()
-        self._state: dict[str, dict[str, Any]] = {str(i): dict(executed="") for i in range(10)}
+        self.checkpoints: set[tuple[str, str]] = set()
+        self._state: dict[str, dict[str, Any]] = {str(i): dict(executed="", lost_at=-1) for i in range(10)}
         self.start("".join(str(i) for i in range(n) if str(i) not in faulty), 0)
 
     def at(self, epoch: int) -> Configuration:
@@ -80,9 +83,13 @@ class Execution:
         self.epochs.append(Configuration(_ids(correct + faulty), _ids(faulty), window))
         return self.start(correct, len(self.epochs) - 1).set(correct, executed=self.genesis(len(self.epochs) - 1))
 
+    def _now(self) -> int:
+        """Leaves a gap between events, in which a disk can be lost."""
+        return 2 * len(self.events)
+
     def emit(self, kind: str, who: str, **fields: Any) -> Self:
         for i in who:
-            self.events.append(Event(kind, len(self.events), int(i), **(self._state[i] | fields)))
+            self.events.append(Event(kind, self._now(), int(i), **(self._state[i] | fields)))
         return self
 
     def set(self, who: str, **state: Any) -> Self:
@@ -145,6 +152,11 @@ class Execution:
         return self.commit(who, block, **fields)
 
     def report(self, who: str, view: int, **fields: Any) -> Self:
+        """Also requests the views in between, unless others have done so."""
+        epoch = self._state[who[0]]["epoch"]
+        for step in range(1, view):
+            if len({e.replica for e in self.events if (e.kind, e.epoch) == ("report", epoch) and e.view >= step}) < 2:
+                self.emit("report", who, view=step)
         return self.emit("report", who, view=view, **fields)
 
     def enter(self, who: str, view: int, base: str, reporters: str = "", adopt: bool = True, **fields: Any) -> Self:
@@ -156,6 +168,27 @@ class Execution:
 
     def change_view(self, who: str, view: int, base: str, **fields: Any) -> Self:
         return self.report(who, view).enter(who, view, base, **fields)
+
+    def lose_disk(self, who: str, epoch: int = 0) -> Self:
+        return self.set(who, lost_at=self._now() - 1, executed="").start(who, epoch)
+
+    def prove_view(self, who: str, **fields: Any) -> Self:
+        return self.emit("recover-ack", who, **fields)
+
+    def recover(self, who: str, responders: str, view: int, lock: str) -> Self:
+        """The amnesiac has followed `view` silently up to `lock`, and counts the responders' latest RECOVER-ACK."""
+        self.set(who, view=view, block=lock, head_view=view, lock=lock, lock_view=view)
+        if base := [e for e in self.events if e.kind == "enter" and (e.view, e.block) == (view, lock)]:
+            copied = {name: getattr(base[0], name) for name in ("senders", "cites", "lock", "lock_view")}
+            self.emit("enter", who, **copied).emit("head", who)
+        return self.emit("recover", who, **self._quorum("recover-ack", responders))
+
+    def checkpoint(self, carrier: str, state: str) -> Self:
+        self.checkpoints.add((carrier, state))
+        return self
+
+    def install(self, who: str, state: str) -> Self:
+        return self.emit("learn", who, block=state, installs=True).set(who, executed=state)
 
     def acknowledge(self, who: str, block: str) -> Self:
         return self.emit("write", who[0], block=block, matching=self._group(who))

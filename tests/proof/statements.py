@@ -17,8 +17,8 @@ from pathlib import Path
 from typing import Union
 
 Term = Union[str, tuple["Term", ...]]
-FILES = ("quorums", "history", "premises", "overlap", "crash", "validity", "byzantine", "reads", "ending", "epochs",
-         "theorems")
+FILES = ("quorums", "history", "premises", "recovery", "overlap", "crash", "validity", "byzantine", "reads", "ending",
+         "epochs", "theorems")
 EPOCH: Term = ("E", "Epoch")
 
 

@@ -6,7 +6,7 @@
 (lemma one-chain-per-view ((a Event) (b Event))
   (=> (and (or (certificate a) (commit a)) (or (certificate b) (commit b)) (same-view a b))
       (one-chain (block a) (block b)))
-  :using (common-sender cert-path N6-locked commit-votes-extend N3-one-chain tree))
+  :using (common-sender cert-path N6-locked commit-votes-extend votes-on-one-chain tree))
 
 ; The claim of commit-survives, for the certificates before e.
 (define safe-until ((e Event))
@@ -42,7 +42,8 @@
 (lemma only-fast-commits-exceed-lock ((e Event) (k Event))
   (=> (and (starts-after e k) (safe-until e) (not (extends (lock e) (block k))))
       (and (fast k) (= (lock-view e) (view k)) (above (block k) (lock e)) (fast-version (lock e))))
-  :using (lock-of-later-view lock-of-same-view N6-votes-cover N6-version lock-version commit-lock-past-genesis naturals tree))
+  :using (lock-of-later-view lock-of-same-view N6-votes-cover N6-version lock-version commit-lock-past-genesis
+          naturals tree))
 
 ; ---- The limit of 2W
 
@@ -79,7 +80,7 @@
 (lemma fast-commit-is-reported ((r Event) (k Event))
   (=> (and (report r) (correct (replica r)) (commit k) (fast k) (< (view k) (view r)))
       (or (> (head-view r) (view k)) (and (= (head-view r) (view k)) (extends (block r) (block k)))))
-  :using (N6-all-vote V2-promise V2-last-vote tree))
+  :using (N6-all-vote promise-holds last-vote-is-reported tree))
 
 (lemma lateness-spreads ((e Event) (h Event))
   (=> (and (enter e) (late h) (before h e) (> (view h) (lock-view e))) (late e))
@@ -122,7 +123,7 @@
 
 (lemma first-vote-precedes-later-views ((p Event) (x Event) (e Event))
   (=> (and (certificate p) (cites-first p x) (enter e) (< (view p) (view e))) (before x e))
-  :using (cites-first common-sender cert-path V5-reports V2-promise))
+  :using (cites-first common-sender cert-path V5-reports promise-holds))
 
 (lemma first-vote-precedes-later-commits ((p Event) (x Event) (c Event))
   (=> (and (certificate p) (cites-first p x) (commit c) (< (view p) (view c))) (before x c))
@@ -137,7 +138,7 @@
   (=> (and (vote m) (vote l) (has-commit l) (own-earlier l m) (same-view l m) (safe-until m)
            (commit k) (< (view k) (view m)))
       (extends (block m) (block k)))
-  :using (N5-certificate N5-lock-accepted N3-one-chain safe-until tree))
+  :using (N5-certificate N5-lock-accepted votes-on-one-chain safe-until tree))
 
 (lemma some-certified-vote-extends ((p Event) (k Event))
   (=> (and (certificate p) (commit k) (< (view k) (view p)) (safe-until p))

@@ -6,11 +6,11 @@
 
 (lemma primary-has-one-chain ((a Event) (b Event))
   (=> (and (leads a) (leads b) (same-view a b)) (one-chain (block a) (block b)))
-  :using (D3-one-base D3-one-chain N2-extends-base tree))
+  :using (one-base proposals-on-one-chain N2-extends-base tree))
 
 (lemma crash-one-chain-per-view ((a Event) (b Event))
   (=> (and (or (head a) (leads a)) (or (head b) (leads b)) (same-view a b)) (one-chain (block a) (block b)))
-  :using (primary-has-one-chain crash-head-origin D3-one-base N2-extends-base tree))
+  :using (primary-has-one-chain crash-head-origin one-base N2-extends-base tree))
 
 (lemma crash-lock-was-adopted ((e Event))
   (=> (and (enter e) (>= (lock-view e) 0))

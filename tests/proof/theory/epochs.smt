@@ -19,25 +19,56 @@
   (=> (and (takes-part e) (at X (takes-part k)) (< X E)) (at X (ended-by e)))
   :using (epochs-are-ordered began-by))
 
-(lemma start-is-agreed ()
-  (=> (=> (> E 0) (at (- E 1) sound)) one-start)
-  :using (one-start start one-end G7-entry))
+; The claim of all-epochs-sound, for the epochs before this one.
+(define past-is-sound () (forall ((X Epoch)) (=> (and (<= 0 X) (< X E)) (at X sound))))
 
-(lemma all-epochs-sound ()
-  sound
-  :induction E :using (start-is-agreed))
+(lemma start-is-agreed ()
+  (=> past-is-sound one-start)
+  :using (past-is-sound one-start start one-end epochs-are-ordered))
 
 (lemma start-is-previous-end ((e Event))
   (=> (and (takes-part e) (> E 0)) (exists ((c Event)) (and (opens c) (= (block c) genesis))))
   :using (G7-entry start))
 
 (lemma start-includes-earlier-ends ((e Event) (X Epoch) (c Event))
-  (=> (and (takes-part e) (at X (handover c)) (< X E)) (extends genesis (block c)))
-  :induction E :using (G7-entry start-is-previous-end all-epochs-sound one-end end-extends-genesis tree))
+  (=> (and past-is-sound (takes-part e) (at X (handover c)) (< X E)) (extends genesis (block c)))
+  :induction E :using (past-is-sound epochs-are-ordered start-is-previous-end one-end end-extends-genesis tree))
+
+(lemma start-includes-earlier-blocks ((e Event) (X Epoch) (k Event))
+  (=> (and past-is-sound (takes-part e) (at X (or (commit k) (learn k))) (< X E)) (extends genesis (block k)))
+  :using (past-is-sound epochs-are-ordered earlier-epochs-ended ended-by start-includes-earlier-ends
+          end-includes-commits end-includes-learned tree))
+
+(lemma start-settles-roots ((e Event) (b Block) (s Block))
+  (=> (and byzantine past-is-sound (takes-part e) (extends genesis b) (carries b s)) (extends b s))
+  :using (past-is-sound epochs-are-ordered start start-is-previous-end roots-are-settled tree))
+
+(lemma no-recovery-in-earlier-epoch ((a Event) (X Epoch) (c Event))
+  (=> (and past-is-sound (signs a) (at X (recover c)) (< (time a) (lost-at c))) (>= X E))
+  :using (past-is-sound epochs-are-ordered earlier-epochs-ended ended-by no-recovery-after-end))
+
+(lemma recoveries-are-here ()
+  (=> past-is-sound recovers-here)
+  :using (recovers-here start-is-agreed A2-silent no-recovery-in-earlier-epoch))
+
+(lemma next-epoch-sound ()
+  (=> past-is-sound sound)
+  :using (start-is-agreed recoveries-are-here past-is-settled start-includes-earlier-blocks old-roots-are-settled
+          start-settles-roots))
+
+(lemma past-is-always-sound ()
+  past-is-sound
+  :induction E :using (past-is-sound next-epoch-sound))
+
+(lemma all-epochs-sound ()
+  sound
+  :using (past-is-always-sound next-epoch-sound))
+
+; ---- Agreement
 
 (lemma start-includes-earlier-commits ((e Event) (X Epoch) (k Event))
   (=> (and (takes-part e) (at X (commit k)) (< X E)) (extends genesis (block k)))
-  :using (earlier-epochs-ended ended-by start-includes-earlier-ends all-epochs-sound end-includes-commits tree))
+  :using (start-includes-earlier-blocks past-is-always-sound))
 
 (lemma later-commits-agree ((a Event) (X Epoch) (b Event))
   (=> (and (commit a) (at X (commit b)) (< X E)) (one-chain (block a) (block b)))

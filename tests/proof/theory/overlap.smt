@@ -2,10 +2,6 @@
 
 (assuming sound)
 
-(lemma authentic ((e Event) (i Id))
-  (really-sent e i)
-  :using (authentic-messages G10-old-keys))
-
 (lemma common-sender ((a Event) (b Event))
   (=> (and (needs-quorum a) (needs-quorum b))
       (exists ((x Event) (y Event)) (and (cites a x) (cites b y) (same-replica x y) (correct (replica x)))))
@@ -25,7 +21,7 @@
 (lemma locks-are-reported ((k Event) (e Event))
   (=> (and (commit k) (enter e) (< (view k) (view e)))
       (exists ((m Event)) (and (cites k m) (lock-at-least e (view k) (lock m)))))
-  :using (common-sender N6-locked V5-reports V2-promise V2-lock V4-highest-lock))
+  :using (common-sender N6-locked V5-reports promise-holds lock-is-reported V4-highest-lock))
 
 (lemma commit-votes-extend ((k Event) (m Event))
   (=> (and (commit k) (cites k m)) (extends (block m) (block k)))

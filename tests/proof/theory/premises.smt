@@ -10,7 +10,8 @@
 ; ---- Both fault models
 
 (define-fun really-sent ((e Event) (i Id)) Bool
-  (=> (and (needs-quorum e) (correct i) (in i (senders e))) (exists ((m Event)) (and (cites e m) (= (replica m) i)))))
+  (=> (and (or (needs-quorum e) (recover e)) (correct i) (in i (senders e)))
+      (exists ((m Event)) (and (cites e m) (= (replica m) i)))))
 
 ; Signatures and authenticated connections: a message that is counted for a correct replica came from that replica.
 (premise authentic-messages ((e Event) (i Id))
@@ -42,11 +43,11 @@
 (premise N6-votes-cover ((k Event) (m Event))
   (=> (and (commit k) (cites k m)) (extends (ite (and byzantine (fast k)) (block m) (lock m)) (block k))))
 
-; Callers of Conductor::commit: the replica has the votes, or a correct replica has already learned the block (state
-; transfer; catch-up in the crash model), or the primary of its view has announced the height (8c), or the block leads
-; to the start of the epoch (G7).
+; Callers of Conductor::commit: the block leads to the start of the epoch (G7), or the replica has the votes, or a
+; correct replica has already learned the block (a restart; catch-up and state transfer in the crash model), or the
+; primary of its view has announced the height (8c). S6-certified covers state transfer in the Byzantine model.
 (premise N10-commit-origin ((e Event))
-  (=> (learn e)
+  (=> (and (learn e) (not (and byzantine (installs e))))
       (or (extends genesis (block e))
           (exists ((k Event)) (and (or (commit k) (learn k)) (before k e) (extends (block k) (block e))))
           (and (not byzantine)
@@ -56,11 +57,11 @@
 
 ; Voter::next_vote: after a VIEW-CHANGE, a replica signs no vote of a lower view.
 (premise V2-promise ((r Event) (m Event))
-  (=> (and (report r) (vote m) (same-replica m r) (< (view m) (view r))) (before m r)))
+  (=> (and (report r) (vote m) (same-replica m r) (same-life m r) (< (view m) (view r))) (before m r)))
 
 ; ViewChanges::make: the reported lock ranks at least as high as every earlier commit vote.
 (premise V2-lock ((r Event) (m Event))
-  (=> (and (report r) (vote m) (has-commit m) (own-earlier m r)) (lock-at-least r (view m) (lock m))))
+  (=> (and (report r) (vote m) (has-commit m) (remembers r m)) (lock-at-least r (view m) (lock m))))
 
 ; check_new_view_content: the reports are for this view.
 (premise V5-reports ((e Event) (r Event))
@@ -99,6 +100,58 @@
 (premise G6-committed ((c Event))
   (=> (handover c) (exists ((k Event)) (and (or (commit k) (learn k)) (before k c) (= (block k) (block c))))))
 
+; ---- Lost votes, in both fault models
+
+; Callers of Conductor::start_view_change, and check_new_view_content: views advance one at a time.
+(premise V1-one-step ((e Event))
+  (=> (and (signs e) (> (view e) 1))
+      (exists ((g Group))
+        (and (>= (size g) q)
+             (forall ((i Id))
+               (=> (and (correct i) (in i g))
+                   (exists ((r Event))
+                     (and (report r) (= (replica r) i) (before r e) (>= (view r) (- (view e) 1))))))))))
+
+; Voter::must_stay_silent, after the replica has detected the loss (A1). in_epoch keeps it silent in later epochs, also
+; if it has joined again with a new data directory (G8). The recovery may therefore be in an earlier epoch.
+(premise A2-silent ((a Event) (e Event))
+  (=> (and (signs a) (acts e) (same-replica a e) (< (time a) (lost-at e)))
+      (exists ((X Epoch) (c Event)) (and (<= X E) (at X (recover c)) (remembers e c)))))
+
+; Amnesia::answered, here and in the next.
+(premise A3-quorum ((c Event))
+  (=> (recover c) (>= (size (senders c)) (+ (- n q) w))))
+
+(premise A3-fresh ((c Event) (m Event))
+  (=> (and (recover c) (cites c m)) (and (recover-ack m) (< (lost-at c) (time m)) (before m c))))
+
+; ViewChanges::prove_view.
+(premise A3-recent ((m Event) (r Event))
+  (=> (and (recover-ack m) (report r) (remembers m r)) (>= (view m) (- (view r) 1))))
+
+; Amnesia::silent_view.
+(premise A5-lock ((c Event) (m Event))
+  (=> (and (recover c) (cites c m)) (> (lock-view c) (+ (view m) 2))))
+
+; Voter::learn_lock; in the crash model, Voter::enter, Voter::accept and Voter::follow_commit.
+(premise A5-certificate ((c Event))
+  (=> (recover c)
+      (exists ((p Event))
+        (and (ite byzantine (certificate p) (or (enter p) (propose p))) (= (view p) (lock-view c))
+             (= (block p) (lock c))))))
+
+; Conductor::may_speak_in and end_amnesia_if_proven, here and in the next.
+(premise A5-resume ((c Event) (e Event))
+  (=> (and (recover c) (acts e) (remembers e c)) (>= (view e) (lock-view c))))
+
+(premise A5-keeps-lock ((c Event) (r Event))
+  (=> (and (recover c) (report r) (remembers r c))
+      (and (>= (lock-view r) (lock-view c)) (=> byzantine (>= (head-view r) (lock-view c))))))
+
+; Conductor::silent_view. In the crash model, the lock can be on the last block of the previous epoch.
+(premise G8-end ((c Event))
+  (=> (and (recover c) (past-genesis (lock c))) (not (last (lock c)))))
+
 ; ---- Clients and reads, in both fault models
 
 ; Session: w replicas have replied, and a correct one replies only after it has executed the block (N7).
@@ -128,14 +181,14 @@
 
 ; Voter::read_target, here and in the next two: the target is not from a view that the replica has left for another.
 (premise R2-view ((r Event) (m Event))
-  (=> (and (response r) (vote m) (own-earlier m r)) (<= (view m) (view r))))
+  (=> (and (response r) (vote m) (remembers r m)) (<= (view m) (view r))))
 
 (premise R2-base ((r Event))
   (=> (and (response r) (> (view r) 0))
       (exists ((e Event)) (and (enter e) (own-earlier e r) (same-view e r) (>= (target r) (level e))))))
 
 (premise R2-lock ((r Event) (m Event))
-  (=> (and (response r) (vote m) (has-commit m) (own-earlier m r) (same-view m r)) (>= (target r) (height (lock m)))))
+  (=> (and (response r) (vote m) (has-commit m) (remembers r m) (same-view m r)) (>= (target r) (height (lock m)))))
 
 ; ReadQueue::answerable.
 (premise R2-wait ((r Event))
@@ -163,7 +216,8 @@
 
 ; Voter::accept, Voter::follow_commit: a vote extends the replica's earlier votes of that view.
 (premise N3-one-chain ((a Event) (b Event))
-  (=> (and (vote a) (vote b) (same-replica a b) (same-view a b) (not (before b a))) (extends (block b) (block a))))
+  (=> (and (vote a) (vote b) (same-replica a b) (same-life a b) (same-view a b) (not (before b a)))
+      (extends (block b) (block a))))
 
 ; Voter::accept, Voter::accept_base, Voter::follow_commit. In the last case, the head need not extend the base that
 ; this replica accepted, because the primary may have sent several NEW-VIEW messages.
@@ -186,6 +240,17 @@
 
 (premise N3-version ((h Event) (parent Block))
   (=> (and (head h) (by-proposal h) (child (block h) parent) (fast-version parent)) (fast-version (block h))))
+
+; Checkpoints::agrees: the root in an accepted header is that of a lower state, which a correct replica has reached.
+(premise S4-own-root ((h Event) (s Block))
+  (=> (and (checks h) (carries (block h) s))
+      (and (< (height s) (level h))
+           (exists ((X Epoch) (l Event)) (and (<= X E) (at X (learn l)) (before l h) (extends (block l) s))))))
+
+; The verifier of a checkpoint's proof, and StateRecovery: a committed header holds the installed state's root.
+(premise S6-certified ((e Event))
+  (=> (and (learn e) (installs e))
+      (exists ((k Event) (b Block)) (and (commit k) (before k e) (extends (block k) b) (carries b (block e))))))
 
 ; check_certificate: condition 1 of cert_ok.
 (premise cert-epoch ((p Event))
@@ -224,7 +289,7 @@
 
 ; The reported head covers the replica's earlier votes.
 (premise V2-last-vote ((r Event) (m Event))
-  (=> (and (report r) (vote m) (own-earlier m r))
+  (=> (and (report r) (vote m) (remembers r m))
       (or (> (head-view r) (view m)) (and (= (head-view r) (view m)) (extends (block r) (block m))))))
 
 ; check_view_change_content.
@@ -263,20 +328,26 @@
 
 ; Voter::read_target. An overtaken replica may have evicted the header of its head, and then falls back to its lock.
 (premise R2-vote ((r Event) (m Event))
-  (=> (and (response r) (vote m) (own-earlier m r) (same-view m r) (fast-version (block m)))
+  (=> (and (response r) (vote m) (remembers r m) (same-view m r) (fast-version (block m)))
       (or (>= (target r) (level m)) (overtaken r))))
 
 ; ---- The crash fault model
 
 (assuming (and one-start (not byzantine)))
 
-; Conductor::try_new_view: a view has one NEW-VIEW, even if its primary restarts.
+(define-fun two-lives ((a Event) (b Event)) Bool (and (same-replica a b) (not (same-life a b))))
+
+; Conductor::try_new_view: a view has one NEW-VIEW, even if its primary restarts, unless the primary loses its votes.
 (premise D3-one-base ((a Event) (b Event))
-  (=> (and (enter a) (enter b) (same-view a b)) (and (> (view a) 0) (= (block a) (block b)))))
+  (=> (and (enter a) (enter b) (same-view a b))
+      (and (> (view a) 0)
+           (or (= (block a) (block b))
+               (exists ((x Event) (y Event))
+                 (and (new-view x) (new-view y) (same-view x a) (same-view y a) (two-lives x y)))))))
 
 ; A view has one primary, which builds on its previous proposal and gives up the view if it restarts.
 (premise D3-one-chain ((a Event) (b Event))
-  (=> (and (propose a) (propose b) (same-view a b)) (one-chain (block a) (block b))))
+  (=> (and (propose a) (propose b) (same-view a b)) (or (one-chain (block a) (block b)) (two-lives a b))))
 
 ; Conductor::propose, here and in the next.
 (premise N2-extends-base ((p Event))

@@ -15,7 +15,7 @@
 
 (lemma anchored-target ((c Event) (k Event) (m Event) (r Event))
   (=> (and (anchors c k) (cites c m) (response r) (same-replica m r) (before c r)) (>= (target r) (level k)))
-  :using (anchors anchored-base N6-locked R2-view R2-base R2-lock naturals tree))
+  :using (anchors anchored-base N6-locked response-keeps-view R2-base response-keeps-lock naturals tree))
 
 (lemma commit-votes-anchor ((k Event))
   (=> (and (commit k) (not (and byzantine (fast k)))) (anchors k k))
@@ -46,7 +46,7 @@
 
 (lemma target-in-same-view ((r Event) (k Event))
   (=> (and (responds-after-fast r k) (<= (view r) (view k))) (or (>= (target r) (level k)) (anchored-before k r)))
-  :using (N6-all-vote R2-view R2-vote G7-target fast-vote-version overtaken-is-anchored tree))
+  :using (N6-all-vote response-keeps-view response-keeps-vote G7-target fast-vote-version overtaken-is-anchored tree))
 
 (lemma target-in-later-view ((r Event) (k Event))
   (=> (and (responds-after-fast r k) (> (view r) (view k))) (or (>= (target r) (level k)) (anchored-before k r)))
@@ -58,6 +58,11 @@
   (=> (and (response r) (correct (replica r)) (commit k) (before k r) (< (target r) (level k))) (anchored-before k r))
   :using (commit-votes-anchor target-in-same-view target-in-later-view))
 
+(lemma first-response ((d Event))
+  (=> (read d)
+      (exists ((x Event)) (and (cites-first d x) (response x) (correct (replica x)) (<= (began d) (time x)))))
+  :using (correct-sender first-message cites-first R1-fresh-responses G12-same-epoch))
+
 (lemma anchored-quorum ((d Event) (x Event) (c Event) (k Event))
   (=> (and (read d) (cites-first d x) (commit c) (anchors c k) (before c x))
       (exists ((r Event)) (and (cites d r) (>= (target r) (level k)))))
@@ -66,7 +71,7 @@
 (lemma quorum-covers-commit ((d Event) (k Event))
   (=> (and (read d) (commit k) (< (time k) (began d)))
       (exists ((r Event)) (and (cites d r) (>= (target r) (level k)))))
-  :using (correct-sender first-message cites-first R1-fresh-responses G12-same-epoch low-target-is-anchored anchored-quorum anchors))
+  :using (first-response cites-first low-target-is-anchored anchored-quorum anchors))
 
 (lemma result-covers-commit ((d Event) (k Event))
   (=> (and (read d) (commit k) (< (time k) (began d)))

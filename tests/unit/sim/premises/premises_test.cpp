@@ -41,9 +41,16 @@ class SimProofAssumptionChecker : public testing::Test {
         made->header.hlc = consensus::Hlc(blocks_.size());
         made->header.execution_rules = version;
         made->header.flags = flags;
+        const consensus::StateRoot carried = std::exchange(checkpoint_, {});
+        made->header.checkpoint = carried.height;
+        made->header.checkpoint_root = carried.root;
         made->id = consensus::header_id({}, made->header);
         history_.headers.emplace(made->id, made->header);
         return blocks_.emplace(made->ref(), made).first->first;
+    }
+    BlockRef carrier(const BlockRef& parent, const consensus::StateRoot& root) {
+        checkpoint_ = root;
+        return block(parent);
     }
     BlockRef last_block(const BlockRef& parent) { return block(parent, 0, 2, consensus::flag_last); }
     // Adds an epoch with the same members, and returns its first view.
@@ -90,8 +97,8 @@ class SimProofAssumptionChecker : public testing::Test {
             voting_.learn(host, at);
         }
     }
-    ViewChange report(std::uint16_t host, const Lock& locked, const BlockRef& last) {
-        const ViewChange made{View(1), locked, {View(0), last}, ReplicaIndex(host), {}, {}};
+    ViewChange report(std::uint16_t host, const Lock& locked, const BlockRef& last, std::uint64_t view = 1) {
+        const ViewChange made{View(view), locked, {View(0), last}, ReplicaIndex(host), {}, {}};
         voting_.sent(host, made);
         return made;
     }
@@ -102,6 +109,28 @@ class SimProofAssumptionChecker : public testing::Test {
     void enter(const NewView& message, std::uint16_t host = 1) {
         voting_.durable(host, {consensus::NewViewRecord{message}});
     }
+    // Replicas 0 to 2 change views up to view 3, in which they prepare `locked`.
+    void rotate(const BlockRef& locked) {
+        NewView message{View(3), {LockView(), genesis_}, {}, {}, {}, {}};
+        for (std::uint64_t view = 1; view <= 3; ++view) {
+            message.view_changes = {report(0, {}, genesis_, view), report(1, {}, genesis_, view),
+                                    report(2, {}, genesis_, view)};
+        }
+        for (const std::uint16_t host : Hosts{0, 1, 2}) {
+            enter(message, host);
+            voting_.durable(host, {head(genesis_, 3)});
+        }
+        prepare(locked, {0, 1, 2}, 3);
+    }
+    // Replica 3 becomes an amnesiac, and the peers respond to it.
+    void ask(const Hosts& peers, std::uint64_t proven = 0) {
+        recovery_.observe(3, true, {}, {});
+        recovery_.requested(3, {7});
+        for (const std::uint16_t peer : peers) {
+            recovery_.responded(peer, {7, View(proven), {}, {}});
+        }
+    }
+    void recover(const BlockRef& locked) { recovery_.observe(3, false, View(4), lock(locked, 3)); }
     void propose(std::uint16_t host, const BlockRef& at) { voting_.sent(host, consensus::Propose{blocks_.at(at), {}}); }
     static wire::ReadReply reply(std::uint64_t executed, std::uint64_t target) {
         wire::ReadReply made;
@@ -119,6 +148,8 @@ class SimProofAssumptionChecker : public testing::Test {
                      [this](std::string_view premise, const Event&) { broken_.emplace(premise); }};
     VotingPremises voting_{history_};
     ReadPremises reads_{history_};
+    RecoveryPremises recovery_{history_};
+    consensus::StateRoot checkpoint_;  // For the next block.
     std::map<BlockRef, consensus::BlockPtr> blocks_;
     const Hosts all_{0, 1, 2, 3};
     const BlockRef genesis_{}, a_ = block(genesis_), b_ = block(a_), c_ = block(b_), x_ = block(genesis_);
@@ -348,19 +379,18 @@ TEST_F(SimProofAssumptionChecker, detects_votes_that_were_forged_after_their_epo
     expect_breach("G10-old-keys", [&] { voting_.durable(0, {consensus::CommitRecord{a_, forged}}); });
 }
 
-TEST_F(SimProofAssumptionChecker, detects_a_commit_in_an_epoch_that_has_no_certificate) {
+TEST_F(SimProofAssumptionChecker, detects_a_vote_or_commit_in_an_epoch_that_has_no_certificate) {
     const std::uint64_t view = add_epoch(genesis_);
     const BlockRef first = block(genesis_, view);
-    store(prepare(first, all_, view));
-    for (const std::uint16_t host : all_) {
-        vote(host, first, first, view);
-    }
-    expect_breach("G7-entry", [&] { learn(first); });
+    expect_breach("G7-entry", [&] { prepare(first, {0}, view); });
+    faulty_ = {1, 2, 3};
+    expect_breach("G7-entry", [&] { voting_.learn(0, first); });
 }
 
 TEST_F(SimProofAssumptionChecker, detects_a_prepare_certificate_for_a_block_of_the_previous_epoch) {
     commit(a_);
     const std::uint64_t view = add_epoch(a_);
+    history_.epochs[0].has_ended = true;
     Certificate certificate = prepare(block(a_, view), all_, view);
     certificate.target = blocks_.at(a_)->header;
     expect_breach("cert-epoch", [&] { store(certificate); });
@@ -383,6 +413,80 @@ TEST_F(SimProofAssumptionChecker, detects_a_read_that_is_served_outside_of_its_e
     expect_breach("G12-same-epoch", [&] { reads_.responded(0, next, 0, reply(3, 3)); });
     reads_.target(0, next, c_.height);
     expect_breach("G7-target", [&] { reads_.target(0, next, b_.height); });
+}
+
+TEST_F(SimProofAssumptionChecker, detects_a_replica_that_skips_a_view_that_no_quorum_has_requested) {
+    report(0, {}, genesis_);
+    report(1, {}, genesis_);
+    expect_breach("V1-one-step", [&] { report(2, {}, genesis_, 2); });
+    report(0, {}, genesis_, 2);
+}
+
+TEST_F(SimProofAssumptionChecker, detects_a_replica_that_votes_or_responds_after_it_has_lost_its_votes) {
+    reads_.requested(0, {}, 0);
+    reads_.arrived(1, View(0), 0, 0);
+    prepare(a_, {0, 1});
+    for (const std::uint16_t host : Hosts{0, 1, 2}) {
+        recovery_.lost_votes(host);
+    }
+    expect_breach("A2-silent", [&] { prepare(b_, {0}); });
+    expect_breach("A2-silent", [&] { recovery_.responded(1, {}); });
+    expect_breach("A2-silent", [&] { reads_.target(1, View(0), a_.height); });
+    reads_.responded(1, View(0), 0, reply(0, 0));  // The read arrived before the loss.
+    prepare(a_, {2});                              // It had signed nothing, like a learner.
+}
+
+TEST_F(SimProofAssumptionChecker, detects_a_recovery_without_enough_fresh_responses_from_views_below_its_lock) {
+    const BlockRef locked = block(genesis_, 3);
+    ask({0, 1});
+    rotate(locked);
+    expect_breach("A3-quorum", [&] { recover(locked); });
+    ask({2}, 2);
+    expect_breach("A3-fresh", [&] { recover(locked); });
+    ask({0, 1, 2}, 2);
+    expect_breach("A5-lock", [&] { recover(locked); });
+    expect_breach("A3-recent", [&] { ask({0}, 1); });
+}
+
+TEST_F(SimProofAssumptionChecker, detects_a_recovery_whose_lock_no_quorum_has_prepared) {
+    ask({0, 1, 2});
+    rotate(block(genesis_, 3));
+    expect_breach("A5-certificate", [&] { recover(block(genesis_, 3)); });
+}
+
+TEST_F(SimProofAssumptionChecker, detects_a_recovery_on_the_last_block_of_an_epoch) {
+    const BlockRef last = block(genesis_, 3, 2, consensus::flag_last);
+    history_.epochs[0].window = 1;
+    voting_.decided({}, {});
+    ask({0, 1, 2});
+    rotate(last);
+    expect_breach("G8-end", [&] { recover(last); });
+}
+
+TEST_F(SimProofAssumptionChecker, detects_a_recovered_replica_that_returns_to_an_old_view_or_drops_its_lock) {
+    const BlockRef locked = block(genesis_, 3);
+    prepare(a_, {3});
+    ask({0, 1, 2});
+    rotate(locked);
+    recover(locked);
+    recovery_.responded(3, {8, View(3), {}, {}});
+    expect_breach("A5-resume", [&] { prepare(b_, {3}); });
+    expect_breach("A5-keeps-lock", [&] { report(3, {}, b_, 4); });
+}
+
+TEST_F(SimProofAssumptionChecker, detects_a_checkpoint_that_is_false_or_not_certified) {
+    const consensus::StateRoot root{a_.height, crypto::digest_of("state", {})};
+    prepare(a_, all_);
+    expect_breach("S4-own-root", [&] { accept(0, carrier(a_, root)); });
+    commit(a_);
+    voting_.computed(root);
+    expect_breach("S4-own-root", [&] { accept(1, carrier(a_, {a_.height, {}})); });
+    const BlockRef certifying = carrier(a_, root);
+    expect_breach("S6-certified", [&] { voting_.install(3, {root, blocks_.at(a_)->header}); });
+    commit(certifying);
+    voting_.install(3, {root, blocks_.at(a_)->header});
+    expect_breach("S6-certified", [&] { voting_.install(3, {root, blocks_.at(x_)->header}); });
+    expect_breach("S6-certified", [&] { voting_.install(3, {{a_.height, {}}, blocks_.at(a_)->header}); });
 }
 
 TEST(SimProofAssumptionCheckerRun, disabling_a_protocol_rule_is_reported_as_a_violated_assumption_of_the_safety_proof) {
