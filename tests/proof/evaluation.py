@@ -2,7 +2,7 @@
 import operator
 from collections.abc import Callable, Sequence
 from functools import cache, partial
-from itertools import combinations, pairwise, product
+from itertools import combinations, pairwise
 from typing import Any
 
 from execution import Event, Execution
@@ -24,6 +24,27 @@ OPERATORS: dict[str, Function] = {
 
 def _is_kind(kind: str, epoch: int, event: Event) -> bool:
     return event.kind == kind and event.epoch == epoch
+
+
+def _mentions(term: Term, name: Term) -> bool:
+    return term == name if isinstance(term, str) else any(_mentions(each, name) for each in term)
+
+
+def _conjuncts(term: Term) -> list[Term]:
+    return list(term[1:]) if term[0] == "and" else [term]
+
+
+def _split(term: Term) -> tuple[list[Term], Term]:
+    """Returns the conditions of nested implications, and their conclusion."""
+    if term[0] != "=>":
+        return [], term
+    conditions, claim = _split(term[2])
+    return _conjuncts(term[1]) + conditions, claim
+
+
+def _search(quantify: Function, name: Term, domain: Sequence[Any], condition: Compiled, body: Compiled,
+            env: dict[Term, Any]) -> Any:
+    return quantify(map(body, filter(condition, ({**env, name: value} for value in domain))))
 
 
 class Evaluation:
@@ -73,11 +94,7 @@ class Evaluation:
             constant = int(term) if term.isdigit() else self._function(term)()
             return lambda _: constant
         if term[0] in ("forall", "exists"):
-            names: list[Term] = [each[0] for each in term[1]]
-            domains = [self._domains[each[1]] for each in term[1]]
-            body = self._compile(term[2], bound.union(names))
-            quantify = all if term[0] == "forall" else any
-            return lambda env: quantify(body({**env, **dict(zip(names, values))}) for values in product(*domains))
+            return self._quantify(term, bound)
         if term[0] == "let":
             name, value = term[1][0][0], self._compile(term[1][0][1], bound)
             inner = self._compile(term[2], bound | {name})
@@ -94,3 +111,17 @@ class Evaluation:
             return lambda env: then(env) if condition(env) else otherwise(env)
         function = self._function(show(term[0]))
         return lambda env: function(*[part(env) for part in parts])
+
+    def _quantify(self, term: Term, bound: frozenset[Term]) -> Compiled:
+        """Binds one variable at a time, and skips a value as soon as it makes a condition false."""
+        is_forall = term[0] == "forall"
+        conditions, claim = _split(term[2]) if is_forall else (_conjuncts(term[2]), "true")
+        names: list[Term] = [each[0] for each in term[1]]
+        bound = bound.union(names)
+        inner = self._compile(claim, bound)
+        for name, sort in reversed([(each[0], each[1]) for each in term[1]]):
+            due = [each for each in conditions if name == names[0] or _mentions(each, name)]
+            conditions = [each for each in conditions if each not in due]
+            condition = self._compile(("and", *due), bound)
+            inner = partial(_search, all if is_forall else any, name, self._domains[sort], condition, inner)
+        return inner
