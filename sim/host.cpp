@@ -108,10 +108,12 @@ Bytes Host::handovers_for(const consensus::Membership& asker, std::size_t most) 
 
 void Host::learn(ByteView handovers) {
     process.crash();
+    const consensus::Epoch before = membership.epoch();
     if (const auto learnt = membership.learn(handovers, world_.signatures_); !learnt) {
         return world_.violation("HANDOVER: " + learnt.error().message);
     }
     world_.on_handovers(handovers);
+    world_.premises_at_entry(number, false, before, membership);
     start();
 }
 
@@ -122,6 +124,7 @@ void Host::lose_disk(DiskPart part, const std::optional<crypto::Digest>& new_dir
     if (part != DiskPart::state) {
         new_directory ? record.signatures.disk_rolled_back({}) : record.signatures.disk_lost();
         record.epochs.votes_lost();
+        world_.recovery_premises_.lost_votes(number);
     }
     if (part == DiskPart::all) {
         directory = new_directory.value_or(crypto::Digest());
@@ -214,6 +217,7 @@ void Host::on_recovered(Index replica, const consensus::Recovered& recovered) {
 
 void Host::on_executed(Index /*replica*/, const consensus::Block& block, const kvstore::ExecutedBlock& result) {
     world_.on_executed(*this, block, result);
+    world_.premises_at_execution(*this, block, result);
 }
 
 void Host::on_crashed(Index /*replica*/) {
@@ -228,8 +232,10 @@ void Host::on_root(Index /*replica*/, const consensus::StateRoot& root) {
     world_.on_root(*this, root);
 }
 
-void Host::on_installed(Index /*replica*/, const consensus::Recovered& recovered) {
+void Host::on_installed(Index /*replica*/, const consensus::FetchState& fetched,
+                        const consensus::Recovered& recovered) {
     world_.on_installed(*this, recovered);
+    world_.premises_at_install(*this, fetched);
     world_.premises_at_start(*this, recovered);
 }
 

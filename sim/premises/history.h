@@ -25,6 +25,9 @@ using consensus::View;
     return ancestor(headers, block, lower.height) == lower;
 }
 [[nodiscard]] bool has_fast_version(const Headers& headers, const BlockRef& block);
+[[nodiscard]] inline bool is_last(const consensus::Header& header) {
+    return (header.flags & consensus::flag_last) != 0;
+}
 
 struct Event;
 using OnBreach = std::function<void(std::string_view premise, const Event& event)>;
@@ -70,6 +73,26 @@ struct EpochHistory {
     std::vector<std::size_t> members;                     // Host numbers, by replica index.
     std::map<std::size_t, ReplicaInEpoch> replicas = {};  // By host number.
     std::set<View> voted_views = {};
+    std::optional<Height> decided_at = {};  // The block that decides the membership change.
+    bool has_ended = false;                 // True once a correct replica or client has accepted a certificate for it.
+
+    [[nodiscard]] std::optional<Height> end() const {
+        return decided_at ? std::optional(decided_at->plus(window)) : std::nullopt;
+    }
+};
+
+struct PrimaryChain {  // A view of the crash model.
+    std::set<BlockRef> bases, proposals;
+    std::optional<BlockRef> top;  // The highest proposal.
+};
+
+// What a replica has done since it last lost its votes.
+struct Life {
+    std::size_t losses = 0;
+    std::set<consensus::Epoch> forgotten = {};  // The epochs in which it had signed something before.
+    std::set<consensus::Epoch> signed_in = {};
+    std::map<consensus::Epoch, View> reported = {};    // The highest view of a report.
+    std::map<consensus::Epoch, View> recoveries = {};  // The view of the lock with which it recovered.
 };
 
 struct History {
@@ -83,12 +106,15 @@ struct History {
     Headers headers = {};
     std::set<BlockRef> committed = {};           // The blocks that any correct replica has learned.
     std::map<std::size_t, Height> learned = {};  // The highest block that each host has learned.
+    std::map<View, PrimaryChain> chains = {};
+    std::map<std::size_t, Life> lives = {};  // By host number.
 
     [[nodiscard]] EpochHistory& epoch_of(View view) { return epochs.at(consensus::epoch_of(view).value); }
     [[nodiscard]] ReplicaInEpoch& replica(std::size_t host, View view) { return epoch_of(view).replicas[host]; }
     [[nodiscard]] bool has_learned(std::size_t host, const BlockRef& block) {
         return block.height <= learned[host] && committed.contains(block);
     }
+    void check_entry(const Event& event, consensus::Epoch epoch) const;
 };
 
 }  // namespace loyal::sim::premises

@@ -32,6 +32,7 @@ class ReadPremises {
         View view;
         bool has_later_vote = false;
         Height base, lock, fast_vote;
+        std::size_t losses = 0;
     };
     struct Response {
         consensus::Epoch epoch;
@@ -42,6 +43,7 @@ class ReadPremises {
     struct Request {
         TimeUs first_sent = 0;
         Bytes query;
+        std::set<consensus::Epoch> epochs = {};    // Those in which the client has sent it.
         std::map<std::size_t, Floor> floors = {};  // By host, as of the request's first arrival there.
         std::vector<Response> responses = {};
     };

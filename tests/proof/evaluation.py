@@ -2,7 +2,7 @@
 import operator
 from collections.abc import Callable, Sequence
 from functools import cache, partial
-from itertools import combinations, pairwise, product
+from itertools import combinations, pairwise
 from typing import Any
 
 from execution import Event, Execution
@@ -11,9 +11,10 @@ from statements import Statement, Term, Theory, show
 Function = Callable[..., Any]
 Compiled = Callable[[dict[Term, Any]], Any]
 
-KINDS = "head vote report enter certificate commit learn propose announce response write read".split()
+KINDS = """head vote report enter certificate commit learn propose announce new-view recover-ack recover response write
+           read handover""".split()
 FIELDS = """time replica view block lock lock-view head-view by-proposal has-commit fast target began senders
-            matching""".split()
+            matching executed lost-at installs""".split()
 OPERATORS: dict[str, Function] = {
     "true": lambda: True, "not": operator.not_, "=": operator.eq, "distinct": operator.ne,
     "<": operator.lt, ">": operator.gt, ">=": operator.ge, "<=": lambda *xs: all(a <= b for a, b in pairwise(xs)),
@@ -21,26 +22,53 @@ OPERATORS: dict[str, Function] = {
 }
 
 
-def _is_kind(kind: str, event: Event) -> bool:
-    return event.kind == kind
+def _is_kind(kind: str, epoch: int, event: Event) -> bool:
+    return event.kind == kind and event.epoch == epoch
+
+
+def _mentions(term: Term, name: Term) -> bool:
+    return term == name if isinstance(term, str) else any(_mentions(each, name) for each in term)
+
+
+def _conjuncts(term: Term) -> list[Term]:
+    return list(term[1:]) if term[0] == "and" else [term]
+
+
+def _split(term: Term) -> tuple[list[Term], Term]:
+    """Returns the conditions of nested implications, and their conclusion."""
+    if term[0] != "=>":
+        return [], term
+    conditions, claim = _split(term[2])
+    return _conjuncts(term[1]) + conditions, claim
+
+
+def _search(quantify: Function, name: Term, domain: Sequence[Any], condition: Compiled, body: Compiled,
+            env: dict[Term, Any]) -> Any:
+    return quantify(map(body, filter(condition, ({**env, name: value} for value in domain))))
 
 
 class Evaluation:
     def __init__(self, theory: Theory, run: Execution) -> None:
         self._theory = theory
+        ids = 1 + max(max(each.members) for each in run.epochs)
         self._domains: dict[Term, Sequence[Any]] = {
             "Event": run.events,
             "Block": sorted({b[:i] for e in run.events for b in (e.block, e.lock) for i in range(len(b) + 1)}),
-            "Index": range(-1, run.n + 1),
-            "Group": [frozenset(s) for size in range(run.n + 1) for s in combinations(range(run.n), size)],
+            "Epoch": range(len(run.epochs) + 1),  # The last one stands for all that have no events.
+            "Id": range(-1, ids + 1),
+            "Group": [frozenset(s) for size in range(ids + 1) for s in combinations(range(ids), size)],
         }
         self._functions: dict[str, Function] = {
             **OPERATORS,
             **{kind: partial(_is_kind, kind) for kind in KINDS},
             **{name: operator.attrgetter(name.replace("-", "_")) for name in FIELDS},
-            "byzantine": lambda: run.byzantine, "n": lambda: run.n, "faulty": lambda: run.faulty,
-            "in": lambda i, group: i in group, "count": lambda group, k: sum(i < k for i in group),
-            "genesis": lambda: "", "W": lambda: run.window, "extends": str.startswith, "height": len,
+            "byzantine": lambda: run.byzantine, "in": lambda i, group: i in group, "unused-id": lambda _: ids,
+            "members": lambda epoch: run.at(epoch).members, "faulty": lambda epoch: run.at(epoch).faulty,
+            "count": lambda epoch, group, k: sum(i < k for i in group & run.at(epoch).members),
+            "genesis": run.genesis, "W": lambda epoch: run.at(epoch).window,
+            "decides": lambda epoch, b: (epoch, b) in run.decisions, "last": lambda b: b in run.last_blocks,
+            "carries": lambda b, state: (b, state) in run.checkpoints,
+            "root": lambda: "", "extends": str.startswith, "height": len,
             "proposed-in": lambda b: run.proposed_in.get(b, 0), "fast-version": lambda b: b not in run.old_version,
             "cites": lambda e, m: m in e.cites, "returns": lambda e, m: m in e.returns, "supporters": run.supporters,
         }
@@ -66,11 +94,11 @@ class Evaluation:
             constant = int(term) if term.isdigit() else self._function(term)()
             return lambda _: constant
         if term[0] in ("forall", "exists"):
-            names: list[Term] = [each[0] for each in term[1]]
-            domains = [self._domains[each[1]] for each in term[1]]
-            body = self._compile(term[2], bound.union(names))
-            quantify = all if term[0] == "forall" else any
-            return lambda env: quantify(body({**env, **dict(zip(names, values))}) for values in product(*domains))
+            return self._quantify(term, bound)
+        if term[0] == "let":
+            name, value = term[1][0][0], self._compile(term[1][0][1], bound)
+            inner = self._compile(term[2], bound | {name})
+            return lambda env: inner({**env, name: value(env)})
         parts = [self._compile(each, bound) for each in term[1:]]
         if term[0] in ("and", "or"):
             combine = all if term[0] == "and" else any
@@ -83,3 +111,17 @@ class Evaluation:
             return lambda env: then(env) if condition(env) else otherwise(env)
         function = self._function(show(term[0]))
         return lambda env: function(*[part(env) for part in parts])
+
+    def _quantify(self, term: Term, bound: frozenset[Term]) -> Compiled:
+        """Binds one variable at a time, and skips a value as soon as it makes a condition false."""
+        is_forall = term[0] == "forall"
+        conditions, claim = _split(term[2]) if is_forall else (_conjuncts(term[2]), "true")
+        names: list[Term] = [each[0] for each in term[1]]
+        bound = bound.union(names)
+        inner = self._compile(claim, bound)
+        for name, sort in reversed([(each[0], each[1]) for each in term[1]]):
+            due = [each for each in conditions if name == names[0] or _mentions(each, name)]
+            conditions = [each for each in conditions if each not in due]
+            condition = self._compile(("and", *due), bound)
+            inner = partial(_search, all if is_forall else any, name, self._domains[sort], condition, inner)
+        return inner

@@ -1,12 +1,12 @@
 ; Commits agree in the Byzantine fault model. The main lemma, commit-survives, is an induction over time and not over
 ; views, because a late report makes a view depend on later ones. In all lemmas, k is the commit that must survive.
 
-(assuming byzantine)
+(assuming (and sound byzantine))
 
 (lemma one-chain-per-view ((a Event) (b Event))
   (=> (and (or (certificate a) (commit a)) (or (certificate b) (commit b)) (same-view a b))
       (one-chain (block a) (block b)))
-  :using (common-sender cert-path N6-locked commit-votes-extend N3-one-chain tree))
+  :using (common-sender cert-path N6-locked commit-votes-extend votes-on-one-chain tree))
 
 ; The claim of commit-survives, for the certificates before e.
 (define safe-until ((e Event))
@@ -30,14 +30,20 @@
            (exists ((m Event)) (and (cites k m) (extends (lock e) (lock m))))))
   :using (locks-are-reported V5-certificate N6-locked N5-certificate one-chain-per-view naturals tree))
 
+(lemma commit-lock-past-genesis ((k Event) (m Event))
+  (=> (and (commit k) (cites k m)) (past-genesis (lock m)))
+  :using (N6-locked N5-certificate cert-epoch))
+
 (lemma lock-version ((e Event) (b Block))
-  (=> (and (enter e) (>= (lock-view e) 0) (extends (lock e) b) (fast-version b)) (fast-version (lock e)))
+  (=> (and (enter e) (>= (lock-view e) 0) (extends (lock e) b) (past-genesis b) (fast-version b))
+      (fast-version (lock e)))
   :using (V5-certificate certified-was-head versions-rise))
 
 (lemma only-fast-commits-exceed-lock ((e Event) (k Event))
   (=> (and (starts-after e k) (safe-until e) (not (extends (lock e) (block k))))
       (and (fast k) (= (lock-view e) (view k)) (above (block k) (lock e)) (fast-version (lock e))))
-  :using (lock-of-later-view lock-of-same-view N6-votes-cover N6-version lock-version naturals tree))
+  :using (lock-of-later-view lock-of-same-view N6-votes-cover N6-version lock-version commit-lock-past-genesis
+          naturals tree))
 
 ; ---- The limit of 2W
 
@@ -47,7 +53,7 @@
 
 (lemma report-within-2W ((e Event) (r Event))
   (=> (and (enter e) (cites e r) (safe-until e) (not (late e))) (<= (level r) (+ (height (lock e)) (* 2 W))))
-  :using (V5-reports V2-reports-head head-near-commit commit-near-lock late window tree))
+  :using (V5-reports V2-reports-head head-near-commit commit-near-lock base-extends-genesis late window tree))
 
 ; ---- The base
 
@@ -55,11 +61,11 @@
   (forall ((r Event))
     (=> (and (cites e r) (correct (replica r))) (and (>= (head-view r) (view k)) (extends (block r) (block k))))))
 
-(lemma reports-give-support ((e Event) (k Event) (i Index))
+(lemma reports-give-support ((e Event) (k Event) (i Id))
   (=> (and (enter e) (safe-until e) (not (late e)) (all-report e k) (= (lock-view e) (view k))
            (above (block k) (lock e)) (correct i) (in i (senders e)))
       (in i (supporters e (block k))))
-  :using (all-report report-within-2W V4-count authentic-messages))
+  :using (all-report report-within-2W V4-count authentic))
 
 (lemma base-is-high-enough ((e Event) (k Event))
   (=> (and (starts-after e k) (safe-until e) (not (late e)) (all-report e k) (not (extends (lock e) (block k))))
@@ -74,7 +80,7 @@
 (lemma fast-commit-is-reported ((r Event) (k Event))
   (=> (and (report r) (correct (replica r)) (commit k) (fast k) (< (view k) (view r)))
       (or (> (head-view r) (view k)) (and (= (head-view r) (view k)) (extends (block r) (block k)))))
-  :using (N6-all-vote V2-promise V2-last-vote tree))
+  :using (N6-all-vote promise-holds last-vote-is-reported tree))
 
 (lemma lateness-spreads ((e Event) (h Event))
   (=> (and (enter e) (late h) (before h e) (> (view h) (lock-view e))) (late e))
@@ -117,7 +123,7 @@
 
 (lemma first-vote-precedes-later-views ((p Event) (x Event) (e Event))
   (=> (and (certificate p) (cites-first p x) (enter e) (< (view p) (view e))) (before x e))
-  :using (cites-first common-sender cert-path V5-reports V2-promise))
+  :using (cites-first common-sender cert-path V5-reports promise-holds))
 
 (lemma first-vote-precedes-later-commits ((p Event) (x Event) (c Event))
   (=> (and (certificate p) (cites-first p x) (commit c) (< (view p) (view c))) (before x c))
@@ -132,7 +138,7 @@
   (=> (and (vote m) (vote l) (has-commit l) (own-earlier l m) (same-view l m) (safe-until m)
            (commit k) (< (view k) (view m)))
       (extends (block m) (block k)))
-  :using (N5-certificate N5-lock-accepted N3-one-chain safe-until tree))
+  :using (N5-certificate N5-lock-accepted votes-on-one-chain safe-until tree))
 
 (lemma some-certified-vote-extends ((p Event) (k Event))
   (=> (and (certificate p) (commit k) (< (view k) (view p)) (safe-until p))
@@ -143,7 +149,7 @@
 (lemma certificate-not-below-commit ((p Event) (m Event) (k Event))
   (=> (and (certificate p) (cites p m) (commit k) (< (view k) (view p)) (extends (block m) (block k)))
       (extends (block p) (block k)))
-  :using (cert-path cert-base commit-was-head no-block-of-later-view tree))
+  :using (cert-path cert-base cert-epoch commit-was-head no-block-of-later-view tree))
 
 (lemma commit-survives ((p Event) (k Event))
   (=> (and (certificate p) (commit k) (< (view k) (view p))) (extends (block p) (block k)))

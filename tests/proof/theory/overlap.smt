@@ -1,9 +1,11 @@
 ; What the intersection of quorums means for events, in both fault models.
 
+(assuming sound)
+
 (lemma common-sender ((a Event) (b Event))
   (=> (and (needs-quorum a) (needs-quorum b))
       (exists ((x Event) (y Event)) (and (cites a x) (cites b y) (same-replica x y) (correct (replica x)))))
-  :using (quorum-size quorums-intersect authentic-messages))
+  :using (quorum-size quorums-intersect authentic))
 
 (lemma correct-sender ((e Event))
   (=> (needs-quorum e) (exists ((m Event)) (and (cites e m) (correct (replica m)))))
@@ -19,7 +21,7 @@
 (lemma locks-are-reported ((k Event) (e Event))
   (=> (and (commit k) (enter e) (< (view k) (view e)))
       (exists ((m Event)) (and (cites k m) (lock-at-least e (view k) (lock m)))))
-  :using (common-sender N6-locked V5-reports V2-promise V2-lock V4-highest-lock))
+  :using (common-sender N6-locked V5-reports promise-holds lock-is-reported V4-highest-lock))
 
 (lemma commit-votes-extend ((k Event) (m Event))
   (=> (and (commit k) (cites k m)) (extends (block m) (block k)))
