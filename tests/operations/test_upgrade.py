@@ -373,6 +373,7 @@ def test_a_release_refuses_the_directories_of_a_new_cluster_only_if_its_feature_
     else:
         for number in (1, 2):  # A quorum then needs the old replica.
             machines.start(number, machines.new)
+        machines.await_all("the replicas' start", lambda row: True)
         machines.new.loyal("put a 1 --timeout 90s")
         machines.await_health()
 
