@@ -19,15 +19,15 @@ inline void give_back_memory() {
     }
 }
 
-// Waits on the condition variable `ready` until the predicate `something` is true. If that takes more than two seconds,
-// it also returns the thread's cached memory to the operating system.
+// Waits on the condition variable `ready` until the predicate `something` is true, and returns the thread's cached
+// memory to the operating system every two seconds. Once is not enough: other threads may free this thread's
+// allocations much later, and only this thread can return them.
 template <class Something>
 void wait_at_rest(std::condition_variable& ready, std::unique_lock<std::mutex>& lock, Something something) {
-    if (!ready.wait_for(lock, rest_before_giving_back, something)) {
+    while (!ready.wait_for(lock, rest_before_giving_back, something)) {
         lock.unlock();
         give_back_memory();
         lock.lock();
-        ready.wait(lock, something);
     }
 }
 
