@@ -21,10 +21,10 @@
   (=> (and (chosen a) (chosen b) (<= (height b) (height a))) (extends a b))
   :using (chosen commits-agree tree))
 
-(lemma executed-is-chosen ((p Event))
-  (=> (and (checks p) (> (level p) (+ (height genesis) W)))
+(lemma executed-is-chosen ((p Event) (b Block))
+  (=> (and (checks p) (chosen b) (> (level p) (+ (height genesis) W)))
       (and (chosen (executed p)) (<= (level p) (+ (height (executed p)) W))))
-  :using (N3-window learned-was-committed chosen tree))
+  :using (executed-was-learned-here learned-was-committed chosen tree))
 
 (lemma decision-limits-blocks ((d Block) (p Event))
   (=> (and (decides d) (chosen d) (past-genesis d) (checks p)) (<= (level p) (+ (height d) W)))

@@ -76,10 +76,12 @@
   (=> (enter e) (extends (block e) (lock e))))
 
 ; Proposals::fits, Conductor::propose. The block W heights below may have been committed in any view, even a later one.
+; The replica compares only the executed height and digest, and its committed head may date from an earlier epoch.
 (premise N3-window ((h Event))
   (=> (and (checks h) (> (level h) (+ (height genesis) W)))
       (and (<= (level h) (+ (height (executed h)) W))
-           (exists ((l Event)) (and (learn l) (own-earlier l h) (extends (block l) (executed h)))))))
+           (exists ((X Epoch) (l Event))
+             (and (<= X E) (at X (learn l)) (own-earlier l h) (extends (block l) (executed h)))))))
 
 ; ---- The end of an epoch, in both fault models
 

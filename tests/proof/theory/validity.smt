@@ -76,6 +76,14 @@
       (exists ((k Event)) (and (commit k) (before k l) (extends (block k) (block l)))))
   :induction (time l) :using (learned-from-earlier naturals tree))
 
+; The executed block of N3-window is above genesis, so no earlier epoch has learned it. The event e shows that this
+; epoch has begun.
+(lemma executed-was-learned-here ((h Event) (e Event))
+  (=> (and (checks h) (takes-part e) (> (level h) (+ (height genesis) W)))
+      (and (<= (level h) (+ (height (executed h)) W))
+           (exists ((l Event)) (and (learn l) (own-earlier l h) (extends (block l) (executed h))))))
+  :using (N3-window past-is-settled tree))
+
 (assuming (and sound byzantine))
 
 (lemma learned-was-head ((l Event))
@@ -120,7 +128,7 @@
   (=> (and (head h) (extends (block h) b) (extends b a) (past-genesis a) (fast-version a)) (fast-version b))
   :induction (height b) :using (version-of-parent child tree))
 
-(lemma head-near-commit ((h Event))
-  (=> (and (head h) (> (level h) (+ (height genesis) W)))
+(lemma head-near-commit ((h Event) (e Event))
+  (=> (and (head h) (takes-part e) (> (level h) (+ (height genesis) W)))
       (exists ((c Event)) (and (commit c) (before c h) (<= (level h) (+ (level c) W)))))
-  :using (validity N3-window learned-was-committed window tree))
+  :using (validity executed-was-learned-here learned-was-committed window tree))
