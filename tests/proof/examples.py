@@ -61,6 +61,13 @@ def crash_epochs() -> Execution:
     return run.respond("23", "abc").read("23")
 
 
+def crash_catch_up() -> Execution:
+    """In the second epoch, the primary announces the genesis height, and replica 4 fetches a block of the first."""
+    run = crash(window=1).end("a", "ab").decide("01", "a").decide("01", "ab").hand_over("0", "ab")
+    run.next_epoch("034", faulty="").emit("announce", "0").emit("learn", "4", block="a", epoch=0)
+    return run.decide("04", "abc")
+
+
 def rotate(run: Execution, who: str, view: int, base: str) -> Execution:
     """Changes to `view`, in which the replicas vote for the base, and the first of them locks it."""
     return run.change_view(who, view, base).lock(who[0], base, voters=who)
@@ -111,6 +118,10 @@ EXAMPLES: dict[str, tuple[Execution, str]] = {
         three_epochs(), "(exists ((a Event) (d Event)) (and (at 1 (write a)) (at 2 (read d)) (before a d)))"),
     "crash-epochs": (
         crash_epochs(), "(exists ((c Event) (d Event)) (at 1 (and (recover c) (= (lock c) genesis) (read d))))"),
+    "crash-catch-up": (
+        crash_catch_up(),
+        """(exists ((a Event) (l Event))
+             (and (at 1 (and (announce a) (= (block a) genesis))) (learn l) (before a l)))"""),
     "two-losses": (
         two_losses(),
         """(exists ((m Event) (c Event) (d Event) (r Event))

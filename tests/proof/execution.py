@@ -65,9 +65,11 @@ class Execution:
         return next((e.block for e in self.events if e.kind == "handover" and e.epoch == epoch - 1), "")
 
     def start(self, who: str, epoch: int) -> Self:
-        """Gives replicas the voting state with which an epoch begins."""
+        """Gives replicas the voting state with which an epoch begins. Entering an epoch learns its genesis."""
         genesis = self.genesis(epoch)
         self.set(who, epoch=epoch, view=0, block=genesis, lock=genesis, lock_view=-1, head_view=0)
+        if epoch > 0:
+            self.emit("learn", who)
         return self.emit("head", who)
 
     def end(self, decision: str, last: str) -> Self:

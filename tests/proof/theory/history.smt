@@ -60,6 +60,9 @@
 (declare-per-epoch commit (Event) Bool)
 (declare-fun fast (Event) Bool)
 ; The replica marks `block` as committed, for any reason. The event belongs to the epoch whose messages show that.
+; A block that the replica takes from a trusted peer (crash model), or reloads at a restart, keeps the epoch of the
+; original `learn`: the one in which a correct replica first learned it. Entering an epoch counts as a `learn` of its
+; genesis block in that epoch.
 (declare-per-epoch learn (Event) Bool)
 (declare-fun installs (Event) Bool)  ; it does so because it installs the state after `block`, from a state transfer
 ; Crash model: the primary proposes `block`, or announces the nonzero height of `block` as committed.
