@@ -1,4 +1,6 @@
-; Quorum sizes, and what follows from them about the members of one epoch. A replica has the same ID in all epochs.
+; Quorum sizes, and what follows from them about the members of one epoch.
+; An `Id` names a host, as in the simulator, and is not the replica ID. It survives key rotation and disk loss. A
+; replacement machine gets a new `Id`, although it takes over the replica ID.
 
 (define-sort Epoch () Int)
 (define-sort Id () Int)
