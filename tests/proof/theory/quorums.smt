@@ -8,8 +8,8 @@
 (declare-fun byzantine () Bool)  ; the fault model; false is the crash model
 (declare-per-epoch members () Group)
 (declare-per-epoch unused-id () Id)  ; the members have lower IDs
-; The Byzantine replicas, and those whose key for this epoch ever leaks, even after their removal. A replica that
-; crashes and restarts is correct.
+; The members that are ever Byzantine while they hold their key for this epoch, or whose key for it ever leaks, even in
+; a later epoch or after their removal. A replica that crashes and restarts is correct.
 (declare-per-epoch faulty () Group)
 (declare-fun in (Id Group) Bool)
 (declare-per-epoch count (Group Id) Int)  ; the number of the epoch's members that are in the group and below an ID
