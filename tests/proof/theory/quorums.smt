@@ -1,4 +1,6 @@
-; Quorum sizes, and what follows from them about the members of one epoch. A replica has the same ID in all epochs.
+; Quorum sizes, and what follows from them about the members of one epoch.
+; An `Id` names a host, as in the simulator, and is not the replica ID. It survives key rotation and disk loss. A
+; replacement machine gets a new `Id`, although it takes over the replica ID.
 
 (define-sort Epoch () Int)
 (define-sort Id () Int)
@@ -6,8 +8,8 @@
 (declare-fun byzantine () Bool)  ; the fault model; false is the crash model
 (declare-per-epoch members () Group)
 (declare-per-epoch unused-id () Id)  ; the members have lower IDs
-; The Byzantine replicas, and those whose key for this epoch ever leaks, even after their removal. A replica that
-; crashes and restarts is correct.
+; The members that are ever Byzantine while they hold their key for this epoch, or whose key for it ever leaks, even in
+; a later epoch or after their removal. A replica that crashes and restarts is correct.
 (declare-per-epoch faulty () Group)
 (declare-fun in (Id Group) Bool)
 (declare-per-epoch count (Group Id) Int)  ; the number of the epoch's members that are in the group and below an ID
