@@ -193,9 +193,10 @@ std::unique_ptr<CLI::App> parse_with_program(const std::vector<std::string>& arg
     std::unique_ptr<CLI::App> app = begin_parser(context, scope);
     try {
         parse_arguments(*app, {arguments.begin(), dashes});
-    } catch (const EmptyArgument&) {
-        throw;
-    } catch (const CLI::Error&) {
+    } catch (const CLI::Error& error) {
+        if (is_empty_argument_error(error)) {
+            throw;
+        }
         return nullptr;  // the full command line may still be valid; if not, parsing it reports the error
     }
     if (std::none_of(context.program_takers.begin(), context.program_takers.end(),
@@ -296,9 +297,10 @@ int run(const std::vector<std::string>& arguments, const ShellScope* scope) {
             std::ostringstream text;
             app->exit(asked, text, text);
             return print_help(text.str(), scope);
-        } catch (const EmptyArgument& error) {
-            return report(refuse_input(error.what()).value(), as_json, scope);
         } catch (const CLI::ParseError& error) {
+            if (is_empty_argument_error(error)) {
+                return report(refuse_input(error.what()).value(), as_json, scope);
+            }
             const Answer<std::string> help = help_or_usage_error(*app, arguments, error);
             return help ? print_help(*help, scope) : report(help.error(), as_json, scope);
         }

@@ -4,8 +4,18 @@
 #include <set>
 #include <string_view>
 
+#include <CLI/CLI.hpp>
+
 namespace loyal {
 namespace {
+
+class EmptyArgument : public CLI::ValidationError {
+ public:
+    explicit EmptyArgument(const CLI::Option& option)
+        : CLI::ValidationError(option.get_name(),
+                               std::string("the value is empty, perhaps because a shell variable is ") +
+                                   (option.get_required() ? "unset" : "unset; give a value, or omit it")) {}
+};
 
 bool may_be_empty(const CLI::Option& option) {
     // `line` is the text that `loyal complete` completes.
@@ -41,11 +51,6 @@ const CLI::Option* option_named(const CLI::App* command, const std::string& word
 
 }  // namespace
 
-EmptyArgument::EmptyArgument(const CLI::Option& option)
-    : CLI::ValidationError(option.get_name(),
-                           std::string("the value is empty, perhaps because a shell variable is ") +
-                               (option.get_required() ? "unset" : "unset; give a value, or omit it")) {}
-
 void parse_arguments(CLI::App& app, const std::vector<std::string>& arguments) {
     std::vector<std::string> words;
     const CLI::App* command = &app;
@@ -76,6 +81,10 @@ void parse_arguments(CLI::App& app, const std::vector<std::string>& arguments) {
 void parse_arguments(CLI::App& app, int argc, const char* const* argv) {
     app.name(argv[0]);
     parse_arguments(app, std::vector<std::string>(argv + 1, argv + argc));
+}
+
+bool is_empty_argument_error(const CLI::Error& error) {
+    return dynamic_cast<const EmptyArgument*>(&error) != nullptr;
 }
 
 }  // namespace loyal

@@ -5,19 +5,19 @@
 #include <string>
 #include <vector>
 
-#include <CLI/CLI.hpp>
+namespace CLI {  // NOLINT(readability-identifier-naming): the name is CLI11's
+class App;
+class Error;
+}  // namespace CLI
 
 namespace loyal {
 
-class EmptyArgument : public CLI::ValidationError {
- public:
-    explicit EmptyArgument(const CLI::Option& option);
-};
-
-// Parses the arguments, without the program's name, and throws EmptyArgument if one is empty. Keys, values and prefixes
-// are exempt, and are recognized by their names. It reads `--name=` as an empty value, whereas CLI11 would take the
-// next argument as the value.
+// Parses the arguments, without the program's name, and throws CLI::ValidationError if one is empty. Keys, values and
+// prefixes are exempt, and are recognized by their names. It reads `--name=` as an empty value, whereas CLI11 would
+// take the next argument as the value.
 void parse_arguments(CLI::App& app, const std::vector<std::string>& arguments);
 void parse_arguments(CLI::App& app, int argc, const char* const* argv);
+// Returns true if parse_arguments() has thrown `error` because of an empty argument.
+[[nodiscard]] bool is_empty_argument_error(const CLI::Error& error);
 
 }  // namespace loyal
