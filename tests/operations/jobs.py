@@ -45,10 +45,10 @@ class Jobs:
         """Starts the line in a session of its own. All signals except `ignored` have their default effect."""
         signals = ["--default-signal", *([f"--ignore-signal={ignored}"] if ignored else [])]
         with (self.directory / "errors").open("a") as errors:
-            options = {"stdin": subprocess.DEVNULL, "stdout": subprocess.DEVNULL, "stderr": errors,
-                       "start_new_session": True} | options
+            defaults: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": subprocess.DEVNULL, "stderr": errors,
+                                        "start_new_session": True}
             process = subprocess.Popen(["env", *signals, "bash", "--norc", "-c", f"exec {line}"], cwd=self.directory,
-                                       env=self.environment, **options)
+                                       env=self.environment, **(defaults | options))
         self.at_end.enter_context(process)
         self.at_end.callback(process.kill)
         return process

@@ -76,7 +76,7 @@ COMPLETED = [
 @pytest.mark.parametrize("shell", ["bash", "loyal"])
 def test_tab_completes_behaviors_scenarios_kinds_of_message_and_faults(jobs, shell):
     (jobs.directory / "my-idea.toml").touch()
-    program, prompt = {"bash": (f"bash --norc -i", "ready> "),
+    program, prompt = {"bash": ("bash --norc -i", "ready> "),
                        "loyal": ("loyal shell", "cluster> ")}[shell]
     terminal = Terminal(jobs, f"TERM=xterm {program}", prompt)
     if shell == "bash":
