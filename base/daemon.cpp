@@ -47,6 +47,7 @@ bool stderr_is_journal() {
 
 std::atomic<bool> is_journal{false};
 std::atomic<pid_t> exits_without_memory{0};  // The process that has called exit_when_out_of_memory().
+std::atomic<int> out_of_memory_exit_code{static_cast<int>(FatalCode::system)};
 
 // Returns only in a process that has not called exit_when_out_of_memory(). The caller may be inside the allocator and
 // hold any lock, so this function neither allocates nor locks. That rules out the log's queue and localtime_r().
@@ -62,12 +63,13 @@ void exit_for_lack_of_memory() noexcept {
     const auto day = std::chrono::floor<std::chrono::days>(now);
     const std::chrono::year_month_day date(day);
     const auto ms = static_cast<int>((now - day).count());
-    constexpr int code = static_cast<int>(FatalCode::out_of_memory), stalled_ms = 1'500;
+    const int code = out_of_memory_exit_code;
+    constexpr int stalled_ms = 1'500;
     std::array<char, 320> line{};
     const int size = std::snprintf(
         line.data(), line.size(),
-        "%stime=%04d-%02u-%02uT%02d:%02d:%02d.%03d+00:00 fatal: out_of_memory (exit %d): cannot allocate memory; raise "
-        "the memory limit of this process (`ulimit -d`, `ulimit -v`), or add memory to the machine\n",
+        "%stime=%04d-%02u-%02uT%02d:%02d:%02d.%03d+00:00 fatal: system (exit %d): cannot allocate memory; raise the "
+        "memory limit of this process (`ulimit -d`, `ulimit -v`), or add memory to the machine\n",
         is_journal ? "<2>" : "", static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
         static_cast<unsigned>(date.day()), ms / 3'600'000, ms / 60'000 % 60, ms / 1'000 % 60, ms % 1'000, code);
     if (pollfd output{STDERR_FILENO, POLLOUT, 0}; ::poll(&output, 1, stalled_ms) != 0) {
@@ -170,6 +172,10 @@ void exit_when_out_of_memory() {
         };
         mi_register_error(on_error, nullptr);
     }
+}
+
+void set_out_of_memory_exit_code(int code) {
+    out_of_memory_exit_code = code;
 }
 
 void start_daemon_log() {

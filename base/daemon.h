@@ -15,10 +15,12 @@ namespace loyal {
 // that no log line is written into a file or socket that took its number. Call it before opening any file.
 void prepare_to_serve();
 
-// Makes the process print a `fatal:` line and exit with FatalCode::out_of_memory if any thread cannot allocate memory:
-// in operator new, for the stack of a new thread, or, with mimalloc, in the malloc() of a C library. The line bypasses
-// the log's queue. Forked children are not affected. Call it before other threads start.
+// Makes the process print a `fatal:` line and exit with FatalCode::system if any thread cannot allocate memory: in
+// operator new, for the stack of a new thread, or, with mimalloc, in the malloc() of a C library. The line bypasses the
+// log's queue. Forked children are not affected. Call it before other threads start.
 void exit_when_out_of_memory();
+// Replaces that exit code from now on.
+void set_out_of_memory_exit_code(int code);
 
 // Starts the log. The queued lines are written before the process exits, unless the output is stalled.
 void start_daemon_log();

@@ -57,7 +57,6 @@ std::string_view name_of(FatalCode code) noexcept {
         case FatalCode::crash_stop: return "crash_stop";
         case FatalCode::system: return "system";
         case FatalCode::retired: return "retired";
-        case FatalCode::out_of_memory: return "out_of_memory";
     }
     return "unknown";
 }

@@ -2,8 +2,7 @@
 //
 // Exit codes 2 to 7 have the same meaning as in the `loyal` command (cli/terminal/failure.h). Codes specific to
 // replicas start at 64. A supervisor should restart a replica after a signal (such as SIGKILL, or SIGABRT from a failed
-// assertion) and after the codes io, port_in_use, internal and out_of_memory. All other codes require an operator to
-// act first.
+// assertion) and after the codes io, port_in_use and internal. All other codes require an operator to act first.
 #pragma once
 
 #include <string>
@@ -24,10 +23,8 @@ enum class FatalCode : int {
     disk_full = 68,
     io = 69,          // A disk read or write failed.
     crash_stop = 70,  // This replica has crashed before, and the setting crash_mode = "stop" forbids it to rejoin.
-    system = 71,      // The system lacks a resource (threads, descriptors, address space) or denies a permission.
+    system = 71,      // The system lacks a resource (threads, file descriptors, memory) or denies a permission.
     retired = 72,     // This replica has been removed from the cluster.
-    // An allocation failed. See exit_when_out_of_memory() in base/daemon.h.
-    out_of_memory = 73,
 };
 
 // Returns the code's name, for example "port_in_use".

@@ -43,6 +43,7 @@ struct Arguments {
     bool check = false;
     std::string fault;
     std::string start_after;
+    int oom_exit_code = static_cast<int>(FatalCode::system);
     loyal::replica::UpgradeOptions upgrade;
     std::vector<std::string> all;  // The full command line, starting with the program name.
 };
@@ -100,6 +101,10 @@ void define(CLI::App& app, Arguments& arguments) {
                    "Minimum severity to log: trace, debug, info, warn or error (default: [log] level in the per-host "
                    "settings file, or else info)")
         ->check(CLI::IsMember({"trace", "debug", "info", "warn", "error"}));
+    app.add_option("--oom-exit-code", arguments.oom_exit_code,
+                   "Exit code if the replica runs out of memory after it has started, so that a supervisor can restart "
+                   "it in that case, but not after the other causes of code 71 (default: 71)")
+        ->check(CLI::Range(1, 125));
     app.set_version_flag("--version", std::string("loyald ") + LOYAL_VERSION);
     app.footer("Example: loyald --config loyal-cluster/cluster.toml --id 0");
 }
@@ -224,6 +229,7 @@ void serve(const Arguments& arguments, Host& host, HostServices& services, loyal
         if (const auto listening = replica->listen(); !listening) {
             end(host, services, FatalCode::port_in_use, listening.error().message);
         }
+        loyal::set_out_of_memory_exit_code(arguments.oom_exit_code);
         loyal::replica::Ending ending = replica->run();
         replica.reset();
         if (ending.retired) {

@@ -11,33 +11,40 @@ import pytest
 from rig import PATIENCE_S, ROOT, Cluster, Running, soon
 
 MIB = 1 << 20
-UNITS = {"loyald": "loyalkv-server.loyald@.service", "loyal-gateway": "loyalkv-gateway.loyal-gateway.service"}
+REPLICA_UNIT, GATEWAY_UNIT = ((ROOT / "script/debian" / name).read_text() for name in (
+    "loyalkv-server.loyald@.service", "loyalkv-gateway.loyal-gateway.service"))
+(UNIT_OPTION,) = re.findall(r"(?m)^ExecStart=.* (--oom-exit-code \d+)", REPLICA_UNIT)
 
 
-def assert_out_of_memory(daemon, program):
-    assert daemon.wait() == 73
-    (time,) = re.findall(r"(?m)^time=(\S+) fatal: out_of_memory \(exit 73\): cannot allocate", daemon.log.read_text())
+def assert_out_of_memory(daemon, code):
+    assert daemon.wait() == code
+    (time,) = re.findall(rf"(?m)^time=(\S+) fatal: system \(exit {code}\): cannot allocate", daemon.log.read_text())
     assert abs(datetime.now(timezone.utc) - datetime.fromisoformat(time)) < timedelta(hours=1)
-    unit = (ROOT / "script/debian" / UNITS[program]).read_text()
-    assert "\nRestart=on-failure\n" in unit
-    assert "73" not in re.findall(r"(?m)^RestartPreventExitStatus=(.*)", unit)[0].split()
+
+
+def restarts_after(unit, code):
+    prevented = re.findall(r"(?m)^RestartPreventExitStatus=(.*)", unit)[0].split()
+    return "\nRestart=on-failure\n" in unit and str(code) not in prevented
 
 
 def deny_more_memory(daemon):
     resource.prlimit(daemon.process.pid, resource.RLIMIT_DATA, (MIB, MIB))
 
 
-def test_a_replica_that_runs_out_of_memory_says_so_and_can_restart(cluster, tmp_path, at_end):
+@pytest.mark.parametrize(("option", "code"), [("", 71), (UNIT_OPTION, 73)], ids=["default", "service"])
+def test_a_replica_that_runs_out_of_memory_says_so_and_can_restart(cluster, tmp_path, at_end, option, code):
     cluster.loyal("cluster down --only 3")
     # Without a limit at its start, the replica reserves 1 GiB.
-    replica = Running(f"prlimit --core=0 --data={1000 * MIB} loyald --config cluster --id 3", tmp_path / "log", at_end)
-    replica.says("event=start")
+    line = f"prlimit --core=0 --data={1000 * MIB} loyald --config cluster --id 3 {option}"
+    replica = Running(line, tmp_path / "log", at_end)
+    soon(lambda: cluster.status()[3].get("role") in ("primary", "backup"))
     deny_more_memory(replica)
     (tmp_path / "value").write_bytes(bytes(MIB))
     for number in range(200):
         if replica.process.poll() is None:
             cluster.loyal(f"put --timeout 60s large/{number} @value")
-    assert_out_of_memory(replica, "loyald")
+    assert_out_of_memory(replica, code)
+    assert restarts_after(REPLICA_UNIT, code) == bool(option)
     cluster.loyal("cluster up")
 
 
@@ -54,13 +61,14 @@ def test_a_gateway_that_runs_out_of_memory_says_so(cluster, tmp_path, at_end):
         for number in range(100):
             call("put", key=b"large/%d" % number, value=bytes(MIB))
             call("range", key=b"large/", range_end=b"large0")
-    assert_out_of_memory(gateway, "loyal-gateway")
+    assert_out_of_memory(gateway, 71)
+    assert restarts_after(GATEWAY_UNIT, 71)
 
 
-@pytest.mark.parametrize("line", ["loyald --config cluster --id 0",
-                                  "loyal-gateway --cluster cluster --listen 127.0.0.1:0"], ids=UNITS)
+@pytest.mark.parametrize("line", [f"loyald --config cluster --id 0 {UNIT_OPTION}",
+                                  "loyal-gateway --cluster cluster --listen 127.0.0.1:0"], ids=["loyald", "gateway"])
 @pytest.mark.parametrize("limit_mib", [16, 400, 900], ids=["heap", "first-stack", "second-stack"])
 def test_a_daemon_that_has_too_little_memory_to_start_says_so(tmp_path, at_end, line, limit_mib):
     Cluster(tmp_path / "cluster", at_end, up=False)
     limits = f"--core=0 --stack={512 * MIB} --data={limit_mib * MIB}"
-    assert_out_of_memory(Running(f"prlimit {limits} {line}", tmp_path / "log", at_end), line.split()[0])
+    assert_out_of_memory(Running(f"prlimit {limits} {line}", tmp_path / "log", at_end), 71)
