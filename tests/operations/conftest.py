@@ -5,7 +5,13 @@ from pathlib import Path
 
 import pytest
 from jobs import Jobs
+from reserved_ports import RECENT_PORTS
 from rig import Cluster
+
+
+@pytest.fixture(scope="session", autouse=True)
+def reserves_ports(tmp_path_factory: pytest.TempPathFactory) -> None:
+    RECENT_PORTS.directory = tmp_path_factory.getbasetemp()
 
 
 @pytest.fixture

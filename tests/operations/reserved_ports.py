@@ -1,9 +1,11 @@
 """Lets tests run side by side without taking each other's ports."""
+import collections
 import contextlib
 import re
 import shutil
 import socket
-from collections.abc import Callable
+import time
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 
@@ -32,3 +34,29 @@ def init_on_reserved_ports(init: Callable[[], object], directory: Path, at_end: 
             return
         shutil.rmtree(directory)
     raise AssertionError("the ports of a new cluster are always taken")
+
+
+class RecentPorts:
+    """Reserves the ports that other commands than `cluster init` pick, for replicas that start later or restart."""
+
+    def __init__(self) -> None:
+        self.directory: Path | None = None  # Contains the files of all tests that run in this process.
+        self.held: collections.deque[contextlib.ExitStack] = collections.deque()
+
+    @contextlib.contextmanager
+    def picked_by(self, line: str) -> Iterator[None]:
+        began = time.time() - 0.1  # The kernel's clock for files is coarse.
+        yield
+        picks = re.search(r"base-port[ =]0|members (add|change|replace)", line) and "cluster init" not in line
+        if not picks or self.directory is None:
+            return
+        for file in self.directory.rglob("*.toml"):
+            with contextlib.suppress(OSError, UnicodeError):  # Tests delete files, and make some unreadable.
+                if file.is_file() and file.stat().st_mtime >= began:
+                    self.held.append(contextlib.ExitStack())
+                    reserve_ports(file, self.held[-1])
+        while len(self.held) > 24:
+            self.held.popleft().close()
+
+
+RECENT_PORTS = RecentPorts()

@@ -14,7 +14,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, TypeVar
 
-from reserved_ports import init_on_reserved_ports, reserve_ports
+from reserved_ports import RECENT_PORTS, init_on_reserved_ports, reserve_ports
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = Path(os.environ.get("LOYAL_BIN", ROOT / "build/release/bin")).resolve()
@@ -48,8 +48,9 @@ def free_ports(count: int = 1) -> list[int]:
 
 def run(line: str, code: int | None = 0, cwd: Path | None = None, stdin: str = "", programs: Path = PROGRAMS) -> str:
     """Its output, and what it complained of unless it has to succeed. `code` None: any."""
-    done = subprocess.run(shlex.split(line), input=stdin, capture_output=True, text=True, cwd=cwd,
-                          env=environment(programs), timeout=3 * PATIENCE_S)
+    with RECENT_PORTS.picked_by(line):
+        done = subprocess.run(shlex.split(line), input=stdin, capture_output=True, text=True, cwd=cwd,
+                              env=environment(programs), timeout=3 * PATIENCE_S)
     assert code in (None, done.returncode), f"{line}: exit {done.returncode}\n{done.stdout}{done.stderr}"
     return done.stdout + (done.stderr if code else "")
 
