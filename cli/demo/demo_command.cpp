@@ -16,7 +16,7 @@
 #include "cli/experiment/fault_words.h"
 #include "cli/experiment/operator.h"
 #include "cli/shell/shell_command.h"
-#include "cli/shell/words.h"
+#include "cli/terminal/words.h"
 #include "config/epochs.h"
 #include "config/fault_model_names.h"
 

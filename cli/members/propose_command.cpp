@@ -3,12 +3,14 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
+#include "base/arguments/empty_arguments.h"
 #include "base/duration.h"
 #include "cli/members/proposal_options.h"
 #include "cli/members/proposal_steps.h"
 #include "cli/members/rule_arguments.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/model_arguments.h"
+#include "cli/terminal/words.h"
 
 namespace loyal::cli {
 namespace {
@@ -257,7 +259,16 @@ Answer<void> append_batched(const std::string& line, ProposedOperations& operati
     std::vector<ActionParser> known = add_epoch_operations(parser);
     std::ranges::move(add_rule_operations(parser), std::back_inserter(known));
     try {
-        parser.parse(line);
+        // CLI11 would drop an empty word when it splits the line, and take the next word in its place.
+        const std::vector<std::string> words = split_words(line).value_or(std::vector<std::string>());
+        const auto is_empty = [](const std::string& word) {
+            return word.empty() || (word.starts_with("--") && word.find('=') + 1 == word.size());
+        };
+        if (std::ranges::any_of(words, is_empty)) {
+            parse_arguments(parser, words);
+        } else {
+            parser.parse(line);
+        }
     } catch (const CLI::Error& error) {
         return refuse_input(
             fmt::format("\"{}\": {}; each operation of a batch is add-client, remove-client, grant, "

@@ -7,9 +7,9 @@
 #include <CLI/CLI.hpp>
 
 #include "base/arguments/path_arguments.h"
-#include "cli/shell/words.h"
 #include "cli/terminal/terminal_text.h"
 #include "cli/terminal/unknown_word.h"
+#include "cli/terminal/words.h"
 
 namespace loyal::cli {
 

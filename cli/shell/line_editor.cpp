@@ -14,9 +14,9 @@
 #include <iostream>
 
 #include "base/files.h"
-#include "cli/shell/words.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/terminal_text.h"
+#include "cli/terminal/words.h"
 
 namespace loyal::cli {
 

@@ -20,9 +20,9 @@
 #include "cli/records/encoding.h"
 #include "cli/shell/completion.h"
 #include "cli/shell/line_editor.h"
-#include "cli/shell/words.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/interrupt.h"
+#include "cli/terminal/words.h"
 #include "crypto/stored_key.h"
 #include "crypto/token_key.h"
 

@@ -91,6 +91,10 @@ def test_an_empty_value_is_invalid_input_in_scripts_too(shared_cluster, line, sc
     assert error["code"] == "bad_input" and name in error["message"] and "empty" in error["message"]
 
 
+def test_an_empty_word_in_a_batch_of_proposals_is_not_dropped(shared_cluster):
+    assert "the value is empty" in shared_cluster.loyal("""propose batch 'grant "" read --prefix a'""", 2)
+
+
 def test_empty_values_prefixes_and_environment_variables_keep_their_meaning(shared_cluster):
     shared_cluster.loyal("put blank ''")
     shared_cluster.loyal("cas blank '' ''")

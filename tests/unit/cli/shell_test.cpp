@@ -12,7 +12,7 @@
 #include "cli/command.h"
 #include "cli/shell/completion.h"
 #include "cli/shell/line_editor.h"
-#include "cli/shell/words.h"
+#include "cli/terminal/words.h"
 
 namespace loyal::cli {
 namespace {

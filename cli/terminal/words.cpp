@@ -1,4 +1,4 @@
-#include "cli/shell/words.h"
+#include "cli/terminal/words.h"
 
 #include <algorithm>
 
