@@ -405,9 +405,12 @@ std::optional<View> Core::Conductor::silent_view() const {
         return std::nullopt;
     }
     // Do not recover on the epoch's last block: the next epoch may already have started, and this replica may have
-    // voted in it (G8).
-    if ((chain_.is_last(voter_.decided().lock.block) || chain_.is_last(chain_.committed())) &&
-        setup_.rules.has("G8-end")) {
+    // voted in it (G8). A block whose log record is corrupt may be that block.
+    const auto may_be_last = [this](const BlockRef& block) {
+        const bool is_needed = block.height > setup_.genesis.height && block.height >= chain_.committed().height;
+        return chain_.is_last(block) || (is_needed && chain_.tree().header(block) == nullptr);
+    };
+    if ((may_be_last(voter_.decided().lock.block) || may_be_last(chain_.committed())) && setup_.rules.has("G8-end")) {
         return std::nullopt;
     }
     return amnesia_.silent_view(voter_.decided());

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/unit/consensus/adversary.h"
+#include "tests/unit/consensus/checkpoint_schedules.h"
 #include "tests/unit/consensus/disk_losses.h"
 
 namespace loyal::consensus::test {
@@ -345,6 +346,33 @@ TEST(QueuedDiskLossRecoveryRequest,
     };
     EXPECT_EQ(responses(false), 2);
     EXPECT_EQ(responses(true), 1);
+}
+
+// The missing block could be the last of the epoch, and the replica could have voted in the next one (G8).
+TEST(ConsensusCrashModeRecovery, recovery_does_not_complete_while_the_newest_committed_block_is_corrupt) {
+    for (const bool has_rule : {true, false}) {
+        TestCluster cluster(checkpoint_shape(has_rule ? std::vector<std::string>{} : std::vector<std::string>{"G8-end"},
+                                             {}, FaultModel::crash));
+        ASSERT_TRUE(write_until(cluster, Height(3), {0, 1, 2}));
+        cluster.run(50);
+        TestCluster::Replica& replica = cluster.replicas[2];
+        replica.base = cluster.status(2).committed;
+        cluster.crash(2);
+        std::erase_if(replica.log, [&](const LogRecord& record) {
+            const auto* stored = std::get_if<BlockRecord>(&record);
+            return stored != nullptr && stored->block->id == replica.base.id;
+        });
+        replica.votes_lost = "the voting state is corrupt";
+        cluster.restart(2);
+        for (int tick = 0; tick < 6'000; ++tick) {
+            cluster.tick_all();
+            cluster.deliver([](const Packet& packet) { return !is<Blocks>(packet); });
+            cluster.drop([](const Packet& packet) { return is<Blocks>(packet); });
+        }
+        EXPECT_EQ(cluster.status(2).amnesiac, has_rule);
+        cluster.log_damaged(2, {replica.base});
+        EXPECT_TRUE(remember(cluster, {0, 1, 2}, {2}));
+    }
 }
 
 }  // namespace
