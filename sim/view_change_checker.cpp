@@ -101,6 +101,10 @@ bool ViewChangeChecker::is_justified(const Turn& turn, TimeUs now) {
        : is_far                  ? ends_.distant
                                  : ends_.correct);
     const bool has_failed = is_faulty || disturbances_.explains(turn.began, turn.left);
+    if (has_failed && !is_rotated && 10 * (now - turn.began) >= 9 * rotation_us_) {
+        // A primary that is replaced just after a commit has had its turn cut short too (L4).
+        short_below_ = std::max(short_below_, view_.plus(quorum_.n + 1));
+    }
     if (has_failed) {  // After each further failure, 1, 3, 7 and then 15 turns are skipped (L3).
         const std::uint64_t turns = (1U << std::min<std::uint64_t>(primary.failures++, 4)) - 1;
         primary.barred_below = std::max(primary.barred_below, view_.plus(turns * quorum_.n + 1));
