@@ -65,18 +65,23 @@ inline constexpr std::size_t lease_keys_max = delete_keys_max;  // Maximum numbe
 inline constexpr std::size_t leases_per_client_max = 100'000;
 inline constexpr std::size_t lock_queue_max = 256;
 inline constexpr std::size_t lock_value_bytes_max = 1024;
-// Maximum time that an unmarked block can subtract from the TTL of leases. If more time has passed since the previous
-// block, the excess is ignored, so that leases do not expire merely because the cluster stalled.
+// Maximum time that a block can subtract from the TTL of leases unless a quorum has witnessed it, so that leases do not
+// expire merely because the cluster stalled.
 inline constexpr std::uint64_t lease_step_ms_max = 2'000;
+// A longer interruption is an outage. With the time to notice it, an outage costs a lease at most lease_step_ms_max.
+inline constexpr std::uint64_t interruption_ms_max = 1'500;
 // While leases exist, a block is proposed this often, unless it is deferred (protocol rule H7).
 inline constexpr std::uint64_t lease_tick_ms = 1'000;
 inline constexpr std::uint64_t deferred_tick_ms_max = 600'000;
 // Extra time added to every lease's TTL, so that a lease never expires early in real time.
 //
-// Lease expiry is measured by block timestamps. A Byzantine primary can push those ahead by at most 2 * (allowed clock
-// skew) + (allowed message delay); see protocol rule H2. With the default timer settings this margin covers that
-// amount, even when backoff has increased the allowed delay.
+// It covers the time that Byzantine primaries can hold back before a grant and count afterwards: 2 s (protocol rule
+// H7). Before feature version 9, that time is 2 * (allowed clock skew) + (allowed message delay); see protocol rule H2.
 inline constexpr std::uint64_t lease_margin_ms = 2'300;
+// From feature version 9 on, a grant or a renewal takes this much off the margin, by storing an earlier expiry time.
+// For a TTL of up to a minute, that makes up for the allowance for clock drift and for the steps in which time is
+// stated.
+inline constexpr std::uint64_t lease_margin_cut_ms = 150;
 
 // ---- History of the state
 inline constexpr std::uint64_t history_revisions_min = 100;

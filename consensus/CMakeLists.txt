@@ -11,6 +11,6 @@ loyal_library(loyal_consensus
         core/suspicion.cpp core/unanimity.cpp core/view_changes.cpp core/vote_set.cpp core/voter.cpp
         core/voting_start.cpp core/distances.cpp core/ranking.cpp
         core/turnaround.cpp core/range_scheduler.cpp core/fetch/block_source.cpp core/fetch/fetched_blocks.cpp
-        core/fetch_budget.cpp gap_witness.cpp
+        core/fetch_budget.cpp core/leases/lease_timer.cpp core/leases/gap_witness.cpp
         any_epoch.cpp policy.cpp
     PUBLIC loyal_base loyal_crypto)

@@ -176,7 +176,7 @@ class Core {
     // Reports how long this host takes to handle a request, in percent of the time that rule T7 assumes.
     void host_slowdown(std::uint64_t percent);
 
-    // ---- The time of leases (rule H7)
+    // ---- The time of leases (rules H7 and H8)
     // Reports that the local clock has stepped. Call it before the next ClockReading.
     void clock_stepped();
     // Reports that the local clock has gained this much on real time, because it is approaching a later wall clock.

@@ -1,5 +1,5 @@
-// A gap is the time between the timestamps of a block and its parent. From cluster feature version 8 on, the primary
-// marks how much of it counts for leases and the retention, and the voters check the mark (protocol rule H7).
+// A gap is the time between the timestamps of a block and its parent. At cluster feature version 8, the primary marks
+// how much of it counts for leases and the retention, and the voters check the mark (protocol rule H8).
 //
 // The mark is the counter of the block's timestamp, which is otherwise unused when the milliseconds advance. Released
 // clients decode headers, and would reject a new field or flag.
@@ -28,7 +28,7 @@ enum class GapMark : std::uint16_t {
 // Returns the mark of a block's timestamp. A due time (B5) can have the mark `witnessed` too: the state has then
 // deferred its next block, and loses the time until that block unless the gap is witnessed.
 [[nodiscard]] constexpr GapMark gap_mark_of(Hlc parent, Hlc time, std::uint8_t feature_version) {
-    if (feature_version >= feature_version_lease_time && gap_ms_between(parent, time) > 0) {
+    if (feature_version == feature_version_lease_time && gap_ms_between(parent, time) > 0) {
         for (const GapMark mark : {GapMark::witnessed, GapMark::skipped}) {
             if (time == marked(time.wall_ms(), mark)) {
                 return mark;

@@ -78,6 +78,9 @@ struct Executed {
     bool is_extra_checkpoint = false;  // True if the state after this block is an extra checkpoint (protocol rule S8).
     // True if the state records the last regular checkpoint's root, so that no extra checkpoint replaces it (S8).
     bool records_regular_root = false;
+    // The time after which a block is needed even if the timestamps stand still. From feature version 9 on, it replaces
+    // `due` unless that is earlier.
+    std::optional<std::uint64_t> wait_ms = {};
 };
 // Reports that the root hash of the local state at a checkpoint height has been computed and is durable (protocol rule
 // S3).
@@ -104,7 +107,9 @@ struct LogDamaged {
 };
 // Signals that no more inputs are queued. The core then requests a single log write for everything that it decided
 // since the previous EndOfBatch, and proposes a block if it can (protocol rule N8).
-struct EndOfBatch {};
+struct EndOfBatch {
+    std::uint64_t monotonic_ms = 0;  // Read after the last input had arrived. It times leases (protocol rule H7).
+};
 
 using Input = std::variant<Received, Submitted, Readmitted, Transfer, RoundTrip, Tick, ClockReading, Persisted,
                            Executed, CheckpointReady, StateLost, LogDamaged, EndOfBatch>;
@@ -265,6 +270,7 @@ struct Recovered {
     std::vector<std::pair<Height, crypto::Digest>> executed_digests;
     // Time at which the next block must be proposed even without client writes, for example to expire a lease.
     std::optional<Hlc> due;
+    std::optional<std::uint64_t> wait_ms;  // As in Executed.
     // The Merkle root of the state at each checkpoint that this replica has hashed and stored.
     std::vector<StateRoot> roots;
     // Height of the last executed extra checkpoint (protocol rule S8). It may be 0 if a regular one has followed it.

@@ -75,11 +75,13 @@ enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, f
 // - 7: In state format 3, a read of the current state is not charged for deleted keys, erasure takes checkpoints
 //   between the regular ones (protocol rule S8), and readers can request snapshots for state proofs (S7).
 //   A governed cluster limits guests, and applies its limits and budgets per organization (G22). A long gap
-//   between two blocks, such as a step of the clocks, uses up no lease time and no retention (H7). Adds prefix rules
+//   between two blocks, such as a step of the clocks, uses up no lease time and no retention (H8). Adds prefix rules
 //   (G23) and proposals that start no epoch (G24). Withdrawing removes only the caller's approval (G3).
 // - 8: The bytes in the log trigger checkpoints (S8), the records of free locks, idle sessions (C4) and removed clients
-//   are reclaimed, and an idle cluster keeps the time of its leases with fewer blocks (H7).
-inline constexpr std::uint8_t feature_version_newest = 8;
+//   are reclaimed, and an idle cluster keeps the time of its leases with fewer blocks (H8).
+// - 9: Blocks state the elapsed time that counts for leases (H7). A client at its limit of leases loses the unused ones
+//   of earlier puts. A session outlives the envelopes that its client may still sign again (C4).
+inline constexpr std::uint8_t feature_version_newest = 9;
 inline constexpr std::uint8_t feature_version_fast_commits = 2;
 inline constexpr std::uint8_t feature_version_lean_results = 3;
 inline constexpr std::uint8_t feature_version_etcd = 4;
@@ -102,6 +104,9 @@ inline constexpr std::uint8_t feature_version_byte_checkpoints = 8;
 inline constexpr std::uint8_t feature_version_reclaimed_locks = 8;
 inline constexpr std::uint8_t feature_version_reclaimed_sessions = 8;
 inline constexpr std::uint8_t feature_version_lease_time = 8;
+inline constexpr std::uint8_t feature_version_elapsed_time = 9;
+inline constexpr std::uint8_t feature_version_spare_leases = 9;
+inline constexpr std::uint8_t feature_version_lasting_sessions = 9;
 
 // The names that releases up to 0.3.0 gave these constants.
 inline constexpr std::uint8_t execution_rules_newest = feature_version_newest;
@@ -273,6 +278,11 @@ struct Heartbeat {
     // zero. A large block can take seconds to arrive, so receivers judge its timestamp by when this announcement
     // arrived (protocol rule H2).
     crypto::Digest proposed = {};
+    // The sender's credit and witnessed time for the block at height `committed`, and 1 if the sender is stalled
+    // (protocol rule H7). Releases up to 0.5.0 leave all three 0.
+    std::uint32_t credit_ms = 0;
+    std::uint32_t witnessed_ms = 0;
+    std::uint32_t is_stalled = 0;
 };
 
 // Message 10, FETCH: requests committed blocks, specific blocks by ID, or the peer's current NEW-VIEW.
@@ -356,7 +366,7 @@ struct ClockAnswer {
     std::uint64_t sent_us = 0;
     // The responder's system clock at `sent_us` (protocol rule H6). Releases up to 0.3.0 leave it 0.
     std::uint64_t system_us = 0;
-    // The responder has seen neither an outage nor a clock step since this time (H7). Releases up to 0.4.0 leave it 0.
+    // The responder has seen neither an outage nor a clock step since this time (H8). Releases up to 0.4.0 leave it 0.
     std::uint64_t calm_since_ms = 0;
 };
 

@@ -279,9 +279,11 @@ class MessageVerifier::Builder {
     // ---- Messages that only describe their sender
 
     static Result<Heartbeat> build(const Heartbeat& message) {
-        const auto& [entered, promised, committed, prepared, hears, part, execution_rules, proposed] = message;
-        return Heartbeat{claimed(entered), claimed(promised), claimed(committed),       claimed(prepared),
-                         claimed(hears),   claimed(part),     claimed(execution_rules), claimed(proposed)};
+        const auto& [entered, promised, committed, prepared, hears, part, execution_rules, proposed, credit_ms,
+                     witnessed_ms, is_stalled] = message;
+        return Heartbeat{claimed(entered),   claimed(promised),     claimed(committed),       claimed(prepared),
+                         claimed(hears),     claimed(part),         claimed(execution_rules), claimed(proposed),
+                         claimed(credit_ms), claimed(witnessed_ms), claimed(is_stalled)};
     }
 
     static Result<PreVote> build(PreVote message) {

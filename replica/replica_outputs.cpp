@@ -321,6 +321,13 @@ std::uint64_t Replica::wall_us() {
     return clock_.now_us();
 }
 
+// A time service slews CLOCK_MONOTONIC together with the wall clock, and chrony by as much as 8 %.
+std::uint64_t Replica::monotonic_us() {
+    timespec now{};
+    ::clock_gettime(CLOCK_MONOTONIC_RAW, &now);
+    return static_cast<std::uint64_t>(now.tv_sec * 1'000'000 + now.tv_nsec / 1'000);
+}
+
 std::uint64_t Replica::slowdown_percent() {
     static const double of_cpu = cpu_slowdown();
     return static_cast<std::uint64_t>(100 * of_cpu * scheduler_.contention());

@@ -107,7 +107,7 @@ FORBIDDEN = (
     # The storage code may use the block and message types, but not the protocol logic.
     (r"kvstore/",
      r"consensus/(?!(types|envelope|messages|input_effect|quorum|checkpoint_grid|state_format|governance|"
-     r"principal|gap_mark)\.h)"),
+     r"principal|gap_mark|elapsed_time)\.h)"),
     # Other code reaches state format 2 through the ports. The exceptions take and restore backups of that format, or
     # keep a released include path working.
     (r"(?!kvstore/format2/|client/backup/(founding\.cpp|linked_download\.cpp|spool\.h)|"

@@ -8,9 +8,9 @@ loyal_library(loyal_reference_model
 # a simulated network, clock, disk and signatures. It does not use the real transport.
 loyal_library(loyal_sim
     SOURCES checkers/chain_checker.cpp checkers/change_ledger.cpp checkers/epoch_ledger.cpp
-            checkers/linearizability.cpp checkers/performance.cpp checkers/recovery_checker.cpp
-            checkers/signing_ledger.cpp checkers/store_model.cpp checkers/store_model_proposals.cpp
-            checkers/traffic_checker.cpp checkers/validity_checker.cpp
+            checkers/lease_checker.cpp checkers/linearizability.cpp checkers/performance.cpp
+            checkers/recovery_checker.cpp checkers/signing_ledger.cpp checkers/store_model.cpp
+            checkers/store_model_proposals.cpp checkers/traffic_checker.cpp checkers/validity_checker.cpp
             clients/greedy_client.cpp clients/hostile_client.cpp clients/operation_source.cpp clients/sim_client.cpp
             clients/proposal_source.cpp clients/sim_watch.cpp
             devices/bandwidth.cpp devices/network.cpp devices/sim_file_system.cpp devices/sim_signer.cpp
@@ -18,7 +18,7 @@ loyal_library(loyal_sim
             adversary.cpp bound_checker.cpp calm_tail.cpp
             connections.cpp describe.cpp disturbances.cpp endurance.cpp fault_mix.cpp host.cpp
             host_faults.cpp latency_checker.cpp planner.cpp random_changes.cpp scenario.cpp
-            scenario_geography.cpp shrink.cpp sim_replica.cpp sim_replica_disk.cpp sim_replica_recovery.cpp
+            scenario_geography.cpp scenario_leases.cpp shrink.cpp sim_replica.cpp sim_replica_disk.cpp sim_replica_recovery.cpp
             swarm.cpp view_change_checker.cpp witness.cpp world.cpp world_checks.cpp world_cues.cpp world_epochs.cpp
             world_faults.cpp world_messages.cpp world_premises.cpp
             premises/base_choice.cpp premises/epoch_premises.cpp premises/history.cpp premises/read_premises.cpp

@@ -104,6 +104,10 @@ void Disturbances::injected(const SimFault& fault, const std::vector<std::size_t
         case Kind::upgrade:
         case Kind::hostile_episode:
         case Kind::remove_hostile: return;
+        case Kind::cue:
+            return set(Cause::unknown,
+                       causes_.contains(Cause::unknown) || !std::holds_alternative<ScriptedOperation>(
+                                                               scenario_.cues.at(static_cast<std::size_t>(fault.arg))));
         default: return set(Cause::unknown, true);
     }
 }
@@ -205,14 +209,8 @@ TimeUs Disturbances::timeout_us() const {
 // ---- The record
 
 // A replica waits for a timestamp from a fast clock, even after that clock was corrected (H2).
-bool Disturbances::clocks_disagree(const std::vector<Member>& members) {
-    std::uint64_t earliest_ms = UINT64_MAX;
-    for (const Member& member : members) {
-        if (!member.is_byzantine && member.wall_ms != 0) {
-            earliest_ms = std::min(earliest_ms, member.wall_ms);
-            latest_wall_ms_ = std::max(latest_wall_ms_, member.wall_ms);
-        }
-    }
+bool Disturbances::clocks_disagree(std::uint64_t earliest_ms, std::uint64_t latest_ms) {
+    latest_wall_ms_ = std::max(latest_wall_ms_, latest_ms);
     return clocks_were_hit_ && earliest_ms < latest_wall_ms_ - scenario_.core.precision_ms;
 }
 
@@ -252,7 +250,13 @@ bool Disturbances::abstains(const Member& member, const std::vector<Member>& mem
 void Disturbances::observe(const std::vector<Member>& members, consensus::Height chain, bool is_disturbed, TimeUs now) {
     std::size_t byzantine = 0, faulty = 0;
     consensus::Height executed = chain;
+    std::uint64_t earliest_ms = UINT64_MAX, latest_ms = 0;
+    has_faulty_primary_ = false;
     for (const Member& member : members) {
+        if (!member.is_byzantine && member.wall_ms != 0) {
+            earliest_ms = std::min(earliest_ms, member.wall_ms);
+            latest_ms = std::max(latest_ms, member.wall_ms);
+        }
         Replica& replica = replicas_[member.host];
         replica.was_hit = replica.was_hit || !replica.causes.empty() || cluster_.ended;
         const bool is_out = std::exchange(replica.has_lapsed, false) || !replica.causes.empty() ||
@@ -270,6 +274,7 @@ void Disturbances::observe(const std::vector<Member>& members, consensus::Height
         ++faulty;
         faulty_until_ = now;
         if (member.leads) {
+            has_faulty_primary_ = true;
             std::vector<FaultyTurn>& turns = turns_[member.host];
             if (!turns.empty() && turns.back().timeout == timeout_us()) {
                 turns.pop_back();
@@ -279,8 +284,9 @@ void Disturbances::observe(const std::vector<Member>& members, consensus::Height
     }
     const auto quorum = consensus::Quorum::of(scenario_.fault_model, members.size());
     const bool has_cause = causes_.size() > causes_.count(Cause::clients) || now < peers_silent_until_;
-    const bool is_active =
-        clocks_disagree(members) || is_disturbed || has_cause || faulty > quorum.f || byzantine > quorum.fb;
+    const bool is_impaired = is_disturbed || has_cause || faulty > quorum.f || byzantine > quorum.fb;
+    has_outage_ = is_impaired || latest_ms - std::min(latest_ms, earliest_ms) > scenario_.core.precision_ms;
+    const bool is_active = clocks_disagree(earliest_ms, latest_ms) || is_impaired;
     is_trained_ = is_trained_ || is_active;
     update(cluster_, is_active, executed, chain, now);
     clients_ended_ = causes_.contains(Cause::clients) || now < clients_silent_until_ ? now : clients_ended_;

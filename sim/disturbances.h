@@ -57,6 +57,9 @@ class Disturbances {
     [[nodiscard]] std::optional<TimeUs> ended() const { return cluster_.ended; }
     // Returns how long timeouts may still follow from that disturbance.
     [[nodiscard]] TimeUs aftermath() const { return cluster_.aftermath; }
+    // These two describe the last observation. Clocks that are wrong together, or behind the blocks, are no outage.
+    [[nodiscard]] bool has_outage() const { return has_outage_; }
+    [[nodiscard]] bool has_faulty_primary() const { return has_faulty_primary_; }
     [[nodiscard]] TimeUs clients_ended() const { return clients_ended_; }  // The last time that a client was cut off.
     [[nodiscard]] bool had_faulty_replica(TimeUs since) const { return faulty_until_ && *faulty_until_ >= since; }
     [[nodiscard]] const std::map<std::size_t, std::vector<FaultyTurn>>& faulty_turns() const { return turns_; }
@@ -109,12 +112,12 @@ class Disturbances {
     void delay(Cause cause, TimeUs by, const std::vector<std::size_t>& hosts);
     [[nodiscard]] bool abstains(const Member& member, const std::vector<Member>& members) const;
     void update(Lapse& lapse, bool is_active, consensus::Height executed, consensus::Height chain, TimeUs now) const;
-    [[nodiscard]] bool clocks_disagree(const std::vector<Member>& members);
+    [[nodiscard]] bool clocks_disagree(std::uint64_t earliest_ms, std::uint64_t latest_ms);
 
     const Scenario& scenario_;
     TimeUs round_trip_us_, sync_delay_us_ = 0;
     std::set<Cause> causes_;
-    bool clocks_were_hit_ = false;
+    bool clocks_were_hit_ = false, has_outage_ = false, has_faulty_primary_ = false;
     bool is_trained_ = false;  // True once a fault may have raised the replicas' estimates (T8, W1).
     std::uint64_t latest_wall_ms_ = 0;
     std::size_t largest_relay_bytes_ = 0;

@@ -9,6 +9,7 @@
 #include "sim/planner.h"
 #include "sim/rounds/rounds.h"
 #include "sim/scenario_geography.h"
+#include "sim/scenario_leases.h"
 
 namespace loyal::sim {
 namespace {
@@ -444,6 +445,7 @@ Scenario make_bad_primary_scenario(std::uint64_t seed, const Mix& mix) {
         case 4: lie = {"mutate", ""}; break;
         default:  // The primary grants leases with old timestamps, and its successors expire them.
             lie = {"clock-lie", "-" + std::to_string(random.between(100, s.core.message_delay_ms)) + "ms"};
+            s.traitors_withhold_time = true;
             begin = 0;
             s.core.tenure_ms = random.between(300, 1'000);
             s.core.tenure_blocks = consensus::Options().tenure_blocks;
@@ -578,14 +580,15 @@ const char* conflicting_option(const Mix& mix) {
     }
     const std::string geography = mix.geography.value_or(Mix::geography_none);
     const bool names_geography = geography != Mix::geography_none && geography != Mix::geography_some;
-    if (names_geography &&
-        (mix.kind == MixKind::steady || mix.kind == MixKind::slow_disks || mix.kind == MixKind::calm_tail)) {
+    if (names_geography && (mix.kind == MixKind::steady || mix.kind == MixKind::slow_disks ||
+                            mix.kind == MixKind::calm_tail || mix.kind == MixKind::leases)) {
         return "--geography";
     }
     if (mix.kind == MixKind::rounds && (names_geography || mix.failures == Failures::crash_stop)) {
         return names_geography ? "--geography" : "--failure-model crash-stop";
     }
-    if (mix.kind == MixKind::load || mix.kind == MixKind::slow_disks || mix.kind == MixKind::rounds) {
+    if (mix.kind == MixKind::load || mix.kind == MixKind::slow_disks || mix.kind == MixKind::rounds ||
+        mix.kind == MixKind::leases) {
         const bool changes_members = mix.members_every.value_or(0) != 0;
         return mix.timing ? "--timing" : mix.disk_faults ? "--disk-faults" : changes_members ? "--members" : nullptr;
     }
@@ -602,9 +605,10 @@ Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
     if (mix.kind == MixKind::rounds) {
         return make_rounds_scenario(seed, mix);
     }
-    if (mix.kind == MixKind::load || mix.kind == MixKind::slow_disks) {
-        Scenario scenario =
-            mix.kind == MixKind::load ? make_load_scenario(seed, mix) : make_slow_disks_scenario(seed, mix);
+    if (mix.kind == MixKind::load || mix.kind == MixKind::slow_disks || mix.kind == MixKind::leases) {
+        Scenario scenario = mix.kind == MixKind::load     ? make_load_scenario(seed, mix)
+                            : mix.kind == MixKind::leases ? make_lease_scenario(seed, mix)
+                                                          : make_slow_disks_scenario(seed, mix);
         add_host_faults(scenario, mix);
         choose_state_format(scenario, mix);
         return scenario;

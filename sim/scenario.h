@@ -336,6 +336,12 @@ struct Scenario {
     bool judges_traffic = false;
     // If true, the run fails as soon as a request has been pending for longer than request_wait_max().
     bool judges_waits = false;
+    // If true, leases must also expire on time before feature version 9, which does not promise that.
+    bool judges_old_leases = false;
+    // If true, the Byzantine replicas state as little elapsed time as they can, and defer no block (rule H7).
+    bool traitors_withhold_time = false;
+    // The speed of their monotonic clocks. A faster clock makes them state time that has not passed.
+    std::uint64_t traitors_clock_percent = 100;
     // If true, one initial member is Byzantine, and its only misbehavior is to send randomly altered messages. This
     // applies only to runs with membership changes.
     bool only_mutates = false;
@@ -372,6 +378,8 @@ enum class MixKind : std::uint8_t {
     rounds,  // Short runs in which the seed decides who receives each round of each view (see rounds/rounds.h).
     // Runs with faults of all kinds and short turns, which continue until all aftereffects are over (see calm_tail.h).
     calm_tail,
+    leases,  // Long and mostly idle runs with leases, wrong clocks and false elapsed times (see
+             // scenario_leases.h).
 };
 struct MixName {
     MixKind kind;
@@ -388,6 +396,7 @@ inline constexpr std::array mix_names{
     MixName{MixKind::slow_disks, "slow-disks"},
     MixName{MixKind::rounds, "rounds"},
     MixName{MixKind::calm_tail, "calm-tail"},
+    MixName{MixKind::leases, "leases"},
 };
 [[nodiscard]] const char* name_of(MixKind kind);
 

@@ -69,6 +69,9 @@ void SimReplica::start() {
         consensus::apply_timers(*agreed, options.core);
     }
     options.core.self = id_;
+    if (context_.scenario.traitors_withhold_time && is_listed_traitor()) {
+        options.core.rules_off.emplace_back("H7-all");
+    }
     if (upgraded_) {
         options.core.upgrade.from = options.core.feature_version;
         options.core.feature_version = consensus::feature_version_newest;
@@ -273,6 +276,12 @@ std::uint64_t SimReplica::wall_us() {
     const TimeUs now = context_.scheduler.now();
     const std::uint64_t own_us = clock_.wall_us(now);
     return slewed_ ? own_us + slewed_->now_us() - (SimClock::epoch_ms * 1'000 + now) : own_us;
+}
+
+// The machines' monotonic clocks have unrelated origins, and drift as far as rule H7 assumes.
+std::uint64_t SimReplica::monotonic_us() {
+    const std::uint64_t percent = is_listed_traitor() ? context_.scenario.traitors_clock_percent : 100;
+    return clock_.monotonic_us(context_.scheduler.now()) * percent / 100 + (id_.value + 1U) * (3'600 * second);
 }
 
 std::optional<std::int64_t> SimReplica::system_lead_us() {

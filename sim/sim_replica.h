@@ -148,6 +148,7 @@ class SimReplica final : private replica::NodePort,
     [[nodiscard]] std::uint64_t wall_us() override;  // Returns the wall-clock time as this replica sees it.
     [[nodiscard]] std::optional<std::int64_t> system_lead_us() override;
     void set_wall_error(std::int64_t ahead_ms) { wall_error_ms_ = ahead_ms; }
+    [[nodiscard]] std::uint64_t monotonic_us() override;
     void step_clock() override { slewed_->step(); }
     // Deletes the wall-clock time that the process saved on disk, so that it restarts without knowing its earlier time.
     void forget_clock() { clock_kept_.reset(); }
@@ -282,6 +283,9 @@ class SimReplica final : private replica::NodePort,
     void wake();
     void tick();
     void begin_clock();
+    [[nodiscard]] bool is_listed_traitor() const {
+        return std::ranges::count(context_.scenario.traitors, id_.value) != 0;
+    }
     void start_sync();
     void finish_sync();
     void submit(std::deque<Job>& queue, Job job);  // Queues a job for the executor.

@@ -17,6 +17,7 @@
 #include "sim/bound_checker.h"
 #include "sim/calm_tail.h"
 #include "sim/checkers/chain_checker.h"
+#include "sim/checkers/lease_checker.h"
 #include "sim/checkers/signing_ledger.h"
 #include "sim/checkers/traffic_checker.h"
 #include "sim/checkers/validity_checker.h"
@@ -280,7 +281,6 @@ class World final : private ClientWorld {
     void check_bound();
     void report_slow(const Finding& finding);
     void note_disturbances();
-    void check_leases(const consensus::Header& header);
     void note_clock(const Host& host);
     void report(const Finding& finding);
 
@@ -404,11 +404,10 @@ class World final : private ClientWorld {
     ViewChangeChecker view_changes_{scenario_, disturbances_};
     LatencyChecker latency_{scenario_, disturbances_};
     BoundChecker bound_{scenario_, disturbances_};
+    LeaseChecker leases_{scenario_.window, scenario_.judges_old_leases};
     TrafficChecker traffic_;
     std::optional<CalmTail> tail_;
     Endurance endurance_;
-    // Maps a block timestamp to the virtual time at which the block was first proposed.
-    std::unordered_map<std::uint64_t, TimeUs> proposed_;
     // The state hash that correct replicas computed at each checkpoint height.
     std::map<consensus::Height, crypto::Digest> roots_;
     std::map<std::uint32_t, consensus::Height> epoch_ends_;

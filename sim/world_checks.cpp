@@ -161,22 +161,8 @@ void World::on_committed(const consensus::Block& block, const kvstore::ExecutedB
     report_slow(tail_ ? tail_->committed(block.header, now()) : std::nullopt);
     traffic_.committed(block);
     report(changes_.committed(result, chain_.model()));
-    check_leases(block.header);
+    report(leases_.committed(block.header, chain_.model(), now()));
     witness_.committed(chain_.model(), client_ids_);
-}
-
-// Checks that no lease expires early. The holder counts the TTL from its request, which came before the proposal.
-void World::check_leases(const consensus::Header& header) {
-    if (header.execution_rules == 0) {
-        return;  // these rules have no margin for the error of clocks (H5)
-    }
-    for (const ReferenceModel::Expired& lease : chain_.model().expired()) {
-        const auto proposed = proposed_.find(lease.kept.packed);
-        if (proposed != proposed_.end() && scheduler_.now() < proposed->second + lease.ttl_ms * ms) {
-            violation(fmt::format("LEASE {} with a TTL of {} ms expired only {} ms after it was granted or renewed",
-                                  lease.lease.value, lease.ttl_ms, (scheduler_.now() - proposed->second) / ms));
-        }
-    }
 }
 
 // I16: equal roots at equal checkpoints.
@@ -358,6 +344,11 @@ void World::check_bound() {
 void World::check_waits() {
     note_disturbances();
     check_bound();
+    const LeaseChecker::Conditions conditions{
+        disturbances_.requested(),          disturbances_.has_outage(),
+        disturbances_.has_faulty_primary(), disturbances_.aftermath(),
+        disturbances_.write_us(0),          disturbances_.write_us(scenario_.workload.bytes_in_flight())};
+    report_slow(leases_.check(chain_.model(), conditions, now()));
     const TimeUs throttled_until = options_.throttles ? scenario_.faults_end_us : 0;
     for (std::size_t i = 0; i < clients_.size() && !failure_; ++i) {
         const TimeUs since = clients_[i]->waits_since().value_or(now());
@@ -375,7 +366,7 @@ void World::check_waits() {
 void World::check_sent(Host& from, const consensus::PeerMessage& message) {
     if (const auto* propose = std::get_if<consensus::Propose>(&message)) {
         tree_.add(*propose->block);
-        proposed_.try_emplace(propose->block->header.hlc.packed, scheduler_.now());
+        leases_.proposed(propose->block->header, now());
     } else if (const auto* blocks = std::get_if<consensus::Blocks>(&message); blocks != nullptr && blocks->commit) {
         served_certificate_ = std::max(served_certificate_, blocks->commit->target.height);
     } else if (const auto* vote = std::get_if<consensus::Vote>(&message);

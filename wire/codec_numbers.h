@@ -50,12 +50,15 @@ consteval std::size_t names_in(std::string_view list) {
 #define UP_TO_5(Message, name, ...) NUMBER(Message, name) __VA_OPT__(, UP_TO_4(Message, __VA_ARGS__))
 #define UP_TO_6(Message, name, ...) NUMBER(Message, name) __VA_OPT__(, UP_TO_5(Message, __VA_ARGS__))
 #define UP_TO_7(Message, name, ...) NUMBER(Message, name) __VA_OPT__(, UP_TO_6(Message, __VA_ARGS__))
+#define UP_TO_8(Message, name, ...) NUMBER(Message, name) __VA_OPT__(, UP_TO_7(Message, __VA_ARGS__))
+#define UP_TO_9(Message, name, ...) NUMBER(Message, name) __VA_OPT__(, UP_TO_8(Message, __VA_ARGS__))
+#define UP_TO_10(Message, name, ...) NUMBER(Message, name) __VA_OPT__(, UP_TO_9(Message, __VA_ARGS__))
 
-// Declares up to seven numeric fields of a message, so that their encoding and decoding code is generated. The trailing
+// Declares up to ten numeric fields of a message, so that their encoding and decoding code is generated. The trailing
 // comma after __VA_ARGS__ in the definition avoids a clang 14 warning about a missing variadic argument.
-#define NUMBERS(Message, ...)                                                                \
-    template <>                                                                              \
-    inline constexpr auto numbers_of<Message> = std::tuple(UP_TO_7(Message, __VA_ARGS__, )); \
+#define NUMBERS(Message, ...)                                                                 \
+    template <>                                                                               \
+    inline constexpr auto numbers_of<Message> = std::tuple(UP_TO_10(Message, __VA_ARGS__, )); \
     static_assert(std::tuple_size_v<decltype(numbers_of<Message>)> == names_in(#__VA_ARGS__), "a name was left out");
 // Declares the fields of a message whose fields are all numeric, so that it needs no handwritten codec. `Frame` is the
 // Protobuf frame type that carries the message, and `place` is the name of the frame's field for it.
@@ -68,7 +71,8 @@ using consensus::ClockAnswer, consensus::ClockProbe, consensus::Heartbeat, conse
     consensus::Recover, consensus::RecoverAck, kvstore::Outcome;
 
 // clang-format off
-NUMBERS(Heartbeat, entered, promised, committed, prepared, hears, part, execution_rules)
+NUMBERS(Heartbeat, entered, promised, committed, prepared, hears, part, execution_rules, credit_ms,
+        witnessed_ms, is_stalled)
 ONLY_NUMBERS(PeerFrame, pre_vote, PreVote, new_view)
 ONLY_NUMBERS(PeerFrame, pre_vote_grant, PreVoteGrant, new_view)
 NUMBERS(ClockProbe, sent_us)
@@ -96,6 +100,9 @@ NUMBERS(WatchEnd, id, nonce, number, oldest)
 #undef ONLY_NUMBERS
 #undef NUMBERS
 #undef UP_TO_7
+#undef UP_TO_8
+#undef UP_TO_9
+#undef UP_TO_10
 #undef UP_TO_6
 #undef UP_TO_5
 #undef UP_TO_4

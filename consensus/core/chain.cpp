@@ -15,7 +15,8 @@ Chain::Chain(const Setup& setup, const Journal& journal, const Recovered& recove
       committed_(setup.origin),
       executed_(recovered.executed),
       execute_asked_(recovered.executed),
-      due_(recovered.due) {
+      due_(recovered.due),
+      wait_ms_(recovered.wait_ms) {
     if (!recovered.fresh) {
         for (const BlockPtr& block : recovered.blocks) {
             tree_.write(tree_.add_block(block), PersistId());
@@ -168,6 +169,7 @@ void Chain::executed(const Executed& result) {
     executed_ = result.height;
     executed_digests_[executed_] = result.digest;
     due_ = result.due;
+    wait_ms_ = result.wait_ms;
     learn_end(result.governance.get());
 }
 

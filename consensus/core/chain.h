@@ -74,6 +74,10 @@ class Chain {
     [[nodiscard]] std::optional<Hlc> due_after(Height height) const {
         return height == executed_ ? due_ : std::nullopt;
     }
+    // Likewise returns the elapsed time after which the next block is needed (Executed::wait_ms).
+    [[nodiscard]] std::optional<std::uint64_t> wait_after(Height height) const {
+        return height == executed_ ? wait_ms_ : std::nullopt;
+    }
     // Detects whether this replica's execution results differ from the cluster's. Each block header names an earlier
     // height, and contains a hash of the execution results up to that earlier height. This function takes the header of
     // the committed block at `height`, and compares its hash with the one that this replica computed. It returns the
@@ -135,6 +139,7 @@ class Chain {
     // Time at which the next block must be proposed even without client writes, for example to expire a lease (protocol
     // rule B5).
     std::optional<Hlc> due_;
+    std::optional<std::uint64_t> wait_ms_;
     std::optional<EpochEnd> end_;
     std::string why_halted_;
 };

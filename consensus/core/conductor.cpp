@@ -20,6 +20,8 @@ Core::Conductor::Conductor(const Setup& setup, const Recovered& recovered, Votin
       view_changes_(setup_, std::move(start.new_view), std::move(start.view_change)),
       pacemaker_(setup_, distances_),
       turnaround_(setup_, distances_),
+      lease_timer_({setup_.quorum, setup_.crash_mode, setup_.window, setup_.options.heartbeat_ms, setup_.rules},
+                   [this](const BlockRef& block) { return chain_.tree().header(block); }),
       gaps_(setup_.quorum.n, setup_.quorum.q, setup_.options.self),
       ranking_(setup_, distances_),
       catch_up_(setup_, distances_),
@@ -110,7 +112,12 @@ void Core::Conductor::dispatch(const Input& input) {
                    },
                    [&](const StateLost& lost) { lose_state(lost); },
                    [&](const LogDamaged& message) { on_log_damaged(message.blocks); },
-                   [&](const EndOfBatch&) { end_batch(); },
+                   [&](const EndOfBatch& end) {
+                       lease_timer_.begin_reading(setup_.rules.has("H7-monotonic") ? end.monotonic_ms : wall_ms_);
+                       end_batch();
+                       follow_head();
+                       lease_timer_.end_reading();
+                   },
                },
                input);
 }

@@ -15,7 +15,8 @@
 //   Distances       the round trips and transfer rates of the peer connections
 //   Pacemaker       all timeouts
 //   Turnaround      how quickly the primary proposes requests
-//   GapWitness      how much of the time between two blocks counts for leases
+//   LeaseTimer      how much time each block counts for leases
+//   GapWitness      the same at cluster feature version 8
 //   Ranking         which primaries get a trial or are skipped
 //   CatchUp         fetching missing blocks
 //   FetchBudget     how much each peer may fetch from this replica
@@ -38,6 +39,8 @@
 #include "consensus/core/feature_versions.h"
 #include "consensus/core/fetch_budget.h"
 #include "consensus/core/journal.h"
+#include "consensus/core/leases/gap_witness.h"
+#include "consensus/core/leases/lease_timer.h"
 #include "consensus/core/outbox.h"
 #include "consensus/core/pacemaker.h"
 #include "consensus/core/proposals.h"
@@ -47,7 +50,6 @@
 #include "consensus/core/unanimity.h"
 #include "consensus/core/view_changes.h"
 #include "consensus/core/voter.h"
-#include "consensus/gap_witness.h"
 
 namespace loyal::consensus {
 
@@ -68,6 +70,7 @@ class Core::Conductor {
     void log_begins_at(Height first) { fetch_budget_.log_begins_at(first); }
     void relays_queued(std::size_t bytes);
     void host_slowdown(std::uint64_t percent) { turnaround_.host_slowdown(percent); }
+    [[nodiscard]] LeaseTimer& lease_timer() { return lease_timer_; }
     [[nodiscard]] GapWitness& gaps() { return gaps_; }
     [[nodiscard]] bool is_lease_time_stale() const;
     [[nodiscard]] ReadTarget read_target() const { return voter_.read_target(); }
@@ -95,6 +98,8 @@ class Core::Conductor {
     [[nodiscard]] bool may_propose() const;
     [[nodiscard]] Proposals::Place next_place() const;
     [[nodiscard]] GapWitness::Parent gap_parent() const;
+    [[nodiscard]] bool confirms_time(const Header& header, const Proposals::Place& place) const;
+    void follow_head();
     void propose();
     [[nodiscard]] Height hold_floor() const;
     void accept_held();
@@ -196,11 +201,13 @@ class Core::Conductor {
     [[nodiscard]] bool times_primary() const;
     void send_padded_probes();
     void check_primary();
+    void watch_for_outage(bool waits);
     [[nodiscard]] Pacemaker::ViewFacts view_facts() const;
     void check_view_change_timer();
     void help_amnesiacs();
     void resend();
     void heartbeat();
+    void report_idle_time();
     [[nodiscard]] Heartbeat make_heartbeat();
     void on_heartbeat(MemberIndex from, const Heartbeat& message);
     void on_transfer(const Transfer& transfer);
@@ -217,6 +224,7 @@ class Core::Conductor {
     ViewChanges view_changes_;
     Pacemaker pacemaker_;
     Turnaround turnaround_;
+    LeaseTimer lease_timer_;
     GapWitness gaps_;
     Ranking ranking_;
     CatchUp catch_up_;

@@ -10,7 +10,7 @@
 namespace loyal::consensus {
 namespace {
 
-// A deferred block may be proposed as early as if it had not been deferred (H7).
+// A deferred block may be proposed as early as if it had not been deferred (H8).
 void allow_early_tick(Proposals::Place& place, const GapWitness::Parent& parent) {
     if (parent.is_deferred && place.due) {
         place.due = std::min(*place.due, Hlc(parent.hlc.wall_ms() + limits::lease_tick_ms, 0));
@@ -48,6 +48,11 @@ Proposals::Place Core::Conductor::next_place() const {
     place.executed = place.height().minus(setup_.window);
     place.executed_digest = chain_.executed_digest(place.executed);
     place.due = chain_.due_after(place.parent.height);
+    place.wait_ms = chain_.wait_after(place.parent.height);
+    if (place.wait_ms && place.due && place.parent_header != nullptr &&
+        gap_ms_between(place.parent_header->hlc, *place.due) >= std::max<std::uint64_t>(1, *place.wait_ms)) {
+        place.due.reset();
+    }
     place.closed = voter_.view_ends();
     if (place.parent_header == nullptr || place.parent_header->execution_rules < setup_.options.feature_version) {
         place.may_upgrade = !feature_versions_.is_birth(place.parent.height);
@@ -84,8 +89,25 @@ GapWitness::Parent Core::Conductor::gap_parent() const {
 }
 
 bool Core::Conductor::is_lease_time_stale() const {
+    if (const auto wait_ms = chain_.wait_after(voter_.head().height)) {
+        return lease_timer_.is_stale(*wait_ms);
+    }
     const GapWitness::Parent parent = gap_parent();
     return parent.is_deferred && wall_ms_ > parent.hlc.wall_ms() + limits::lease_tick_ms;
+}
+
+void Core::Conductor::follow_head() {
+    lease_timer_.follow(voter_.head(), chain_.committed());
+}
+
+// Returns true if this replica agrees with the time that a proposal counts for leases. A primary in crash mode keeps
+// to its own credit, which is all that the lease margin needs.
+bool Core::Conductor::confirms_time(const Header& header, const Proposals::Place& place) const {
+    if (header.execution_rules < feature_version_elapsed_time) {
+        return gaps_.confirms(gap_parent(), header) || !setup_.rules.has("H8");
+    }
+    return setup_.crash_mode ||
+           lease_timer_.confirms(stated_elapsed_ms(place.parent_header->hlc, header.hlc), place.wait_ms.has_value());
 }
 
 // Proposes blocks for as long as there is work. A block may be empty in these cases:
@@ -102,6 +124,8 @@ void Core::Conductor::propose() {
     while (may_propose()) {
         Proposals::Place place = next_place();
         const GapWitness::Parent parent = gap_parent();
+        follow_head();
+        place.elapsed_ms = lease_timer_.to_state(place.wait_ms);
         place.mark = gaps_.mark(parent);
         if (gaps_.wants_tick(parent)) {
             allow_early_tick(place, parent);
@@ -112,8 +136,9 @@ void Core::Conductor::propose() {
         // The release that created a cluster would reject an empty first block of its own version.
         const bool upgrades = place.upgrades(place.feature_version) &&
                               (place.parent.height.value != 0 || place.feature_version > setup_.options.upgrade.from);
-        const bool wanted =
-            proposals_.pool().has_unproposed() || ends || upgrades || proposals_.is_due(place, wall_ms_);
+        const bool wanted = proposals_.pool().has_unproposed() || ends || upgrades ||
+                            proposals_.is_due(place, wall_ms_) ||
+                            (place.wait_ms && lease_timer_.is_due(*place.wait_ms));
         if (!wanted || (place.closed && chain_.end()) || place.executed > chain_.executed()) {
             return;
         }
@@ -197,16 +222,20 @@ void Core::Conductor::accept_held() {
         Proposals::Place place = next_place();
         const GapWitness::Parent parent = gap_parent();
         allow_early_tick(place, parent);
+        follow_head();
         const auto next = proposals_.next(place, wall_ms_);
-        if (!next ||
-            ((next->needs_certificate || (!gaps_.confirms(parent, next->block->header) && setup_.rules.has("H7"))) &&
-             next->block->header.height > voter_.certified_height(proposals_.chain_on(voter_.head())))) {
+        if (!next || ((next->needs_certificate || !confirms_time(next->block->header, place)) &&
+                      next->block->header.height > voter_.certified_height(proposals_.chain_on(voter_.head())))) {
             break;
         }
         LOYAL_ASSERT(place.parent_header != nullptr && place.parent_header->hlc < next->block->header.hlc,
                      "I11: an accepted proposal must be later than its parent");
+        if (const Header& header = next->block->header; header.execution_rules >= feature_version_elapsed_time) {
+            lease_timer_.accepted(stated_elapsed_ms(parent.hlc, header.hlc), place.wait_ms || parent.is_timed);
+        } else {
+            gaps_.accepted(parent, header);
+        }
         accept(next->block);
-        gaps_.accepted(parent, next->block->header);
         if (times_primary()) {
             turnaround_.accepted(*next->block, proposals_.pool(), ranking_.on_trial(voter_.primary()),
                                  {pacemaker_.slow_disk_ms(), pacemaker_.slow_votes_ms()}, instant());
@@ -472,6 +501,7 @@ void Core::Conductor::commit(const BlockRef& block, std::optional<Certificate> c
     pacemaker_.progressed(tick_);
     turnaround_.committed(block.height, instant());
     ranking_.committed();
+    lease_timer_.committed();
     gaps_.committed();
     view_changes_.stop_asking();
     execute_committed();

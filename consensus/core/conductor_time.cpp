@@ -105,7 +105,7 @@ void Core::Conductor::send_padded_probes() {
 
 void Core::Conductor::check_primary() {
     if (!voter_.in_view()) {
-        gaps_.tick(true, proposals_.pool().size() > 0);
+        watch_for_outage(true);
         return;
     }
     // Covers the case in which the END block was committed before this replica entered the view.
@@ -114,13 +114,13 @@ void Core::Conductor::check_primary() {
         return;
     }
     const Pacemaker::ViewFacts facts = view_facts();
-    gaps_.tick(facts.has_work, proposals_.pool().size() > 0);
+    watch_for_outage(facts.has_work);
     if (facts.executing || facts.catches_up) {
         turnaround_.busy();
     }
     if (const char* why = pacemaker_.why_leave(facts, tick_)) {
         time_out(why);
-    } else if (gaps_.is_time_withheld() && !setup_.crash_mode) {
+    } else if ((lease_timer_.is_time_withheld() || gaps_.is_time_withheld()) && !setup_.crash_mode) {
         time_out("the primary withholds lease time");
     } else if (!rotate()) {
         withdraw_complaint();
@@ -131,6 +131,11 @@ void Core::Conductor::check_primary() {
     }
 }
 
+void Core::Conductor::watch_for_outage(bool waits) {
+    lease_timer_.tick(waits, proposals_.pool().size() > 0);
+    gaps_.tick(waits, proposals_.pool().size() > 0);
+}
+
 // The progress, slowness and fairness timeouts (T1, T7, T5) are suspended while w peers, and so at least one correct
 // peer, have committed more than a window beyond the local executed height. The primary is then working, and this
 // replica has to catch up first.
@@ -139,12 +144,14 @@ Pacemaker::ViewFacts Core::Conductor::view_facts() const {
     const Height executed = chain_.executed();
     const bool lags_behind =
         catch_up_.peers_beyond(executed.plus(setup_.window)) >= setup_.quorum.w && setup_.rules.has("T1-behind");
+    const Proposals::Place place = next_place();
     Pacemaker::ViewFacts facts;
     facts.view = voter_.entered();
     facts.blocks = voter_.blocks_of_view();
     facts.end_in_chain = voter_.view_ends();
     facts.has_work = head > chain_.committed().height || proposals_.holds_any() || !voter_.base_ready() ||
-                     proposals_.is_due(next_place(), wall_ms_) || proposals_.pool().primary_has_any();
+                     proposals_.is_due(place, wall_ms_) || (place.wait_ms && lease_timer_.is_overdue(*place.wait_ms)) ||
+                     proposals_.pool().primary_has_any();
     facts.left_out_since = proposals_.pool().left_out_since();
     facts.oldest_request = proposals_.pool().oldest_tick();
     facts.catches_up =
@@ -202,6 +209,7 @@ void Core::Conductor::resend() {
     // Resend the same VIEW-CHANGE byte for byte, and only once it is durable (pitfalls 2 and 14).
     const ViewChange* change = voter_.in_view() ? nullptr : view_changes_.resend(tick_, interval);
     if (change != nullptr && journal_.durable().promised == change->new_view) {
+        report_idle_time();
         for (Send& copy : copies_of(*change, PersistId())) {
             out_.emit(std::move(copy));
         }
@@ -218,22 +226,31 @@ void Core::Conductor::resend() {
 
 void Core::Conductor::heartbeat() {
     const Height committed = chain_.committed().height;
-    if (!pacemaker_.heartbeat_due(may_propose(), committed, tick_)) {
+    if (!pacemaker_.heartbeat_due(may_propose(), committed, tick_) && !lease_timer_.owes_report()) {
         return;
     }
     pacemaker_.heartbeat_sent(committed, tick_);
     out_.send(std::nullopt, make_heartbeat());
 }
 
+// Precedes a VIEW-CHANGE, so that a new primary that has just restarted knows the time that it must state (H7).
+void Core::Conductor::report_idle_time() {
+    if (const auto wait_ms = chain_.wait_after(voter_.head().height); wait_ms && lease_timer_.is_stale(*wait_ms)) {
+        out_.send(std::nullopt, make_heartbeat());
+    }
+}
+
 Heartbeat Core::Conductor::make_heartbeat() {
     Heartbeat beat{voter_.entered(), voter_.promised(), committed_to_tell(), voter_.head().height};
     feature_versions_.committed(chain_.tree().header(chain_.committed()));
     beat.execution_rules = feature_versions_.to_tell(tick_).packed();
+    lease_timer_.add_report(beat);
     return beat;
 }
 
 void Core::Conductor::on_heartbeat(MemberIndex from, const Heartbeat& message) {
     catch_up_.heard(from, message);
+    lease_timer_.heard(from, message);
     if (from == voter_.primary() && message.entered == voter_.entered() && !message.proposed.is_zero()) {
         catch_up_.receives_proposal(from, 0);
     }
@@ -266,6 +283,7 @@ void Core::Conductor::on_transfer(const Transfer& transfer) {
     distances_.add_transfer(from, transfer.bytes, transfer.elapsed_us);
     if (transfer.is_proposal && voter_.in_view() && from == voter_.primary() && !setup_.is_guest()) {
         catch_up_.receives_proposal(from, transfer.bytes);
+        lease_timer_.receives_proposal();
     } else {
         // Release 0.2.0 sends no fragments, so its relays are reported as possible proposals.
         const auto member = setup_.members.find(from);

@@ -28,6 +28,8 @@ void Core::Conductor::start_view_change(View view, ViewChangeReason why) {
     rank_turn(why);
     if (voter_.in_view()) {
         const bool has_proposal = voter_.head().height > chain_.committed().height || proposals_.holds_any();
+        lease_timer_.left_view(voter_.view_ends());
+        report_idle_time();
         gaps_.left_view(has_proposal && !(voter_.view_ends() && why == ViewChangeReason::joined));
     }
     pacemaker_.left_view(why, voter_.entered(), voter_.promised(), by_plan);

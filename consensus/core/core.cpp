@@ -83,10 +83,12 @@ void Core::peer_was_calm(ReplicaIndex peer, std::uint64_t since_ms, std::uint64_
 }
 
 void Core::report_outage() {
+    conductor_->lease_timer().outage();
     conductor_->gaps().outage();
 }
 
 void Core::request_tick() {
+    conductor_->lease_timer().request_tick();
     conductor_->gaps().request_tick();
 }
 

@@ -118,7 +118,9 @@ BlockPtr Proposals::propose(const Place& place, Height settled, bool ends, Insta
         static_cast<std::uint8_t>((ends ? flag_end : flag_none) | (envelopes.empty() ? flag_empty : flag_none) |
                                   (place.decision ? flag_last : flag_none));
     header.execution_rules = std::max(parent.execution_rules, place.feature_version);
-    if (header.execution_rules >= feature_version_lease_time && gap_ms_between(parent.hlc, *hlc) > 0) {
+    if (header.execution_rules >= feature_version_elapsed_time) {
+        header.hlc = timestamp_stating(parent.hlc, now.wall_ms, place.elapsed_ms);
+    } else if (header.execution_rules == feature_version_lease_time && gap_ms_between(parent.hlc, *hlc) > 0) {
         header.hlc = marked(hlc->wall_ms(), place.mark);
     }
     crypto::Signature signature;
@@ -207,14 +209,18 @@ std::optional<Proposals::Candidate> Proposals::next(const Place& place, std::uin
     // Any other empty block is valid only if the state needs a block (B5). If this replica cannot confirm that, it
     // needs a prepare certificate, which shows that f+1 correct replicas did.
     const bool upgrades = place.upgrades(header.execution_rules);
-    const bool idle = !ends && (header.flags & flag_empty) != 0 && !place.is_due(header.hlc) && !upgrades;
+    const Hlc parent = place.parent_header->hlc;
+    const bool has_waited =
+        place.wait_ms && stated_elapsed_ms(parent, header.hlc) >= std::min(*place.wait_ms, limits::lease_tick_ms);
+    const bool idle =
+        !ends && (header.flags & flag_empty) != 0 && !place.is_due(header.hlc) && !has_waited && !upgrades;
     // The primary cannot raise the feature version before the members are ready (N3).
     const bool premature = upgrades && header.execution_rules > place.feature_version_max;
     // The first primary cannot start a new cluster at an old feature version, which it could then pin by claiming not
     // to support a newer one (N3).
     const bool outdated = header.execution_rules < place.feature_version_min;
-    // A timestamp that is just the parent's plus one does not advance time, so it is never too far in the future (H2).
-    const bool counts_on = header.hlc == after(place.parent_header->hlc) && setup_.rules.has("H1-parent");
+    // A timestamp that only counts on from the parent's does not advance time, so it is never too far ahead (H2).
+    const bool counts_on = only_counts_on(parent, header.hlc, header.execution_rules) && setup_.rules.has("H1-parent");
     const bool timely = time == Time::timely || (counts_on && time != Time::late) ||
                         (time == Time::early && header.hlc.wall_ms() <= wall_ms + setup_.options.precision_ms);
     // A block with an untimely timestamp is still accepted with a prepare certificate of this view, which shows that

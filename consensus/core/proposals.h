@@ -15,7 +15,7 @@
 #include "consensus/core/outbox.h"
 #include "consensus/core/pipeline.h"
 #include "consensus/core/setup.h"
-#include "consensus/gap_mark.h"
+#include "consensus/elapsed_time.h"
 
 namespace loyal::consensus {
 
@@ -38,6 +38,8 @@ class Proposals {
         // Time at which the next block must be proposed even without client writes, for example to expire a lease
         // (protocol rule B5).
         std::optional<Hlc> due;
+        // The elapsed time after which the same holds, whatever the timestamps show.
+        std::optional<std::uint64_t> wait_ms = {};
         // True if no further block may be added, because the previous block was marked as the last of its view or of
         // its epoch.
         bool closed = false;
@@ -57,7 +59,9 @@ class Proposals {
         // already uses the newest version that this replica supports, or the next block is the first block of a new
         // cluster.
         bool may_upgrade = false;
-        GapMark mark = GapMark::none;  // The mark that this replica proposes (protocol rule H7).
+        // What this replica proposes to count for leases: the elapsed time (protocol rule H7), or a mark (H8).
+        std::uint64_t elapsed_ms = 0;
+        GapMark mark = GapMark::none;
         [[nodiscard]] bool upgrades(std::uint8_t version) const {
             return may_upgrade && parent_header != nullptr && version > parent_header->execution_rules;
         }

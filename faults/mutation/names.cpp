@@ -45,7 +45,8 @@ constexpr MemberName member_names[] = {
     MEMBERS(consensus::ViewChange, new_view, lock, last_prep, voter, certificate, headers)
     MEMBERS(consensus::NewView, view, base, view_changes, certificate, leader, headers)
     MEMBERS(consensus::Relay, envelope)
-    MEMBERS(consensus::Heartbeat, entered, promised, committed, prepared, hears, part, execution_rules, proposed)
+    MEMBERS(consensus::Heartbeat, entered, promised, committed, prepared, hears, part, execution_rules, proposed,
+            credit_ms, witnessed_ms, is_stalled)
     MEMBERS(consensus::Fetch, what, from, ids, blocks_max, bytes_max)
     MEMBERS(consensus::Blocks, headers, commit, blocks, prepare, checkpoint)
     MEMBERS(consensus::PreVote, new_view)

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "consensus/elapsed_time.h"
 
 namespace loyal::kvstore {
 
@@ -61,8 +62,8 @@ bool is_extra_checkpoint(const StateMeta& meta, const consensus::CheckpointGrid&
            (meta.growth && meta.growth->checkpoint == meta.height && !grid.has(meta.height));
 }
 
-void count_log_growth(StateMeta& meta, const consensus::Header& header, const consensus::CheckpointGrid& grid,
-                      const LogLimits& log_limits) {
+void count_log_growth(StateMeta& meta, consensus::Hlc parent, const consensus::Header& header,
+                      const consensus::CheckpointGrid& grid, const LogLimits& log_limits) {
     const std::uint64_t bytes_min = log_limits.bytes_min, step = bytes_min / busy_steps_per_min;
     // A short interval already bounds the space that small blocks take.
     const std::uint64_t overhead = has_long_interval(grid, meta.height) ? bytes_min : 0;
@@ -71,6 +72,12 @@ void count_log_growth(StateMeta& meta, const consensus::Header& header, const co
             meta.height.minus(1).value * (overhead / uncounted_blocks_per_min), 0, meta.hlc, {}, {}, meta.revision};
     }
     LogGrowth& growth = *meta.growth;
+    // The quiet period must also pass while the timestamps stand still.
+    if (header.execution_rules >= consensus::feature_version_elapsed_time &&
+        consensus::gap_ms_between(parent, meta.hlc) == 0) {
+        const std::uint64_t busy_ms = growth.busy_at.wall_ms();
+        growth.busy_at = {busy_ms - std::min(busy_ms, consensus::stated_elapsed_ms(parent, meta.hlc)), 0};
+    }
     const std::uint64_t before = growth.log_bytes;
     growth.log_bytes += header.body_bytes + overhead / empty_blocks_per_min;
     // Full disks still accept renewals and deletes, so only a put shows that they have space.

@@ -32,8 +32,8 @@ struct LogLimits {
 
 // Counts the executed block with this header, and plans a checkpoint if one is due. Call it after
 // plan_extra_checkpoint().
-void count_log_growth(StateMeta& meta, const consensus::Header& header, const consensus::CheckpointGrid& grid,
-                      const LogLimits& log_limits);
+void count_log_growth(StateMeta& meta, consensus::Hlc parent, const consensus::Header& header,
+                      const consensus::CheckpointGrid& grid, const LogLimits& log_limits);
 // Returns the time from which empty blocks are needed to truncate the log, or nullopt if none are.
 [[nodiscard]] std::optional<consensus::Hlc> log_needs_block(const StateMeta& meta, const LogLimits& log_limits);
 

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "consensus/elapsed_time.h"
 #include "crypto/canonical.h"
 #include "kvstore/operation/long_keys.h"
 #include "kvstore/state/envelope_cost.h"
@@ -95,13 +96,19 @@ BlockExecutor::BlockExecutor(const Context& context, const consensus::Block& blo
     const std::uint64_t step = consensus::gap_ms_between(parent, meta.hlc);
     const consensus::GapMark mark = consensus::gap_mark_of(parent, meta.hlc, block.header.execution_rules);
     const bool skips_gaps = block.header.execution_rules >= consensus::feature_version_clock_steps;
-    if (mark != consensus::GapMark::none) {
+    const bool states_time = block.header.execution_rules >= consensus::feature_version_elapsed_time;
+    const std::uint64_t elapsed_ms = consensus::stated_elapsed_ms(parent, meta.hlc);
+    if (states_time) {
+        meta.lease_clock_ms += elapsed_ms;
+    } else if (mark != consensus::GapMark::none) {
         meta.lease_clock_ms += mark == consensus::GapMark::witnessed ? step : 0;
     } else if (!skips_gaps || step <= counted_gap_ms_max || !context_.live.leases.next()) {
         meta.lease_clock_ms += std::min(step, limits::lease_step_ms_max);
     }
     governor_.begin_block();
-    if (skips_gaps) {
+    if (states_time) {
+        pass_retention_time(parent, elapsed_ms);
+    } else if (skips_gaps) {
         context_.live.ledger.pass_gap(parent, meta.hlc, mark);
     }
     if (writer_.limits_organizations() && governor_.policy() != nullptr) {
@@ -113,6 +120,25 @@ BlockExecutor::BlockExecutor(const Context& context, const consensus::Block& blo
         operations += envelope.count;
     }
     executed_.reserve(std::min(operations, limits::block_ops_max));
+}
+
+void BlockExecutor::pass_retention_time(consensus::Hlc parent, std::uint64_t elapsed_ms) {
+    LiveState& live = context_.live;
+    std::optional<std::uint64_t> lead_ms;
+    if (live.ledger.retention_ms() > 0 && parent != consensus::Hlc()) {
+        const std::uint64_t parents_lead_ms = parent.wall_ms() - (live.meta.lease_clock_ms - elapsed_ms);
+        lead_ms = live.ledger.pass_time(live.meta.hlc, live.meta.lease_clock_ms,
+                                        live.timestamp_lead_ms.value_or(parents_lead_ms));
+    }
+    if (std::exchange(live.timestamp_lead_ms, lead_ms) == lead_ms) {
+        return;
+    }
+    const Bytes key = upkeep_key(Upkeep::timestamp_lead);
+    if (lead_ms) {
+        writer_.put(StateTable::lease_items, key, crypto::CanonicalWriter().number(*lead_ms).take());
+    } else {
+        writer_.erase(StateTable::lease_items, key);
+    }
 }
 
 // A cluster that cannot execute proposals gets no lock idle time, because it could not change it.

@@ -84,6 +84,7 @@ class BlockExecutor {
     void touch_session(const Submission& submission);
     void evict_session(const SessionKey& key);
     void reclaim_sessions_and_clients();
+    void pass_retention_time(consensus::Hlc parent, std::uint64_t elapsed_ms);
     // Returns true if the client and its organization are below their limits on cached outcomes.
     [[nodiscard]] bool may_remember(const consensus::ClientId& client) const;
     // Evicts a few idle sessions other than `key` while may_remember() is false for its client.

@@ -65,6 +65,7 @@ struct ExecutedBlock {
     // The time at which another block must be executed, for example to expire a lease or to continue a compaction. If
     // no client has written by then, the primary should propose an empty block (protocol rule B5).
     std::optional<consensus::Hlc> due;
+    std::optional<std::uint64_t> wait_ms = {};  // As in consensus::Executed.
     // The new set of clients if the block changed any client or permission; otherwise null.
     std::shared_ptr<const ClientDirectory> clients;
     std::shared_ptr<const BlockResults> results = nullptr;  // The data needed to build receipts for this block.

@@ -37,6 +37,27 @@ std::optional<SessionKey> Holdings::evictable(const SessionKey& key, const Sessi
     return std::nullopt;
 }
 
+bool Holdings::may_add_leases(const consensus::ClientId& client, std::size_t count) const {
+    const auto found = clients_.find(client);
+    if (found == clients_.end()) {
+        return true;
+    }
+    const Organization& organization = organizations_.at(found->second.organization);
+    return organization.held.leases - organization.spare_leases + count <= limit_.leases;
+}
+
+std::optional<consensus::ClientId> Holdings::with_excess_spare_lease(const consensus::ClientId& client) const {
+    const auto found = clients_.find(client);
+    if (found == clients_.end()) {
+        return std::nullopt;
+    }
+    const Organization& organization = organizations_.at(found->second.organization);
+    if (organization.held.leases <= limit_.leases || organization.spare_leases == 0) {
+        return std::nullopt;
+    }
+    return found->second.spare_leases > 0 ? client : *organization.with_spare_leases.begin();
+}
+
 void Holdings::count(const consensus::ClientId& id, const Client& client, bool adds) {
     Organization& organization = organizations_[client.organization];
     for (const auto field : holding_fields) {
@@ -47,6 +68,13 @@ void Holdings::count(const consensus::ClientId& id, const Client& client, bool a
         organization.by_idleness.erase({client.idle_since, id});
     } else if (client.held.sessions > 0) {
         organization.by_idleness.emplace(client.idle_since, id);
+    }
+    if (client.spare_leases > 0 && adds) {
+        organization.spare_leases += client.spare_leases;
+        organization.with_spare_leases.insert(id);
+    } else if (client.spare_leases > 0) {
+        organization.spare_leases -= client.spare_leases;
+        organization.with_spare_leases.erase(id);
     }
 }
 
@@ -73,6 +101,7 @@ bool Holdings::recount(const consensus::ClientId& id, const LeaseDirectory& leas
     const SessionDirectory::Summary summary = sessions.summary_of(id);
     client.held = {leases.count_of(id), summary.sessions, summary.operations, client.held.client_bytes};
     client.idle_since = summary.idle_since;
+    client.spare_leases = leases.spares_of(id).size();
     if (client.held.leases + client.held.sessions + client.held.client_bytes == 0) {
         clients_.erase(found);
         return true;

@@ -42,6 +42,11 @@ class Holdings {
     // nullopt. Requires that left_for() has a value for that client.
     [[nodiscard]] std::optional<SessionKey> evictable(const SessionKey& key, const SessionDirectory& sessions,
                                                       consensus::Hlc now) const;
+    // Returns true if the client's organization may have `count` more leases once its spare ones are deleted. A client
+    // that is a party of its own always may.
+    [[nodiscard]] bool may_add_leases(const consensus::ClientId& client, std::size_t count) const;
+    // If the client's organization is above its limit of leases, returns one of its clients that has a spare lease.
+    [[nodiscard]] std::optional<consensus::ClientId> with_excess_spare_lease(const consensus::ClientId& client) const;
 
     // Returns the clients that hold something, including removed ones, of the organizations that `is_wanted` accepts.
     [[nodiscard]] std::vector<consensus::ClientId> clients_where(const auto& is_wanted) const {
@@ -66,10 +71,13 @@ class Holdings {
         std::string organization;
         Holding held;
         consensus::Hlc idle_since = {};  // When its longest-idle session last executed an operation.
+        std::size_t spare_leases = 0;
     };
     struct Organization {
         Holding held;
         std::set<std::pair<consensus::Hlc, consensus::ClientId>> by_idleness;  // The clients that have sessions.
+        std::size_t spare_leases = 0;
+        std::set<consensus::ClientId> with_spare_leases;
     };
     void count(const consensus::ClientId& id, const Client& client, bool adds);
 

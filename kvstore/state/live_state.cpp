@@ -44,7 +44,27 @@ Result<void> load_session(const RecordCursor& entry, SessionDirectory& sessions)
 Result<void> load_lease(const RecordCursor& entry, LeaseDirectory& leases) {
     const auto id = TRY(parse_lease_key(entry.key()));
     const auto lease = TRY(decode_lease(entry.content()));
-    leases.put(id, lease.owner, lease.expires_ms);
+    leases.put(id, lease);
+    return {};
+}
+
+// An earlier release that has run on a restored backup leaves these records behind when their leases end. The ID of
+// such a lease returns only if a client chooses it, and that lease loses its owner if the client's organization leaves.
+Result<void> load_implicit_leases(StoredRecords& stored, LeaseDirectory& leases) {
+    const Bytes prefix = upkeep_key(Upkeep::implicit_lease);
+    std::vector<LeaseId> ids;
+    for (const auto cursor = TRY(stored.scan(StateTable::lease_items, prefix, false));
+         text_of(cursor->key()).starts_with(text_of(prefix));) {
+        const LeaseId id = TRY(parse_lease_key(cursor->key().subspan(prefix.size())));
+        ids.push_back(id);
+        TRY(cursor->advance());
+    }
+    for (const LeaseId id : ids) {
+        if (const auto content = TRY(stored.find(StateTable::leases, lease_key(id)))) {
+            const LeaseRecord lease = TRY(decode_lease(*content));
+            leases.set_implicit(id, !lease.has_chosen_id && lease.owner != consensus::ClientId());
+        }
+    }
     return {};
 }
 
@@ -96,6 +116,7 @@ Result<LiveState> load_state(StoredRecords& stored, const ClientDirectory::Clien
     TRY(each_record(stored, StateTable::sessions,
                     [&](const auto& entry) { return load_session(entry, live.sessions); }));
     TRY(each_record(stored, StateTable::leases, [&](const auto& entry) { return load_lease(entry, live.leases); }));
+    TRY(load_implicit_leases(stored, live.leases));
     live.holdings = Holdings(organization_limit);
     load_holdings(live.clients.all(), true, live);
     load_holdings(removed, false, live);
@@ -116,6 +137,13 @@ Result<LiveState> load_state(StoredRecords& stored, const ClientDirectory::Clien
     const auto ledger = TRY(stored.find(StateTable::meta, view_of(ledger_key)));
     if (ledger) {
         live.ledger = TRY(StorageLedger::decode(*ledger));
+    }
+    if (const auto lead = TRY(stored.find(StateTable::lease_items, upkeep_key(Upkeep::timestamp_lead)))) {
+        crypto::CanonicalReader in(*lead);
+        live.timestamp_lead_ms = in.number<std::uint64_t>();
+        if (!in.finish()) {
+            return fail(Errc::corrupted, "the state's record of the timestamps' lead is malformed");
+        }
     }
     live.prefix_rules = TRY(load_system_key(stored, rules_key, decode_rule_book));
     live.closed_prefixes = TRY(load_system_key(stored, closed_key, decode_closed_prefixes));

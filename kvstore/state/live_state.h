@@ -34,6 +34,7 @@ struct LiveState {
     JournalList journals = {};
     FreeLocks free_locks = {};
     IdleSessions idle_sessions = {};
+    std::optional<std::uint64_t> timestamp_lead_ms = {};  // See StorageLedger::pass_time().
     // The removed clients that still have a record, but are neither genesis clients nor counted in `holdings`.
     std::set<consensus::ClientId> unused_clients = {};
 };

@@ -82,7 +82,13 @@ Result<Applied> OperationApplier::apply(Caller& caller, const Operation& operati
         Result<Applied> operator()(const GuestLimit& each) const { return applier.limit_guest(caller, each); }
         Result<Applied> operator()(const ProposalStep& each) const { return applier.take_step(each); }
     };
-    return std::visit(Dispatch{*this, caller}, operation);
+    const std::size_t leases_before = writer_.leases().size();
+    auto applied = std::visit(Dispatch{*this, caller}, operation);
+    if (applied && writer_.leases().size() > leases_before &&
+        writer_.feature_version() >= consensus::feature_version_spare_leases) {
+        delete_excess_leases(caller.client);
+    }
+    return applied;
 }
 
 Applied OperationApplier::out_of_work() const {
@@ -156,9 +162,11 @@ Result<Applied> OperationApplier::write(const Caller& caller, const Put& put) {
     if (put.ttl_ms != 0) {
         lease = TRY(writer_.grant(caller.client, put.ttl_ms));
     }
-    return writer_.put_key(put.key, put.keep_value ? kept : put.value, lease).map([&] {
-        return Applied{Status::ok, put.ttl_ms != 0 ? encode_count(lease.value) : Bytes{}, false};
-    });
+    TRY(writer_.put_key(put.key, put.keep_value ? kept : put.value, lease));
+    if (put.ttl_ms != 0 || put.lease.value != 0) {
+        writer_.set_implicit(lease, put.ttl_ms != 0);
+    }
+    return Applied{Status::ok, put.ttl_ms != 0 ? encode_count(lease.value) : Bytes{}, false};
 }
 
 Result<std::optional<OperationApplier::Erased>> OperationApplier::keys_of(const Delete& erase) {
@@ -452,8 +460,9 @@ Result<Applied> OperationApplier::keep_alive(const Caller& caller, const LeaseKe
     if (!lease || !may_use(caller, *lease)) {
         return refused(Status::no_lease);
     }
-    lease->expires_ms = writer_.meta().lease_clock_ms + lease->ttl_ms;
+    lease->expires_ms = writer_.expiry_after(lease->ttl_ms);
     writer_.put_lease(keep.lease, *lease);
+    writer_.set_implicit(keep.lease, false);
     return Applied{Status::ok, encode_count(lease->ttl_ms), false};
 }
 
@@ -584,10 +593,30 @@ Result<void> OperationApplier::end_block() {
 }
 
 Status OperationApplier::may_grant(const Caller& caller, std::size_t leases) const {
+    const LeaseDirectory& directory = writer_.leases();
+    const std::size_t held = directory.count_of(caller.client);
     const auto left = writer_.left_for(caller.client);
-    const bool fits = writer_.leases().count_of(caller.client) + leases <= limits::leases_per_client_max &&
-                      (!left || leases <= left->leases);
+    bool fits = held + leases <= limits::leases_per_client_max && (!left || leases <= left->leases);
+    if (!fits && writer_.feature_version() >= consensus::feature_version_spare_leases) {
+        fits = held - directory.spares_of(caller.client).size() + leases <= limits::leases_per_client_max &&
+               (!left || writer_.holdings().may_add_leases(caller.client, leases));
+    }
     return fits ? Status::ok : Status::exhausted;
+}
+
+// The oldest spare lease is the least likely to be used again. A transaction that grants leases and also uses spare
+// ones again can leave too few, and its client then stays above the limit by at most the transaction's size.
+void OperationApplier::delete_excess_leases(const consensus::ClientId& client) {
+    const LeaseDirectory& directory = writer_.leases();
+    for (std::size_t left = limits::txn_nodes_max; left > 0; --left) {
+        const bool is_own =
+            directory.count_of(client) > limits::leases_per_client_max && !directory.spares_of(client).empty();
+        const auto owner = is_own ? client : writer_.holdings().with_excess_spare_lease(client);
+        if (!owner) {
+            return;
+        }
+        writer_.remove_lease(LeaseId(*directory.spares_of(*owner).begin()));
+    }
 }
 
 }  // namespace loyal::kvstore

@@ -122,8 +122,10 @@ class OperationApplier {
     // returns Status::exhausted if they cannot.
     [[nodiscard]] Result<Status> check_lease(const Caller& caller, LeaseId id, bool for_item,
                                              std::size_t more_items = 1);
-    // Returns Status::exhausted if the caller or its organization may not have this many more leases.
+    // Returns Status::exhausted if the caller or its organization may not have this many more leases. Spare
+    // leases do not count, because delete_excess_leases() deletes them after the operation.
     [[nodiscard]] Status may_grant(const Caller& caller, std::size_t leases = 1) const;
+    void delete_excess_leases(const consensus::ClientId& client);
     // Returns true if the caller is the lease's owner or an operator, and the lease is not already being removed. If
     // the owner chose the lease's ID, an operator may only revoke the lease.
     [[nodiscard]] bool may_use(const Caller& caller, const LeaseRecord& lease, bool revokes = false) const;

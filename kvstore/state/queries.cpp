@@ -19,8 +19,13 @@ std::size_t page_of(std::uint32_t limit) {
     return limit == 0 ? limits::range_items_max : std::min<std::size_t>(limit, limits::range_items_max);
 }
 
-LeaseState state_of(LeaseId id, const LeaseRecord& lease, const StateMeta& meta) {
-    const std::uint64_t left = lease.expires_ms > meta.lease_clock_ms ? lease.expires_ms - meta.lease_clock_ms : 0;
+// The remaining time excludes the whole margin, so the cut is added again.
+LeaseState state_of(LeaseId id, const LeaseRecord& lease, const QuerySource& source) {
+    const std::uint64_t cut_ms = margin_cut_ms(lease.ttl_ms, source.feature_version);
+    std::uint64_t left = lease.expires_ms + cut_ms - std::min(lease.expires_ms + cut_ms, source.meta.lease_clock_ms);
+    if (cut_ms > 0 && left > lease.ttl_ms && left <= lease.ttl_ms + cut_ms) {
+        left = lease.ttl_ms;  // The lease is from before the upgrade, and has no cut.
+    }
     return {id, lease.owner, lease.ttl_ms, left, lease.items};
 }
 
@@ -31,15 +36,15 @@ const std::set<LeaseId>* visible_leases(const QuerySource& source) {
                : nullptr;
 }
 
-Result<QueryAnswer> answer_one_lease(StateView& view, const StateMeta& meta, const LeaseQuery& query,
-                                     std::size_t bytes_max) {
+Result<QueryAnswer> answer_one_lease(const QuerySource& source, const LeaseQuery& query, std::size_t bytes_max) {
+    StateView& view = source.view;
     const auto content = TRY(view.find(StateTable::leases, lease_key(query.lease)));
     if (!content) {
         return QueryAnswer{Status::no_lease, {}};
     }
     const auto lease = TRY(decode_lease(*content));
     LeaseReport report;
-    report.leases.push_back(state_of(query.lease, lease, meta));
+    report.leases.push_back(state_of(query.lease, lease, source));
     Bytes begin = lease_key(query.lease);
     begin.push_back(static_cast<std::uint8_t>(LeaseItem::key));
     Bytes end = begin;
@@ -80,7 +85,7 @@ Result<QueryAnswer> list_leases(const QuerySource& source, const LeaseQuery& que
             report.more = true;
             return false;
         }
-        report.leases.push_back(state_of(*id, *lease, source.meta));
+        report.leases.push_back(state_of(*id, *lease, source));
         return true;
     };
     TRY(source.view.walk(StateTable::leases, begin, {}, false, visit));
@@ -93,7 +98,7 @@ Result<QueryAnswer> list_own_leases(const QuerySource& source, const LeaseQuery&
     for (; id != own.end() && report.leases.size() < page_of(query.limit); ++id) {
         const auto content = TRY(source.view.find(StateTable::leases, lease_key(*id)));
         const auto lease = TRY(decode_lease(content.value_or(ByteView())));
-        report.leases.push_back(state_of(*id, lease, source.meta));
+        report.leases.push_back(state_of(*id, lease, source));
     }
     report.more = id != own.end();
     return QueryAnswer{Status::ok, encode_lease_report(report)};
@@ -107,7 +112,7 @@ Result<QueryAnswer> answer_leases(const QuerySource& source, const LeaseQuery& q
     if (own != nullptr && !own->contains(query.lease)) {
         return QueryAnswer{Status::no_lease, {}};
     }
-    return answer_one_lease(source.view, source.meta, query, bytes_max);
+    return answer_one_lease(source, query, bytes_max);
 }
 
 Result<QueryAnswer> answer_lock(StateView& view, const LockQuery& query) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "consensus/elapsed_time.h"
 #include "kvstore/operation/governed_clients.h"
 #include "kvstore/operation/long_keys.h"
 #include "kvstore/operation/operation_codec.h"
@@ -161,6 +162,7 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
     executed.height = block.header.height;
     executed.hlc = block.header.hlc;
     const auto governance = live_.governance;
+    const consensus::Hlc parent = live_.meta.hlc;
     BlockExecutor executor({*engine_, overlay_, live_, options_.charter, rules_, options_.history_revisions, changes,
                             options_.work_limits, format_},
                            block);
@@ -184,7 +186,7 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
     }
     if (last_feature_version_ >= consensus::feature_version_byte_checkpoints && format_ == StateFormat::tree &&
         options_.checkpoints.any()) {
-        count_log_growth(live_.meta, block.header, options_.checkpoints, options_.log_limits);
+        count_log_growth(live_.meta, parent, block.header, options_.checkpoints, options_.log_limits);
         executed.records_regular_root = live_.meta.growth->regular_root.has_value();
     }
     executed.is_extra_checkpoint = is_extra_checkpoint(live_.meta, options_.checkpoints);
@@ -193,6 +195,7 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
     }
     const bool drops_history = TRY(has_history_to_drop());
     executed.due = due(last_feature_version_, drops_history);
+    executed.wait_ms = wait_ms(last_feature_version_);
     if (live_.governance != governance) {
         executed.governance = live_.governance;
     }
@@ -433,7 +436,8 @@ std::optional<consensus::Hlc> StateMachine::due(std::uint8_t feature_version, bo
     return with_ticks(other, feature_version);
 }
 
-// An outage discards the whole gap in which it falls, so a block is deferred by only a part of the remaining time.
+// The replicas forget the time since the last block if they all restart, so a block is deferred by only a part of the
+// remaining time.
 std::optional<consensus::Hlc> StateMachine::with_ticks(std::optional<consensus::Hlc> time,
                                                        std::uint8_t feature_version) const {
     constexpr std::uint64_t parts = 8;
@@ -460,10 +464,27 @@ std::optional<consensus::Hlc> StateMachine::with_ticks(std::optional<consensus::
     return time;
 }
 
+std::optional<std::uint64_t> StateMachine::wait_ms(const consensus::Recovered& recovered) const {
+    return wait_ms(feature_version_in(recovered));
+}
+
+// The leases, the retention and the log wait for durations. The other reasons for a block wait for timestamps.
+std::optional<std::uint64_t> StateMachine::wait_ms(std::uint8_t feature_version) const {
+    const auto time = feature_version >= consensus::feature_version_elapsed_time
+                          ? with_ticks(log_needs_block(live_.meta, options_.log_limits), feature_version)
+                          : std::nullopt;
+    if (!time) {
+        return std::nullopt;
+    }
+    return std::min(consensus::gap_ms_between(live_.meta.hlc, *time), limits::deferred_tick_ms_max);
+}
+
 bool StateMachine::has_work_behind(consensus::Hlc next) const {
     const auto lease_ends = due(last_feature_version_, false);
     const StateMeta& meta = live_.meta;
-    return (lease_ends && next >= *lease_ends) || meta.history_first.revision < meta.discarded();
+    const auto wait = wait_ms(last_feature_version_);
+    return (lease_ends && next >= *lease_ends) || (wait && consensus::stated_elapsed_ms(meta.hlc, next) >= *wait) ||
+           meta.history_first.revision < meta.discarded();
 }
 
 // ---- Background writing

@@ -157,6 +157,8 @@ class StateMachine {
     // consensus core needs this time at startup. `recovered` is the state recovered from the log. It supplies the last
     // block's cluster feature version, which affects the time and is stored only in the log.
     [[nodiscard]] std::optional<consensus::Hlc> due(const consensus::Recovered& recovered) const;
+    // Likewise returns ExecutedBlock::wait_ms.
+    [[nodiscard]] std::optional<std::uint64_t> wait_ms(const consensus::Recovered& recovered) const;
     // Returns the height of the last extra checkpoint (protocol rule S8), or 0 if there is none that is still kept.
     [[nodiscard]] consensus::Height extra_checkpoint() const { return extra_checkpoint_; }
     // Returns the last regular checkpoint that has been flushed, if the state records its root (protocol rule S8).
@@ -212,6 +214,7 @@ class StateMachine {
     // Returns the earlier of `time` and the time at which the leases or the retention need a block (protocol rule H7).
     [[nodiscard]] std::optional<consensus::Hlc> with_ticks(std::optional<consensus::Hlc> time,
                                                            std::uint8_t feature_version) const;
+    [[nodiscard]] std::optional<std::uint64_t> wait_ms(std::uint8_t feature_version) const;
     [[nodiscard]] std::uint8_t feature_version_in(const consensus::Recovered& recovered) const;
     [[nodiscard]] Result<bool> has_history_to_drop() const;
     [[nodiscard]] bool needs_disk_space(const Operation& operation) const;

@@ -9,6 +9,7 @@
 #include "kvstore/operation/long_keys.h"
 #include "kvstore/operation/system_keys.h"
 #include "kvstore/state/erasure.h"
+#include "kvstore/tables/upkeep_records.h"
 #include "kvstore/tree/read_result.h"
 
 namespace loyal::kvstore {
@@ -206,7 +207,7 @@ Result<LeaseId> StateWriter::grant(const consensus::ClientId& owner, std::uint64
         meta_.leases_granted = leases_.first_free(LeaseId(meta_.leases_granted + 1)).value;
     }
     const LeaseId id = has_chosen_id ? chosen : LeaseId(meta_.leases_granted);
-    put_lease(id, {owner, ttl_ms, meta_.lease_clock_ms + ttl_ms, 0, has_chosen_id});
+    put_lease(id, {owner, ttl_ms, expiry_after(ttl_ms), 0, has_chosen_id});
     recount(owner);
     return id;
 }
@@ -219,10 +220,26 @@ Result<LeaseId> StateWriter::grant_unowned(const consensus::ClientId& owner, std
 
 void StateWriter::put_lease(LeaseId id, const LeaseRecord& lease) {
     overlay_.put(StateTable::leases, lease_key(id), encode_lease(lease));
-    leases_.put(id, lease.owner, lease.expires_ms);
+    if (leases_.put(id, lease)) {
+        recount(lease.owner);
+    }
+}
+
+void StateWriter::set_implicit(LeaseId id, bool is_implicit) {
+    if (feature_version_ < consensus::feature_version_spare_leases || leases_.is_implicit(id) == is_implicit) {
+        return;
+    }
+    const Bytes key = upkeep_key(Upkeep::implicit_lease, lease_key(id));
+    is_implicit ? put(StateTable::lease_items, key, {}) : erase(StateTable::lease_items, key);
+    if (leases_.set_implicit(id, is_implicit)) {
+        recount(leases_.owner_of(id));
+    }
 }
 
 void StateWriter::remove_lease(LeaseId id) {
+    if (feature_version_ >= consensus::feature_version_spare_leases && leases_.is_implicit(id)) {
+        erase(StateTable::lease_items, upkeep_key(Upkeep::implicit_lease, lease_key(id)));
+    }
     overlay_.erase(StateTable::leases, lease_key(id));
     if (const auto owner = leases_.remove(id)) {
         recount(*owner);
@@ -234,6 +251,7 @@ Result<void> StateWriter::attach(LeaseId id, LeaseItem kind, ByteView name) {
     LOYAL_ASSERT(found.has_value(), "the lease must exist before an item is attached to it");
     ++found->items;
     put_lease(id, *found);
+    set_implicit(id, false);
     overlay_.put(StateTable::lease_items, lease_item_key(id, kind, name), {});
     return {};
 }

@@ -90,6 +90,12 @@ class StateWriter {
     [[nodiscard]] Result<std::vector<Bytes>> items_of(LeaseId id, LeaseItem kind);
     // Deletes the lease's own record. All keys and locks must already have been detached.
     void remove_lease(LeaseId id);
+    // Has no effect before feature version 9 (LeaseDirectory).
+    void set_implicit(LeaseId id, bool is_implicit);
+    // Returns LeaseRecord::expires_ms for a lease that is granted or renewed now.
+    [[nodiscard]] std::uint64_t expiry_after(std::uint64_t ttl_ms) const {
+        return meta_.lease_clock_ms + ttl_ms - margin_cut_ms(ttl_ms, feature_version_);
+    }
 
     // ---- Methods for the records of free locks
     [[nodiscard]] bool reclaims_locks() const { return feature_version_ >= consensus::feature_version_reclaimed_locks; }

@@ -459,6 +459,24 @@ void StorageLedger::pass_gap(consensus::Hlc parent, consensus::Hlc now, consensu
         gaps_.push_back({parent.wall_ms(), now.wall_ms()});
         is_changed_ = true;
     }
+    drop_old_gaps(now);
+}
+
+// The retention is measured by timestamps, and skips what they gain on the lease clock through outages, steps and
+// slewing. It ignores small differences, so that the ledger does not change with every block.
+std::uint64_t StorageLedger::pass_time(consensus::Hlc now, std::uint64_t lease_clock_ms, std::uint64_t lead_ms) {
+    constexpr auto ignored_ms = static_cast<std::int64_t>(limits::lease_margin_ms);
+    const std::uint64_t now_ms = now.wall_ms();
+    const auto gained_ms = static_cast<std::int64_t>(now_ms - lease_clock_ms - lead_ms);
+    if (gained_ms > ignored_ms) {
+        gaps_.push_back({now_ms - std::min(static_cast<std::uint64_t>(gained_ms), now_ms), now_ms});
+        is_changed_ = true;
+    }
+    drop_old_gaps(now);
+    return gained_ms > ignored_ms || gained_ms < -ignored_ms ? now_ms - lease_clock_ms : lead_ms;
+}
+
+void StorageLedger::drop_old_gaps(consensus::Hlc now) {
     while (!gaps_.empty() && !retains(gaps_.front().end_ms, now)) {
         gaps_.erase(gaps_.begin());
         is_changed_ = true;

@@ -35,7 +35,7 @@ namespace loyal::kvstore {
 class StateView;
 
 // A longer unmarked gap between two block timestamps may be an outage, so it uses up no lease time (protocol rule
-// H7). The limit for a retention is this or more.
+// H8). The limit for a retention is this or more.
 inline constexpr std::uint64_t counted_gap_ms_max = 10'000;
 
 // The bytes that each record is charged in addition to its key and value, for its metadata and its indexes.
@@ -111,9 +111,12 @@ class StorageLedger {
     // Charges for the journal's records of a put, and moves the charge for their value to the history.
     void add_copy(const JournalEntry& put, std::size_t value_bytes);
     void strip_copy(const JournalEntry& put, std::size_t value_bytes, Revision revision, consensus::Hlc now);
-    // Excludes the time between two consecutive blocks from the retention unless it counts (H7). Every block of
-    // feature version 7 or later must call this before release().
+    // Excludes the time between two consecutive blocks from the retention unless it counts (H8). Every block of
+    // feature version 7 or 8 must call this before release().
     void pass_gap(consensus::Hlc parent, consensus::Hlc now, consensus::GapMark mark);
+    // Takes the place of pass_gap() in later versions (H7). `lead_ms` is how far the timestamps were ahead of the lease
+    // clock, modulo 2^64, when the retention last followed that clock. Returns the value for the next block.
+    [[nodiscard]] std::uint64_t pass_time(consensus::Hlc now, std::uint64_t lease_clock_ms, std::uint64_t lead_ms);
     // Ends the charges for history that is older than the retention, or that was compacted up to `discarded`.
     void release(consensus::Hlc now, Revision discarded);
     // Counts up to `records_max` of the records that have not been counted yet.
@@ -190,6 +193,7 @@ class StorageLedger {
                                                      ByteView content);
     [[nodiscard]] Result<void> count_table(StateView& view, Account& account, Prefix& prefix, bool has_copies,
                                            CountBudget& budget);
+    void drop_old_gaps(consensus::Hlc now);
     [[nodiscard]] Bytes encode() const;
     static void write_history(crypto::CanonicalWriter& out, const std::vector<Period>& history);
     [[nodiscard]] static std::vector<Period> read_history(crypto::CanonicalReader& in, std::size_t count_max);

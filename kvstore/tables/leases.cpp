@@ -4,6 +4,7 @@
 
 #include "base/big_endian.h"
 #include "base/limits.h"
+#include "consensus/messages.h"
 #include "crypto/canonical.h"
 #include "kvstore/operation/trailing_flag.h"
 
@@ -12,6 +13,24 @@ namespace loyal::kvstore {
 namespace {
 
 constexpr std::size_t lease_key_bytes = 8;
+
+using LeasesByOwner = std::map<consensus::ClientId, std::set<LeaseId>>;
+
+const std::set<LeaseId>& leases_of(const LeasesByOwner& index, const consensus::ClientId& owner) {
+    static const std::set<LeaseId> none;
+    const auto owned = index.find(owner);
+    return owned == index.end() ? none : owned->second;
+}
+
+// Returns true if the lease was in the index.
+bool erase_from(LeasesByOwner& index, const consensus::ClientId& owner, LeaseId id) {
+    const auto owned = index.find(owner);
+    const bool was_there = owned != index.end() && owned->second.erase(id) > 0;
+    if (was_there && owned->second.empty()) {
+        index.erase(owned);
+    }
+    return was_there;
+}
 
 tl::unexpected<Error> malformed_lease(const char* what) {
     return fail(Errc::corrupted, std::string("malformed ") + what);
@@ -72,7 +91,16 @@ Result<LeaseItemKey> parse_lease_item_key(ByteView key) {
                         key.subspan(lease_key_bytes + 1)};
 }
 
-void LeaseDirectory::put(LeaseId id, const consensus::ClientId& owner, std::uint64_t expires_ms) {
+// Only the lease of a proposal can have a TTL below the minimum.
+std::uint64_t margin_cut_ms(std::uint64_t ttl_ms, std::uint8_t feature_version) {
+    const bool applies =
+        feature_version >= consensus::feature_version_elapsed_time && ttl_ms >= limits::lease_ttl_ms_min;
+    return applies ? limits::lease_margin_cut_ms : 0;
+}
+
+bool LeaseDirectory::put(LeaseId id, const LeaseRecord& lease) {
+    const consensus::ClientId& owner = lease.owner;
+    const std::uint64_t expires_ms = lease.expires_ms;
     const auto [entry, added] = leases_.try_emplace(id, Entry{owner, expires_ms});
     if (added) {
         by_owner_[owner].insert(id);
@@ -81,6 +109,24 @@ void LeaseDirectory::put(LeaseId id, const consensus::ClientId& owner, std::uint
         entry->second.expires_ms = expires_ms;
     }
     by_end_.emplace(expires_ms, id);
+    entry->second.is_empty = lease.items == 0;
+    return entry->second.is_implicit && index_spare(id, entry->second);
+}
+
+bool LeaseDirectory::set_implicit(LeaseId id, bool is_implicit) {
+    Entry& entry = leases_.at(id);
+    entry.is_implicit = is_implicit;
+    return index_spare(id, entry);
+}
+
+bool LeaseDirectory::is_implicit(LeaseId id) const {
+    const auto entry = leases_.find(id);
+    return entry != leases_.end() && entry->second.is_implicit;
+}
+
+bool LeaseDirectory::index_spare(LeaseId id, const Entry& entry) {
+    return entry.is_implicit && entry.is_empty ? spares_[entry.owner].insert(id).second
+                                               : erase_from(spares_, entry.owner, id);
 }
 
 std::optional<consensus::ClientId> LeaseDirectory::remove(LeaseId id) {
@@ -90,11 +136,8 @@ std::optional<consensus::ClientId> LeaseDirectory::remove(LeaseId id) {
     }
     const consensus::ClientId owner = entry->second.owner;
     by_end_.erase({entry->second.expires_ms, id});
-    const auto owned = by_owner_.find(owner);
-    owned->second.erase(id);
-    if (owned->second.empty()) {
-        by_owner_.erase(owned);
-    }
+    erase_from(by_owner_, owner, id);
+    erase_from(spares_, owner, id);
     leases_.erase(entry);
     return owner;
 }
@@ -111,9 +154,11 @@ LeaseId LeaseDirectory::first_free(LeaseId id) const {
 }
 
 const std::set<LeaseId>& LeaseDirectory::owned_by(const consensus::ClientId& owner) const {
-    static const std::set<LeaseId> none;
-    const auto owned = by_owner_.find(owner);
-    return owned == by_owner_.end() ? none : owned->second;
+    return leases_of(by_owner_, owner);
+}
+
+const std::set<LeaseId>& LeaseDirectory::spares_of(const consensus::ClientId& owner) const {
+    return leases_of(spares_, owner);
 }
 
 }  // namespace loyal::kvstore

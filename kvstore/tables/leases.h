@@ -1,8 +1,8 @@
 // Leases. A lease's TTL is measured by the cluster's replicated clock, never by one replica's clock (protocol.md H5,
-// B5; Gray and Cheriton, "Leases", SOSP'89). That clock is StateMeta::lease_clock_ms, the sum of the time differences
-// between consecutive blocks. It leaves out outages and steps of the clocks (H7), so that these events do not
-// expire leases early. A lease expires limits::lease_margin_ms after `expires`, which covers how far Byzantine
-// primaries can push the time ahead. If a lease is due and no client is writing, the primary proposes an empty block.
+// B5; Gray and Cheriton, "Leases", SOSP'89). That clock is StateMeta::lease_clock_ms, the sum of the elapsed times
+// that the blocks state. It leaves out outages, and does not depend on wall clocks (H7). A lease expires
+// limits::lease_margin_ms after `expires`, which covers how far Byzantine primaries can push the time ahead.
+// If a lease is due and no client is writing, the primary proposes an empty block.
 // Leases expire after a block's envelopes are executed, so a keep-alive in that block still counts.
 //
 // Two tables hold the leases, both covered by the state's Merkle root:
@@ -47,16 +47,27 @@ struct LeaseItemKey {
 };
 [[nodiscard]] Result<LeaseItemKey> parse_lease_item_key(ByteView key);
 
+// Returns how much earlier than after its TTL a lease is stored to expire (limits::lease_margin_cut_ms).
+[[nodiscard]] std::uint64_t margin_cut_ms(std::uint64_t ttl_ms, std::uint8_t feature_version);
+
 // Indexes the leases by expiry time and by owner.
+//
+// A lease is *implicit* if a put with a TTL created it, and no client has renewed it or attached anything else to it.
+// An implicit lease without items is a *spare* one, which may be deleted to make room for a new lease.
 class LeaseDirectory {
  public:
-    void put(LeaseId id, const consensus::ClientId& owner, std::uint64_t expires_ms);
+    // These two return true if the lease has become a spare one, or has ceased to be one.
+    bool put(LeaseId id, const LeaseRecord& lease);
+    bool set_implicit(LeaseId id, bool is_implicit);
+    [[nodiscard]] bool is_implicit(LeaseId id) const;
     // Returns the lease's owner, or nullopt if the lease does not exist.
     std::optional<consensus::ClientId> remove(LeaseId id);
     // The one that ends first; at the same time the one with the lowest ID.
     [[nodiscard]] std::optional<std::pair<std::uint64_t, LeaseId>> next() const;
     [[nodiscard]] const std::set<LeaseId>& owned_by(const consensus::ClientId& owner) const;
     [[nodiscard]] std::size_t count_of(const consensus::ClientId& owner) const { return owned_by(owner).size(); }
+    [[nodiscard]] const std::set<LeaseId>& spares_of(const consensus::ClientId& owner) const;
+    [[nodiscard]] const consensus::ClientId& owner_of(LeaseId id) const { return leases_.at(id).owner; }
     [[nodiscard]] bool contains(LeaseId id) const { return leases_.contains(id); }
     // Returns the lowest ID from `id` on that no lease has.
     [[nodiscard]] LeaseId first_free(LeaseId id) const;
@@ -66,10 +77,13 @@ class LeaseDirectory {
     struct Entry {
         consensus::ClientId owner;
         std::uint64_t expires_ms = 0;
+        bool is_empty = true, is_implicit = false;
     };
+    bool index_spare(LeaseId id, const Entry& entry);
+
     std::map<LeaseId, Entry> leases_;
     std::set<std::pair<std::uint64_t, LeaseId>> by_end_;
-    std::map<consensus::ClientId, std::set<LeaseId>> by_owner_;
+    std::map<consensus::ClientId, std::set<LeaseId>> by_owner_, spares_;
 };
 
 }  // namespace loyal::kvstore

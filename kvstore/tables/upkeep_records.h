@@ -1,4 +1,4 @@
-// The keys of the records by which blocks find unused locks and sessions, and continue the journals
+// The keys of the records by which blocks find unused locks, leases and sessions, and continue the journals
 // (docs/internals/storage.md). Like the guest marks, they are in the table `lease_items` under the lease ID 0. The
 // tools of earlier releases back up and restore such records unchanged, whereas they reject a new table or a new record
 // in `meta`.
@@ -17,6 +17,8 @@ enum class Upkeep : std::uint8_t {
     session_times = 7,
     journal_head = 8,
     journal_erased = 9,
+    implicit_lease = 10,
+    timestamp_lead = 11,
 };
 
 [[nodiscard]] inline Bytes upkeep_key(Upkeep kind, ByteView rest = {}) {

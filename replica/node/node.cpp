@@ -4,7 +4,7 @@
 #include <cstdlib>
 #include <utility>
 
-#include "consensus/gap_witness.h"
+#include "base/limits.h"
 #include "replica/node/slewed_clock.h"
 
 namespace loyal::replica {
@@ -165,7 +165,7 @@ void Node::executed(const kvstore::ExecutedBlock& result) {
     }
     clients_.reply(block);
     step(consensus::Executed{block.height, block.digest, block.due, block.governance, block.is_extra_checkpoint,
-                             block.records_regular_root});
+                             block.records_regular_root, block.wait_ms});
     clients_.executed(block);
 }
 
@@ -186,7 +186,7 @@ void Node::tick() {
     peers_.quorum_first().tick(monotonic_ms_);
     core_->relays_queued(port_.backlog(core_->state().primary, wire::SendClass::relay));
     core_->host_slowdown(port_.slowdown_percent());
-    if (log_waits_ || clients_.admission_stalled_ms() > consensus::GapWitness::interruption_ms_max) {
+    if (log_waits_ || clients_.admission_stalled_ms() > limits::interruption_ms_max) {
         core_->report_outage();
     }
     step(consensus::Tick{port_.is_verifying_proposal(state_.primary)});
@@ -220,7 +220,7 @@ void Node::client_read(LinkId link, const consensus::ClientId& client, wire::Rea
 }
 
 void Node::end_of_batch() {
-    step(consensus::EndOfBatch{});
+    step(consensus::EndOfBatch{port_.monotonic_us() / 1'000});
 }
 
 // ---- Peers

@@ -117,6 +117,7 @@ Result<consensus::Recovered> recover_with(const OpenState& state, const kvstore:
     }
     state.machine->recall_feature_version(*recovered, log.feature_version());
     recovered->due = state.machine->due(*recovered);
+    recovered->wait_ms = state.machine->wait_ms(*recovered);
     return recovered;
 }
 

@@ -104,13 +104,26 @@ void ReferenceModel::begin_block(consensus::Hlc now, std::uint64_t lease_margin_
     lease_margin_ms_ = lease_margin_ms;
     expired_.clear();
     const std::uint64_t gap_ms = now.wall_ms() - now_.wall_ms();
-    const int mark = feature_version >= consensus::feature_version_lease_time ? now.counter() : 0;
-    if (mark == 0x4000) {
+    const int mark = feature_version == consensus::feature_version_lease_time ? now.counter() : 0;
+    margin_cut_ = feature_version >= consensus::feature_version_elapsed_time ? 150 : 0;
+    if (feature_version >= consensus::feature_version_elapsed_time) {
+        const int code = gap_ms > 0 ? now.counter() : now.counter() - now_.counter() - 1;
+        clock_ += code > 0 ? static_cast<std::uint64_t>(code - 1) * 10 : std::min(gap_ms, limits::lease_step_ms_max);
+    } else if (mark == 0x4000) {
         clock_ += gap_ms;
     } else if (mark != 0x8000 && (feature_version < consensus::feature_version_clock_steps || gap_ms <= 10'000)) {
         clock_ += std::min(gap_ms, limits::lease_step_ms_max);
     }
     now_ = now;
+}
+
+std::vector<ReferenceModel::TimedLease> ReferenceModel::running() const {
+    std::vector<TimedLease> leases;
+    leases.reserve(leases_.size());
+    for (const auto& [id, lease] : leases_) {
+        leases.push_back({id, lease.ttl, lease.kept});
+    }
+    return leases;
 }
 
 void ReferenceModel::end_block() {
@@ -285,7 +298,9 @@ ReferenceModel::Answer ReferenceModel::answer(const LeaseQuery& query) const {
                 items += waiter.lease == id ? 1 : 0;
             }
         }
-        report.leases.push_back({id, lease.owner, lease.ttl, lease.ends - std::min(clock_, lease.ends), items});
+        const std::uint64_t ends = lease.ends + cut_of(lease.ttl);
+        report.leases.push_back(
+            {id, lease.owner, lease.ttl, std::min(lease.ttl, ends - std::min(clock_, ends)), items});
     }
     if (query.lease.value != 0 && report.leases.empty()) {
         return {Status::no_lease, {}};
@@ -363,7 +378,7 @@ LeaseId ReferenceModel::grant(const consensus::ClientId& client, std::uint64_t t
     while (id.value == 0 || leases_.contains(id)) {
         id = LeaseId(++granted_);
     }
-    leases_[id] = {client, ttl, clock_ + ttl, now_, chosen.value != 0};
+    leases_[id] = {client, ttl, clock_ + ttl - cut_of(ttl), now_, chosen.value != 0};
     return id;
 }
 
@@ -783,7 +798,7 @@ ReferenceModel::Answer ReferenceModel::apply(const Operation& operation, const c
         return {Status::ok, encode_count(end(id))};
     }
     if (keep != nullptr) {
-        leases_[id].ends = clock_ + leases_[id].ttl;
+        leases_[id].ends = clock_ + leases_[id].ttl - cut_of(leases_[id].ttl);
         leases_[id].kept = now_;
         return {Status::ok, encode_count(leases_[id].ttl)};
     }

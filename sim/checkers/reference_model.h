@@ -56,13 +56,14 @@ class ReferenceModel {
     [[nodiscard]] std::span<const kvstore::Item> changes_of(const Bytes& key) const;
     [[nodiscard]] std::size_t changes() const { return changes_; }
     [[nodiscard]] std::size_t leases() const { return leases_.size(); }
-    // A lease that expired at the end of the most recent block.
-    struct Expired {
+    struct TimedLease {
         kvstore::LeaseId lease;
         std::uint64_t ttl_ms = 0;
         consensus::Hlc kept;  // Timestamp of the block that granted the lease or last renewed it.
     };
-    [[nodiscard]] const std::vector<Expired>& expired() const { return expired_; }
+    // Returns the leases that expired at the end of the most recent block, and those that are left.
+    [[nodiscard]] const std::vector<TimedLease>& expired() const { return expired_; }
+    [[nodiscard]] std::vector<TimedLease> running() const;
 
     // ---- The deletion of free locks
     // Call this before each block. `retention_ms` is 0 if the cluster is not governed.
@@ -132,6 +133,7 @@ class ReferenceModel {
         bool has_chosen_id = false;
     };
 
+    [[nodiscard]] std::uint64_t cut_of(std::uint64_t ttl) const { return ttl >= 1'000 ? margin_cut_ : 0; }
     [[nodiscard]] const kvstore::Item* at(const Bytes& key, kvstore::Revision revision) const;
     [[nodiscard]] std::vector<kvstore::Item> live(const Bytes& begin, const std::optional<Bytes>& end,
                                                   kvstore::Revision revision) const;
@@ -182,8 +184,8 @@ class ReferenceModel {
     consensus::Hlc now_;
     // The logical clock against which leases expire, in ms. It advances with the block timestamps.
     std::uint64_t clock_ = 0;
-    std::uint64_t lease_margin_ms_ = 0;
-    std::vector<Expired> expired_;
+    std::uint64_t lease_margin_ms_ = 0, margin_cut_ = 0;
+    std::vector<TimedLease> expired_;
     kvstore::Revision compacted_;
     kvstore::Revision discarded_;
     std::uint64_t granted_ = 0;

@@ -5,6 +5,8 @@
 #include <set>
 #include <utility>
 
+#include "consensus/elapsed_time.h"
+
 namespace loyal::sim {
 namespace {
 
@@ -65,8 +67,9 @@ const char* ValidityChecker::check_accepted(const Stored& block) {
         return "its checkpoint root is false";
     }
     const auto parent = blocks_.find(header.parent);
-    const bool may_count_on =
-        parent == blocks_.end() ? header.height.value > 1 : header.hlc.packed == parent->second.header.hlc.packed + 1;
+    const bool may_count_on = parent == blocks_.end()
+                                  ? header.height.value > 1
+                                  : only_counts_on(parent->second.header.hlc, header.hlc, header.execution_rules);
     if (!may_count_on && header.hlc.wall_ms() > latest_clock_ms_ + precision_ms_) {
         return "its timestamp is ahead of every correct replica's clock";
     }
@@ -175,7 +178,8 @@ const char* ValidityChecker::check_position(const consensus::Membership& members
     if (header.checkpoint != checkpoint || (checkpoint.value == 0 && !header.checkpoint_root.is_zero())) {
         return "it names the wrong checkpoint";
     }
-    if (header.hlc.packed != parent_.hlc.packed + 1 && header.hlc.wall_ms() > latest_clock_ms_ + precision_ms_) {
+    if (!only_counts_on(parent_.hlc, header.hlc, header.execution_rules) &&
+        header.hlc.wall_ms() > latest_clock_ms_ + precision_ms_) {
         return "its timestamp is ahead of every correct replica's clock";
     }
     return nullptr;

@@ -3,6 +3,7 @@
 // bound until the fault is cleared.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 
@@ -25,6 +26,12 @@ class SimClock {
         return static_cast<std::uint64_t>((epoch_ms + offset_ms_ + jump_ms_) * 1'000 + shown);
     }
     [[nodiscard]] std::uint64_t wall_ms(TimeUs now) const { return wall_us(now) / 1'000; }
+    // Injected faults do not affect the monotonic clock.
+    [[nodiscard]] std::uint64_t monotonic_us(TimeUs now) const {
+        const auto true_us = static_cast<std::int64_t>(now);
+        return static_cast<std::uint64_t>(true_us +
+                                          true_us * std::clamp<std::int64_t>(usual_drift_ppm_, -100, 100) / 1'000'000);
+    }
 
     [[nodiscard]] bool is_faulty() const { return jump_ms_ != 0 || frozen_us_ || drift_ppm_ != usual_drift_ppm_; }
 

@@ -329,7 +329,8 @@ void add_mix(CLI::App& app, Arguments& arguments) {
                        "makes Byzantine replicas send mutated messages; load measures throughput, latency and traffic; "
                        "erasure adds frequent erasures and snapshots; slow-disks makes all disks slow or stall; "
                        "rounds chooses the receivers of each round of each view; "
-                       "calm-tail checks that all penalties and retries end after the faults",
+                       "calm-tail checks that all penalties and retries end after the faults; "
+                       "leases checks that leases expire on time in long, mostly idle runs",
                        fmt::join(names, ", ")))
         ->check(CLI::IsMember(names).description(""));
     app.add_option(

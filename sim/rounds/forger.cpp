@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "consensus/elapsed_time.h"
 
 namespace loyal::sim {
 
@@ -176,7 +177,8 @@ consensus::BlockPtr Forger::block(View view, const BlockRef& parent, const conse
     header.body_bytes = static_cast<std::uint32_t>(body->size());
     header.envelopes = 1;
     const auto below = headers_.find(parent.id);
-    header.hlc = below == headers_.end() ? earliest : std::max(earliest, consensus::Hlc(below->second.hlc.packed + 1));
+    header.hlc =
+        timestamp_stating(below == headers_.end() ? consensus::Hlc() : below->second.hlc, earliest.wall_ms(), 0);
     header.execution_rules = consensus::feature_version_newest;
     const crypto::Signature signature =
         sign(consensus::primary_of(view, membership_.replicas.size()), SignDomain::propose,

@@ -32,8 +32,10 @@ void add_safety_rules(std::vector<RuleEntry>& table) {
         add(name, RuleSearch{"bad-primary"});
     }
     // This needs an idle cluster, a long lease, an outage and a lying primary together.
-    add("H7", DirectedTest{"ConsensusLeaseTimeAccounting.a_primary_cannot_count_an_outage_against_lease_ttls_if_"
+    add("H7", DirectedTest{"ConsensusLeaseTimer.a_primary_cannot_state_an_outage_that_the_backup_replicas_observed"});
+    add("H8", DirectedTest{"ConsensusLeaseTimeAccounting.a_primary_cannot_count_an_outage_against_lease_ttls_if_"
                            "backups_observed_the_outage"});
+    add("H7-credit", RuleSearch{"leases", Faults::byzantine});
     add("V1", RuleSearch{"rounds"});
     add("N9", RuleSearch{"ordinary", Faults::byzantine});
 
@@ -78,12 +80,15 @@ void add_liveness_rules(std::vector<RuleEntry>& table) {
     add("C2-readmit", {"hostile-client"});
     add("H1-parent", {"ordinary"});
     add("H6", {"ordinary"});
+    add("H7-all", {"leases"});
+    add("H7-monotonic", {"leases"});
     add("N6-provable", {"ordinary", Faults::byzantine});
     add("T8-disk", {"slow-disks"});
     add("W4", {"ordinary"});
     // clang-format off
     for (const char* name : {
-             "A4-longer", "C2", "C2-room", "H2-announced", "H3", "H4-kept", "L2-transfer", "N10", "N10-asked",
+             "A4-longer", "C2", "C2-room", "H2-announced", "H3", "H4-kept", "H7-adopt", "H7-complete",
+             "L2-transfer", "N10", "N10-asked",
              "N10-budget", "N10-gap", "N10-wanted", "N2-rules", "N3-birth", "N3-rules", "S6-own", "T1", "T1-behind",
              "T1-executing", "T1-leader", "T1-pending", "T1-transfer", "T4-backoff",
              "T5", "T6", "T6-keep", "T8-votes", "V1-complaint", "V2-after-commit", "V2-headers", "V4-body",

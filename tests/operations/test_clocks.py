@@ -39,7 +39,7 @@ def test_replicas_adopt_a_wall_clock_jump_only_if_a_quorum_sees_it_and_a_large_j
     assert max(audited) == 1 and sum(audited) >= 2, "only a step is audited, and the others follow two replicas"
 
 
-def test_replicas_follow_wall_clocks_back_after_a_forward_jump_and_status_warns_that_leases_will_expire_late(cluster):
+def test_replicas_follow_wall_clocks_back_after_a_forward_jump_and_status_warns_that_timestamps_stand_still(cluster):
     cluster.loyal("--timeout 60s put before 1")
     cluster.loyal("clock all jump 1h")
     logs = [cluster.folder / f"run/replica-{number}.log" for number in range(4)]
@@ -51,7 +51,7 @@ def test_replicas_follow_wall_clocks_back_after_a_forward_jump_and_status_warns_
     cluster.loyal("cluster up --only 1")
     soon(lambda: all("event=clock_stepped by_ms=-" in log.read_text() for log in logs), "the step back")
     cluster.loyal("--timeout 60s put after 1")
-    warning = "stands still; writes continue, but leases and locks will expire up to 3"
+    warning = "stands still; writes continue, but erasures and the end of the retention will be up to 3"
     soon(lambda: warning in " ".join(cluster.loyal("status", None).split()), "the warning")
 
 

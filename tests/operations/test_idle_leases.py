@@ -1,7 +1,11 @@
 """The time of leases in a cluster without writes (docs/internals/protocol/leases.md)."""
+import contextlib
+import os
+import shutil
 import time
 
-from rig import soon
+import pytest
+from rig import Cluster, run, soon
 
 
 def wait_for_quiet(cluster, seconds):
@@ -34,4 +38,58 @@ def test_small_steps_of_the_clocks_do_not_shorten_a_lease(cluster):
             cluster.metrics(number)["loyal_clock_behind_wall_seconds"] < 1 for number in range(4)), "the step")
         cluster.loyal("--timeout 60s put k v")
     used_ms = 80_000 - cluster.json(f"lease ttl {lease}")["left_ms"]
-    assert used_ms <= (time.monotonic() - began) * 1_020
+    assert used_ms <= (time.monotonic() - began) * 1_000 + 250
+
+
+def lifetime_s(cluster, key, ttl_s):
+    """Returns how long a key lasts at least, from the request, and at most, from the response."""
+    sent = time.monotonic()
+    cluster.loyal(f"--timeout 60s put {key} v --ttl {ttl_s}s")
+    granted = present = time.monotonic()
+
+    def is_gone():
+        nonlocal present
+        asked = time.monotonic()
+        if cluster.json(f"--timeout 60s get --prefix {key} --count")["count"] == 0:
+            return True
+        present = asked
+        return False
+
+    soon(is_gone, "the expiry")
+    return time.monotonic() - sent, present - granted
+
+
+def assert_expires_on_time(cluster, delay_s=0):
+    """A pause of the machine is an outage, which may delay an expiry. Nothing may make one early."""
+    for attempt in range(3):
+        most_s, least_s = lifetime_s(cluster, f"leased/{attempt}", 10)
+        print(f"a lease of 10 s lasted for {least_s:.2f} to {most_s:.2f} s")
+        assert most_s >= 10
+        if least_s <= 12.4 + delay_s:
+            return
+    pytest.fail("every lease expired late")
+
+
+def test_a_lease_expires_on_time_after_steps_of_an_hour_in_both_directions(cluster):
+    logs = [cluster.folder / f"run/replica-{number}.log" for number in range(4)]
+    for steps, jump in enumerate(["1h", "-1h"], 1):
+        cluster.loyal("--timeout 60s put k v")
+        cluster.loyal(f"clock all jump {jump}")
+        assert_expires_on_time(cluster, 3)  # The replicas step after 10 s, during this lease.
+        soon(lambda steps=steps: all(log.read_text().count("event=clock_stepped") == steps for log in logs), "the step")
+        assert_expires_on_time(cluster)
+
+
+@pytest.mark.skipif(not os.environ.get("LOYAL_LONG"), reason="takes 15 s for each behavior: runs with LOYAL_LONG=1")
+def test_a_lease_expires_on_time_beside_each_built_in_traitor(tmp_path):
+    arguments = {"censor=": "default", "clock-lie=": "+10s", "corrupt-bits=": "0.01", "mute-to=": "1,2"}
+    others = ("byzantine", "crash-recovery", "crash-stop", "none")
+    behaviors = [name for name in run("loyal complete -- 'loyal fault set 0 '").split() if name not in others]
+    assert "usurp" in behaviors
+    for name in behaviors:
+        with contextlib.ExitStack() as at_end:  # Some behaviors do lasting damage to their replica.
+            at_end.callback(shutil.rmtree, tmp_path / "cluster")
+            cluster = Cluster(tmp_path / "cluster", at_end)
+            cluster.loyal(f"fault set 0 byzantine {name}{arguments.get(name, '')}")
+            print(name, end=": ")
+            assert_expires_on_time(cluster, 5)

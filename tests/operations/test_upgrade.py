@@ -7,6 +7,7 @@ import re
 import shutil
 import subprocess
 import tempfile
+import time
 from pathlib import Path
 
 import pytest
@@ -212,6 +213,31 @@ def test_a_rolling_upgrade_with_downgrades_and_a_byzantine_replica_loses_no_writ
     history = load.finish()
     print(f"{load.verdict}; longest pause {history.longest_pause(begin, end):.1f} s")
     assert history.errors(begin, end) == 0
+
+
+def test_a_rolling_upgrade_shortens_no_running_lease(tmp_path, at_end):
+    machines = Machines(tmp_path / "cluster", at_end, programs_of(PREVIOUS))
+    for number in range(4):
+        machines.start(number, machines.old)
+    machines.await_health()
+    began = time.monotonic()
+    short, deferred = (machines.old.loyal(f"lease grant {ttl}").strip() for ttl in ("20s", "1h"))
+    machines.old.loyal(f"put held 1 --lease {short}")
+
+    def assert_not_early():
+        used_ms = 3_600_000 - machines.new.json(f"lease ttl {deferred} --timeout 60s")["left_ms"]
+        assert used_ms <= (time.monotonic() - began) * 1_000 + 250
+        return used_ms
+
+    for number in range(4):
+        machines.stop(number)
+        machines.start(number, machines.new)
+        machines.await_health()
+        assert_not_early()
+    machines.await_switch()
+    rig.soon(lambda: not machines.new.json("get --prefix held --count --timeout 60s")["count"], "the expiry")
+    assert time.monotonic() - began >= 20
+    assert assert_not_early() >= 20_000
 
 
 @from_each_release

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "consensus/elapsed_time.h"
 
 namespace loyal::consensus::test {
 namespace {
@@ -159,7 +160,7 @@ void TestCluster::execute_one(std::size_t replica) {
         }
         self.digests.push_back(next_digest(self.digests.back(), *block));
         const std::optional<Hlc> due = shape.due ? shape.due(block->header) : std::nullopt;
-        step(replica, Executed{block->header.height, self.digests.back(), due});
+        step(replica, Executed{block->header.height, self.digests.back(), due, {}, false, false, shape.wait_ms});
         note_executed(replica, *block);
     }
     for (const Envelope& envelope : std::exchange(self.to_readmit, {})) {
@@ -172,7 +173,7 @@ void TestCluster::set_clock(std::size_t replica, std::uint64_t ms) {
 }
 
 void TestCluster::end_batch(std::size_t replica) {
-    step(replica, EndOfBatch{});
+    step(replica, EndOfBatch{wall_ms - wall_error_ms});
 }
 
 void TestCluster::submit(std::size_t replica, const std::string& text, std::uint64_t seq, std::uint64_t session) {
@@ -399,7 +400,7 @@ BlockPtr TestCluster::block(std::size_t primary, View view, const BlockRef& pare
     header.body_root = body_root_of(*body);
     header.body_bytes = static_cast<std::uint32_t>(body->size());
     header.envelopes = 1;
-    header.hlc = std::max(Hlc(wall_ms, 0), Hlc(parent_hlc.packed + 1));
+    header.hlc = timestamp_stating(parent_hlc, wall_ms, 0);
     header.executed = header.height.minus(shape.window);
     header.executed_digest = executed_digest;
     header.checkpoint = checkpoint.height;

@@ -36,6 +36,7 @@ struct Shape {
     // When something is due in the state that a block leads to (B5); absent: never.
     std::function<std::optional<Hlc>(const Header&)> due = nullptr;
     std::uint8_t feature_version = feature_version_newest;  // of all replicas, and of blocks that traitors make
+    std::optional<std::uint64_t> wait_ms = {};  // The elapsed time after which each block needs another (H7).
 };
 
 class TestCluster {
@@ -94,6 +95,11 @@ class TestCluster {
     void execute_one(std::size_t replica);  // does nothing if no block waits
     void execute_all(std::size_t replica);
     void set_clock(std::size_t replica, std::uint64_t wall_ms);
+    // Sets all wall clocks forward or back, but not the monotonic clocks.
+    void set_wall_clocks_by(std::int64_t ms) {
+        wall_ms += static_cast<std::uint64_t>(ms);
+        wall_error_ms += static_cast<std::uint64_t>(ms);
+    }
     void root_all(std::size_t replica);       // computes the roots that are due
     void corrupt_state(std::size_t replica);  // bad memory: what it executes next is not what the others have
     void lose_state(std::size_t replica, const std::string& why);  // its driver found damage
@@ -170,6 +176,7 @@ class TestCluster {
     std::vector<Packet> history;        // everything that ever left a replica
     std::vector<PeerMessage> injected;  // and what traitors gave to one, also what was refused
     std::uint64_t wall_ms = 1'700'000'000'000;
+    std::uint64_t wall_error_ms = 0;  // Modulo 2^64.
     std::uint64_t tick_ms = shape.tick_ms;
     std::uint64_t probe_bytes_per_ms = 1'000'000;  // The rate that a padded probe shows to its receiver.
     // Returns the size of the relays in the send queue of a replica. If absent, the queues are always empty.

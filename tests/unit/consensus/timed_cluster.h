@@ -29,7 +29,7 @@ class TimedCluster {
     // Delay of a packet in ms; none: it is lost. Absent: nothing is.
     std::function<std::optional<std::uint64_t>(const Packet&)> network;
     Members down;               // these neither tick nor hear
-    bool reports_calm = false;  // True if the replicas exchange the reports of rule H7, as nodes do once per second.
+    bool reports_calm = false;  // True if the replicas exchange the reports of rule H8, as nodes do once per second.
 
     // Gives the one-way delay between two replicas. Sets `network` to it, and lets the cores measure the round trips.
     using Geography = std::function<std::uint64_t(std::size_t, std::size_t)>;

@@ -1,6 +1,6 @@
 loyal_test(kvstore_test
     SOURCES state/changed_records_test.cpp state/crash_test.cpp state/feature_version_test.cpp store/data_lock_test.cpp store/lmdb_store_test.cpp
-            state/large_values_test.cpp state/counted_time_test.cpp state/lease_margin_test.cpp state/restored_test.cpp state/operation_generator.cpp operation/operation_test.cpp operation/result_tree_test.cpp operation/rights_test.cpp tables/sessions_test.cpp state/state_machine_test.cpp state/state_model_test.cpp state/storage_damage_test.cpp
+            state/large_values_test.cpp state/counted_time_test.cpp state/lease_margin_test.cpp state/spare_leases_test.cpp state/restored_test.cpp state/operation_generator.cpp operation/operation_test.cpp operation/result_tree_test.cpp operation/rights_test.cpp tables/sessions_test.cpp state/state_machine_test.cpp state/state_model_test.cpp state/storage_damage_test.cpp
             storage_format_test.cpp state/governor_test.cpp state/block_budget_test.cpp state/etcd_features_test.cpp state/governed_test.cpp
     LINK loyal_reference_model loyal_kvstore loyal_consensus loyal_crypto loyal_base rapidcheck rapidcheck_gtest
     LABELS unit memory)

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/limits.h"
+#include "consensus/elapsed_time.h"
 #include "consensus/input_effect.h"
 #include "consensus/messages.h"
 #include "kvstore/log/consensus_log.h"
@@ -145,6 +146,15 @@ inline consensus::BlockPtr block_on(const consensus::BlockPtr& parent,
     return must(consensus::make_block(context, header, {}, body));
 }
 
+// Returns an empty block that states `elapsed_ms`. If `wall_ms` has not passed the parent's, the timestamp counts on.
+inline consensus::BlockPtr block_stating(const consensus::BlockPtr& parent, std::uint64_t wall_ms,
+                                         std::uint64_t elapsed_ms) {
+    const consensus::BlockPtr plain = block_on(parent, {}, wall_ms);
+    consensus::Header header = plain->header;
+    header.hlc = consensus::timestamp_stating(parent->header.hlc, wall_ms, elapsed_ms);
+    return must(consensus::make_block(test_context(), header, {}, plain->body));
+}
+
 // Few enough sessions to fill them all in one block.
 inline constexpr std::size_t sessions_max = 256;
 inline constexpr std::size_t operations_max = 3 * limits::session_window;
@@ -192,6 +202,10 @@ class Machine {
     ExecutedBlock execute_at(const std::vector<consensus::Envelope>& envelopes, std::uint64_t wall_ms) {
         now_ms_ = std::max(now_ms_, wall_ms);
         return execute(block_on(chain_.empty() ? nullptr : chain_.back(), envelopes, wall_ms));
+    }
+    // Executes an empty block whose timestamp is `gap_ms` later, and that states `elapsed_ms`.
+    ExecutedBlock pass(std::uint64_t gap_ms, std::uint64_t elapsed_ms) {
+        return execute(block_stating(chain_.back(), now_ms_ += gap_ms, elapsed_ms));
     }
     ExecutedBlock execute(const consensus::BlockPtr& block) {
         chain_.push_back(block);

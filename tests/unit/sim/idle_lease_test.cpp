@@ -1,4 +1,5 @@
-// A long lease in an idle cluster, with an outage and a primary that forges the marks of gaps (rule H7).
+// A long lease in an idle cluster, with an outage and a primary that forges the marks of gaps (rule H8), and the
+// simulator's check of the bound on leases.
 #include "consensus/gap_mark.h"
 #include "faults/mutation/script_rules.h"
 #include "traitors_world.h"
@@ -28,6 +29,7 @@ TEST_F(SimByzantineReplicaTest,
         SCOPED_TRACE(rule);
         Scenario scenario;
         scenario.seed = 1;
+        scenario.core.feature_version = consensus::feature_version_lease_time;
         scenario.clocks.assign(scenario.n, {});
         scenario.workload.clients = scenario.workload.people = 1;
         scenario.workload.operations = scenario.workload.last_operations = 0;
@@ -53,6 +55,35 @@ TEST_F(SimByzantineReplicaTest,
         EXPECT_GE(times.freed.value() - times.acquired.value(),
                   ttl + outage);  // The margin covers the 2 s of an outage.
     }
+}
+
+// Returns true if one of the first seeds of the mix `leases` fails with this finding, and passes without the edit.
+bool finds(const std::string& finding, const std::function<void(Scenario&)>& edit) {
+    Mix mix;
+    mix.kind = MixKind::leases;
+    for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+        Scenario scenario = make_scenario(seed, mix);
+        edit(scenario);
+        if (run_scenario(scenario).failure.find(finding) != std::string::npos) {
+            return run_scenario(make_scenario(seed, mix)).passed;
+        }
+    }
+    return false;
+}
+
+TEST_F(SimByzantineReplicaTest, the_lease_checker_finds_the_late_leases_of_feature_version_8) {
+    EXPECT_TRUE(finds("LATE LEASE", [](Scenario& scenario) {
+        scenario.core.feature_version = consensus::feature_version_lease_time;
+        scenario.judges_old_leases = true;
+    }));
+}
+
+TEST_F(SimByzantineReplicaTest, the_lease_checker_finds_a_late_lease_if_wall_clocks_time_it) {
+    EXPECT_TRUE(finds("LATE LEASE", [](Scenario& scenario) { scenario.core.rules_off = {"H7-monotonic"}; }));
+}
+
+TEST_F(SimByzantineReplicaTest, the_lease_checker_finds_a_late_lease_if_a_primary_may_leave_out_idle_time) {
+    EXPECT_TRUE(finds("LATE LEASE", [](Scenario& scenario) { scenario.core.rules_off = {"H7-complete"}; }));
 }
 
 }  // namespace

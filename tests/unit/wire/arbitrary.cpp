@@ -188,7 +188,10 @@ PeerMessage any_peer_message() {
                              static_cast<std::uint32_t>(number()),
                              static_cast<std::uint32_t>(number()),
                              static_cast<std::uint32_t>(number()),
-                             coin() ? any_digest() : crypto::Digest()};
+                             coin() ? any_digest() : crypto::Digest(),
+                             static_cast<std::uint32_t>(number()),
+                             static_cast<std::uint32_t>(number()),
+                             static_cast<std::uint32_t>(number())};
         case 6:
             return Fetch{static_cast<Fetch::What>(pick<int>(1, 3)), any_height(), up_to<crypto::Digest>(8, any_digest),
                          static_cast<std::uint32_t>(number()), static_cast<std::uint32_t>(number())};
@@ -518,7 +521,8 @@ bool equal(const Relay& a, const Relay& b) {
 bool equal(const Heartbeat& a, const Heartbeat& b) {
     return a.entered == b.entered && a.promised == b.promised && a.committed == b.committed &&
            a.prepared == b.prepared && a.hears == b.hears && a.part == b.part &&
-           a.execution_rules == b.execution_rules && a.proposed == b.proposed;
+           a.execution_rules == b.execution_rules && a.proposed == b.proposed && a.credit_ms == b.credit_ms &&
+           a.witnessed_ms == b.witnessed_ms && a.is_stalled == b.is_stalled;
 }
 bool equal(const Fetch& a, const Fetch& b) {
     return a.what == b.what && a.from == b.from && a.ids == b.ids && a.blocks_max == b.blocks_max &&

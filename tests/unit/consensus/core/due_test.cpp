@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "consensus/elapsed_time.h"
 #include "tests/unit/consensus/timed_cluster.h"
 
 namespace loyal::consensus::test {
@@ -90,7 +91,7 @@ BlockPtr empty_block(const TestCluster& cluster) {
     header.body_root = body_root_of(*body);
     header.flags = flag_empty;
     header.execution_rules = feature_version_newest;
-    header.hlc = Hlc(cluster.wall_ms, 0);
+    header.hlc = timestamp_stating({}, cluster.wall_ms, 0);
     const auto& context = cluster.membership.context;
     const crypto::Digest id = header_id(context, header);
     return *make_block(context, header, cluster.signers[0]->sign(signed_bytes(context, SignDomain::propose, id.view())),

@@ -103,14 +103,17 @@ TEST(HybridLogicalClock, a_primary_whose_clock_is_behind_increments_the_timestam
             late.end_batch(1);
             late.deliver();
             EXPECT_TRUE(late.executed_text(1, "b"));
-            EXPECT_EQ(block_of(late, late.status(1).committed)->header.hlc, Hlc(parent_ms, 1));
+            EXPECT_EQ(block_of(late, late.status(1).committed)->header.hlc, Hlc(parent_ms, 2))
+                << "The parent's counter of 1 states no elapsed time.";
             return waits;
         },
         {"H1-parent"});
 }
 
 TEST(HybridLogicalClock, the_counter_carries_into_the_milliseconds) {
-    TestCluster cluster(shape_of({}, {0}));
+    Shape shape = shape_of({}, {0});
+    shape.feature_version = feature_version_lease_time;  // In later versions, such a counter states 11 minutes.
+    TestCluster cluster(shape);
     const Hlc full(cluster.wall_ms, 0xFFFF);
     const BlockPtr b = cluster.block(0, View(0), cluster.genesis(), Hlc(full.packed - 1), "b");
     ASSERT_EQ(b->header.hlc, full);

@@ -71,8 +71,14 @@ class Consortium {
     StorageUsage usage(char admin) {
         return test::must(decode_usage_report(ask(admin, UsageQuery{}).result)).organizations.at(0);
     }
-    // Executes one empty block `ms` after the previous one.
-    void jump(std::uint64_t ms) { machine.execute_at({}, machine.now_ms() + ms); }
+    // Executes one empty block `ms` after the previous one. A long jump states no time, as after a step of the clocks.
+    void jump(std::uint64_t ms) {
+        if (ms <= limits::lease_step_ms_max) {
+            machine.execute_at({}, machine.now_ms() + ms);
+        } else {
+            machine.pass(ms, ms <= counted_gap_ms_max ? ms : 0);
+        }
+    }
     // Executes empty blocks for `ms`, close enough together for the time to count.
     void wait(std::uint64_t ms) {
         for (; ms > counted_gap_ms_max; ms -= counted_gap_ms_max) {

@@ -1,4 +1,4 @@
-// How execution counts marked gaps between blocks, and when it defers the next block (rule H7).
+// How execution counts the time between blocks, and when it defers the next block (rules H7 and H8).
 #include "consensus/gap_mark.h"
 #include "tests/unit/kvstore/state/consortium.h"
 
@@ -52,8 +52,8 @@ TEST(StateMachineElapsedTime, an_idle_cluster_expires_a_one_day_lease_on_time_an
 
 TEST(StateMachineElapsedTime, idle_time_counts_toward_history_retention_but_clock_jumps_do_not) {
     test::Consortium cluster;
-    cluster.by('y', test::put("b", "1"));
-    cluster.by('y', test::put("b", "2"));
+    cluster.by('y', test::put("b", "1"), consensus::feature_version_lease_time);
+    cluster.by('y', test::put("b", "2"), consensus::feature_version_lease_time);
     for (int i = 0; i < 90; ++i) {
         execute_after(cluster.machine, i % 3 == 0 ? 1 : 30'000, i % 3 == 0 ? GapMark::none : GapMark::skipped);
     }
@@ -62,6 +62,50 @@ TEST(StateMachineElapsedTime, idle_time_counts_toward_history_retention_but_cloc
     EXPECT_GT(cluster.usage('y').history_bytes, 0U);
     execute_after(cluster.machine, test::retained_ms / 8, GapMark::witnessed);
     EXPECT_EQ(cluster.usage('y').history_bytes, 0U);
+}
+
+TEST(StateMachineElapsedTime, a_one_day_lease_expires_by_the_stated_time_even_if_the_timestamps_stand_still) {
+    test::Machine machine(test::two_clients());
+    ExecutedBlock last = grant_for_a_day(machine, consensus::feature_version_elapsed_time);
+    std::uint64_t stated_ms = 0;
+    while (machine.ask(LeaseQuery{LeaseId(1)}).status == Status::ok) {
+        ASSERT_LT(last.height.value, 300U);
+        const std::uint64_t wait_ms = (last.wait_ms.value() + 9) / 10 * 10;
+        stated_ms += wait_ms;
+        last = machine.pass(0, wait_ms);
+    }
+    EXPECT_EQ(stated_ms, 86'400'000 + limits::lease_margin_ms - limits::lease_margin_cut_ms);
+    EXPECT_LT(last.hlc.wall_ms(), test::start_ms + 300);
+}
+
+TEST(StateMachineElapsedTime, a_lease_from_before_the_upgrade_keeps_its_whole_margin) {
+    test::Machine machine(test::two_clients());
+    grant_for_a_day(machine, consensus::feature_version_lease_time);
+    for (int block = 0; block < 144; ++block) {
+        machine.pass(600'000, 600'000);
+    }
+    machine.pass(1, limits::lease_margin_ms - 10);
+    EXPECT_EQ(machine.ask(LeaseQuery{LeaseId(1)}).status, Status::ok);
+    machine.pass(1, 10);
+    EXPECT_EQ(machine.ask(LeaseQuery{LeaseId(1)}).status, Status::no_lease);
+}
+
+TEST(StateMachineElapsedTime, the_retention_skips_what_the_timestamps_gain_on_the_stated_time) {
+    for (const std::uint64_t gap_ms : {1'020U, 30'000U}) {
+        test::Consortium cluster;
+        cluster.by('y', test::put("b", "1"));
+        cluster.by('y', test::put("b", "2"));
+        for (std::uint64_t stated_ms = 0; stated_ms < 500'000; stated_ms += 1'000) {
+            cluster.machine.pass(gap_ms, 1'000);
+            if (stated_ms % 100'000 == 0) {
+                cluster.restart();
+            }
+        }
+        cluster.wait(test::retained_ms - 503'000);
+        EXPECT_GT(cluster.usage('y').history_bytes, 0U);
+        cluster.wait(test::retained_ms / 8);
+        EXPECT_EQ(cluster.usage('y').history_bytes, 0U);
+    }
 }
 
 }  // namespace

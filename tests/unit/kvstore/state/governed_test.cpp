@@ -431,7 +431,8 @@ TEST(MultiOrganizationGovernance, an_idle_cluster_requests_empty_blocks_until_hi
     cluster.by('y', test::put("b", "2"));
     std::optional<consensus::Hlc> due = cluster.machine.execute_at({}, cluster.machine.now_ms() + 1).due;
     for (int blocks = 0; test::is_due_before_erasure(due) && blocks < 40; ++blocks) {
-        due = cluster.machine.execute_at({}, std::max(due->wall_ms(), cluster.machine.now_ms() + 1)).due;
+        const std::uint64_t gap_ms = std::max(due->wall_ms(), cluster.machine.now_ms() + 1) - cluster.machine.now_ms();
+        due = cluster.machine.pass(gap_ms, gap_ms).due;
     }
     EXPECT_FALSE(test::is_due_before_erasure(due)) << "the empty blocks end with the last charge for history";
     EXPECT_EQ(cluster.usage('y').history_bytes, 0U);

@@ -10,7 +10,7 @@ using test::Consortium;
 using test::must;
 using test::SharedRecords;
 
-constexpr std::uint8_t version_7 = 7, version_8 = consensus::feature_version_reclaimed_locks;
+constexpr std::uint8_t version_7 = 7, newest = consensus::feature_version_newest;
 constexpr std::uint64_t second_ms = 1'000, hour_ms = 3'600'000;
 
 // Restarts the replica, and counts the stored records of a table.
@@ -29,12 +29,12 @@ struct Holder {
     Fence fence;
 };
 Holder hold(Consortium& cluster, const std::string& name, std::uint64_t ttl_ms = limits::lease_ttl_ms_max,
-            std::uint8_t version = version_8, char client = 'x') {
+            std::uint8_t version = newest, char client = 'x') {
     const LeaseId lease(must(decode_count(cluster.by(client, LeaseGrant{ttl_ms}, version).result)));
     const Outcome acquired = cluster.by(client, LockAcquire{bytes_of(name), lease}, version);
     return {lease, {bytes_of(name), must(decode_lock_place(acquired.result)).token}};
 }
-Fence released(Consortium& cluster, const std::string& name, std::uint8_t version = version_8, char client = 'x') {
+Fence released(Consortium& cluster, const std::string& name, std::uint8_t version = newest, char client = 'x') {
     const Holder holder = hold(cluster, name, hour_ms, version, client);
     EXPECT_EQ(cluster.by(client, LeaseRevoke{holder.lease}, version).status, Status::ok);
     return holder.fence;
@@ -60,7 +60,7 @@ Status write_with(Consortium& cluster, const Fence& fence) {
 
 TEST(ReleasedLockCleanup, a_released_lock_is_eventually_deleted_and_its_fencing_tokens_are_then_rejected) {
     Consortium cluster;
-    cluster.jump(1);
+    run_for(cluster, 2 * second_ms);  // The first blocks write records of their own.
     const std::size_t items = stored(cluster, StateTable::lease_items);
     const std::string name(limits::key_bytes_max, 'a');
     released(cluster, name);
@@ -110,7 +110,7 @@ TEST(ReleasedLockCleanup, deleting_a_released_lock_frees_the_storage_quota_of_bo
     Consortium cluster(policy);
     cluster.change(cluster.with({test::granting('y', "b", "a", test::read_write)}));
     const std::size_t items = stored(cluster, StateTable::lease_items);
-    released(cluster, "a/job", version_8, 'y');
+    released(cluster, "a/job", newest, 'y');
     EXPECT_GT(cluster.guests('x').at(0).used_bytes, 0U);
     cluster.jump(2 * second_ms);
     EXPECT_EQ(cluster.guests('x').at(0).used_bytes, 0U);
@@ -156,7 +156,7 @@ TEST(ReleasedLockCleanup, an_upgraded_cluster_keeps_old_and_expired_locks_until_
 }
 
 TEST(ReleasedLockCleanup, garbage_collection_of_thousands_of_released_locks_is_spread_over_several_blocks) {
-    for (const std::uint8_t version : {version_7, version_8}) {
+    for (const std::uint8_t version : {version_7, newest}) {
         SharedRecords cluster(false);
         const LeaseId lease = hold(cluster, "a", hour_ms, version).lease;
         for (int i = 0; i < 4'500; ++i) {

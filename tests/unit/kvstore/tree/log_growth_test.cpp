@@ -39,7 +39,10 @@ struct GrowingState {
                 test::envelope_of({test::key_of(client), now_ms, 1, std::move(operations), {now_ms + 9, 0}}));
         }
         last = test::block_on(last, envelopes, ++now_ms, {}, version);
-        const ExecutedBlock executed = must(machine->execute(*last));
+        execute_last();
+    }
+    ExecutedBlock execute_last() {
+        ExecutedBlock executed = must(machine->execute(*last));
         due = executed.due;
         if (executed.is_extra_checkpoint) {
             extras.push_back(executed.height);
@@ -48,6 +51,7 @@ struct GrowingState {
             flush();
             is_flushing = machine->freeze();
         }
+        return executed;
     }
     // Completes the flush that the last checkpoint began.
     void flush() {
@@ -117,6 +121,21 @@ TEST(LogSizeCheckpointTrigger, a_large_state_is_checkpointed_once_the_log_grows_
     EXPECT_EQ(state.extras, std::vector{top.plus(1 + 66)});
     state.write(500, 400);
     EXPECT_EQ(state.extras.size(), 2U);
+}
+
+TEST(LogSizeCheckpointTrigger, the_quiet_period_passes_while_the_timestamps_stand_still) {
+    GrowingState state(8'192);
+    state.version = consensus::feature_version_elapsed_time;
+    state.write(400, 400);
+    state.idle();
+    state.extras.clear();
+    state.write(300, 400);
+    std::optional<std::uint64_t> wait_ms = 1'000;
+    for (int blocks = 0; wait_ms && blocks < 200 && state.extras.empty(); ++blocks) {
+        state.last = test::block_stating(state.last, 0, *wait_ms + 9);
+        wait_ms = state.execute_last().wait_ms;
+    }
+    EXPECT_EQ(state.extras.size(), 1U);
 }
 
 TEST(LogSizeCheckpointTrigger,
@@ -231,7 +250,7 @@ TEST(LogSizeCheckpointTrigger,
             }
             plan_extra_checkpoint(meta, grid);
             header.body_bytes = static_cast<std::uint32_t>(random() % 2'000);
-            count_log_growth(meta, header, grid, small_log);
+            count_log_growth(meta, {}, header, grid, small_log);
             if (is_extra_checkpoint(meta, grid)) {
                 ASSERT_TRUE(meta.height > carrier && grid.fits_extra(meta.height)) << seed;
                 carrier = grid.carrier_of(meta.height);

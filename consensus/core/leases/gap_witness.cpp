@@ -1,4 +1,4 @@
-#include "consensus/gap_witness.h"
+#include "consensus/core/leases/gap_witness.h"
 
 #include <algorithm>
 #include <utility>
@@ -30,7 +30,7 @@ void GapWitness::clock(std::uint64_t wall_ms) {
         }
     }
     now_ms_ = wall_ms;
-    if (now_ms_ > ticked_ms_ + interruption_ms_max) {  // The process has just started, or it was paused.
+    if (now_ms_ > ticked_ms_ + limits::interruption_ms_max) {  // The process has just started, or it was paused.
         disturbed_ms_ = jumped_ms_ = now_ms_;
     }
     if (std::exchange(is_stepping_, false)) {

@@ -1,8 +1,8 @@
-// The marks that decide how much of the time between two blocks counts for leases (rule H7).
+// The marks that decide how much of the time between two blocks counts for leases at feature version 8 (rule H8).
 #include <gtest/gtest.h>
 
+#include "consensus/core/leases/gap_witness.h"
 #include "consensus/gap_mark.h"
-#include "consensus/gap_witness.h"
 #include "tests/unit/consensus/timed_cluster.h"
 
 namespace loyal::consensus::test {
@@ -13,6 +13,7 @@ struct GapCluster : TimedCluster {
     static Shape shape_for(bool defers, const std::vector<std::string>& rules_off, FaultModel model) {
         Shape shape;
         shape.rules_off = rules_off;
+        shape.feature_version = feature_version_lease_time;
         shape.fault_model = model;
         shape.n = model == FaultModel::crash ? 3 : 4;
         shape.tune = [](Options& options) { options.tenure_ms = 0; };
@@ -87,7 +88,7 @@ TEST(ConsensusLeaseTimeAccounting, a_network_outage_uses_up_at_most_two_seconds_
 // The primary gets false reports, so it claims the gap as a Byzantine one would.
 TEST(ConsensusLeaseTimeAccounting, a_primary_cannot_count_an_outage_against_lease_ttls_if_backups_observed_the_outage) {
     for (const bool checks : {true, false}) {
-        GapCluster timed(true, checks ? std::vector<std::string>{} : std::vector<std::string>{"H7"});
+        GapCluster timed(true, checks ? std::vector<std::string>{} : std::vector<std::string>{"H8"});
         timed.network = [](const Packet& each) {
             return is<ClockAnswer>(each) && each.to.value == 0 ? std::nullopt : std::optional<std::uint64_t>(0);
         };
@@ -163,7 +164,7 @@ TEST(ConsensusLeaseTimeAccounting, clock_steps_use_up_no_lease_time_and_cause_no
 TEST(ConsensusLeaseTimeAccounting,
      a_primary_cannot_count_a_clock_jump_against_lease_ttls_if_backups_observed_the_jump) {
     for (const bool checks : {true, false}) {
-        GapCluster timed(false, checks ? std::vector<std::string>{} : std::vector<std::string>{"H7"});
+        GapCluster timed(false, checks ? std::vector<std::string>{} : std::vector<std::string>{"H8"});
         timed.step_clocks(1'200, {1, 2, 3});
         ASSERT_TRUE(timed.run_until([&] { return timed.blocks().size() > 1; }, 10'000));
         EXPECT_EQ(timed.counted_ms() == 0, checks);

@@ -1,21 +1,21 @@
 // GapWitness remembers when this replica and its peers last saw an outage or stepped their clocks. From that, it
 // chooses the marks of the replica's own blocks, and checks those of other primaries (consensus/gap_mark.h, protocol
-// rule H7). It stores nothing on disk, so a restart counts as an outage.
+// rule H8). It stores nothing on disk, so a restart counts as an outage.
+//
+// Only cluster feature version 8 has marks. LeaseTimer takes over once a cluster is upgraded from release 0.5.0.
 #pragma once
 
 #include <algorithm>
 #include <optional>
 #include <vector>
 
+#include "base/limits.h"
 #include "consensus/gap_mark.h"
 
 namespace loyal::consensus {
 
 class GapWitness {
  public:
-    // A longer interruption is an outage. With the time to notice it, this is what an unmarked gap can cost a lease.
-    static constexpr std::uint64_t interruption_ms_max = 1'500;
-
     GapWitness(std::size_t members, std::size_t quorum, ReplicaIndex self)
         : quorum_(quorum), self_(self), reports_(members) {}
 
@@ -63,7 +63,9 @@ class GapWitness {
         std::uint64_t arrived_ms = 0;
         std::uint64_t ended_gap_ms = 0;  // When a report of this peer last asked for early blocks.
     };
-    [[nodiscard]] bool is_recent(std::uint64_t time_ms) const { return now_ms_ <= time_ms + interruption_ms_max; }
+    [[nodiscard]] bool is_recent(std::uint64_t time_ms) const {
+        return now_ms_ <= time_ms + limits::interruption_ms_max;
+    }
     // Returns true if this replica and the rest of a quorum were calm from `begin_ms` until shortly before `end_ms`.
     [[nodiscard]] bool is_witnessed(std::uint64_t begin_ms, std::uint64_t end_ms) const;
 

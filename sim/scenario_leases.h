@@ -1,0 +1,12 @@
+// The scenarios of MixKind::leases: minutes of a mostly idle cluster with default timers, whose clients take locks and
+// never renew them. Wall clocks are corrected, replicas restart or are upgraded, and a Byzantine replica ends the turns
+// of the others early and misstates the elapsed time in its own.
+#pragma once
+
+#include "sim/scenario.h"
+
+namespace loyal::sim {
+
+[[nodiscard]] Scenario make_lease_scenario(std::uint64_t seed, const Mix& mix);
+
+}  // namespace loyal::sim

@@ -1,0 +1,292 @@
+// The elapsed time that blocks state for leases (rule H7).
+#include <gtest/gtest.h>
+
+#include "consensus/elapsed_time.h"
+#include "tests/unit/consensus/timed_cluster.h"
+
+namespace loyal::consensus::test {
+namespace {
+
+constexpr std::uint64_t short_wait_ms = 1'000, long_wait_ms = 30'000;
+
+// A cluster whose state needs a block after each `wait_ms`. Its first block stands for the grant of a lease.
+struct LeaseCluster : TimedCluster {
+    static Shape shape_for(std::uint64_t wait_ms, std::vector<std::string> off, FaultModel model, bool withholds) {
+        Shape shape;
+        shape.rules_off = std::move(off);
+        shape.fault_model = model;
+        shape.n = model == FaultModel::crash ? 3 : 4;
+        shape.wait_ms = wait_ms;
+        shape.tune = [withholds](Options& options) {
+            options.tenure_ms = 0;
+            if (withholds && options.self == ReplicaIndex(0)) {
+                options.rules_off.emplace_back("H7-all");
+            }
+        };
+        return shape;
+    }
+    explicit LeaseCluster(std::uint64_t wait_ms, std::vector<std::string> rules_off = {},
+                          FaultModel model = FaultModel::byzantine, bool first_primary_withholds = false)
+        : LeaseCluster(shape_for(wait_ms, std::move(rules_off), model, first_primary_withholds), 3'000) {}
+    LeaseCluster(const Shape& shape, std::uint64_t warm_up_ms) : TimedCluster(shape), granted_ms(warm_up_ms) {
+        run(warm_up_ms);
+        cluster.submit(0, "grant");
+        run(0);
+    }
+    [[nodiscard]] const std::map<Height, BlockPtr>& blocks() const { return cluster.replicas[1].executed_ever; }
+    [[nodiscard]] std::uint64_t age_ms() const { return now_ms() - granted_ms; }
+    [[nodiscard]] std::uint64_t counted_ms() const {
+        std::uint64_t sum = 0;
+        Hlc parent = blocks().begin()->second->header.hlc;
+        for (const auto& [height, block] : blocks()) {
+            sum += stated_elapsed_ms(std::exchange(parent, block->header.hlc), block->header.hlc);
+        }
+        return sum;
+    }
+    void run_until_next_block() {
+        const std::size_t before = blocks().size();
+        ASSERT_TRUE(run_until([&] { return blocks().size() > before; }, 2 * long_wait_ms));
+    }
+    void lose(const std::function<bool(const Packet&)>& is_lost, std::uint64_t for_ms) {
+        network = [&](const Packet& packet) {
+            return is_lost(packet) ? std::nullopt : std::optional<std::uint64_t>(0);
+        };
+        run(for_ms);
+        network = nullptr;
+    }
+    // Sends the backup replicas a second block in the name of replica 0, and returns true if they commit it.
+    bool commits_statement(std::uint64_t elapsed_ms) {
+        const BlockPtr parent = blocks().rbegin()->second;
+        const BlockPtr plain = cluster.block(0, View(0), parent->ref(), parent->header.hlc, "forged");
+        Header header = plain->header;
+        header.hlc = timestamp_stating(parent->header.hlc, cluster.wall_ms, elapsed_ms);
+        const ClusterContext& context = cluster.membership.context;
+        const Bytes content = signed_bytes(context, SignDomain::propose, header_id(context, header).view());
+        const BlockPtr block = *make_block(context, header, cluster.signers[0]->sign(content), plain->body);
+        down = {0};
+        for (const std::size_t to : {1U, 2U, 3U}) {
+            EXPECT_TRUE(cluster.inject(0, to, Propose{block, Height()}));
+        }
+        run(50);
+        return blocks().rbegin()->second->id == block->id;
+    }
+
+    std::uint64_t granted_ms;
+};
+
+TEST(ElapsedTimeEncoding, every_statement_is_decoded_whether_the_timestamps_advance_or_stand_still) {
+    for (const int counter : {0, 1, 40'000, 65'534, 65'535}) {
+        const Hlc parent(5'000, static_cast<std::uint16_t>(counter));
+        for (const std::uint64_t wall_ms : {0U, 5'000U, 5'001U, 900'000U}) {
+            for (std::uint64_t elapsed_ms = 0; elapsed_ms <= elapsed_ms_max; elapsed_ms += elapsed_unit_ms) {
+                const Hlc time = timestamp_stating(parent, wall_ms, elapsed_ms + elapsed_unit_ms - 1);
+                ASSERT_GT(time, parent);
+                ASSERT_EQ(stated_elapsed_ms(parent, time), elapsed_ms);
+                ASSERT_LE(time.wall_ms(), std::max<std::uint64_t>(wall_ms, 5'001));
+                ASSERT_TRUE(wall_ms > 5'000 || only_counts_on(parent, time, feature_version_elapsed_time));
+            }
+        }
+    }
+    EXPECT_FALSE(only_counts_on(Hlc(5'000, 0), Hlc(5'001, 1), feature_version_elapsed_time));
+}
+
+TEST(ConsensusLeaseTimer, lease_time_follows_real_time_whatever_the_wall_clocks_do) {
+    for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
+        for (const std::uint64_t wait_ms : {short_wait_ms, long_wait_ms}) {
+            LeaseCluster timed(wait_ms, {}, model);
+            for (const std::int64_t by_ms : {3'600'000, -7'200'000, 900, 3'599'000}) {
+                timed.cluster.set_wall_clocks_by(by_ms);
+                timed.run(15'000);
+            }
+            timed.run_until_next_block();
+            EXPECT_LE(timed.counted_ms(), timed.age_ms() + 250);
+            EXPECT_GE(timed.counted_ms(), timed.age_ms() - 60);
+            EXPECT_LE(timed.blocks().size(), 2 + 61'000 / wait_ms);
+            EXPECT_TRUE(timed.all_in(View(0)));
+        }
+    }
+}
+
+TEST(ConsensusLeaseTimer, idle_time_counts_even_if_the_primary_fails) {
+    for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
+        LeaseCluster timed(long_wait_ms, {}, model);
+        timed.run(20'000);
+        timed.down = {0};
+        timed.run_until_next_block();
+        EXPECT_GE(timed.counted_ms(), timed.age_ms() - 50);
+        EXPECT_LT(timed.age_ms(), 23'000U) << "A new primary does not defer its first block.";
+    }
+}
+
+TEST(ConsensusLeaseTimer, an_outage_uses_up_at_most_two_seconds_and_the_time_before_it_counts) {
+    for (const bool only_votes : {false, true}) {
+        LeaseCluster timed(long_wait_ms);
+        timed.run(15'000);
+        for (std::size_t replica = 0; only_votes && replica < 4; ++replica) {
+            timed.cluster.submit(replica, "keep-alive", 2);
+        }
+        timed.lose([&](const Packet& each) { return !only_votes || is<Vote>(each); }, 10'000);
+        timed.run_until_next_block();
+        EXPECT_LE(timed.counted_ms(), timed.age_ms() - 8'000);
+        EXPECT_GE(timed.counted_ms(), 15'000U);
+    }
+}
+
+TEST(ConsensusLeaseTimer, a_primary_cannot_state_time_that_has_not_passed) {
+    for (const bool checks : {true, false}) {
+        LeaseCluster timed(long_wait_ms, checks ? std::vector<std::string>{} : std::vector<std::string>{"H7-credit"});
+        ASSERT_TRUE(timed.commits_statement(500)) << "The credit from before the grant, which the margin covers.";
+        EXPECT_EQ(timed.commits_statement(200), !checks);
+    }
+}
+
+TEST(ConsensusLeaseTimer, a_primary_cannot_state_an_outage_that_the_backup_replicas_observed) {
+    for (const bool checks : {true, false}) {
+        LeaseCluster timed(long_wait_ms, checks ? std::vector<std::string>{} : std::vector<std::string>{"H7"});
+        timed.network = [](const Packet& each) {  // The primary's own blocks would end the gap.
+            return is<Heartbeat>(each) ? std::optional<std::uint64_t>(0) : std::nullopt;
+        };
+        for (int round = 0; round < 2; ++round) {
+            (void)timed.run_until(
+                [&] {
+                    for (const auto& replica : timed.cluster.replicas) {
+                        replica.core->report_outage();
+                    }
+                    return false;
+                },
+                2'000);
+            timed.cluster.replicas[0].auto_persist = false;
+            timed.run(300);
+        }
+        timed.network = nullptr;
+        EXPECT_EQ(timed.commits_statement(4'000), !checks);
+    }
+}
+
+TEST(ConsensusLeaseTimer, a_primary_cannot_leave_out_idle_time_that_a_quorum_has_witnessed) {
+    for (const std::uint64_t stated_ms : {0U, 14'000U, 19'000U}) {
+        LeaseCluster timed(long_wait_ms);
+        timed.run(20'000);
+        EXPECT_EQ(timed.commits_statement(stated_ms), stated_ms == 19'000);
+    }
+}
+
+TEST(ConsensusLeaseTimer, a_primary_that_states_no_time_in_a_busy_cluster_is_replaced) {
+    LeaseCluster timed(short_wait_ms, {}, FaultModel::byzantine, true);
+    timed.load = {.every_ms = 20, .to = {0}};
+    ASSERT_TRUE(timed.run_until([&] { return timed.counted_ms() > 0; }, 6'000));
+    EXPECT_EQ(timed.cluster.status(2).last_time_out, "the primary withholds lease time");
+}
+
+// Replica 3 would otherwise refuse the whole gap, and the others any less.
+TEST(ConsensusLeaseTimer, restarted_replicas_learn_the_idle_time_from_their_peers) {
+    for (const bool adopts : {true, false}) {
+        LeaseCluster timed(long_wait_ms, adopts ? std::vector<std::string>{} : std::vector<std::string>{"H7-adopt"});
+        for (const std::size_t replica : {2U, 3U}) {
+            timed.run(10'000);
+            timed.cluster.restart(replica);
+        }
+        timed.run_until_next_block();
+        EXPECT_EQ(timed.counted_ms() >= timed.age_ms() - 50, adopts);
+        EXPECT_TRUE(timed.all_in(View(0)));
+    }
+}
+
+// Replica 3 is down, so each block needs the votes of the restarted ones.
+TEST(ConsensusLeaseTimer, restarted_replicas_do_not_keep_holding_blocks_for_lack_of_credit) {
+    for (const Members& restarted : {Members{2}, Members{1, 2}}) {
+        LeaseCluster timed(short_wait_ms);
+        timed.down = {3};
+        timed.run(1'300);
+        for (const std::size_t replica : restarted) {
+            timed.cluster.restart(replica);
+        }
+        timed.load = {.every_ms = 20, .to = {0}};
+        timed.run(2'000);
+        for (int round = 0; round < 50; ++round) {
+            timed.run(10);
+            ASSERT_EQ(timed.cluster.status(0).committed.height, timed.cluster.status(0).prep.height);
+        }
+        EXPECT_TRUE(timed.all_in(View(0)));
+    }
+}
+
+TEST(ConsensusLeaseTimer, false_reports_of_one_replica_change_neither_the_lease_time_nor_the_number_of_blocks) {
+    for (const std::uint32_t lie : {0U, UINT32_MAX}) {
+        LeaseCluster timed(long_wait_ms);
+        timed.down = {3};
+        (void)timed.run_until(
+            [&] {
+                Heartbeat beat{View(0), View(0), timed.blocks().rbegin()->first, timed.blocks().rbegin()->first};
+                beat.credit_ms = beat.witnessed_ms = beat.is_stalled = lie;
+                for (const std::size_t to : {0U, 1U, 2U}) {
+                    timed.cluster.inject(3, to, beat);
+                }
+                return false;
+            },
+            2 * long_wait_ms + 100);
+        EXPECT_EQ(timed.blocks().size(), 3U);
+        EXPECT_NEAR(static_cast<double>(timed.counted_ms()), 2 * long_wait_ms - 250, 250);
+    }
+}
+
+TEST(ConsensusLeaseTimer, a_report_of_witnessed_time_without_credit_does_not_stop_restarted_replicas) {
+    LeaseCluster timed(long_wait_ms);
+    timed.run(20'000);
+    timed.down = {3};
+    timed.cluster.restart(1);
+    timed.cluster.restart(2);
+    Heartbeat beat{View(0), View(0), Height(1), Height(1)};
+    beat.witnessed_ms = 20'000;
+    for (const std::size_t to : {0U, 1U, 2U}) {
+        timed.cluster.inject(3, to, beat);
+    }
+    timed.run(1'000);
+    timed.cluster.submit(0, "write", 2);
+    EXPECT_TRUE(timed.run_until([&] { return timed.cluster.executed_text(1, "write"); }, 1'000));
+}
+
+TEST(ConsensusLeaseTimer, rare_heartbeats_do_not_slow_lease_time) {
+    Shape shape = LeaseCluster::shape_for(long_wait_ms, {}, FaultModel::byzantine, false);
+    shape.tune = [](Options& options) {
+        options.heartbeat_ms = 2'000;
+        options.progress_min_ms = 8'000;
+    };
+    LeaseCluster timed(shape, 10'000);
+    for (std::uint64_t seq = 2; seq < 9; ++seq) {
+        timed.run(3'000);
+        timed.cluster.submit(0, "write", seq);
+    }
+    timed.run(0);
+    EXPECT_GE(timed.counted_ms(), timed.age_ms() - 50);
+}
+
+TEST(ConsensusLeaseTimer, most_of_the_time_between_recurring_outages_counts) {
+    LeaseCluster timed(long_wait_ms);
+    for (int round = 0; round < 8; ++round) {
+        timed.lose([](const Packet&) { return true; }, 2'000);
+        timed.run(5'000);
+    }
+    timed.run_until_next_block();
+    EXPECT_GE(timed.counted_ms(), timed.age_ms() - std::uint64_t{8} * 3'000);
+}
+
+// The primary is heard, but reports a stall, and another replica is stalled by a proposal that never ends.
+TEST(ConsensusLeaseTimer, a_primary_that_defers_its_block_while_no_time_is_witnessed_is_replaced) {
+    LeaseCluster timed(long_wait_ms);
+    timed.down = {0};
+    Heartbeat beat{View(0), View(0), Height(1), Height(1)};
+    beat.is_stalled = 1;
+    EXPECT_TRUE(timed.run_until(
+        [&] {
+            for (const std::size_t to : {1U, 2U, 3U}) {
+                timed.cluster.inject(0, to, beat);
+            }
+            timed.cluster.transfer(0, 3);
+            return timed.blocks().size() > 1;
+        },
+        8'000));
+}
+
+}  // namespace
+}  // namespace loyal::consensus::test
