@@ -331,6 +331,9 @@ Result<Outcome> BlockExecutor::execute_operation(Submission& submission, std::si
     }
     Outcome outcome = outcome_of(seq, applied.status, std::move(applied.result));
     submission.session->record(remembered(outcome, applied.repeatable), applied.repeatable);
+    if (block_.header.execution_rules >= consensus::feature_version_lasting_sessions) {
+        submission.session->outlast(submission.envelope.not_after, block_.header.hlc);
+    }
     return outcome;
 }
 

@@ -115,6 +115,13 @@ void ExecutedWindow::record(const Outcome& outcome, bool repeatable) {
     last_executed_ = std::max(last_executed_, outcome.hlc);
 }
 
+void ExecutedWindow::outlast(Hlc not_after, Hlc now) {
+    constexpr std::uint64_t half_ms = limits::session_horizon_ms / 2;
+    if (not_after.wall_ms() > now.wall_ms() + half_ms) {
+        last_executed_ = std::max(last_executed_, Hlc(not_after.wall_ms() - half_ms, not_after.counter()));
+    }
+}
+
 Bytes encode_session(const ExecutedWindow& session) {
     std::vector<Origin> origins;
     for (const auto& [seq, executed] : session.executed_) {

@@ -56,6 +56,9 @@ class ExecutedWindow {
     void acknowledge(consensus::Seq ack_low);
     // Records that an operation was executed. Asserts that `outcome.seq` is within the session's window.
     void record(const Outcome& outcome, bool repeatable);
+    // Keeps the session for half a horizon after `not_after`, because a client can sign its envelope again for that
+    // long. This has an effect only if the client's estimate of the cluster's time is minutes ahead of `now`.
+    void outlast(consensus::Hlc not_after, consensus::Hlc now);
 
     friend bool operator==(const ExecutedWindow&, const ExecutedWindow&) = default;
 

@@ -108,5 +108,25 @@ TEST(StateMachineElapsedTime, the_retention_skips_what_the_timestamps_gain_on_th
     }
 }
 
+// The client's estimate was 10 minutes fast. After a pause of 16 minutes, it believes that only 6 have passed.
+TEST(StateMachineElapsedTime, a_write_that_its_client_signs_again_after_a_long_pause_is_not_executed_twice) {
+    StateMachineOptions options = test::two_clients();
+    options.session_bounds.sessions_per_client_max = 1;
+    test::Machine machine(options);
+    const auto write = [&](std::uint64_t session, std::uint64_t not_after_minutes) {
+        const consensus::Hlc not_after(test::start_ms + not_after_minutes * 60'000, 0);
+        machine.submit({test::key_of('a'), session, 1, {test::put(std::to_string(session), "v")}, not_after});
+    };
+    write(1, 11);
+    machine.pass(16 * 60'000, 0);
+    write(2, 17);
+    EXPECT_EQ(machine.value("2"), std::nullopt) << "It would have evicted the first session.";
+    write(1, 17);
+    EXPECT_EQ(machine.read(test::get("1")).items.at(0).version, 1U);
+    machine.pass(3 * 60'000, 0);
+    write(2, 20);
+    EXPECT_EQ(machine.value("2"), "v");
+}
+
 }  // namespace
 }  // namespace loyal::kvstore

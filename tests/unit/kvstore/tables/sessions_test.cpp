@@ -276,17 +276,18 @@ std::uint64_t versions_after_replay(std::vector<std::string> rules_off) {
     Submission victim = puts(1, 1, "victim");
     victim.not_after = Hlc(start_ms + horizon_ms, std::uint16_t{0});  // as late as it may be
     machine.execute_at({envelope_of(victim)}, start_ms);
+    const std::uint64_t idle_ms = start_ms + horizon_ms * 3 / 2 + 1;  // The session outlasts that expiry time.
     std::vector<consensus::Envelope> others;
     for (std::size_t i = 0; i < test::sessions_max; ++i) {
         Submission other = puts(1, 1);
         other.session = 1000 + i;
-        other.not_after = Hlc(start_ms + horizon_ms + 60'000, std::uint16_t{0});
+        other.not_after = Hlc(idle_ms + 60'000, std::uint16_t{0});
         others.push_back(envelope_of(other));
     }
-    machine.execute_at(others, start_ms + horizon_ms + 1);  // the last of them evicts the victim's session
+    machine.execute_at(others, idle_ms);  // the last of them evicts the victim's session
     machine.flush();
     machine.reopen();
-    machine.execute_at({envelope_of(victim)}, start_ms + 2 * horizon_ms + 2);  // room again: all others are idle
+    machine.execute_at({envelope_of(victim)}, idle_ms + horizon_ms + 1);  // room again: all others are idle
     return version_of(machine, "victim");
 }
 
