@@ -152,8 +152,12 @@ std::optional<NewView> Forger::compose(View view, std::vector<ViewChange> change
     }
     if (made.certificate && made.base == *highest && flaw != Flaw::not_raised) {
         const std::uint64_t window = membership_.window;
+        const auto raised = consensus::raise_base(*highest, changes, headers_, membership_.quorum().fb, window);
+        if (!raised) {
+            return std::nullopt;  // A report names a block whose header the forger has not seen.
+        }
         made.headers = consensus::headers_of_reports(*highest, changes, headers_, window);
-        made.base = consensus::raise_base(*highest, changes, headers_, membership_.quorum().fb, window).value();
+        made.base = *raised;
     }
     made.view_changes = std::move(changes);
     made.signature = sign(made.leader, SignDomain::new_view, consensus::new_view_content(made));

@@ -107,6 +107,10 @@ INSTANTIATE_TEST_SUITE_P(EarlyResends, SimRegressionSeeds,
 INSTANTIATE_TEST_SUITE_P(VotesForHeldProposal, SimRegressionSeeds,
                          ::testing::Values(FoundSeed{774'014'764, MixKind::ordinary, false, Mix::geography_some}));
 
+// The simulator aborted when it forged a NEW-VIEW from a report whose headers it had not seen.
+INSTANTIATE_TEST_SUITE_P(ForgedNewView, SimRegressionSeeds,
+                         ::testing::Values(FoundSeed{882'001'735, MixKind::rounds, false}));
+
 // N10: pauses had inflated all round trips, so a Byzantine peer kept the newest range for longer than the view lasted.
 INSTANTIATE_TEST_SUITE_P(InflatedRoundTrips, SimRegressionSeeds,
                          ::testing::Values(FoundSeed{781'013'688, MixKind::ordinary, false, Mix::geography_some}));
