@@ -207,6 +207,7 @@ class Core::Conductor {
     void help_amnesiacs();
     void resend();
     void heartbeat();
+    [[nodiscard]] bool reports_lease_time() const;
     void report_idle_time();
     [[nodiscard]] Heartbeat make_heartbeat();
     void on_heartbeat(MemberIndex from, const Heartbeat& message);

@@ -226,11 +226,18 @@ void Core::Conductor::resend() {
 
 void Core::Conductor::heartbeat() {
     const Height committed = chain_.committed().height;
-    if (!pacemaker_.heartbeat_due(may_propose(), committed, tick_) && !lease_timer_.owes_report()) {
+    if (!pacemaker_.heartbeat_due(may_propose(), committed, tick_) &&
+        !(lease_timer_.owes_report() && reports_lease_time())) {
         return;
     }
     pacemaker_.heartbeat_sent(committed, tick_);
     out_.send(std::nullopt, make_heartbeat());
+}
+
+// The block that activates feature version 9 states a deferred gap, so the reports begin one version earlier.
+bool Core::Conductor::reports_lease_time() const {
+    const Header* header = chain_.tree().header(voter_.head());
+    return header == nullptr || header->height.value == 0 || header->execution_rules >= feature_version_lease_time;
 }
 
 // Precedes a VIEW-CHANGE, so that a new primary that has just restarted knows the time that it must state (H7).
@@ -244,7 +251,9 @@ Heartbeat Core::Conductor::make_heartbeat() {
     Heartbeat beat{voter_.entered(), voter_.promised(), committed_to_tell(), voter_.head().height};
     feature_versions_.committed(chain_.tree().header(chain_.committed()));
     beat.execution_rules = feature_versions_.to_tell(tick_).packed();
-    lease_timer_.add_report(beat);
+    if (reports_lease_time()) {
+        lease_timer_.add_report(beat);
+    }
     return beat;
 }
 
