@@ -161,7 +161,7 @@ class Replica final : private NodePort, private WatchScheduler {
     void accuse(const consensus::Accuse& accusation) override;
     void log(const std::string& text) override;
     std::uint64_t wall_us() override;
-    std::uint64_t monotonic_us() override;
+    std::uint64_t unslewed_us() override;
     bool is_verifying_proposal(consensus::ReplicaIndex from) override { return !last_proposals_[from.value].expired(); }
     std::uint64_t slowdown_percent() override;
     std::optional<std::int64_t> system_lead_us() override { return clock_.behind_wall_us(); }

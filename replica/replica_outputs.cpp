@@ -322,7 +322,7 @@ std::uint64_t Replica::wall_us() {
 }
 
 // A time service slews CLOCK_MONOTONIC together with the wall clock, and chrony by as much as 8 %.
-std::uint64_t Replica::monotonic_us() {
+std::uint64_t Replica::unslewed_us() {
     timespec now{};
     ::clock_gettime(CLOCK_MONOTONIC_RAW, &now);
     return static_cast<std::uint64_t>(now.tv_sec * 1'000'000 + now.tv_nsec / 1'000);

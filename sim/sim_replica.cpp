@@ -279,7 +279,7 @@ std::uint64_t SimReplica::wall_us() {
 }
 
 // The machines' monotonic clocks have unrelated origins, and drift as far as rule H7 assumes.
-std::uint64_t SimReplica::monotonic_us() {
+std::uint64_t SimReplica::unslewed_us() {
     const std::uint64_t percent = is_listed_traitor() ? context_.scenario.traitors_clock_percent : 100;
     return clock_.monotonic_us(context_.scheduler.now()) * percent / 100 + (id_.value + 1U) * (3'600 * second);
 }

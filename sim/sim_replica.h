@@ -148,7 +148,7 @@ class SimReplica final : private replica::NodePort,
     [[nodiscard]] std::uint64_t wall_us() override;  // Returns the wall-clock time as this replica sees it.
     [[nodiscard]] std::optional<std::int64_t> system_lead_us() override;
     void set_wall_error(std::int64_t ahead_ms) { wall_error_ms_ = ahead_ms; }
-    [[nodiscard]] std::uint64_t monotonic_us() override;
+    [[nodiscard]] std::uint64_t unslewed_us() override;
     void step_clock() override { slewed_->step(); }
     // Deletes the wall-clock time that the process saved on disk, so that it restarts without knowing its earlier time.
     void forget_clock() { clock_kept_.reset(); }

@@ -220,7 +220,7 @@ void Node::client_read(LinkId link, const consensus::ClientId& client, wire::Rea
 }
 
 void Node::end_of_batch() {
-    step(consensus::EndOfBatch{port_.monotonic_us() / 1'000});
+    step(consensus::EndOfBatch{port_.unslewed_us() / 1'000});
 }
 
 // ---- Peers

@@ -93,7 +93,7 @@ class NodePort : public ProposalQueues {
     // based on the same clock.
     [[nodiscard]] virtual std::uint64_t wall_us() = 0;
     // Returns the time of a clock that is neither set nor slewed. It times leases (protocol rule H7).
-    [[nodiscard]] virtual std::uint64_t monotonic_us() { return wall_us(); }
+    [[nodiscard]] virtual std::uint64_t unslewed_us() { return wall_us(); }
     // Returns true if a proposal from this peer has arrived, but has not been verified and passed to the node yet.
     [[nodiscard]] virtual bool is_verifying_proposal(consensus::ReplicaIndex /*from*/) { return false; }
     // Returns the argument of Core::host_slowdown().
