@@ -5,8 +5,6 @@
 #include <set>
 #include <utility>
 
-#include "consensus/elapsed_time.h"
-
 namespace loyal::sim {
 namespace {
 
@@ -14,6 +12,15 @@ bool repeats_envelope(const consensus::Block& block) {
     std::set<crypto::Digest> seen;
     return block.header.execution_rules >= 1 &&
            std::ranges::any_of(block.envelopes, [&](const auto& each) { return !seen.insert(each.digest).second; });
+}
+
+// Returns true if the block's timestamp needs no clock, because only its counter has advanced (H2). From feature
+// version 9 on, the counter also advances by the block's statement (H7), and may overflow into the next millisecond.
+bool advances_only_counter(consensus::Hlc parent, const consensus::Header& header) {
+    const consensus::Hlc time = header.hlc;
+    const bool overflows = time.wall_ms() == parent.wall_ms() + 1 && parent.counter() + 1 + time.counter() > UINT16_MAX;
+    return time.packed == parent.packed + 1 || (header.execution_rules >= consensus::feature_version_elapsed_time &&
+                                                time > parent && (time.wall_ms() == parent.wall_ms() || overflows));
 }
 
 }  // namespace
@@ -67,9 +74,8 @@ const char* ValidityChecker::check_accepted(const Stored& block) {
         return "its checkpoint root is false";
     }
     const auto parent = blocks_.find(header.parent);
-    const bool may_count_on = parent == blocks_.end()
-                                  ? header.height.value > 1
-                                  : only_counts_on(parent->second.header.hlc, header.hlc, header.execution_rules);
+    const bool may_count_on =
+        parent == blocks_.end() ? header.height.value > 1 : advances_only_counter(parent->second.header.hlc, header);
     if (!may_count_on && header.hlc.wall_ms() > latest_clock_ms_ + precision_ms_) {
         return "its timestamp is ahead of every correct replica's clock";
     }
@@ -178,8 +184,7 @@ const char* ValidityChecker::check_position(const consensus::Membership& members
     if (header.checkpoint != checkpoint || (checkpoint.value == 0 && !header.checkpoint_root.is_zero())) {
         return "it names the wrong checkpoint";
     }
-    if (!only_counts_on(parent_.hlc, header.hlc, header.execution_rules) &&
-        header.hlc.wall_ms() > latest_clock_ms_ + precision_ms_) {
+    if (!advances_only_counter(parent_.hlc, header) && header.hlc.wall_ms() > latest_clock_ms_ + precision_ms_) {
         return "its timestamp is ahead of every correct replica's clock";
     }
     return nullptr;
