@@ -563,6 +563,7 @@ std::uint64_t SessionReads::short_wait_ms() const {
 void SessionReads::wait(PendingRead& read, std::uint64_t ms) {
     read.round.wait_began_ms = cluster_.now_ms();
     read.round.wait_ends_ms = cluster_.now_ms() + ms;
+    read.round.was_wide_area = cluster_.distances.is_wide_area();
 }
 
 wire::Read SessionReads::request_of(const PendingRead& read) const {
@@ -994,12 +995,12 @@ bool SessionReads::replace_source(PendingRead& read, const Agreement& agreed) {
 
 // A distant source with the maximum allowance gets the time that the largest result takes on a slow line. To keep a
 // silent source from using all that time, this asks other replicas for the result, but only if it is so small that it
-// should have arrived by now (R5).
+// should have arrived by now (R5). The source keeps that time if the distance turns out to be shorter.
 void SessionReads::check_size(PendingRead& read) {
     auto& source = read.round.source;
     const ReplicaDistances& distances = cluster_.distances;
     if (!source || source->state != SourceRequest::State::awaited || source->allowance != read_allowance_max ||
-        read.stale_from || !distances.is_wide_area()) {
+        read.stale_from || !(distances.is_wide_area() || read.round.was_wide_area)) {
         return;
     }
     const std::size_t bytes = std::max(size_check_bytes_least, size_check_factor * source->check.bytes);

@@ -96,6 +96,7 @@ class SessionReads {
         // The current wait for responses, and the number of waits that have timed out in this round.
         std::uint64_t wait_began_ms = 0, wait_ends_ms = 0;
         unsigned timeouts = 0;
+        bool was_wide_area = false;  // True if the cluster seemed distant when the current wait began.
         // A read may at first go to only a quorum of replicas. This is the time at which it is also sent to the rest.
         std::uint64_t rest_at_ms = 0;
         std::optional<std::uint64_t> rest_asked_ms;

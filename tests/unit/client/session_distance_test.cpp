@@ -663,6 +663,21 @@ TEST(ClientWanReads, the_timeout_for_a_silent_replica_depends_on_the_actual_resu
     }
 }
 
+TEST(ClientWanReads, a_silent_replica_cannot_use_its_transfer_time_after_the_cluster_turns_out_to_be_near) {
+    DistantCluster cluster(all_at(80));
+    cluster.result_bytes = 40'000;
+    cluster.ignores_reads = 1;  // The source of the first read.
+    cluster.read_loops(1);
+    cluster.run(100);
+    cluster.round_trips_ms = all_at(0);
+    for (std::uint16_t replica = 0; replica < 4; ++replica) {
+        cluster.scripted.session.measured(ReplicaIndex(replica), 100);
+    }
+    ASSERT_EQ(cluster.counts.completed, 0U);
+    cluster.run(400);
+    EXPECT_GT(cluster.counts.completed, 0U);
+}
+
 TEST(ClientWanReads, the_retry_delay_after_busy_responses_excludes_the_result_transfer_time) {
     DistantCluster distant(all_at(80));
     ScriptedCluster& cluster = distant.scripted;
