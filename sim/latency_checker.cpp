@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/connection_estimate.h"
 #include "sim/bound_checker.h"
 
 namespace loyal::sim {
@@ -33,11 +34,15 @@ TimeUs LatencyChecker::for_rogues(TimeUs start) const {
 
 // The client waits once before it sends to all replicas, which wait before they relay (W3, C2). A faulty replica can
 // also spoil both rounds of a read (R4). The waits double, so the one that is running at `start` is at most as long as
-// the earlier ones together.
-TimeUs LatencyChecker::for_clients(TimeUs since, TimeUs start) const {
+// the earlier ones together. The first wait follows the latency of earlier writes (W3), which matters if a disturbance
+// has dropped the request.
+TimeUs LatencyChecker::for_clients(const ClientLatency& client, TimeUs start) const {
     const TimeUs wait = 4 * scenario_.workload.retry_ms * ms + 5 * disturbances_.round_trip_us();
     const TimeUs relay = (scenario_.core.order_latency_ms + scenario_.core.tick_ms) * ms;
-    return (disturbances_.had_faulty_replica(start) ? 3 : 1) * wait + relay + std::min(start - since, 8 * wait);
+    const TimeUs age = start - client.since;
+    const TimeUs first_wait = age == 0 ? 0 : 3 * std::min(client.longest, ConnectionEstimate::round_trip_us_max) / 2;
+    const TimeUs running = std::max(std::min(age, 8 * wait), first_wait - std::min(first_wait, age));
+    return (disturbances_.had_faulty_replica(start) ? 3 : 1) * wait + relay + running;
 }
 
 // A faulty primary can delay its NEW-VIEW for one timeout (T6). It can then stop for another (T1, T4), or ignore the
@@ -57,6 +62,9 @@ TimeUs LatencyChecker::for_primaries(TimeUs start) const {
 }
 
 Finding LatencyChecker::waits(std::size_t client, TimeUs since, TimeUs from, TimeUs now) {
+    ClientLatency& latency = clients_[client];
+    latency = {since, now - since,
+               since == latency.since ? latency.longest : std::max(latency.longest, latency.pending)};
     const std::optional<TimeUs> ended = disturbances_.ended();
     const TimeUs start = std::max({since, from, ended.value_or(0), disturbances_.clients_ended()});
     if (start >= now) {
@@ -68,7 +76,7 @@ Finding LatencyChecker::waits(std::size_t client, TimeUs since, TimeUs from, Tim
     // enough (A4). The aborted attempts take less than two writes together.
     const TimeUs write = disturbances_.write_us(scenario_.workload.bytes_in_flight()), rogues = for_rogues(start);
     const TimeUs writes = 3 * write + rogues + for_doublings(scenario_, write + rogues);
-    const TimeUs clients = for_clients(since, start), primaries = for_primaries(start);
+    const TimeUs clients = for_clients(latency, start), primaries = for_primaries(start);
     const TimeUs bound = writes + clients + primaries + aftermath;
     const double share = static_cast<double>(now - start) / static_cast<double>(bound);
     closest_ = std::max(closest_, share);

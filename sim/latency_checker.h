@@ -2,6 +2,7 @@
 // overlap the operation, can explain. sim/README.md derives the bound.
 #pragma once
 
+#include <map>
 #include <vector>
 
 #include "sim/checkers/signing_ledger.h"
@@ -26,7 +27,11 @@ class LatencyChecker {
         TimeUs ends = 0;
         TimeUs before = 0;  // The duration of all earlier work.
     };
-    [[nodiscard]] TimeUs for_clients(TimeUs since, TimeUs start) const;
+    struct ClientLatency {
+        TimeUs since = 0, pending = 0;  // When its oldest operation began, and for how long that has been pending.
+        TimeUs longest = 0;             // The longest latency of its earlier operations.
+    };
+    [[nodiscard]] TimeUs for_clients(const ClientLatency& client, TimeUs start) const;
     [[nodiscard]] TimeUs for_primaries(TimeUs start) const;
     [[nodiscard]] TimeUs for_rogues(TimeUs start) const;
 
@@ -34,6 +39,7 @@ class LatencyChecker {
     const Disturbances& disturbances_;
     std::vector<RogueWork> rogue_work_;
     TimeUs rogue_total_ = 0;
+    std::map<std::size_t, ClientLatency> clients_;
     double closest_ = 0;
 };
 

@@ -154,6 +154,16 @@ TEST_F(SimViewChangeAndLatencyChecker, the_latency_bound_on_a_healthy_cluster_al
     EXPECT_THAT(patience_ms(0), between(400, 600));
 }
 
+TEST_F(SimViewChangeAndLatencyChecker, a_slow_write_extends_the_latency_bound_only_for_a_request_that_may_be_lost) {
+    disturb(2 * second);
+    EXPECT_FALSE(latency_.waits(0, 0, 0, now_));
+    pass(10 * second);
+    EXPECT_THAT(patience_ms(now_), between(400, 600));
+    const TimeUs since = now_;
+    disturb(100 * ms);
+    EXPECT_THAT(patience_ms(since), between(3'300, 4'200)) << "1.5 times the slow write's latency, and one retry";
+}
+
 TEST_F(SimViewChangeAndLatencyChecker, a_faulty_primary_extends_the_latency_bound_only_for_operations_during_its_view) {
     members_[0].is_byzantine = true;
     EXPECT_THAT(patience_ms(0), between(3'500, 4'000)) << "five timeouts of 500 ms, and three retries";
