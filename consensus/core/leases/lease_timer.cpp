@@ -42,9 +42,7 @@ void LeaseTimer::begin_reading(std::uint64_t monotonic_ms) {
     first_reading_ms_ = first_reading_ms_.value_or(monotonic_ms);
     const auto total = static_cast<Ms>(monotonic_ms - *first_reading_ms_);
     const Ms before = std::exchange(now_, std::max(now_, total - total / drift_divisor));
-    if (now_ - before > interruption_max) {  // The process was paused.
-        quorum_seen_at_ = now_;
-    } else if (is_available_) {
+    if (is_available_ && now_ - before <= interruption_max) {  // Otherwise the process was paused.
         stopwatch_ += now_ - before;
     }
     if (withheld_ > 0 && now_ / 1'000 != before / 1'000) {
@@ -113,7 +111,7 @@ std::vector<BlockRef> LeaseTimer::rewind_to_ancestor_of(const BlockRef& head) {
 // replica has checked it, so the credit becomes zero and not negative. A block of an older feature version may have
 // used up the whole lease margin, and leaves no credit.
 void LeaseTimer::append(const BlockRef& block, const Header* parent, const Header* header) {
-    Timed timed{block, 0, 0, now_, {}, now_, now_, stopwatch_};
+    Timed timed{block, 0, 0, now_, {}, now_, now_, stopwatch_, stopwatch_};
     if (parent != nullptr && header != nullptr && header->execution_rules >= feature_version_elapsed_time) {
         timed.stated = static_cast<Ms>(stated_elapsed_ms(parent->hlc, header->hlc));
         timed.credit_kept = credit_kept_max;
@@ -197,7 +195,6 @@ void LeaseTimer::tick(bool waits, bool has_requests) {
     };
     const bool has_quorum = is_within_limit(committed_at_) ||
                             std::cmp_greater_equal(1 + std::ranges::count_if(peers_, works), settings_.quorum.q);
-    quorum_seen_at_ = has_quorum ? now_ : quorum_seen_at_;
     is_available_ = has_quorum && !is_stalled_;
     // If outages recur, short statements still count the time between them.
     wants_tick_ = wants_tick_ || !is_available_;
@@ -284,14 +281,14 @@ Ms LeaseTimer::statable() const {
 
 bool LeaseTimer::is_due(std::uint64_t wait_ms) const {
     const Ms wait = in_units(wait_ms);
-    const bool defers = !wants_tick_ && settings_.rules.has("H7-all");
+    const bool defers = !wants_tick_ && elapsed() - witnessed() <= interruption_max && settings_.rules.has("H7-all");
     return (!defers || elapsed() >= wait) && statable() >= std::min(wait, tick_interval);
 }
 
 // The primary may have received the parent later than this replica, and may have to rebuild the reserve. A primary
-// must not defer a block while no time is witnessed, or it could cause that itself by stalling one backup replica.
+// must not defer a block while time passes unwitnessed, or it could cause that itself by stalling one backup replica.
 bool LeaseTimer::is_overdue(std::uint64_t wait_ms) const {
-    return elapsed() >= in_units(wait_ms) + 2 * credit_reserve || now_ > quorum_seen_at_ + 2 * interruption_max;
+    return elapsed() >= in_units(wait_ms) + 2 * credit_reserve || elapsed() - witnessed() > 2 * interruption_max;
 }
 
 bool LeaseTimer::is_stale(std::uint64_t wait_ms) const {
@@ -323,12 +320,13 @@ bool LeaseTimer::confirms(std::uint64_t stated_ms, bool is_timed) const {
     return has_passed && is_witnessed && is_complete;
 }
 
-// A block that arrives late makes the witnessed time before it longer, and the time after it shorter by as much.
+// A block that arrives late makes the observed time before it longer, and the time after it shorter by as much. The
+// figures of peers that got it sooner would undo only the second effect.
 void LeaseTimer::accepted(std::uint64_t stated_ms, bool is_timed) {
     if (head() == nullptr || !is_timed) {
         return;
     }
-    const Ms due = witnessed() <= short_statement_max ? witnessed() : std::max(short_statement_max, quorum_time());
+    const Ms due = std::min(stopwatch_ - head()->observed_from, std::max(short_statement_max, quorum_time()));
     withheld_ = std::max(withheld_ + due - static_cast<Ms>(stated_ms), -credit_kept_max);
     if (withheld_ > withheld_max) {
         withheld_ = 0;

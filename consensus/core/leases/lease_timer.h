@@ -80,6 +80,7 @@ class LeaseTimer {
         Ms credit_from = 0;     // On `now_`.
         Ms unstated_from = 0;   // On `now_`. The time that this replica would state as the primary.
         Ms witnessed_from = 0;  // On `stopwatch_`.
+        Ms observed_from = 0;   // The same without the peers' figures.
 
         // Returns `credit_from` for a replica that had `before` for the parent, and gets this block at `at`.
         [[nodiscard]] Ms deduct(Ms before, Ms at) const { return std::max(before + stated, at - credit_kept); }
@@ -125,7 +126,6 @@ class LeaseTimer {
     Ms now_ = 0;        // The time since the first reading, less the allowance for drift.
     Ms stopwatch_ = 0;  // The part of `now_` in which the cluster was available.
     std::optional<Ms> waits_since_, committed_at_, received_at_;
-    Ms quorum_seen_at_ = 0;                 // The last time at which a quorum did not seem to be stalled.
     Ms withheld_ = 0, complain_until_ = 0;  // Both apply to the current view.
     bool has_reading_ = false, has_new_reports_ = false, is_following_ = false;
     bool has_outage_ = false, is_stalled_ = false, is_available_ = false;

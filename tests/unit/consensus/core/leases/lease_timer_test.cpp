@@ -272,20 +272,34 @@ TEST(ConsensusLeaseTimer, most_of_the_time_between_recurring_outages_counts) {
 }
 
 // The primary is heard, but reports a stall, and another replica is stalled by a proposal that never ends.
-TEST(ConsensusLeaseTimer, a_primary_that_defers_its_block_while_no_time_is_witnessed_is_replaced) {
-    LeaseCluster timed(long_wait_ms);
-    timed.down = {0};
-    Heartbeat beat{View(0), View(0), Height(1), Height(1)};
-    beat.is_stalled = 1;
-    EXPECT_TRUE(timed.run_until(
-        [&] {
-            for (const std::size_t to : {1U, 2U, 3U}) {
-                timed.cluster.inject(0, to, beat);
-            }
-            timed.cluster.transfer(0, 3);
-            return timed.blocks().size() > 1;
-        },
-        8'000));
+TEST(ConsensusLeaseTimer, a_primary_that_defers_its_block_while_hardly_any_time_is_witnessed_is_replaced) {
+    for (const bool pauses : {false, true}) {
+        LeaseCluster timed(long_wait_ms);
+        timed.down = {0};
+        Heartbeat beat{View(0), View(0), Height(1), Height(1)};
+        EXPECT_TRUE(timed.run_until(
+            [&] {
+                beat.is_stalled = pauses && timed.age_ms() % 2'000 < 50 ? 0 : 1;
+                for (const std::size_t to : {1U, 2U, 3U}) {
+                    timed.cluster.inject(0, to, beat);
+                }
+                timed.cluster.transfer(0, 3);
+                return timed.blocks().size() > 1;
+            },
+            8'000))
+            << pauses;
+    }
+}
+
+// Replicas 2 and 3 adopt the figures of the others, for which each block is older.
+TEST(ConsensusLeaseTimer, blocks_that_reach_some_replicas_late_do_not_get_a_correct_primary_replaced) {
+    LeaseCluster timed(short_wait_ms);
+    timed.network = [](const Packet& each) {
+        return std::optional<std::uint64_t>((is<Propose>(each) || is<Blocks>(each)) && each.to.value >= 2 ? 150 : 0);
+    };
+    timed.load = {.every_ms = 500, .to = {0}};
+    timed.run(60'000);
+    EXPECT_TRUE(timed.all_in(View(0)));
 }
 
 }  // namespace
