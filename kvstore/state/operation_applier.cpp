@@ -1,6 +1,8 @@
 #include "kvstore/state/operation_applier.h"
 
 #include <algorithm>
+#include <array>
+#include <set>
 #include <utility>
 
 #include "base/limits.h"
@@ -131,7 +133,7 @@ Result<Applied> OperationApplier::put(Caller& caller, const Put& put) {
         return tl::unexpected(status.error());
     }
     if (*status == Status::ok && put.ttl_ms != 0) {
-        *status = may_grant(caller);
+        *status = TRY(may_grant_for(caller, std::array{&put}));
     }
     if (*status != Status::ok) {
         return refused(*status);
@@ -593,19 +595,38 @@ Result<void> OperationApplier::end_block() {
 }
 
 Status OperationApplier::may_grant(const Caller& caller, std::size_t leases) const {
-    const LeaseDirectory& directory = writer_.leases();
-    const std::size_t held = directory.count_of(caller.client);
     const auto left = writer_.left_for(caller.client);
-    bool fits = held + leases <= limits::leases_per_client_max && (!left || leases <= left->leases);
-    if (!fits && writer_.feature_version() >= consensus::feature_version_spare_leases) {
-        fits = held - directory.spares_of(caller.client).size() + leases <= limits::leases_per_client_max &&
-               (!left || writer_.holdings().may_add_leases(caller.client, leases));
-    }
-    return fits ? Status::ok : Status::exhausted;
+    const bool fits = writer_.leases().count_of(caller.client) + leases <= limits::leases_per_client_max &&
+                      (!left || leases <= left->leases);
+    return fits || fits_without_spares(caller, leases) ? Status::ok : Status::exhausted;
 }
 
-// The oldest spare lease is the least likely to be used again. A transaction that grants leases and also uses spare
-// ones again can leave too few, and its client then stays above the limit by at most the transaction's size.
+Result<Status> OperationApplier::may_grant_for(const Caller& caller, std::span<const Put* const> puts) {
+    const Status status = may_grant(caller, puts.size());
+    if (status == Status::ok || writer_.feature_version() < consensus::feature_version_spare_leases) {
+        return status;
+    }
+    std::set<LeaseId> emptied;  // An implicit lease has at most one key.
+    for (const Put* put : puts) {
+        const auto before = TRY(writer_.reader().find(put->key));
+        if (before && writer_.leases().is_implicit(before->lease) &&
+            writer_.leases().owner_of(before->lease) == caller.client) {
+            emptied.insert(before->lease);
+        }
+    }
+    return fits_without_spares(caller, puts.size() - emptied.size()) ? Status::ok : Status::exhausted;
+}
+
+bool OperationApplier::fits_without_spares(const Caller& caller, std::size_t leases) const {
+    const LeaseDirectory& directory = writer_.leases();
+    const std::size_t used = directory.count_of(caller.client) - directory.spares_of(caller.client).size();
+    return writer_.feature_version() >= consensus::feature_version_spare_leases &&
+           used + leases <= limits::leases_per_client_max &&
+           (!writer_.left_for(caller.client) || writer_.holdings().may_add_leases(caller.client, leases));
+}
+
+// A client's oldest spare lease is the least likely to be used again. A transaction that grants leases and also uses
+// spare ones again can leave too few, and its client then stays above the limit by at most the transaction's size.
 void OperationApplier::delete_excess_leases(const consensus::ClientId& client) {
     const LeaseDirectory& directory = writer_.leases();
     for (std::size_t left = limits::txn_nodes_max; left > 0; --left) {

@@ -125,6 +125,9 @@ class OperationApplier {
     // Returns Status::exhausted if the caller or its organization may not have this many more leases. Spare
     // leases do not count, because delete_excess_leases() deletes them after the operation.
     [[nodiscard]] Status may_grant(const Caller& caller, std::size_t leases = 1) const;
+    // The same for the leases of these puts, less those that they turn into spare ones.
+    [[nodiscard]] Result<Status> may_grant_for(const Caller& caller, std::span<const Put* const> puts);
+    [[nodiscard]] bool fits_without_spares(const Caller& caller, std::size_t leases) const;
     void delete_excess_leases(const consensus::ClientId& client);
     // Returns true if the caller is the lease's owner or an operator, and the lease is not already being removed. If
     // the owner chose the lease's ID, an operator may only revoke the lease.

@@ -85,7 +85,7 @@ Result<std::optional<bool>> OperationApplier::succeeds(const Txn& txn) {
 Result<Status> OperationApplier::check_branch(const Caller& caller, TxnPlan& plan, std::uint64_t& keys) {
     std::size_t& replaced = plan.replaced_bytes;
     std::map<LeaseId, std::size_t> attached;
-    std::size_t grants = 0;
+    std::vector<const Put*> grants;
     for (const TxnOperation* step : plan.steps) {
         const TxnOperation& operation = *step;
         Result<Status> status = Status::ok;
@@ -96,7 +96,9 @@ Result<Status> OperationApplier::check_branch(const Caller& caller, TxnPlan& pla
             }
             ++keys;
             plan.journal_units += writer_.journal().work_units(put->key);
-            grants += put->ttl_ms != 0 ? 1 : 0;
+            if (put->ttl_ms != 0) {
+                grants.push_back(put);
+            }
             TRY(status);
             const auto before = TRY(writer_.reader().find(put->key));
             if (*status == Status::ok && !before && (put->keep_value || put->keep_lease)) {
@@ -129,7 +131,7 @@ Result<Status> OperationApplier::check_branch(const Caller& caller, TxnPlan& pla
     if (!writer_.may_replace(replaced)) {
         return Status::too_large;
     }
-    return grants > 0 ? may_grant(caller, grants) : Status::ok;
+    return grants.empty() ? Status::ok : may_grant_for(caller, grants);
 }
 
 // The answer to a branch that reads at a revision that cannot be read any more.

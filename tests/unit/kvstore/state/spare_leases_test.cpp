@@ -82,12 +82,22 @@ TEST_F(SpareLeases, a_refused_operation_deletes_none) {
 }
 
 TEST_F(SpareLeases, a_client_at_the_limit_can_still_refresh_each_of_its_keys) {
-    for (const char* key : {"a1", "a2"}) {
-        refresh(key);
+    for (int round = 0; round < 3; ++round) {
+        for (const char* key : {"a1", "a2", "a3"}) {
+            EXPECT_EQ(cluster.status('u', put_with_ttl(key)), Status::ok);
+        }
     }
-    for (int round = 0; round < 10; ++round) {
-        EXPECT_EQ(cluster.status('u', put_with_ttl(round % 2 == 0 ? "a1" : "a2")), Status::ok);
-    }
+    EXPECT_EQ(cluster.status('u', Txn{{}, {put_with_ttl("a1"), put_with_ttl("a2")}, {}}), Status::ok);
+    EXPECT_EQ(cluster.status('u', Txn{{}, {put_with_ttl("a1"), put_with_ttl("a4")}, {}}), Status::exhausted);
+}
+
+TEST_F(SpareLeases, transactions_that_keep_the_leases_they_empty_cannot_go_on_exceeding_the_limit) {
+    refresh("a1");
+    refresh("a2");
+    Put attach = test::put("a4", "");
+    attach.lease = refresh("a3");
+    EXPECT_EQ(cluster.status('u', Txn{{}, {put_with_ttl("a3"), attach}, {}}), Status::ok);
+    EXPECT_EQ(cluster.status('u', put_with_ttl("a3")), Status::exhausted);
 }
 
 }  // namespace
