@@ -78,7 +78,7 @@ void SlowPrimary::conceal(consensus::Blocks& answer, Height from) const {
 
 std::vector<PeerSend> SlowPrimary::to_peer(PeerSend send) {
     if (const auto* propose = std::get_if<consensus::Propose>(&send.message);
-        propose != nullptr && leads(context_, propose->block->header.view)) {
+        propose != nullptr && delay_ms_ > 0 && leads(context_, propose->block->header.view)) {
         return hold(std::move(send), now_ms_ + delay_ms_);
     }
     if (lowest_held() == nullptr) {

@@ -54,6 +54,12 @@ TEST_F(PrimaryFaultInjectorTest, a_slow_primary_withholds_its_proposal_until_jus
     EXPECT_EQ(only<Heartbeat>(fault->to_peer({replica(1), Heartbeat{{}, {}, {}, Height(1)}})).prepared, Height(1));
 }
 
+TEST_F(PrimaryFaultInjectorTest, a_slow_primary_with_a_share_of_zero_does_not_wait_for_the_next_tick) {
+    const auto fault = make("slow-primary=0");
+    (void)fault->tick(1'000);
+    EXPECT_EQ(fault->to_peer({replica(1), Propose{block(1, genesis().id, {"a"}), {}}}).size(), 1U);
+}
+
 TEST_F(PrimaryFaultInjectorTest, a_slow_primary_delays_nothing_while_it_is_a_backup) {
     const auto fault = make("slow-primary");
     EXPECT_EQ(fault->to_peer({replica(1), vote(1, {Height(1), genesis().id}, {}, 0)}).size(), 1U);
