@@ -120,7 +120,8 @@ def test_cluster_down_names_the_processes_of_a_directory_that_was_moved_by_copyi
     moved = started.directory.with_name("moved")
     shutil.copytree(started.directory, moved, ignore=shutil.ignore_patterns("data"))
     started.directory.joinpath("data").rename(moved.with_name("data"))
-    shutil.rmtree(started.directory)
+    # A running process can create a file at the old path, which would make a deletion in place fail.
+    shutil.rmtree(rename(started.directory))
     said = run(f"loyal cluster down {moved}", 7)
     assert all(f"kill {pid}" in said for pid in started.pids) and all(started.running())
 
