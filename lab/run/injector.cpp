@@ -1,6 +1,7 @@
 #include "lab/run/injector.h"
 
 #include <algorithm>
+#include <deque>
 #include <iterator>
 #include <numeric>
 
@@ -19,12 +20,22 @@ std::string joined(const std::vector<std::string>& words, const char* between) {
     return fmt::format("{}", fmt::join(words, between));
 }
 
+std::string not_accepted(std::uint16_t id, const std::string& line, const std::string& why) {
+    return fmt::format("replica {} did not accept the command \"{}\": {}", id, line, why);
+}
+
 }  // namespace
 
 struct Injector::Shared {
     std::mutex mutex;
     std::vector<std::string> failures;
     std::size_t awaited = 0;
+    // The commands that a replica in a crash loop has yet to accept. Only the first of them is ever in flight.
+    struct Queue {
+        std::deque<std::string> lines;
+        bool is_sending = false;
+    };
+    std::map<std::uint16_t, Queue> queues;
     std::set<std::uint16_t> unplaced;  // Replicas that did not confirm the commands of the geography.
 };
 
@@ -66,6 +77,26 @@ void Injector::tell(std::uint16_t id, const faults::Fault& fault) {
         geography_->heal(id);
         return restore_geography(id);
     }
+    if (restarting_.contains(id)) {
+        {
+            const std::lock_guard lock(shared_->mutex);
+            shared_->queues[id].lines.push_back(line_of(fault));
+        }
+        send_queued(id);
+    } else {
+        send(id, fault);
+    }
+    if (fault == faults::Fault(faults::Mend{faults::Mend::Part::behaviour})) {
+        // A peer that misses this command lets its ban expire instead.
+        for (std::uint16_t peer = 0; peer < replicas_; ++peer) {
+            if (peer != id && !dead_.contains(peer)) {
+                admin_.control(consensus::ReplicaId(peer), fmt::format("unban {}", id), [](const auto&) {});
+            }
+        }
+    }
+}
+
+void Injector::send(std::uint16_t id, const faults::Fault& fault) {
     {
         const std::lock_guard lock(shared_->mutex);
         ++shared_->awaited;
@@ -77,18 +108,35 @@ void Injector::tell(std::uint16_t id, const faults::Fault& fault) {
         const std::lock_guard lock(shared->mutex);
         --shared->awaited;
         if (!answer && !(ends && answer.error().code != Errc::invalid_argument)) {
-            shared->failures.push_back(
-                fmt::format("replica {} did not accept the command \"{}\": {}", id, line, answer.error().message));
+            shared->failures.push_back(not_accepted(id, line, answer.error().message));
         }
     });
-    if (fault == faults::Fault(faults::Mend{faults::Mend::Part::behaviour})) {
-        // A peer that misses this command lets its ban expire instead.
-        for (std::uint16_t peer = 0; peer < replicas_; ++peer) {
-            if (peer != id && !dead_.contains(peer)) {
-                admin_.control(consensus::ReplicaId(peer), fmt::format("unban {}", id), [](const auto&) {});
-            }
-        }
+}
+
+// A replica in a crash loop is often down, so it gets a command again until it responds.
+void Injector::send_queued(std::uint16_t id) {
+    std::unique_lock lock(shared_->mutex);
+    Shared::Queue& queue = shared_->queues[id];
+    if (dead_.contains(id) && !queue.is_sending) {
+        queue.lines.clear();
     }
+    if (queue.lines.empty() || std::exchange(queue.is_sending, true)) {
+        return;
+    }
+    const std::string line = queue.lines.front();
+    lock.unlock();
+    admin_.control(consensus::ReplicaId(id), line, [shared = shared_, id, line](const auto& answer) {
+        const std::lock_guard locked(shared->mutex);
+        Shared::Queue& sent = shared->queues[id];
+        sent.is_sending = false;
+        const bool is_refused = !answer && answer.error().code == Errc::invalid_argument;
+        if (is_refused) {
+            shared->failures.push_back(not_accepted(id, line, answer.error().message));
+        }
+        if (answer || is_refused) {
+            sent.lines.pop_front();
+        }
+    });
 }
 
 void Injector::set_geography(const ClusterShape& shape) {
@@ -290,6 +338,9 @@ void Injector::expect_refusal(std::uint16_t id) {
 
 void Injector::look_for_deaths() {
     keep_geography();
+    for (const std::uint16_t id : restarting_) {
+        send_queued(id);
+    }
     const double now = clock_.now_s();
     for (auto entry = paused_until_s_.begin(); entry != paused_until_s_.end();) {
         if (entry->second <= now) {
@@ -353,6 +404,11 @@ std::vector<std::uint16_t> Injector::dead() const {
 
 std::vector<std::string> Injector::take_failures() {
     const std::lock_guard lock(shared_->mutex);
+    for (const auto& [id, queue] : shared_->queues) {
+        if (!queue.lines.empty()) {
+            shared_->failures.push_back(not_accepted(id, queue.lines.front(), "it was down until the end of the run"));
+        }
+    }
     return std::exchange(shared_->failures, {});
 }
 
@@ -362,7 +418,8 @@ std::string Injector::take_news() {
 
 bool Injector::settled() const {
     const std::lock_guard lock(shared_->mutex);
-    return shared_->awaited == 0;
+    return shared_->awaited == 0 &&
+           std::ranges::all_of(shared_->queues, [](const auto& each) { return each.second.lines.empty(); });
 }
 
 void Injector::note(Event::Kind kind, std::optional<std::uint16_t> replica, const std::string& text) {

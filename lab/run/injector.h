@@ -54,6 +54,8 @@ class Injector {
     void apply(const std::vector<std::uint16_t>& ids, const faults::Fault& fault, const std::string& text);
     void apply(const std::vector<std::uint16_t>& ids, const faults::Machine& machine, const std::string& text);
     void tell(std::uint16_t id, const faults::Fault& fault);
+    void send(std::uint16_t id, const faults::Fault& fault);
+    void send_queued(std::uint16_t id);
     void tell_links(std::uint16_t from, faults::Links links);
     void restore_geography(std::uint16_t id);
     void keep_geography();

@@ -48,3 +48,11 @@ def test_a_simulated_run_prints_every_step_with_its_time(tmp_path, store):
                             " {at = 0.63, ask = 'ada put x hello'}]")
     for time, word in [("0.61", "replica 1"), ("0.61", "replica 2"), ("0.63", "hello")]:
         assert any(line.split()[0] == time and word in line for line in done.stderr.splitlines()), done.stderr
+
+
+def test_a_step_for_a_replica_that_is_down_in_a_crash_loop_takes_effect_when_it_is_back(tmp_path):
+    # Replica 1 is down from 1 s to 4 s, which is longer than an admin command waits.
+    steps = "step = [{at = 0.5, fault = '1 crash-recovery --every 500ms --down 3s'}, {at = 1.5, fault = '1 none'}]"
+    (tmp_path / "s.toml").write_text(SCENARIO + steps)
+    done = loyal("lab", "run", tmp_path / "s.toml", "--out", tmp_path / "run")
+    assert done.returncode == 0, done.stdout
