@@ -53,7 +53,7 @@ struct ReactionPhrase {
 constexpr std::array<ReactionPhrase, 5> reaction_phrases{{
     {"rejected", "rejected its messages", "message"},
     {"banned", "temporarily banned it", "ban"},
-    {"replaced", "replaced it as primary"},
+    {"replaced", "changed to a view with another primary"},
     {"evidence", "recorded evidence against it"},
     {"clock", "found its clock wrong and kept the majority's time"},
 }};
@@ -145,7 +145,7 @@ std::string TraitorSection::name_of(const ReturnedResult& result) const {
             }
         }
     }
-    return says.empty() ? "result " + result.digest : fmt::format("\"{}\" ({})", says, result.digest);
+    return says.empty() ? "result " + result.digest : fmt::format("{} ({})", says, result.digest);
 }
 
 std::vector<std::string> TraitorSection::waiting_for() const {
@@ -182,8 +182,7 @@ void TraitorSection::add_proposal(const TraitorActivity::FalseProposal& proposal
         const std::string letter(1, static_cast<char>('A' + sent.size()));
         letters[version.id] = letter;
         sent.push_back(fmt::format("block {} ({}{}) to {}", letter, version.id,
-                                   version.says.empty() ? "" : ", \"" + version.says + '"',
-                                   replicas_phrase(version.to)));
+                                   version.says.empty() ? "" : ", " + version.says, replicas_phrase(version.to)));
         recipients.insert(version.to.begin(), version.to.end());
         const ReplicaSet voters = voters_of(proposal.height, version.id);
         observers.insert(voters.begin(), voters.end());

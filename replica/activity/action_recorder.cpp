@@ -31,7 +31,7 @@ bool has_same_position(const MessageSummary& a, const MessageSummary& b) {
 }
 
 MessageSummary write_summary(const consensus::Envelope& envelope) {
-    return {client_write, 0, 0, "", summarize(envelope).says};
+    return {client_write, 0, 0, "", summarize(envelope).shown()};
 }
 
 // Returns the reply that reports the last of the outcomes, which must not be empty.
@@ -185,7 +185,7 @@ void ActionRecorder::proposed(const faults::PeerSend& output) {
     }
     Version& version = found->versions[block.id];
     if (version.to.empty() && !block.envelopes.empty()) {
-        version.says = summarize(output.message).says;
+        version.says = summarize(output.message).shown();
     }
     version.to.insert(output.to);
     if (found->versions.size() > 1 || block.id != found->original.id) {
@@ -237,7 +237,7 @@ std::vector<wire::ReplicaMessage> ActionRecorder::to_client(const consensus::Cli
     std::vector<wire::ReplicaMessage> outputs = model_->to_client(client, message);
     const auto count = [this](const char* verb, const wire::ReplicaMessage& each) {
         const MessageSummary summary = summarize(each);
-        act(verb, summary.kind, {}, describe_message({"", 0, 0, "", summary.says}));
+        act(verb, summary.kind, {}, summary.shown());
     };
     const std::size_t input_hash = encoded_hash(message);
     bool is_missing = true;

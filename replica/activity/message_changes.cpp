@@ -11,15 +11,15 @@ namespace {
 // Two messages of one kind have the same names in the same order.
 using NamedFields = std::vector<std::pair<const char*, std::string>>;
 
-std::string quoted_value(const std::string& value) {
-    return value.empty() ? "" : '"' + value + '"';
+std::string in_brackets(const std::string& text) {
+    return text.empty() ? "" : '[' + text + ']';
 }
 
 NamedFields named_fields(const MessageSummary& summary) {
     return {{"view", std::to_string(summary.view)},
             {"height", std::to_string(summary.height)},
-            {"value", quoted_value(summary.says)},
-            {"content", quoted_value(summary.detail)}};
+            {"value", summary.shown()},
+            {"content", in_brackets(summary.detail)}};
 }
 
 NamedFields named_fields(const consensus::PeerMessage& message) {
@@ -27,7 +27,7 @@ NamedFields named_fields(const consensus::PeerMessage& message) {
         const consensus::Header& header = propose->block->header;
         return {{"view", std::to_string(header.view.value)},
                 {"height", std::to_string(header.height.value)},
-                {"value", quoted_value(summarize(message).says)},
+                {"value", summarize(message).shown()},
                 {"envelope count", std::to_string(header.envelopes)},
                 {"execution digest", short_id(header.executed_digest)},
                 {"checkpoint root", short_id(header.checkpoint_root)},
@@ -54,11 +54,11 @@ NamedFields named_fields(const consensus::PeerMessage& message) {
 NamedFields named_fields(const wire::ReplicaMessage& message) {
     const MessageSummary summary = summarize(message);
     const auto result = result_in({}, message, summary);
-    return {{"result", quoted_value(summary.says)},
+    return {{"result", summary.shown()},
             {"digest", result ? short_id(result->digest) : ""},
             {"view", std::to_string(summary.view)},
             {"height", std::to_string(summary.height)},
-            {"content", result ? "" : quoted_value(summary.detail)}};
+            {"content", result ? "" : in_brackets(summary.detail)}};
 }
 
 std::string differing_fields(const NamedFields& before, const NamedFields& after) {
@@ -78,9 +78,9 @@ std::string differing_fields(const NamedFields& before, const NamedFields& after
 
 std::string describe_message(const MessageSummary& summary) {
     std::string text;
-    for (const std::string& part : {summary.view == 0 ? "" : "view " + std::to_string(summary.view),
-                                    summary.height == 0 ? "" : "height " + std::to_string(summary.height),
-                                    summary.detail, quoted_value(summary.says)}) {
+    for (const std::string& part :
+         {summary.view == 0 ? "" : "view " + std::to_string(summary.view),
+          summary.height == 0 ? "" : "height " + std::to_string(summary.height), summary.detail, summary.shown()}) {
         text += (text.empty() || part.empty() ? "" : ", ") + part;
     }
     return text;
@@ -101,14 +101,14 @@ std::optional<ClientResult> result_in(const consensus::ClientId& client, const w
         request = (request << 8U) | client.bytes[i];
     }
     if (const auto* read = std::get_if<wire::ReadReply>(&message)) {
-        return ClientResult{true, request + read->nonce, read->digest, summary.says};
+        return ClientResult{true, request + read->nonce, read->digest, summary.shown()};
     }
     const auto* reply = std::get_if<wire::Reply>(&message);
     if (reply == nullptr || reply->outcomes.empty()) {
         return std::nullopt;
     }
     const wire::OutcomeReply& last = reply->outcomes.back();
-    return ClientResult{false, request + reply->session.value + last.seq.value, last.digest, summary.says};
+    return ClientResult{false, request + reply->session.value + last.seq.value, last.digest, summary.shown()};
 }
 
 std::size_t quick_hash(ByteView bytes) {

@@ -11,43 +11,63 @@ namespace {
 
 constexpr std::size_t told_bytes_max = 4'096;  // Larger envelopes and results are not decoded for a summary.
 
-struct WishOf {
-    std::string operator()(const kvstore::Put& put) const { return short_value(put.value); }
-    std::string operator()(const kvstore::CompareAndSet& cas) const {
-        return cas.value ? short_value(*cas.value) : "delete";
+struct Content {
+    std::string says;
+    bool is_value = false;
+};
+
+struct ContentOf {
+    Content operator()(const kvstore::Put& put) const { return {short_value(put.value), true}; }
+    Content operator()(const kvstore::CompareAndSet& cas) const {
+        return cas.value ? Content{short_value(*cas.value), true} : Content{"delete"};
     }
-    std::string operator()(const kvstore::Delete&) const { return "delete"; }
-    std::string operator()(const kvstore::Range&) const { return "read"; }
-    std::string operator()(const kvstore::LeaseGrant&) const { return "lease"; }
-    std::string operator()(const kvstore::LeaseRevoke&) const { return "unlock"; }
-    std::string operator()(const kvstore::LockAcquire&) const { return "lock"; }
+    Content operator()(const kvstore::Delete&) const { return {"delete"}; }
+    Content operator()(const kvstore::Range&) const { return {"read"}; }
+    Content operator()(const kvstore::LeaseGrant&) const { return {"lease"}; }
+    Content operator()(const kvstore::LeaseRevoke&) const { return {"unlock"}; }
+    Content operator()(const kvstore::LockAcquire&) const { return {"lock"}; }
     template <class Other>
-    std::string operator()(const Other&) const {
-        return "other";
+    Content operator()(const Other&) const {
+        return {"other"};
     }
 };
 
 // The last operation stands for all: its value is the one that stays.
-std::string wish_of(const consensus::Envelope& envelope) {
+Content content_of(const consensus::Envelope& envelope) {
     if (envelope.operations.size() > told_bytes_max) {
-        return "large";
+        return {"large"};
     }
     const auto all = kvstore::decode_operations(envelope.operations, envelope.count);
-    return all && !all->empty() ? std::visit(WishOf{}, all->back().operation) : "junk";
+    return all && !all->empty() ? std::visit(ContentOf{}, all->back().operation) : Content{"junk"};
 }
 
-std::string wish_of(const consensus::Block& block) {
-    return block.envelopes.empty() ? "empty" : wish_of(block.envelopes.back());
+Content content_of(const consensus::Block& block) {
+    return block.envelopes.empty() ? Content{"empty"} : content_of(block.envelopes.back());
 }
 
-std::string value_read(const wire::ReadReply& reply) {
+Content content_of(const wire::ReadReply& reply) {
     if (!reply.result || reply.result->size() > told_bytes_max) {
-        return "";
+        return {};
     }
     const auto range = kvstore::decode_read_result(*reply.result).and_then([](const auto& answer) {
         return kvstore::decode_range_result(answer.result);
     });
-    return !range ? "" : range->items.empty() ? "nothing" : short_value(range->items.front().value);
+    if (!range) {
+        return {};
+    }
+    return range->items.empty() ? Content{"nothing"} : Content{short_value(range->items.front().value), true};
+}
+
+template <class Carrier>
+MessageSummary with_content(MessageSummary summary, const Carrier& carrier) {
+    Content content = content_of(carrier);
+    summary.says = std::move(content.says);
+    summary.is_value = content.is_value;
+    return summary;
+}
+
+std::string count_text(std::size_t count, const std::string& noun) {
+    return std::to_string(count) + " " + noun + (count == 1 ? "" : "s");
 }
 
 std::string place_text(const consensus::BlockRef& block) {
@@ -57,9 +77,9 @@ std::string place_text(const consensus::BlockRef& block) {
 struct PeerSummarizer {
     MessageSummary operator()(const consensus::Propose& propose) const {
         const consensus::Header& header = propose.block->header;
-        return {"", header.view.value, header.height.value,
-                "block " + short_id(propose.block->id) + ", " + std::to_string(header.envelopes) + " envelopes",
-                wish_of(*propose.block)};
+        return with_content({"", header.view.value, header.height.value,
+                             "block " + short_id(propose.block->id) + ", " + count_text(header.envelopes, "envelope")},
+                            *propose.block);
     }
     MessageSummary operator()(const consensus::Vote& vote) const {
         return {"", vote.view.value, vote.prep.height.value,
@@ -72,21 +92,22 @@ struct PeerSummarizer {
     MessageSummary operator()(const consensus::NewView& view) const {
         return {"", view.view.value, view.base.block.height.value, "starts from " + short_id(view.base.block.id)};
     }
-    MessageSummary operator()(const consensus::Relay& relay) const { return {"", 0, 0, "", wish_of(relay.envelope)}; }
+    MessageSummary operator()(const consensus::Relay& relay) const { return with_content({}, relay.envelope); }
     MessageSummary operator()(const consensus::Heartbeat& heartbeat) const {
         return {"", heartbeat.entered.value, heartbeat.committed.value};
     }
     MessageSummary operator()(const consensus::Fetch& fetch) const {
         return {"", 0, fetch.from.value,
-                fetch.what == consensus::Fetch::What::by_id ? std::to_string(fetch.ids.size()) + " blocks by id" : ""};
+                fetch.what == consensus::Fetch::What::by_id ? count_text(fetch.ids.size(), "block") + " by id" : ""};
     }
     MessageSummary operator()(const consensus::Blocks& blocks) const {
         if (blocks.blocks.empty()) {
             return {"", 0, 0, "0 blocks"};
         }
         const consensus::Block& last = *blocks.blocks.back();
-        return {"", 0, last.header.height.value,
-                std::to_string(blocks.blocks.size()) + " blocks, up to " + short_id(last.id), wish_of(last)};
+        return with_content({"", 0, last.header.height.value,
+                             count_text(blocks.blocks.size(), "block") + ", up to " + short_id(last.id)},
+                            last);
     }
     MessageSummary operator()(const consensus::PreVote& vote) const { return {"", vote.new_view.value}; }
     MessageSummary operator()(const consensus::PreVoteGrant& grant) const { return {"", grant.new_view.value}; }
@@ -104,7 +125,7 @@ struct ClientSummarizer {
     }
     MessageSummary operator()(const wire::Welcome& welcome) const { return {"WELCOME", welcome.view.value}; }
     MessageSummary operator()(const wire::Reply& reply) const {
-        MessageSummary summary{"REPLY", reply.view.value, 0, std::to_string(reply.outcomes.size()) + " outcomes"};
+        MessageSummary summary{"REPLY", reply.view.value, 0, count_text(reply.outcomes.size(), "outcome")};
         if (!reply.outcomes.empty()) {
             const wire::OutcomeReply& last = reply.outcomes.back();
             summary.detail += ", digest " + short_id(last.digest);
@@ -116,12 +137,12 @@ struct ClientSummarizer {
         return {"REFUSAL", 0, 0, std::string(wire::name_of(refusal.code))};
     }
     MessageSummary operator()(const wire::ReadReply& reply) const {
-        return {"READ_REPLY", 0, reply.executed.value, "digest " + short_id(reply.digest), value_read(reply)};
+        return with_content({"READ_REPLY", 0, reply.executed.value, "digest " + short_id(reply.digest)}, reply);
     }
     MessageSummary operator()(const wire::Watch& watch) const { return {"WATCH", 0, 0, short_value(watch.begin)}; }
     MessageSummary operator()(const wire::Unwatch&) const { return {"UNWATCH"}; }
     MessageSummary operator()(const wire::WatchEvents& events) const {
-        return {"WATCH_EVENTS", 0, 0, std::to_string(events.changes.size()) + " changes"};
+        return {"WATCH_EVENTS", 0, 0, count_text(events.changes.size(), "change")};
     }
     MessageSummary operator()(const wire::WatchProgress&) const { return {"WATCH_PROGRESS"}; }
     MessageSummary operator()(const wire::WatchEnd& end) const {
@@ -142,9 +163,9 @@ MessageSummary summarize(const consensus::PeerMessage& message) {
 }
 
 MessageSummary summarize(const consensus::Envelope& submitted) {
-    return {"SUBMIT", 0, 0,
-            std::to_string(submitted.count) + " operations from " + std::to_string(submitted.seq0.value),
-            wish_of(submitted)};
+    return with_content(
+        {"SUBMIT", 0, 0, count_text(submitted.count, "operation") + " from " + std::to_string(submitted.seq0.value)},
+        submitted);
 }
 
 MessageSummary summarize(const wire::ClientMessage& message) {

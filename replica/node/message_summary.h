@@ -16,6 +16,10 @@ struct MessageSummary {
     std::string detail = {};  // Readable details of the message, for example "prepare 12 4fd0a81c, commit 11 07ab33e0".
     // The value or operation result that the message carries, for display. May contain arbitrary bytes.
     std::string says = {};
+    bool is_value = false;  // False if `says` names an operation or a status, such as "read" or "ok".
+
+    // Returns `says`, in quotes if it is a value.
+    [[nodiscard]] std::string shown() const { return is_value && !says.empty() ? '"' + says + '"' : says; }
 };
 
 [[nodiscard]] MessageSummary summarize(const consensus::PeerMessage& message);

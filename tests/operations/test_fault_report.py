@@ -56,7 +56,7 @@ CASES = [
     ("mute-to={peer}", "backup", write, r"withheld \d+ VOTE messages? from replica {peer} ", None),
     ("equivocate", "primary", write, r"sent block A .* and block B ", "votes"),
     ("double-vote", "backup", write, r"altered \d+ VOTE|extra VOTE", "evidence"),
-    ("lie-to-clients", "backup", write, r'answered a write with "mismatch" \S+ instead of "ok"', "replies"),
+    ("lie-to-clients", "backup", write, r"answered a write with mismatch \S+ instead of ok", "replies"),
     ("stale-reads", "backup", write_and_read, r'answered a read with "v\d+" \S+ instead of "v\d+"', "replies"),
     ("forge", "backup", idle, r"extra NEW-VIEW", "banned"),
     ("replay", "backup", write, r"extra VOTE", None),
@@ -72,7 +72,7 @@ CASES = [
     ("corrupt-bits=0.01", "backup", idle, r"corrupted \d+ encoded message", "rejected"),
     ("amnesia", "backup", restart, r"altered 1 voting record", None),
     ("collude={peer}", "primary", write, r"sent block A .* and block B ", None),
-    ("wrong-execution", "backup", write, r'answered a write with "mismatch"', "replies"),
+    ("wrong-execution", "backup", write, r"answered a write with mismatch", "replies"),
     ("bad-memory", "backup", write, r"altered 1 execution digest", "diverged"),
     ("feed-slowly", "backup", make_a_peer_fetch, r"extra BLOCKS|delayed \d+ BLOCKS", None),
     ("plant-blocks", "backup", write, r"altered \d+ VOTE .*prepare vote for", None),
@@ -163,6 +163,25 @@ def test_the_fault_report_does_not_attribute_effects_of_earlier_faults_to_a_newl
     assert not {"rejected", "banned"} & kinds(section(cluster, traitor)["stopped_by"])
     cluster.loyal("fault clear")
     assert cluster.json("fault report")["traitors"] == []
+
+
+def test_the_fault_report_quotes_only_values_that_a_client_wrote(cluster):
+    def inject(traitor):
+        cluster.loyal(f"traitor {traitor} collude={(traitor + 1) % 4}")
+
+    # The other block holds a read that the traitor made up.
+    found = provoked(cluster, "primary", inject, write, lambda found: re.search(r"block [AB] .*read", texts(found["actions"])))
+    quoted = re.findall(r'"([^"]*)"', texts(found["actions"]))
+    assert quoted and all(re.fullmatch(r"v\d+", each) for each in quoted)
+    assert not re.search(r"\b1 (envelope|block|outcome)s", texts(found["actions"]))
+
+
+def test_the_fault_report_does_not_call_the_replicas_that_changed_views_the_new_primary(cluster):
+    found = provoked(cluster, "primary", lambda n: cluster.loyal(f"traitor {n} silent"), write,
+                     lambda found: "replaced" in kinds(found["stopped_by"]))
+    text = next(each["text"] for each in found["stopped_by"] if each["kind"] == "replaced")
+    view = int(re.search(r"changed to a view with another primary .*entered view (\d+)", text)[1])
+    assert view % 4 != found["id"]
 
 
 def test_an_equivocation_is_still_reported_after_the_message_trace_overflows(cluster):
