@@ -270,7 +270,8 @@ Ms LeaseTimer::statable() const {
     if (head() == nullptr) {
         return 0;
     }
-    Ms most = std::min({elapsed(), quorum_credit() - credit_reserve, Ms{elapsed_ms_max}});
+    const Ms credit = settings_.rules.has("H7-credit") ? quorum_credit() - credit_reserve : elapsed();
+    Ms most = std::min({elapsed(), credit, Ms{elapsed_ms_max}});
     if (most > short_statement_max) {
         most = std::clamp(std::min(witnessed(), quorum_time() + witness_tolerance / 2), short_statement_max, most);
     }
