@@ -170,7 +170,8 @@ def test_the_fault_report_quotes_only_values_that_a_client_wrote(cluster):
         cluster.loyal(f"traitor {traitor} collude={(traitor + 1) % 4}")
 
     # The other block holds a read that the traitor made up.
-    found = provoked(cluster, "primary", inject, write, lambda found: re.search(r"block [AB] .*read", texts(found["actions"])))
+    found = provoked(cluster, "primary", inject, write,
+                     lambda found: re.search(r"block [AB] .*read", texts(found["actions"])))
     quoted = re.findall(r'"([^"]*)"', texts(found["actions"]))
     assert quoted and all(re.fullmatch(r"v\d+", each) for each in quoted)
     assert not re.search(r"\b1 (envelope|block|outcome)s", texts(found["actions"]))
