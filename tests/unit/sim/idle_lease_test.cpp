@@ -58,13 +58,16 @@ TEST_F(SimByzantineReplicaTest,
 }
 
 // Returns true if one of the first seeds of the mix `leases` fails with this finding, and passes without the edit.
-bool finds(const std::string& finding, const std::function<void(Scenario&)>& edit) {
+// It runs only the scenarios that `is_relevant` accepts.
+bool finds(
+    const std::string& finding, const std::function<void(Scenario&)>& edit,
+    const std::function<bool(const Scenario&)>& is_relevant = [](const Scenario&) { return true; }) {
     Mix mix;
     mix.kind = MixKind::leases;
     for (std::uint64_t seed = 1; seed <= 200; ++seed) {
         Scenario scenario = make_scenario(seed, mix);
         edit(scenario);
-        if (run_scenario(scenario).failure.find(finding) != std::string::npos) {
+        if (is_relevant(scenario) && run_scenario(scenario).failure.find(finding) != std::string::npos) {
             return run_scenario(make_scenario(seed, mix)).passed;
         }
     }
@@ -83,7 +86,11 @@ TEST_F(SimByzantineReplicaTest, the_lease_checker_finds_a_late_lease_if_wall_clo
 }
 
 TEST_F(SimByzantineReplicaTest, the_lease_checker_finds_a_late_lease_if_a_primary_may_leave_out_idle_time) {
-    EXPECT_TRUE(finds("LATE LEASE", [](Scenario& scenario) { scenario.core.rules_off = {"H7-complete"}; }));
+    const auto withholds_deferred_time = [](const Scenario& scenario) {
+        return scenario.traitors_withhold_time && scenario.faults_end_us > 200 * second;
+    };
+    EXPECT_TRUE(finds(
+        "LATE LEASE", [](Scenario& scenario) { scenario.core.rules_off = {"H7-complete"}; }, withholds_deferred_time));
 }
 
 }  // namespace
