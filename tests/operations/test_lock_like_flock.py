@@ -108,8 +108,10 @@ def stops_and_continues_with_its_children(terminal, wrap, jobs):
     (jobs.directory / "pid").unlink(missing_ok=True)
     terminal.type(f"{wrap} sh -c 'sh -c \"echo \\$\\$ > pid; read a < /dev/tty\"; exit 3' < /dev/null\n", "\n")
     child = jobs.pid_in("pid")
-    stopped = "Stopped" in terminal.type("\x1a"), terminal.exit_code()
+    report = terminal.type("\x1a")
+    # The shell waits only for its own child. Until the grandchild stops, it can still read what is typed next.
     soon(lambda: state_of(child) == "T", "the child's stop")
+    stopped = "Stopped" in report, terminal.exit_code()
     terminal.type("fg\n", "exit 3")
     terminal.type("\n")
     return stopped, terminal.exit_code()
