@@ -1142,8 +1142,11 @@ WriteResult SessionWrites::timed_out(const SentEnvelope& envelope, const SentOpe
     result.certainty = Certainty::maybe_applied;
     result.timed_out = true;
     result.denied = count_of(envelope.refused_denied) >= cluster_.quorum.w;  // Only earlier releases deny at admission.
-    result.why = "no matching responses from " + std::to_string(cluster_.quorum.w) + " replicas " +
-                 operation.asked.patience.within() + " (" + cluster_.connection_text() + ")" +
+    const std::string limit = envelope.sign_again && !may_sign_again(envelope)
+                                  ? "before the write became too old to be signed again"
+                                  : operation.asked.patience.within();
+    result.why = "no matching responses from " + std::to_string(cluster_.quorum.w) + " replicas " + limit + " (" +
+                 cluster_.connection_text() + ")" +
                  (envelope.refusal.empty() ? "" : "; last rejection: " + envelope.refusal) +
                  "; it may have been applied, or may be applied in the next few minutes: read before you repeat it";
     return result;

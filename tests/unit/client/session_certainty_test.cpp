@@ -487,6 +487,7 @@ TEST_F(ClientSessionWrite, a_pending_write_gets_no_new_expiry_time_after_the_cli
     }
     ASSERT_TRUE(result());
     EXPECT_EQ(result()->certainty, Certainty::maybe_applied);
+    EXPECT_NE(result()->why.find("too old to be signed again"), std::string::npos) << result()->why;
 }
 
 TEST_F(ClientSessionWrite, a_session_is_not_reused_after_the_client_host_resumes_from_suspend) {
