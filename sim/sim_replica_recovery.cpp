@@ -333,8 +333,9 @@ void SimReplica::install(replica::StateRebuilt state) {
     node_->restart(*recovered, *evidence);
 }
 
+// Like LogWriter, repeats an append that lacked disk space until it succeeds, even if it is no longer needed.
 void SimReplica::watch_log() {
-    if (log_->wants_append() && to_sync_.empty() && syncing_.empty() && !append_scheduled_) {
+    if ((log_->wants_append() || log_waits_) && to_sync_.empty() && syncing_.empty() && !append_scheduled_) {
         append_scheduled_ = true;
         after(context_.scenario.disk.write_back_us, [this] { append_nothing(); });
     }

@@ -110,6 +110,12 @@ INSTANTIATE_TEST_SUITE_P(VotesForHeldProposal, SimRegressionSeeds,
 // The simulator aborted when it forged a NEW-VIEW from a report whose headers it had not seen.
 INSTANTIATE_TEST_SUITE_P(ForgedNewView, SimRegressionSeeds,
                          ::testing::Values(FoundSeed{882'001'735, MixKind::rounds, false}));
+// A simulated replica kept refusing writes, because it did not repeat an empty append that had lacked disk space.
+INSTANTIATE_TEST_SUITE_P(EmptyAppendOnFullDisk, SimRegressionSeeds,
+                         ::testing::Values(FoundSeed{885'030'443, MixKind::ordinary, false, Mix::geography_some}));
+// The simulated operator did not repeat a proposal whose outcome a clock step had made unknown.
+INSTANTIATE_TEST_SUITE_P(ProposalInDoubt, SimRegressionSeeds,
+                         ::testing::Values(FoundSeed{885'030'540, MixKind::ordinary, false, Mix::geography_some}));
 
 // N10: pauses had inflated all round trips, so a Byzantine peer kept the newest range for longer than the view lasted.
 INSTANTIATE_TEST_SUITE_P(InflatedRoundTrips, SimRegressionSeeds,
