@@ -9,7 +9,11 @@ namespace loyal::consensus {
 // Returns `quorum` unchanged, unless a simulated run has disabled one of the two rules for its size:
 // - Any two quorums overlap. Without this rule, half of the replicas, rounded down, are a quorum.
 // - A quorum is available although some replicas do not respond. Without this rule, a quorum is all replicas.
+// A simulated run can also choose the size, with the entry "quorum=N" among its disabled rules.
 [[nodiscard]] inline Quorum under_rules(Quorum quorum, const RuleSet& rules) {
+    for (std::size_t size = 1; size <= quorum.n && !rules.is_sound(); ++size) {
+        quorum.q = rules.has("quorum=" + std::to_string(size)) ? quorum.q : size;
+    }
     if (!rules.has("quorum-overlap")) {
         quorum.q = quorum.n / 2;
     } else if (!rules.has("quorum-available")) {

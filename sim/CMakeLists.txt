@@ -4,6 +4,13 @@ loyal_library(loyal_reference_model
     SOURCES checkers/reference_journal.cpp checkers/reference_model.cpp
     PUBLIC loyal_kvstore)
 
+# loyal_protocol_change: the changes that a simulated run can make to the protocol. The lab's scenario parser uses it
+# without the simulator.
+loyal_library(loyal_protocol_change COLD
+    SOURCES rules/protocol_change.cpp rules/rule_sentences.cpp
+    PUBLIC loyal_faults loyal_consensus
+    PRIVATE fmt::fmt)
+
 # loyal_sim: the deterministic simulator. It runs the production core, node, state machine, log and client session with
 # a simulated network, clock, disk and signatures. It does not use the real transport.
 loyal_library(loyal_sim
@@ -26,6 +33,7 @@ loyal_library(loyal_sim
             rounds/forger.cpp rounds/guide.cpp rounds/rounds.cpp
             rules/rule_search.cpp rules/rule_table.cpp
     PUBLIC loyal_reference_model loyal_node loyal_faults loyal_client loyal_kvstore loyal_consensus loyal_wire
+           loyal_protocol_change
     PRIVATE fmt::fmt)
 
 add_executable(loyal-sim program/main.cpp)
