@@ -236,7 +236,23 @@ std::optional<ProcessHandle> find_daemon(const Cluster& cluster, const Daemon& d
     return found;
 }
 
-Result<ProcessHandle> start_daemon(const fs::path& program, const Daemon& daemon) {
+// Returns this process's environment with `variable`, which is empty or NAME=VALUE and must outlive the result.
+std::vector<char*> environment_with(std::string& variable) {
+    const std::string name = variable.substr(0, variable.find('=') + 1);
+    std::vector<char*> entries;
+    if (!variable.empty()) {
+        entries.push_back(variable.data());
+    }
+    for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
+        if (variable.empty() || !std::string_view(*entry).starts_with(name)) {
+            entries.push_back(*entry);
+        }
+    }
+    entries.push_back(nullptr);
+    return entries;
+}
+
+Result<ProcessHandle> start_daemon(const fs::path& program, const Daemon& daemon, std::string variable = {}) {
     const fs::path& log = daemon.log;
     std::error_code error;
     fs::create_directories(log.parent_path(), error);
@@ -270,7 +286,8 @@ Result<ProcessHandle> start_daemon(const fs::path& program, const Daemon& daemon
                    [](std::string& word) { return word.data(); });
     arguments.push_back(nullptr);
     pid_t pid = 0;
-    const int failed = ::posix_spawn(&pid, program.c_str(), &actions, &attributes, arguments.data(), environ);
+    const int failed = ::posix_spawn(&pid, program.c_str(), &actions, &attributes, arguments.data(),
+                                     environment_with(variable).data());
     ::posix_spawn_file_actions_destroy(&actions);
     ::posix_spawnattr_destroy(&attributes);
     if (failed != 0) {
@@ -387,12 +404,13 @@ std::optional<ProcessHandle> find_replica(const Cluster& cluster, const Director
     return find_daemon(cluster, replica_daemon(cluster, replica), selects, least);
 }
 
-Result<ProcessHandle> start_replica(const fs::path& loyald, const Cluster& cluster, const DirectoryReplica& replica) {
+Result<ProcessHandle> start_replica(const fs::path& loyald, const Cluster& cluster, const DirectoryReplica& replica,
+                                    const std::string& variable) {
     Daemon daemon = replica_daemon(cluster, replica);
     if (cluster.as_changed || !replica.entry.name.empty()) {  // The ID alone may not identify the files.
         daemon.options.insert(daemon.options.end(), {{"--key", replica.key}, {"--data", replica.data}});
     }
-    return start_daemon(loyald, daemon);
+    return start_daemon(loyald, daemon, variable);
 }
 
 fs::path gateway_file(const Cluster& cluster, const std::string& kind) {

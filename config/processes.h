@@ -78,9 +78,9 @@ enum class ProcessTie : std::uint8_t {
 [[nodiscard]] std::optional<ProcessHandle> find_replica(const Cluster& cluster, const DirectoryReplica& replica,
                                                         ProcessTie least = ProcessTie::uses_data);
 // Starts loyald for the replica in a new session, appends its stdout and stderr to its log file, and writes its pid
-// file.
+// file. If `variable` is not empty, it is an entry NAME=VALUE that is set in the process's environment.
 [[nodiscard]] Result<ProcessHandle> start_replica(const std::filesystem::path& loyald, const Cluster& cluster,
-                                                  const DirectoryReplica& replica);
+                                                  const DirectoryReplica& replica, const std::string& variable = {});
 void remove_pid_file(const DirectoryReplica& replica);
 
 // Returns the path of a file that belongs to the etcd gateway started by `loyal cluster up`. `kind` is "pid", "log" or

@@ -1,5 +1,5 @@
 // `loyal lab`: runs scripted fault-injection scenarios, checks the results and writes a report. This file defines the
-// command group and the subcommands list, run, report and matrix.
+// command group and the subcommands list, rules, run, report and matrix.
 #include <sys/ioctl.h>
 #include <unistd.h>
 
@@ -31,6 +31,7 @@
 #include "lab/report/report.h"
 #include "lab/run/experiment.h"
 #include "lab/run/matrix.h"
+#include "lab/run/rule_listing.h"
 #include "lab/run/runner.h"
 
 namespace loyal::cli {
@@ -361,6 +362,14 @@ void add_lab_commands(CLI::App& app, CommandContext& context) {
     add_site_command(*group, context);
     CLI::App* list = add_command(*group, "list", "List the built-in scenarios", "loyal lab list");
     when_chosen(list, context, [&context] { return list_scenarios(context.globals); });
+    CLI::App* rules = add_command(*group, "rules",
+                                  "List the protocol rules that a simulated run can remove\n"
+                                  "Each has one sentence that says what it requires",
+                                  "loyal lab rules");
+    when_chosen(rules, context, [&context]() -> Answer<Exit> {
+        print(context.globals.format == OutputFormat::json ? lab::rule_listing_json() : lab::rule_listing_text());
+        return Exit::done;
+    });
     add_run(*group, context);
     add_sweep_command(*group, context);
 

@@ -88,6 +88,9 @@ std::string verdict_text(const lab::Run& run) {
     const auto line = [&text](const char* name, const std::string& value) {
         text += fmt::format("  {:<14} {}\n", name, value);
     };
+    if (const std::string protocol = run.scenario.protocol_text(verdict.simulated); !protocol.empty()) {
+        line("protocol", protocol);
+    }
     line("expected", verdict.expected);
     const lab::RunClassText& result = lab::words_for(lab::class_of(run));
     line("result", fmt::format("{}: {}", result.name, result.meaning));

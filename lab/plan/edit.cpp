@@ -77,7 +77,9 @@ Result<std::vector<std::string>> values_of_range(std::string_view text) {
 
 void set_field(toml::table& table, const std::string& key, const std::string& value) {
     const auto quantity = quantity_of(value);
-    if (!quantity || (!quantity->unit.empty() && !(quantity->unit == "ms" && key.ends_with("_ms")))) {
+    if (value == "true" || value == "false") {
+        table.insert_or_assign(key, value == "true");
+    } else if (!quantity || (!quantity->unit.empty() && !(quantity->unit == "ms" && key.ends_with("_ms")))) {
         table.insert_or_assign(key, value);
     } else if (quantity->number == std::floor(quantity->number) && std::abs(quantity->number) < 1e15) {
         table.insert_or_assign(key, static_cast<std::int64_t>(quantity->number));
@@ -119,12 +121,24 @@ toml::table& table_in(toml::table& root, std::string_view name) {
     return *root.emplace<toml::table>(name).first->second.as_table();
 }
 
+// A scenario that needs real processes stays as it is, so that the parser refuses the setting.
+void keep_to_simulator(toml::table& root) {
+    const auto is_sim = [](const toml::node& runner) { return runner.value<std::string>() == "sim"; };
+    const toml::array* runners = root["runners"].as_array();
+    if (!root.contains("runners") || (runners != nullptr && std::any_of(runners->begin(), runners->end(), is_sim))) {
+        root.insert_or_assign("runners", toml::array{"sim"});
+    }
+}
+
 Result<void> put_in_force(const Setting& setting, toml::table& root) {
     std::vector<std::string> path;
     boost::split(path, setting.path, [](char c) { return c == '.'; });
     const std::string& top = path.front();
     if (setting.path == "cluster.fault_model" && setting.value != "crash") {
         table_in(root, top).erase("crash_mode");  // Every other name implies the mode, or has none.
+    }
+    if ((setting.path == "cluster.without" && setting.value != "none") || setting.path == "cluster.quorum") {
+        keep_to_simulator(root);
     }
     if (setting.path == traitor_count_path || setting.path == traitor_behavior_path) {
         table_in(root, top).insert_or_assign(path.back(), setting.value);  // for add_traitors()

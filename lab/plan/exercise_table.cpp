@@ -1,5 +1,7 @@
 #include "lab/plan/exercise_table.h"
 
+#include <algorithm>
+
 namespace loyal::lab {
 
 namespace {
@@ -41,8 +43,13 @@ Exercise read_exercise(TomlFields& fields, const Scenario& scenario, std::option
     if (own.tables("solution", solution_steps_max).empty()) {
         own.refuse("solution", "is required; list the steps that cause the violation, such as [{at = 2, kill = 0}]");
     }
-    if (scenario.cluster.without == Rule::none) {
+    const std::vector<std::string> changes = scenario.cluster.change.words();
+    if (changes.empty()) {
         fields.refuse("exercise", "an exercise needs a rule that is switched off; set without in [cluster]");
+    } else if (changes.size() > 1 || std::ranges::count(sim::named_rules(), changes[0], &sim::NamedRule::name) == 0) {
+        fields.refuse("exercise",
+                      "an exercise supports only one change; set without to one of the rules of the exercises that "
+                      "`loyal lab rules` lists");
     } else if (!scenario.lesson) {
         fields.refuse("exercise", "an exercise needs a [lesson] table with its tab and scene; add one");
     } else if (fields.has("variant")) {
@@ -61,7 +68,7 @@ toml::array exercise_variants(const toml::table& root) {
                     {"expect", toml::table{{"violated", safety}}},
                     {"lesson", narration(root, "say", "end")}},
         toml::table{{"name", "solution with the rule on"},
-                    {"cluster", toml::table{{"without", name_of(Rule::none)}}},
+                    {"cluster", toml::table{{"without", "none"}}},
                     {"step", solved_steps(root)},
                     {"expect", toml::table{{"live", "either"}}},
                     {"lesson", narration(root, "say_with_rule", "end_with_rule")}},

@@ -8,18 +8,20 @@
 
 namespace loyal::lab {
 
-std::vector<std::string> core_switches_of(Rule rule) {
-    switch (rule) {
-        case Rule::quorum: return {"quorum-overlap"};
-        case Rule::availability: return {"quorum-available"};
-        // The view change of the fast path would rescue most prepared blocks, so the fast path is disabled too.
-        case Rule::second_round: return {"N6-second", "N6-fast", "V4-fast"};
-        default: return {};
-    }
+consensus::Quorum ClusterShape::quorum() const {
+    return under_rules(consensus::Quorum::of(fault_model, replicas), consensus::RuleSet(change.switches()));
 }
 
-consensus::Quorum ClusterShape::quorum() const {
-    return under_rules(consensus::Quorum::of(fault_model, replicas), consensus::RuleSet(core_switches_of(without)));
+bool Scenario::allows_fast_commits(bool simulated) const {
+    return cluster.fast_commits.value_or(!(lesson && simulated)) && !cluster.change.removes("N6-fast");
+}
+
+std::string Scenario::protocol_text(bool simulated) const {
+    const std::string text = cluster.change.text();
+    if (!cluster.has_fast_path() || allows_fast_commits(simulated)) {
+        return text;
+    }
+    return text + (text.empty() ? "" : ", ") + "fast commits off";
 }
 
 std::string client_name_of(std::string_view person) {

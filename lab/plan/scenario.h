@@ -21,6 +21,7 @@
 #include "lab/plan/exercise.h"
 #include "lab/plan/lesson.h"
 #include "sim/cue.h"
+#include "sim/rules/protocol_change.h"
 
 namespace loyal::lab {
 
@@ -49,9 +50,13 @@ struct ClusterShape {
     // The timeout settings of the replicas. Unlike a production cluster, a lab cluster rotates its primary periodically
     // only if the scenario sets the rotation interval (`tenure_ms`).
     config::Timers timers;
-    Rule without = Rule::none;  // Simulator only: the safety rule that is switched off.
+    sim::ProtocolChange change;        // Simulator only: the rules that are switched off, and the quorum size.
+    std::optional<bool> fast_commits;  // See Scenario::allows_fast_commits().
 
     [[nodiscard]] consensus::Quorum quorum() const;
+    [[nodiscard]] bool has_fast_path() const {
+        return fault_model == consensus::FaultModel::byzantine && store == Store::loyal;
+    }
 };
 
 // How the workload implements a compare-and-set.
@@ -213,6 +218,11 @@ struct Scenario {
     [[nodiscard]] std::vector<std::uint16_t> traitors() const;
     // Returns the store keys that scripted clients read or write, in ascending order.
     [[nodiscard]] std::vector<std::string> peoples_keys() const;
+    // Returns false if fast commits are turned off. Lessons teach the three phases of PBFT, so that is their default
+    // in the simulator.
+    [[nodiscard]] bool allows_fast_commits(bool simulated) const;
+    // Describes how the protocol differs from that of loyald, or returns "" if it does not.
+    [[nodiscard]] std::string protocol_text(bool simulated) const;
     // Returns the scenarios to run: the variants of this scenario, or the scenario itself if it has none.
     [[nodiscard]] std::vector<Scenario> runs() const;
 };

@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <boost/algorithm/string/split.hpp>
 
 #include "base/limits.h"
 #include "base/nesting.h"
@@ -135,7 +136,7 @@ class ScenarioParser {
     void read_cluster(const toml::table& table, ClusterShape& cluster) {
         TomlFields fields(table, "[cluster]", error_,
                           {"replicas", "fault_model", "crash_mode", "store", "timing", "checkpoint_interval", "delay",
-                           "twins", "geography", "mbit", "client_site", "without"});
+                           "twins", "geography", "mbit", "client_site", "without", "quorum", "fast_commits"});
         cluster.replicas = static_cast<std::uint16_t>(fields.number("replicas", 1, replicas_max, cluster.replicas));
         config::read_fault_model(fields, cluster, "byzantine");
         if (fields.has("crash_mode") && cluster.fault_model != consensus::FaultModel::crash) {
@@ -148,7 +149,7 @@ class ScenarioParser {
         cluster.timing = static_cast<Timing>(fields.choice("timing", {"synchronous", "partial", "asynchronous"}, 1));
         cluster.delay_ms = fields.duration_ms("delay", 0, 10'000, 0);
         read_geography(fields, cluster);
-        read_without(fields, cluster);
+        read_protocol(fields, cluster);
         if (fields.has("twins")) {
             const auto twins = faults::parse_who(fields.ids("twins"), cluster.replicas);
             if (!twins || twins->role != faults::Who::Role::ids) {
@@ -163,15 +164,32 @@ class ScenarioParser {
         }
     }
 
-    static void read_without(TomlFields& fields, ClusterShape& cluster) {
-        constexpr std::uint16_t halves_min = 4;  // Half of a smaller cluster is one replica, which needs no votes.
-        cluster.without = static_cast<Rule>(fields.choice("without", {rule_names.begin(), rule_names.end()}, 0));
-        if (cluster.without != Rule::none && cluster.store != Store::loyal) {
-            fields.refuse("without", "the last-write-wins store has no rules to switch off; remove without or store");
-        } else if (cluster.without == Rule::quorum && cluster.replicas < halves_min) {
-            fields.refuse("without", fmt::format("\"quorum\" requires at least {} replicas", halves_min));
-        } else if (cluster.without == Rule::second_round && cluster.fault_model == consensus::FaultModel::crash) {
-            fields.refuse("without", "the crash fault model has no second round; set fault_model = \"byzantine\"");
+    static void read_protocol(TomlFields& fields, ClusterShape& cluster) {
+        std::vector<std::string> words;
+        for (const std::string& text : fields.texts("without")) {  // A sweep's value can name several rules, as A+B.
+            std::vector<std::string> parts;
+            boost::split(parts, text, [](char c) { return c == '+'; });
+            words.insert(words.end(), parts.begin(), parts.end());
+        }
+        if (fields.has("quorum")) {
+            const std::uint64_t size = fields.number("quorum", 2, cluster.replicas, cluster.replicas);
+            words.push_back(fmt::format("{}{}", sim::quorum_size_prefix, size));
+        }
+        const auto change = sim::parse_protocol_change(words);
+        const auto fits = change.and_then([&cluster](const sim::ProtocolChange& parsed) {
+            return sim::check_protocol_change(parsed, cluster.fault_model, cluster.replicas);
+        });
+        const char* key = fields.has("without") ? "without" : "quorum";
+        if (!fits) {
+            fields.refuse(key, fits.error().message);
+        } else if (!change->empty() && cluster.store != Store::loyal) {
+            fields.refuse(key,
+                          fmt::format("the last-write-wins store has no rules to switch off; remove {} or store", key));
+        } else {
+            cluster.change = *change;
+        }
+        if (fields.has("fast_commits")) {
+            cluster.fast_commits = fields.flag("fast_commits", true);
         }
     }
 
@@ -359,9 +377,10 @@ class ScenarioParser {
         if (scenario.runs_real && (splits || !scenario.cluster.twins.empty())) {
             fields.refuse("runners", "twins and split steps work only in the simulator; set runners = [\"sim\"]");
         }
-        if (scenario.runs_real && scenario.cluster.without != Rule::none) {
+        if (scenario.runs_real && !scenario.cluster.change.empty()) {
             fields.refuse("runners",
-                          "a real replica cannot switch a rule off; set runners = [\"sim\"], or remove without");
+                          "a real replica cannot switch a rule off or change the quorum size; set runners = [\"sim\"], "
+                          "or remove without and quorum");
         }
     }
 

@@ -76,7 +76,7 @@ export interface Breach {
   deed: { who: Party; op: string; applied: boolean; value: string | null; expect: string | null } | null;
 }
 
-/** lab/plan/exercise.h */
+/** The named rules of sim/rules/protocol_change.h */
 export type Rule = 'quorum' | 'second-round' | 'sync' | 'deduplication' | 'fencing' | 'availability';
 
 export interface Run {
@@ -87,8 +87,8 @@ export interface Run {
   need: number;
   equal: number;
   bears: number;
-  /** The safety rule that is switched off in this run. */
-  without: Rule | null;
+  /** The rules that are switched off in this run and its quorum size, joined by "+". */
+  without: string | null;
   traitors: number[];
   twins: number[];
   callers: number;

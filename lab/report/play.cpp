@@ -5,6 +5,8 @@
 #include <iterator>
 #include <set>
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include "lab/judge/moments.h"
@@ -207,6 +209,11 @@ Json played_lesson(const Lesson& lesson) {
             {"slider", slider}};
 }
 
+// Returns the name of the removed rule, several changes joined by "+", or null.
+Json played_change(const sim::ProtocolChange& change) {
+    return change.empty() ? Json() : Json(fmt::format("{}", fmt::join(change.words(), "+")));
+}
+
 }  // namespace
 
 Json play_of(const Run& run) {
@@ -222,7 +229,7 @@ Json play_of(const Run& run) {
             {"need", record.q},
             {"equal", is_naive ? 1 : scenario.cluster.quorum().w},
             {"bears", is_naive ? 0 : scenario.cluster.quorum().fb},
-            {"without", scenario.cluster.without == Rule::none ? Json() : Json(name_of(scenario.cluster.without))},
+            {"without", played_change(scenario.cluster.change)},
             {"traitors", record.traitors},
             {"twins", scenario.cluster.twins},
             {"callers", scenario.workload.clients},
@@ -250,7 +257,7 @@ Json chapter_of(const Scenario& scenario) {
     }
     const std::optional<Exercise>& exercise = scenario.exercise;
     return {{"name", readable(scenario.name)},
-            {"exercise", exercise ? Json{{"rule", name_of(scenario.cluster.without)},
+            {"exercise", exercise ? Json{{"rule", played_change(scenario.cluster.change)},
                                          {"goal", exercise->goal},
                                          {"hints", exercise->hints}}
                                   : Json()},

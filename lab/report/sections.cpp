@@ -347,6 +347,8 @@ std::string environment_html(const Run& run) {
     text += row("Scenario", run.scenario.name + (run.scenario.variant.empty() ? "" : ", " + run.scenario.variant));
     text += row("Fault model", record.fault_model);
     text += row("Replicas", fmt::format("n = {}, tolerates f = {}, quorum q = {}", record.n, record.f, record.q));
+    const std::string protocol = run.scenario.protocol_text(record.simulated);
+    text += row("Protocol", protocol.empty() ? "unchanged" : protocol);
     text += row("Byzantine replicas", record.traitors.empty() ? "none" : replicas_text(record.traitors));
     text += row("Run", record.simulated ? "in the simulator, in virtual time" : "real processes on this machine");
     text += row("Seed", std::to_string(record.seed));

@@ -66,13 +66,15 @@ std::string who(const Record& record, const Scenario& scenario, const Verdict& v
                            counted(scenario.workload.clients + scenario.workload.people.size(), "client"),
                            counted(verdict.ops, "operation"), seconds_text(length_of(record)));
     }
+    const std::string protocol = scenario.protocol_text(record.simulated);
     return fmt::format(
-        "{} in the {} fault model (tolerating {}, with a quorum of {}) served {} and completed {} in {}{}.",
+        "{} in the {} fault model (tolerating {}, with a quorum of {}) served {} and completed {} in {}{}.{}",
         counted_first(record.n, "replica"), readable(record.fault_model),
         record.fault_model == "crash" ? counted(record.f, "crash", "crashes") : counted(record.f, "Byzantine replica"),
         record.q, counted(scenario.workload.clients + scenario.workload.people.size(), "client"),
         counted(verdict.ops, "operation"), seconds_text(length_of(record)),
-        record.simulated ? " of the simulator's virtual time" : "");
+        record.simulated ? " of the simulator's virtual time" : "",
+        protocol.empty() ? "" : fmt::format(" The protocol was changed: {}.", protocol));
 }
 
 std::string traitors(const Record& record) {

@@ -70,8 +70,13 @@ Result<std::unique_ptr<LabCluster>> LabCluster::create(const Scenario& scenario,
     }
     config::InitReport made = TRY(config::init_cluster(*directory / "cluster", init));
     TRY(write_settings(made.cluster, scenario.cluster));
-    return std::unique_ptr<LabCluster>(
+    std::unique_ptr<LabCluster> cluster(
         new LabCluster(std::move(*directory), std::move(janitor), std::move(made.cluster), std::move(loyald)));
+    if (!scenario.allows_fast_commits(false)) {
+        const char* others = std::getenv("LOYAL_WITHOUT");
+        cluster->variable_ = fmt::format("LOYAL_WITHOUT=fast-commit,{}", others != nullptr ? others : "");
+    }
+    return cluster;
 }
 
 LabCluster::~LabCluster() {
@@ -92,7 +97,7 @@ Result<std::unique_ptr<client::Client>> LabCluster::open_client(const std::strin
 
 Result<void> LabCluster::start(std::uint16_t id) {
     config::ProcessHandle started =
-        TRY(config::start_replica(loyald_, cluster_, config::in_directory(cluster_, cluster_.replicas[id])));
+        TRY(config::start_replica(loyald_, cluster_, config::in_directory(cluster_, cluster_.replicas[id]), variable_));
     processes_.insert_or_assign(id, std::move(started));
     return {};
 }

@@ -80,6 +80,7 @@ class LabCluster {
     std::unique_ptr<Janitor> janitor_;
     config::Cluster cluster_;
     std::filesystem::path loyald_;
+    std::string variable_;  // An entry for the environment of the replicas, or empty.
     std::map<std::uint16_t, config::ProcessHandle> processes_;
 };
 

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <iterator>
 #include <limits>
 #include <utility>
 
@@ -31,12 +30,12 @@ class Translation {
         }
         shape_cluster();
         shape_workload();
-        switch_rule_off();
         for (std::size_t i = 0; i < from_.steps.size(); ++i) {
             step_ = i;
             TRY(add_step(from_.steps[i]));
         }
         sort();
+        change_protocol();
         return std::move(plan_);
     }
 
@@ -77,7 +76,7 @@ class Translation {
         s.core.phi_threshold = timers.phi_threshold;
         s.core.tenure_ms = timers.tenure_ms;
         s.core.tenure_blocks = timers.tenure_blocks;
-        if (from_.lesson) {  // Lessons teach the two rounds of PBFT, so the one-round fast path is off.
+        if (!from_.allows_fast_commits(true)) {
             s.core.rules_off.emplace_back("N6-fast");
         }
         s.traitors = from_.traitors();
@@ -130,37 +129,15 @@ class Translation {
         }
     }
 
-    void switch_rule_off() {
-        sim::Scenario& s = plan_.scenario;
-        const Rule rule = from_.cluster.without;
-        std::ranges::copy(core_switches_of(rule), std::back_inserter(s.core.rules_off));
-        if (rule == Rule::deduplication) {
-            s.state_rules_off = {"C4"};
-        } else if (rule == Rule::sync) {
-            // Nothing is ever flushed, so add() makes every crash put back the empty disk of the first start.
-            add(0, faults::Order{{}, Machine{Machine::Kind::save_disk}});
-        }
-    }
-
-    [[nodiscard]] sim::Cue cue_of(const Step& step) const {
-        sim::Cue cue = *step.cue;
-        auto* scripted = std::get_if<sim::ScriptedOperation>(&cue);
-        if (from_.cluster.without == Rule::fencing && scripted != nullptr &&
-            scripted->kind == sim::ScriptedOperation::Kind::fenced_put) {
-            scripted->kind = sim::ScriptedOperation::Kind::put;
-        }
-        return cue;
+    void change_protocol() {
+        sim::apply_protocol_change(from_.cluster.change, plan_.scenario);
+        const std::size_t inserted = plan_.scenario.plan.size() - plan_.step_of.size();
+        plan_.step_of.insert(plan_.step_of.begin(), inserted, SimPlan::no_step);
     }
 
     // ---- Steps
 
     void add(TimeUs at, std::variant<faults::Order, sim::SimFault> what) {
-        auto* order = std::get_if<faults::Order>(&what);
-        auto* machine = order != nullptr ? std::get_if<Machine>(&order->what) : nullptr;
-        if (from_.cluster.without == Rule::sync && machine != nullptr &&
-            (machine->kind == Machine::Kind::kill || machine->kind == Machine::Kind::power_cut)) {
-            *machine = Machine{Machine::Kind::roll_back_disk};
-        }
         events_.emplace_back(step_, PlannedFault{at, std::move(what)});
     }
     // In a cluster whose replicas may not return after a crash, the simulator sees to it that they do not.
@@ -190,7 +167,7 @@ class Translation {
         if (step.cue) {
             sim::SimFault cue{sim::SimFault::Kind::cue};
             cue.arg = static_cast<std::int64_t>(plan_.scenario.cues.size());
-            plan_.scenario.cues.push_back(cue_of(step));
+            plan_.scenario.cues.push_back(*step.cue);
             add(at, cue);
         }
         for (const faults::Order& order : step.orders) {

@@ -217,6 +217,13 @@ std::string swept_cluster_text(std::span<const Scenario> points) {
                        first.fault_model == consensus::FaultModel::crash ? "crash" : "Byzantine");
 }
 
+// Returns the changes to the protocol, if all points of a series have the same ones. Otherwise the x-axis shows them.
+std::string swept_protocol_text(std::span<const Scenario> points, bool simulated) {
+    const std::string text = points.front().protocol_text(simulated);
+    const auto is_same = [&](const Scenario& point) { return point.protocol_text(simulated) == text; };
+    return !text.empty() && std::ranges::all_of(points, is_same) ? ", " + text : "";
+}
+
 std::string swept_model_name(const ClusterShape& cluster) {
     return cluster.fault_model == consensus::FaultModel::byzantine ? "byzantine"
            : cluster.crash_mode == config::CrashMode::stop         ? "crash-stop"
@@ -338,7 +345,7 @@ class SweepPlan {
             TRY(add_point(line.edit, value));
             points.push_back(scenarios_[case_of_point_.back()]);
         }
-        series.cluster = swept_cluster_text(points);
+        series.cluster = swept_cluster_text(points) + swept_protocol_text(points, !options_.real);
         series.workload = workload_text(points.front());
         return {};
     }

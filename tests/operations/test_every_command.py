@@ -142,7 +142,7 @@ LONG_RUNNING = [
 # The other commands, as regular expressions, and why these tests skip them.
 NOT_TESTED = {
     r"loyal (put|get|cas|history|verify|status|usage|version|complete|inspect|traitor|clock|disk|pause)"
-    r"|loyal (auth|net|fault|evidence|key) \S+|loyal lease (grant|revoke|ttl|list)|loyal lab (list|site|report)"
+    r"|loyal (auth|net|fault|evidence|key) \S+|loyal lease (grant|revoke|ttl|list)|loyal lab (list|rules|site|report)"
     r"|loyal keyring (new|show|add-prefix|rotate|activate|share|accept|adopt)|loyal rule list"
     r"|loyal members( export| withdraw)?|loyal cluster (init|assemble|check|status|down|reset|wipe|logs)":
         "It ends within its timeout, and leaves the signals as it has inherited them.",
