@@ -28,7 +28,7 @@ loyal_library(loyal_lab COLD
         run/experiment.cpp run/janitor.cpp run/people.cpp run/rule_listing.cpp run/step_facts.cpp
         live/live.cpp live/real_cluster.cpp live/site.cpp live/web_server.cpp sweep/grid.cpp sweep/plot.cpp sweep/sweep.cpp sweep/tables.cpp
     PUBLIC loyal_client loyal_local loyal_lab_report loyal_config loyal_faults loyal_consensus nlohmann_json::nlohmann_json
-    PRIVATE loyal_health loyal_sim Boost::headers fmt::fmt)
+    PRIVATE loyal_health loyal_message_log loyal_sim Boost::headers fmt::fmt)
 # Compile the embedded scenarios separately, so that a change to a scenario rebuilds quickly.
 set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/shipped_scenarios.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/lab/scenarios DESTINATION share/loyalkv FILES_MATCHING PATTERN "*.toml")

@@ -36,8 +36,14 @@ loyal_library(loyal_sim
            loyal_protocol_change
     PRIVATE fmt::fmt)
 
+# loyal_message_log: writes the messages of a run to files.
+loyal_library(loyal_message_log COLD
+    SOURCES export/message_log.cpp
+    PUBLIC loyal_sim
+    PRIVATE fmt::fmt nlohmann_json::nlohmann_json)
+
 add_executable(loyal-sim program/main.cpp)
-target_link_libraries(loyal-sim PRIVATE loyal_sim loyal_help fmt::fmt CLI11::CLI11 loyal_flags)
+target_link_libraries(loyal-sim PRIVATE loyal_sim loyal_message_log loyal_help fmt::fmt CLI11::CLI11 loyal_flags)
 loyal_link_hot_code_first(loyal-sim)
 if(mimalloc_FOUND AND NOT LOYAL_SANITIZE)
     target_sources(loyal-sim PRIVATE program/allocation.cpp)

@@ -26,6 +26,9 @@ struct ReplicaSample {
     std::string fault = "none";  // The Byzantine behavior that the replica is configured with.
 };
 
+// The number that MessageSeen gives to the clients that break the protocol (see hostile_client.h and greedy_client.h).
+inline constexpr std::uint16_t malicious_client = UINT16_MAX;
+
 struct MessageSeen {
     // Unique ID of this message on its way to one receiver. Each copy of a broadcast has its own ID.
     std::uint64_t id = 0;
@@ -64,6 +67,9 @@ class Observer {
     // Reports that one of the scenario's planned faults was injected. The last argument is the affected replica, if
     // any. For a fault that targets a role such as "primary", it is the replica that had the role.
     virtual void injected(TimeUs, std::size_t /*index of the plan*/, std::optional<consensus::ReplicaIndex>) {}
+    // Reports a message that belongs to no operation of the workload: a client's probe, its response, or a request of a
+    // malicious client. An implementation returns true to be told of its arrival.
+    [[nodiscard]] virtual bool sent_aside(TimeUs, const MessageSeen&) { return false; }
     [[nodiscard]] virtual bool wants_messages(TimeUs) { return false; }
     virtual void sent(TimeUs, const MessageSeen&) {}
     virtual void received(TimeUs, std::uint64_t /*id*/) {}

@@ -341,6 +341,8 @@ class World final : private ClientWorld {
     // world_messages.cpp.
     template <class Message>
     [[nodiscard]] std::uint64_t observe_sent(std::uint16_t from, std::uint16_t to, const Message& message);
+    template <class Message>
+    [[nodiscard]] std::uint64_t observe_aside(std::uint16_t from, std::uint16_t to, const Message& message);
     void observe_received(std::uint64_t id);
     void observe_cost(const Host& from, std::size_t bytes);
     void peer_send(Host& from, const std::vector<consensus::ReplicaIndex>& to, const replica::OutgoingFrame& frame);

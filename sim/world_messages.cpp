@@ -38,7 +38,7 @@ bool separates(const std::vector<Split>& splits, std::size_t client, const Host&
 }
 
 // A client measures its distance to each replica with a read that the replica must reject. Neither message belongs to
-// an operation, so the observer does not see them.
+// an operation (see Observer::sent_aside).
 bool is_probe(const wire::ClientMessage& message) {
     const auto* read = std::get_if<wire::Read>(&message);
     return read != nullptr && read->nonce >= client::ReplicaDistances::first_probe_nonce;
@@ -81,6 +81,16 @@ void World::observe_received(std::uint64_t id) {
     if (id != 0) {
         options_.observer->received(scheduler_.now(), id);
     }
+}
+
+template <class Message>
+std::uint64_t World::observe_aside(std::uint16_t from, std::uint16_t to, const Message& message) {
+    if (options_.observer == nullptr) {
+        return 0;
+    }
+    const MessageSeen seen{messages_seen_ + 1, from, to,
+                           is_probe(message) ? replica::MessageSummary{"PROBE"} : replica::summarize(message)};
+    return options_.observer->sent_aside(scheduler_.now(), seen) ? ++messages_seen_ : 0;
 }
 
 void World::observe_cost(const Host& from, std::size_t bytes) {
@@ -214,7 +224,6 @@ void World::deliver_to_peer(const Sent& sent, Host& to, const Arrival& arrival, 
     if (!index) {
         return;
     }
-    observe_received(id);
     // The connection's cipher would refuse what the network damaged. It is decoded and verified all the same, to see
     // that nothing breaks.
     if (arrival.corrupted) {
@@ -225,6 +234,7 @@ void World::deliver_to_peer(const Sent& sent, Host& to, const Arrival& arrival, 
         }
         return;
     }
+    observe_received(id);
     if (std::holds_alternative<consensus::Blocks>(sent.frame.message()) && !to.process.expects_blocks(*index)) {
         return;
     }
@@ -338,13 +348,15 @@ void World::rogue_send(ReplicaIndex to, const consensus::ClientId& from, const w
     if (to.value >= membership_.replicas.size()) {
         return;  // the cluster has shrunk since the client chose that replica
     }
+    const std::uint64_t id = observe_aside(malicious_client, member_at(to).party, message);
     scheduler_.after(network_.quality().delay_min_us,
-                     [this, &host = member_at(to), from, frame = wire::encode(message)] {
+                     [this, &host = member_at(to), from, id, frame = wire::encode(message)] {
                          latency_.rogue_request(frame.size(), now());
                          auto decoded = wire::decode_client(frame);
                          if (!host.is_member() || !decoded) {
                              return;
                          }
+                         observe_received(id);
                          replica::LinkId& link = host.record.rogue_links[from];
                          if (link == 0) {
                              link = next_link_++;
@@ -443,8 +455,9 @@ void World::client_request(std::size_t client, ReplicaIndex to, const wire::Clie
         return;
     }
     auto frame = std::make_shared<Bytes>(wire::encode(message));
+    const auto party = static_cast<std::uint16_t>(first_client + client);
     const std::uint64_t id =
-        is_probe(message) ? 0 : observe_sent(static_cast<std::uint16_t>(first_client + client), server.party, message);
+        is_probe(message) ? observe_aside(party, server.party, message) : observe_sent(party, server.party, message);
     const auto deliver = [this, client, &server, link, frame, id](const Arrival& arrival) {
         if (!link_ends_.contains(link)) {
             return;
@@ -491,8 +504,9 @@ void World::client_send(const Host& from, replica::LinkId link, const wire::Repl
     }
     const ReplicaIndex index(static_cast<std::uint16_t>(ends->second.second));
     auto frame = std::make_shared<Bytes>(wire::encode(message));
+    const auto party = static_cast<std::uint16_t>(first_client + client);
     const std::uint64_t id =
-        is_probe(message) ? 0 : observe_sent(from.party, static_cast<std::uint16_t>(first_client + client), message);
+        is_probe(message) ? observe_aside(from.party, party, message) : observe_sent(from.party, party, message);
     if (options_.observer != nullptr) {
         observe_cost(from, frame->size());
     }

@@ -44,7 +44,7 @@ namespace {
 struct LabRunArguments {
     std::string scenario, out, variant;
     std::vector<std::string> settings;
-    bool simulate = false, keep = false;
+    bool simulate = false, keep = false, messages = false, shiviz = false;
     std::optional<std::uint64_t> seed;
 };
 
@@ -159,6 +159,22 @@ Answer<lab::Runner> runner_for(const lab::Scenario& scenario, bool simulate) {
     return runner;
 }
 
+Answer<void> check_export(const LabRunArguments& arguments, const lab::Scenario& scenario, lab::Runner runner) {
+    if (!arguments.messages && !arguments.shiviz) {
+        return {};
+    }
+    if (scenario.cluster.store != lab::Store::loyal) {
+        return refuse_input(
+            "the last-write-wins store has no network whose messages could be written; omit --messages and --shiviz, "
+            "or choose a variant with the LoyalKV store with --variant");
+    }
+    if (runner != lab::Runner::simulator) {
+        return refuse_input(fmt::format("--messages and --shiviz work only in the simulator; {}",
+                                        scenario.runs_simulated ? "add --sim" : "this scenario needs real processes"));
+    }
+    return {};
+}
+
 Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& arguments) {
     const auto as_input = [](const Error& error) { return input_failure_of(error); };
     const std::string text = TRY(text_to_run(arguments).map_error(as_input));
@@ -168,6 +184,7 @@ Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& argumen
     for (const lab::Scenario& variant : variants) {
         const lab::Runner runner = TRY(runner_for(variant, arguments.simulate));
         runners.push_back(runner);
+        TRY(check_export(arguments, variant, runner));
     }
     const fs::path directory = arguments.out.empty() ? fs::path("loyal-lab") / scenario.name : fs::path(arguments.out);
     TRY(make_out_directory(directory));
@@ -184,6 +201,8 @@ Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& argumen
         if (!json && !variant.variant.empty()) {
             print_error(fmt::format("== {}\n", variant.variant));
         }
+        options.messages_file = arguments.messages ? file_of(directory, "messages", "jsonl", runs.size()) : fs::path();
+        options.shiviz_file = arguments.shiviz ? file_of(directory, "shiviz", "log", runs.size()) : fs::path();
         Result<lab::Run> run = *options.stop ? fail(Errc::unavailable, "stopped before the run began")
                                              : lab::run_experiment(variant, runners[runs.size()], options);
         display.clear();
@@ -328,6 +347,11 @@ void add_run(CLI::App& group, CommandContext& context) {
         ->allow_extra_args(false);
     run->add_option("--variant", arguments->variant,
                     "Run only the variant with this name, with the same expectation as for --set");
+    run->add_flag(
+        "--messages", arguments->messages,
+        "In the simulator: write every message to messages.jsonl in the output directory, with vector clocks");
+    run->add_flag("--shiviz", arguments->shiviz,
+                  "In the simulator: write every message to shiviz.log in the output directory, for ShiViz");
     run->add_flag("--keep", arguments->keep, "Keep the temporary cluster directory after the run");
     when_chosen(run, context, [&context, arguments] { return run_scenario(context.globals, *arguments); });
 }

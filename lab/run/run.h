@@ -41,6 +41,8 @@ struct RunOptions {
     // clean up.
     const std::atomic<bool>* stop = nullptr;
     bool messages = true;  // If false, the simulator does not record messages.
+    // The files to which the simulator writes all messages (see sim/export/message_log.h). Either may be empty.
+    std::filesystem::path messages_file, shiviz_file;
     // Two callbacks for interactive runs on real processes. The runner polls `further_steps` for extra steps to perform
     // immediately. It passes the partial record of the run to `so_far` a few times per second.
     std::function<std::vector<Step>()> further_steps;

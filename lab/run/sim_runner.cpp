@@ -15,6 +15,7 @@
 #include "lab/judge/moments.h"
 #include "lab/run/sim_plan.h"
 #include "lab/run/step_facts.h"
+#include "sim/export/message_log.h"
 #include "sim/world.h"
 
 namespace loyal::lab {
@@ -57,6 +58,9 @@ class Recorder final : public sim::Observer {
     }
 
     [[nodiscard]] Record take() {
+        if (log_.failure()) {
+            record_.failures.push_back(*log_.failure());
+        }
         std::stable_sort(record_.events.begin(), record_.events.end(),
                          [](const Event& a, const Event& b) { return a.at_s < b.at_s; });
         return std::move(record_);
@@ -73,6 +77,7 @@ class Recorder final : public sim::Observer {
             record_.unfinished = true;
             record_.failures = {"the run was interrupted"};
         }
+        record_.unfinished = record_.unfinished || log_.failure();
         return !record_.unfinished;
     }
 
@@ -162,14 +167,21 @@ class Recorder final : public sim::Observer {
         }
     }
 
+    [[nodiscard]] bool sent_aside(TimeUs now, const sim::MessageSeen& seen) override {
+        return log_.sent_aside(now, seen);
+    }
     [[nodiscard]] bool wants_messages(TimeUs now) override {
-        const bool wanted =
+        records_message_ =
             options_.messages &&
             record_.messages.size() < (seconds(now) <= last_step_s_ + after_step_s ? 2 : 1) * recorded_max;
-        record_.messages_left_out += wanted ? 0 : 1;
-        return wanted;
+        record_.messages_left_out += records_message_ ? 0 : 1;
+        return records_message_ || log_.is_open();
     }
     void sent(TimeUs now, const sim::MessageSeen& seen) override {
+        log_.sent(now, seen);
+        if (!records_message_) {
+            return;
+        }
         const replica::MessageSummary& summary = seen.summary;
         if (is_drawn_heartbeat(now, seen)) {
             heartbeats_[seen.id] = record_.facts.size();
@@ -185,6 +197,7 @@ class Recorder final : public sim::Observer {
                                     summary.height, summary.detail, summary.says});
     }
     void received(TimeUs now, std::uint64_t id) override {
+        log_.received(now, id);
         if (const auto heartbeat = heartbeats_.extract(id)) {
             record_.facts[heartbeat.mapped()].numbers["received"] = seconds(now);
         }
@@ -311,6 +324,8 @@ class Recorder final : public sim::Observer {
     const SimPlan& plan_;
     const RunOptions& options_;
     Record record_ = record_for(scenario_, plan_.scenario.seed);
+    sim::MessageLog log_{options_.messages_file, options_.shiviz_file};
+    bool records_message_ = false;  // True if the message that is being sent goes into the record.
     double last_step_s_ = 0;
     TimeUs next_progress_us_ = 0;
     double ops_per_s_ = 0;

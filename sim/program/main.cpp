@@ -1,5 +1,5 @@
 // The entry point of loyal-sim, which runs the production code on a simulated network, disk and clock. The exit code is
-// 0 if every check passed, 1 if a check failed, and 2 for a usage error.
+// 0 if every check passed, 1 if a check failed, and 2 for a usage error or a file that cannot be written.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <unistd.h>
@@ -19,6 +19,7 @@
 #include "consensus/rules.h"
 #include "crypto/identity.h"
 #include "faults/traitor_file.h"
+#include "sim/export/message_log.h"
 #include "sim/rules/rule_search.h"
 #include "sim/shrink.h"
 #include "sim/swarm.h"
@@ -29,7 +30,7 @@ namespace {
 struct Arguments {
     std::uint64_t seed = 1;
     bool trace = false, verbose = false;
-    std::string keep;
+    std::string keep, messages_file, shiviz_file;
     Reduction reduction;
     SwarmOptions swarm;
     std::size_t runs_max = 400;
@@ -92,7 +93,16 @@ void report_abort_as_failure(const Arguments& arguments) {
     });
 }
 
+int report_unwritten(const MessageLog& log) {
+    fmt::print(stderr, "loyal-sim: {}\n", *log.failure());
+    return 2;
+}
+
 int run(const Arguments& arguments) {
+    MessageLog log(arguments.messages_file, arguments.shiviz_file);
+    if (log.failure()) {
+        return report_unwritten(log);
+    }
     report_abort_as_failure(arguments);
     const Scenario scenario = arguments.reduction.apply(arguments.seed);
     // First, so that an assertion leaves the seed on the screen.
@@ -102,6 +112,7 @@ int run(const Arguments& arguments) {
     // A measurement prints its figures even if a check fails.
     options.go_on = arguments.reduction.mix.too_many_traitors || arguments.reduction.mix.kind == MixKind::load;
     options.throttles = arguments.reduction.throttles;
+    options.observer = log.is_open() ? &log : nullptr;
     if (arguments.trace) {
         options.trace = [](const std::string& line) {
             fmt::print("{}\n", line);
@@ -126,11 +137,14 @@ int run(const Arguments& arguments) {
     fmt::print("  trace {:016x}\n", n.trace_hash);
     if (result.passed) {
         fmt::print("PASS seed {}\n", arguments.seed);
-        return 0;
+    } else {
+        fmt::print("FAIL seed {}: {}\nreplay: {} --trace\n", arguments.seed, result.failure,
+                   arguments.reduction.command(arguments.seed));
     }
-    fmt::print("FAIL seed {}: {}\nreplay: {} --trace\n", arguments.seed, result.failure,
-               arguments.reduction.command(arguments.seed));
-    return 1;
+    if (log.failure()) {
+        return report_unwritten(log);
+    }
+    return result.passed ? 0 : 1;
 }
 
 constexpr std::size_t failures_told_max = 50;
@@ -410,6 +424,10 @@ int main_of(int argc, char** argv) {
     add_without(*run_command, arguments);
     add_mix(*run_command, arguments);
     run_command->add_flag("--trace", arguments.trace, "Print every event");
+    run_command->add_option("--messages-file", arguments.messages_file,
+                            "Write every message to this file, as JSON lines with vector clocks");
+    run_command->add_option("--shiviz-file", arguments.shiviz_file,
+                            "Write every message to this file, in the format that ShiViz reads");
     run_command->add_flag(
         "-v,--verbose", arguments.verbose,
         "Also print the event count, virtual time, highest view, slowest operation and recovery time");
