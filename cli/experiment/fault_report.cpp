@@ -29,22 +29,27 @@ std::string report_item(const std::string& prefix, std::string_view text) {
     return lines + line + "\n";
 }
 
-std::string traitor_section_text(const Json& traitor) {
+std::string traitor_section_text(const Json& traitor, bool has_details) {
     std::string text = fmt::format("replica {}: {}, for {} s\n", traitor["id"].dump(),
                                    traitor["fault"].get<std::string>(), traitor["age_ms"].get<std::uint64_t>() / 1'000);
+    for (const Json& line : traitor["story"]) {
+        text += report_item("  ", line.get<std::string>());
+    }
+    if (!has_details) {
+        return text;
+    }
     for (const auto& [field, heading] :
-         {std::pair("waiting_for", "It has not acted yet, and waits for"), std::pair("actions", "What it did"),
-          std::pair("stopped_by", "What stopped it"), std::pair("not_stopped", "It was not stopped"),
-          std::pair("observed", "Also observed")}) {
+         {std::pair("actions", "What it did"), std::pair("stopped_by", "What stopped it"),
+          std::pair("not_stopped", "It was not stopped"), std::pair("observed", "Also observed")}) {
         text += traitor[field].empty() ? "" : fmt::format("  {}:\n", heading);
         for (const Json& item : traitor[field]) {
-            text += report_item("  - ", (item.is_string() ? item : item["text"]).get<std::string>());
+            text += report_item("  - ", item["text"].get<std::string>());
         }
     }
     return text;
 }
 
-Answer<Exit> report_traitors(const Globals& globals) {
+Answer<Exit> report_traitors(const Globals& globals, bool has_details) {
     const Operator admin = TRY(Operator::open(globals));
     const Json report = TRY(collect_traitor_report(admin.connected_client()));
     if (globals.format == OutputFormat::json) {
@@ -53,7 +58,7 @@ Answer<Exit> report_traitors(const Globals& globals) {
     }
     std::string text;
     for (const Json& traitor : report["traitors"]) {
-        text += (text.empty() ? "" : "\n") + traitor_section_text(traitor);
+        text += (text.empty() ? "" : "\n") + traitor_section_text(traitor, has_details);
     }
     if (text.empty()) {
         text = "No replica reports a Byzantine behaviour. To start one, run:\n  loyal traitor primary equivocate\n";
@@ -106,7 +111,9 @@ void add_fault_report(CLI::App& group, CommandContext& context) {
     CLI::App* command =
         add_command(group, "report", "Show what each Byzantine replica did, and what stopped it",
                     "loyal traitor primary equivocate\n  loyal put greeting hello\n  loyal fault report");
-    when_chosen(command, context, [&context] { return report_traitors(context.globals); });
+    auto has_details = std::make_shared<bool>(false);
+    command->add_flag("--details", *has_details, "Also list every action and reaction, with heights and hashes");
+    when_chosen(command, context, [&context, has_details] { return report_traitors(context.globals, *has_details); });
 }
 
 }  // namespace loyal::cli

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -16,28 +17,56 @@ namespace {
 // Replies further apart than this belong to different requests, even if they have the same nonce.
 constexpr std::uint64_t same_request_ms = 2'000;
 
+// Returns "a", "a and b" or "a, b and c". `items` must not be empty.
+std::string list_phrase(const auto& items) {
+    return items.size() == 1
+               ? fmt::format("{}", *items.begin())
+               : fmt::format("{} and {}", fmt::join(items.begin(), std::prev(items.end()), ", "), *items.rbegin());
+}
+
 // Returns "replica 1" or "replicas 1, 2 and 3".
 std::string replicas_phrase(const ReplicaSet& ids) {
-    if (ids.size() <= 1) {
-        return ids.empty() ? "no replica" : fmt::format("replica {}", *ids.begin());
-    }
-    return fmt::format("replicas {} and {}", fmt::join(ids.begin(), std::prev(ids.end()), ", "), *ids.rbegin());
+    return ids.empty() ? "no replica" : (ids.size() == 1 ? "replica " : "replicas ") + list_phrase(ids);
 }
 
 std::string count_phrase(std::uint64_t count, std::string_view noun) {
     return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
+// The kinds of message are in upper case.
+bool is_message(const TraitorActivity::Action& action) {
+    return std::ranges::none_of(action.subject, [](char c) { return c >= 'a' && c <= 'z'; });
+}
+
+// Returns the peers of an action, with a leading space, or an empty string if it has none.
+std::string peers_phrase(const TraitorActivity::Action& action) {
+    if (!is_message(action) && action.peers.empty()) {
+        return "";
+    }
+    return (action.verb == "withheld" || action.verb == "ignored" ? " from " : " to ") +
+           (action.peers.empty() ? "clients" : replicas_phrase(action.peers));
+}
+
+// Returns what an action concerned, in plain words if it is a common message: "votes" or "one extra proposal".
+std::string object_phrase(const TraitorActivity::Action& action) {
+    static const std::map<std::string, std::string> nouns{
+        {"PROPOSE", "proposal"},        {"VOTE", "vote"},
+        {"HEARTBEAT", "heartbeat"},     {"VIEW-CHANGE", "view change request"},
+        {"PRE-VOTE", "pre-vote"},       {"BLOCKS", "block transfer"},
+        {"STATE-CHUNK", "state chunk"}, {"CLOCK-ANSWER", "clock report"},
+        {"REPLY", "response"}};
+    const auto known = nouns.find(action.subject);
+    const std::string noun =
+        known != nouns.end() ? known->second : action.subject + (is_message(action) ? " message" : "");
+    const std::string extra = action.verb == "added" ? "extra " : "";
+    return action.count == 1 ? "one " + extra + noun : extra + noun + "s";
+}
+
 std::string action_phrase(const TraitorActivity::Action& action) {
-    // The kinds of message are in upper case.
-    const bool is_message = std::ranges::none_of(action.subject, [](char c) { return c >= 'a' && c <= 'z'; });
-    const std::string noun = action.subject + (is_message ? " message" : "");
+    const std::string noun = action.subject + (is_message(action) ? " message" : "");
     std::string text = action.verb == "added" ? "sent " + count_phrase(action.count, "extra " + noun)
                                               : action.verb + " " + count_phrase(action.count, noun);
-    if (is_message || !action.peers.empty()) {
-        text += action.verb == "withheld" || action.verb == "ignored" ? " from " : " to ";
-        text += action.peers.empty() ? "clients" : replicas_phrase(action.peers);
-    }
+    text += peers_phrase(action);
     if (action.delay_ms > 0) {
         text += fmt::format(" by up to {} ms", action.delay_ms);
     }
@@ -68,19 +97,28 @@ class TraitorSection {
     [[nodiscard]] Json build(bool is_tolerated);
 
  private:
-    enum class Effect : std::uint8_t { defense, harm, neutral };
+    enum class Effect : std::uint8_t { neutral, defense, harm };  // In order of importance.
     struct Finding {
         Effect effect;
         const char* kind;
         ReplicaSet observers;
         std::string text;
     };
+    // Three sentences without hashes, about the most important false block or result if there is one.
+    struct Story {
+        Effect effect = Effect::neutral;
+        std::string action, reaction, outcome;
+    };
     using Commits = std::map<std::string, ReplicaSet>;  // The correct replicas that committed each block.
 
     [[nodiscard]] Commits commits_at(std::uint64_t height) const;
     [[nodiscard]] ReplicaSet voters_of(std::uint64_t height, const std::string& block) const;
     [[nodiscard]] ReplicaSet senders_of(const ReturnedResult& result) const;
+    [[nodiscard]] std::string content_of(const ReturnedResult& result) const;
     [[nodiscard]] std::string name_of(const ReturnedResult& result) const;
+    [[nodiscard]] std::string main_actions() const;
+    [[nodiscard]] std::vector<std::string> story() const;
+    void consider(Story candidate);
     [[nodiscard]] std::vector<std::string> waiting_for() const;
     void add_action(const TraitorActivity::Action& action, const std::string& text);
     void add_proposal(const TraitorActivity::FalseProposal& proposal);
@@ -97,6 +135,9 @@ class TraitorSection {
     Json actions_ = Json::array();
     std::vector<Finding> findings_;
     bool shows_fork_ = false;
+    Story story_;
+    std::vector<std::pair<ReplicaSet, std::string>> reactions_;  // For the story: the replicas, and what they did.
+    std::string progress_;                                       // For the story.
 };
 
 TraitorSection::Commits TraitorSection::commits_at(std::uint64_t height) const {
@@ -136,7 +177,7 @@ ReplicaSet TraitorSection::senders_of(const ReturnedResult& result) const {
 }
 
 // A replica may have sent only the digest of a result that another reply holds in full.
-std::string TraitorSection::name_of(const ReturnedResult& result) const {
+std::string TraitorSection::content_of(const ReturnedResult& result) const {
     std::string says = result.says;
     for (const auto& [id, replica] : cluster_.replicas) {
         for (const ReturnedResult& each : replica.results) {
@@ -145,7 +186,69 @@ std::string TraitorSection::name_of(const ReturnedResult& result) const {
             }
         }
     }
+    return says;
+}
+
+std::string TraitorSection::name_of(const ReturnedResult& result) const {
+    const std::string says = content_of(result);
     return says.empty() ? "result " + result.digest : fmt::format("{} ({})", says, result.digest);
+}
+
+// Returns the two most frequent actions. Actions on proposals and votes come first, because they concern consensus.
+std::string TraitorSection::main_actions() const {
+    std::vector<TraitorActivity::Action> actions = traitor_.actions;
+    std::ranges::stable_sort(actions, std::greater<>(), [](const TraitorActivity::Action& each) {
+        return std::pair(each.subject == "PROPOSE" || each.subject == "VOTE", each.count);
+    });
+    const auto begin = [](const TraitorActivity::Action& action) {
+        return (action.verb == "added" ? "sent" : action.verb) + " " + object_phrase(action);
+    };
+    const TraitorActivity::Action& first = actions.front();
+    std::string text = begin(first);
+    if (actions.size() == 1) {
+        text += peers_phrase(first);
+    } else if (const auto& second = actions[1];
+               second.verb == first.verb && peers_phrase(second) == peers_phrase(first)) {
+        text += " and " + object_phrase(second) + peers_phrase(first);
+    } else {
+        text += peers_phrase(first) + ", and " + begin(second) + peers_phrase(second);
+    }
+    return actions.size() > 2 ? text + ", among other actions" : text;
+}
+
+void TraitorSection::consider(Story candidate) {
+    if (story_.action.empty() || candidate.effect > story_.effect) {
+        story_ = std::move(candidate);
+    }
+}
+
+std::vector<std::string> TraitorSection::story() const {
+    std::vector<std::string> lines;
+    if (traitor_.actions.empty()) {
+        lines.push_back(fmt::format("replica {} has not acted yet", id_));
+        if (const std::vector<std::string> events = waiting_for(); !events.empty()) {
+            lines.push_back(fmt::format("it waits for {}", fmt::join(events, ", or for ")));
+        }
+    } else {
+        std::string reactions;
+        for (std::size_t i = 0; i < reactions_.size(); ++i) {
+            const auto& [ids, what] = reactions_[i];
+            const bool by_same = i > 0 && ids == reactions_[i - 1].first;
+            reactions += (i == 0 ? "" : by_same ? " and " : ", and ") + (by_same ? "" : replicas_phrase(ids) + " ");
+            reactions += what;
+        }
+        const auto first_of = [](const std::string& text, const std::string& other) {
+            return text.empty() ? other : text;
+        };
+        lines = {fmt::format("replica {} {}", id_, first_of(story_.action, main_actions())),
+                 first_of(story_.reaction, first_of(reactions, "no correct replica recorded a reaction to it")),
+                 first_of(story_.outcome, first_of(progress_, "no correct replica sent a report"))};
+    }
+    for (std::string& line : lines) {
+        line.front() = static_cast<char>(std::toupper(static_cast<unsigned char>(line.front())));
+        line += '.';
+    }
+    return lines;
 }
 
 std::vector<std::string> TraitorSection::waiting_for() const {
@@ -174,7 +277,7 @@ void TraitorSection::add_action(const TraitorActivity::Action& action, const std
 
 void TraitorSection::add_proposal(const TraitorActivity::FalseProposal& proposal) {
     std::map<std::string, std::string> letters;
-    std::vector<std::string> sent, outcomes;
+    std::vector<std::string> sent, outcomes, plain_sent, tallies, plain_commits;
     ReplicaSet recipients, observers;
     const Commits commits = commits_at(proposal.height);
     bool has_loser = false;
@@ -188,6 +291,13 @@ void TraitorSection::add_proposal(const TraitorActivity::FalseProposal& proposal
         observers.insert(voters.begin(), voters.end());
         outcomes.push_back(fmt::format("{} got {} of {} votes needed ({})", letter, voters.size(), cluster_.quorum.q,
                                        replicas_phrase(voters)));
+        // Blocks that differ in something other than their operations would look alike.
+        const bool shows_content = !version.says.empty() && std::ranges::count(proposal.versions, version.says,
+                                                                               &TraitorActivity::Version::says) == 1;
+        plain_sent.push_back(fmt::format("{}block {}{} to {}", proposal.versions.size() == 1 ? "a falsified " : "",
+                                         letter, shows_content ? " (" + version.says + ")" : "",
+                                         replicas_phrase(version.to)));
+        tallies.push_back(fmt::format("block {} got {}", letter, count_phrase(voters.size(), "vote")));
         has_loser = has_loser || !commits.contains(version.id);
     }
     const std::string where = fmt::format("at height {} in view {}", proposal.height, proposal.view);
@@ -201,13 +311,15 @@ void TraitorSection::add_proposal(const TraitorActivity::FalseProposal& proposal
             const auto& heights = each.second.heights;
             return !heights.contains(proposal.height) && heights.upper_bound(proposal.height) != heights.end();
         })) {
-        outcomes = {"the records of the votes are incomplete"};
+        outcomes = tallies = {"the records of the votes are incomplete"};
     }
     for (const auto& [block, ids] : commits) {
         // A later view can adopt a block that had too few votes in its own.
         const bool is_short = voters_of(proposal.height, block).size() < cluster_.quorum.q;
         outcomes.push_back(fmt::format("{} {}committed {}", replicas_phrase(ids), is_short ? "later " : "",
                                        letters.contains(block) ? letters[block] : "another block, " + block));
+        plain_commits.push_back(fmt::format("{} {}committed {}", replicas_phrase(ids), is_short ? "later " : "",
+                                            letters.contains(block) ? "block " + letters[block] : "another block"));
         observers.insert(ids.begin(), ids.end());
     }
     const bool is_fork = commits.size() > 1;
@@ -215,6 +327,13 @@ void TraitorSection::add_proposal(const TraitorActivity::FalseProposal& proposal
     const Effect effect = is_fork ? Effect::harm : commits.size() == 1 && has_loser ? Effect::defense : Effect::neutral;
     findings_.push_back({effect, is_fork ? "disagreement" : "votes", observers,
                          fmt::format("{}, {}", where, fmt::join(outcomes, "; "))});
+    if (!plain_sent.empty()) {
+        consider({effect, fmt::format("proposed {}", fmt::join(plain_sent, ", and ")),
+                  fmt::format("{}; a quorum is {}", fmt::join(tallies, ", and "), cluster_.quorum.q),
+                  is_fork           ? fmt::format("the log forked: {}", fmt::join(plain_commits, ", but "))
+                  : commits.empty() ? "no correct replica reports a commit at that height"
+                                    : plain_commits.front()});
+    }
 }
 
 void TraitorSection::add_result(const TraitorActivity::FalseResult& result) {
@@ -229,12 +348,24 @@ void TraitorSection::add_result(const TraitorActivity::FalseResult& result) {
                liars.contains(id_) ? fmt::format("answered a {} with {} instead of {}", request, lie, truth)
                                    : fmt::format("computed {} instead of {} for a {}", lie, truth, request));
     const std::size_t needed = cluster_.quorum.w;
+    const std::string sent = content_of(result.sent), original = content_of(result.original);
+    const std::string action = sent.empty() || original.empty() || sent == original
+                                   ? fmt::format("answered a {} with a false result", request)
+                                   : fmt::format("answered a {} with {} instead of {}", request, sent, original);
+    const std::string tally = fmt::format("the false result came from {}, and a client needs {} that agree",
+                                          count_phrase(liars.size(), "replica"), needed);
     if (liars.size() >= needed) {
+        consider({Effect::harm, liars.contains(id_) ? action : main_actions(), tally,
+                  "a client may have accepted the false result"});
         findings_.push_back({Effect::harm, "replies", liars,
                              fmt::format("{} answered a {} with {}, and a client may accept a result from {}",
                                          replicas_phrase(liars), request, lie, count_phrase(needed, "replica"))});
     } else if (!truthful.empty() && !liars.empty()) {
-        findings_.push_back({truthful.size() >= needed ? Effect::defense : Effect::neutral, "replies", truthful,
+        const Effect effect = truthful.size() >= needed ? Effect::defense : Effect::neutral;
+        if (liars.contains(id_)) {
+            consider({effect, action, tally, replicas_phrase(truthful) + " answered with the correct result"});
+        }
+        findings_.push_back({effect, "replies", truthful,
                              fmt::format("{} answered the {} with {}; {} got {} of {} matching replies needed",
                                          replicas_phrase(truthful), request, truth, lie, liars.size(), needed)});
     }
@@ -262,6 +393,7 @@ void TraitorSection::add_reaction(const ReactionPhrase& phrase, bool is_own) {
         }
     }
     if (!observers.empty()) {
+        reactions_.emplace_back(observers, phrase.text);
         findings_.push_back(
             {Effect::defense, phrase.kind, observers,
              fmt::format("{} {}{}{}", replicas_phrase(observers), phrase.text,
@@ -315,12 +447,14 @@ void TraitorSection::add_fork() {
     if (shows_fork_ || forked == heights.end()) {
         return;
     }
-    std::vector<std::string> sides;
+    std::vector<std::string> sides, plain_sides;
     ReplicaSet observers;
     for (const auto& [block, ids] : commits_at(*forked)) {
         sides.push_back(fmt::format("{} committed block {}", replicas_phrase(ids), block));
+        plain_sides.push_back(replicas_phrase(ids) + (plain_sides.empty() ? " committed one block" : " another"));
         observers.insert(ids.begin(), ids.end());
     }
+    story_.outcome = fmt::format("the log forked at height {}: {}", *forked, fmt::join(plain_sides, ", and "));
     findings_.push_back(
         {Effect::harm, "disagreement", observers, fmt::format("at height {}, {}", *forked, fmt::join(sides, "; "))});
 }
@@ -348,9 +482,9 @@ void TraitorSection::add_progress() {
     }
     if (!top) {
         if (!correct.empty()) {
-            findings_.push_back({Effect::neutral, "no_progress", correct,
-                                 replicas_phrase(correct) + " committed no block since its first action" +
-                                     (waiting.empty() ? "; no write is waiting" : "")});
+            const std::string text = replicas_phrase(correct) + " committed no block since its first action";
+            progress_ = text + (waiting.empty() ? "; no write is waiting" : "; writes are waiting");
+            findings_.push_back({Effect::neutral, "no_progress", correct, waiting.empty() ? progress_ : text});
         }
         return;
     }
@@ -359,6 +493,8 @@ void TraitorSection::add_progress() {
         const bool did_without =
             voters.size() >= cluster_.quorum.q && !voters.contains(id_) &&
             std::ranges::any_of(traitor_.actions, [](const auto& each) { return each.subject == "VOTE"; });
+        progress_ = fmt::format("{} went on to commit a block at height {}{}", replicas_phrase(ids), *top,
+                                did_without ? " without its vote" : "");
         findings_.push_back(
             {did_without ? Effect::defense : Effect::neutral, did_without ? "quorum" : "progress", ids,
              fmt::format("{} went on to commit block {} at height {}{}", replicas_phrase(ids), block, *top,
@@ -398,7 +534,8 @@ Json TraitorSection::build(bool is_tolerated) {
             {"actions", std::move(actions_)},
             {"stopped_by", std::move(stopped_by)},
             {"not_stopped", std::move(harm)},
-            {"observed", std::move(observed)}};
+            {"observed", std::move(observed)},
+            {"story", story()}};
 }
 
 }  // namespace

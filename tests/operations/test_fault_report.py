@@ -146,6 +146,8 @@ def test_the_fault_report_shows_what_a_replica_did_for_each_injected_byzantine_b
     found = provoked(cluster, role, inject, provoke, holds)
     assert found["waiting_for"] == found["not_stopped"] == []
     assert all(each["observers"] for each in found["stopped_by"])
+    assert len(found["story"]) == 3 and found["story"][0].startswith(f"Replica {found['id']} ")
+    assert not re.search(r"\b[0-9a-f]{8}\b", re.sub(r'"[^"]*"', "", " ".join(found["story"])))
 
 
 def test_the_fault_report_does_not_attribute_effects_of_earlier_faults_to_a_newly_injected_fault(cluster):
@@ -194,7 +196,9 @@ def test_an_equivocation_is_still_reported_after_the_message_trace_overflows(clu
     rig.soon(lambda: sum(each["count"] for each in section(cluster, other)["actions"]) > 3 * 8192, "many messages")
     cluster.loyal(f"traitor {other} none")
     assert found["actions"][0] in section(cluster, found["id"])["actions"]
-    assert max(map(len, cluster.loyal("fault report").splitlines())) <= 80
+    details = cluster.loyal("fault report --details")
+    assert max(map(len, details.splitlines())) <= 80
+    assert "What it did" in details and "What it did" not in cluster.loyal("fault report")
 
 
 @pytest.mark.parametrize("model", ["byzantine", "crash"])
@@ -210,7 +214,8 @@ def test_a_fork_is_reported_as_a_successful_attack(tmp_path, at_end, model):
             cluster.loyal(f"traitor {(traitor + 1) % 4} collude={traitor}")
 
     found = provoked(cluster, "primary", inject, write, lambda found: "disagreement" in kinds(found["not_stopped"]))
-    assert found["stopped_by"] == [] and "What stopped it" not in cluster.loyal("fault report")
+    assert found["stopped_by"] == [] and "What stopped it" not in cluster.loyal("fault report --details")
+    assert found["story"][2].startswith("The log forked")
     rig.soon(lambda: len({row["state_digest"] for row in cluster.status().values() if row["fault"] == "none"}) == 2,
              "two states")
 
@@ -222,6 +227,7 @@ def test_a_wrong_reply_that_the_client_accepts_is_reported_as_a_successful_attac
     assert "wrong" in cluster.loyal("--timeout 60s get k")
     found = section(cluster, 1)
     assert [each["observers"] for each in found["not_stopped"]][:1] == [[1, 2]] and found["stopped_by"] == []
+    assert found["story"][2] == "A client may have accepted the false result."
 
 
 def test_the_fault_report_lists_a_stopped_replica_as_missing(cluster):

@@ -29,7 +29,7 @@ export interface Traitor {
   id: number;
   fault: string;
   age_ms: number;
-  waiting_for: string[];
+  story: string[];
   actions: { text: string }[];
   stopped_by: { text: string }[];
   not_stopped: { text: string }[];

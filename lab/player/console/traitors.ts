@@ -16,24 +16,25 @@ function stage({ actions, not_stopped }: Traitor): HTMLElement {
 }
 
 function traitorPanel(traitor: Traitor): HTMLElement {
-  const waitingFor = traitor.waiting_for.map((text) => ({ text }));
+  const details = h(
+    'div',
+    { class: 'traitor' },
+    h('div', {}, list('What it did', traitor.actions)),
+    h(
+      'div',
+      {},
+      list('What stopped it', traitor.stopped_by),
+      list('It was not stopped', traitor.not_stopped),
+      list('Also observed', traitor.observed),
+    ),
+  );
   return panel(
     `traitor-${traitor.id}`,
     [`Replica ${traitor.id} `, stage(traitor)],
     basisTag('claim'),
     h('p', { class: 'note' }, h('code', {}, traitor.fault), `, for ${Math.floor(traitor.age_ms / 1000)} s`),
-    h(
-      'div',
-      { class: 'traitor' },
-      h('div', {}, list('It has not acted yet, and waits for', waitingFor), list('What it did', traitor.actions)),
-      h(
-        'div',
-        {},
-        list('What stopped it', traitor.stopped_by),
-        list('It was not stopped', traitor.not_stopped),
-        list('Also observed', traitor.observed),
-      ),
-    ),
+    traitor.story.map((line) => h('p', { class: 'story' }, h('bdi', {}, line))),
+    traitor.actions.length > 0 && h('details', {}, h('summary', {}, 'All actions and reactions'), details),
   );
 }
 
