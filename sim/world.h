@@ -302,7 +302,7 @@ class World final : private ClientWorld {
     // world_epochs.cpp.
     void make_reconfigurable();
     // `signer` is 0 for the operator, and 1 for the approver that signs after it.
-    void sign_change(const consensus::Roster& roster, std::size_t signer);
+    void sign_change(const consensus::Roster& roster, std::size_t signer, bool was_in_doubt = false);
     void make_governed(consensus::Roster& founders);
     void on_handovers(ByteView handovers);
     void hosts_follow_epochs();

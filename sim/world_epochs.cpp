@@ -112,24 +112,26 @@ void World::propose(const consensus::Roster& roster) {
     sign_change(roster, 0);
 }
 
-void World::sign_change(const consensus::Roster& roster, std::size_t signer) {
+void World::sign_change(const consensus::Roster& roster, std::size_t signer, bool was_in_doubt) {
     const std::size_t index = clients_.size() - 1 - signer;
     const kvstore::MembersStep step{
         kvstore::MembersStep::Kind::propose,
         encode_roster(roster),
         {},
         client_keys_[index].sign(consensus::approval_bytes(membership_.context.cluster_id, roster.id()))};
-    clients_[index]->submit(step, [this, roster, signer](const client::WriteResult& result) {
+    clients_[index]->submit(step, [this, roster, signer, was_in_doubt](const client::WriteResult& result) {
         // A client does not send writes while too many disks are full. If the change is never applied, the run fails
         // because it is still pending at the end. When the cluster's time steps ahead, a pending write can become too
         // old to be signed again (C4). Its outcome is then unknown, and the operator repeats it.
         const bool is_in_doubt = scenario_.steps_clocks && result.verdict() == client::Verdict::maybe_applied;
-        const bool is_stale = scenario_.steps_clocks && result.outcome.status == kvstore::Status::mismatch;
+        const bool is_stale = was_in_doubt && result.outcome.status == kvstore::Status::mismatch;
         if ((is_in_doubt || is_stale) && membership_.epoch() >= roster.epoch) {
             return;
         }
         if (result.verdict() == client::Verdict::not_applied || is_in_doubt) {
-            scheduler_.after(100 * ms, [this, roster, signer] { sign_change(roster, signer); });
+            scheduler_.after(100 * ms, [this, roster, signer, doubt = was_in_doubt || is_in_doubt] {
+                sign_change(roster, signer, doubt);
+            });
         } else if (result.outcome.status == kvstore::Status::no_client && !roster.actions.clients.empty()) {
             consensus::Roster without_actions = roster;  // They were drawn without regard to the current clients.
             without_actions.actions.clients.clear();
