@@ -297,7 +297,8 @@ void TraitorSection::add_proposal(const TraitorActivity::FalseProposal& proposal
         plain_sent.push_back(fmt::format("{}block {}{} to {}", proposal.versions.size() == 1 ? "a falsified " : "",
                                          letter, shows_content ? " (" + version.says + ")" : "",
                                          replicas_phrase(version.to)));
-        tallies.push_back(fmt::format("block {} got {}", letter, count_phrase(voters.size(), "vote")));
+        tallies.push_back(fmt::format("block {} got {}{}", letter, cluster_.missing.empty() ? "" : "at least ",
+                                      count_phrase(voters.size(), "vote")));
         has_loser = has_loser || !commits.contains(version.id);
     }
     const std::string where = fmt::format("at height {} in view {}", proposal.height, proposal.view);
@@ -307,15 +308,17 @@ void TraitorSection::add_proposal(const TraitorActivity::FalseProposal& proposal
                     letters.contains(proposal.original) ? "" : " instead of the correct block " + proposal.original));
 
     // A replica that has no record of the height any more may have voted, so the counts would be too low.
-    if (std::ranges::any_of(cluster_.replicas, [&](const auto& each) {
-            const auto& heights = each.second.heights;
-            return !heights.contains(proposal.height) && heights.upper_bound(proposal.height) != heights.end();
-        })) {
+    const bool is_evicted = std::ranges::any_of(cluster_.replicas, [&](const auto& each) {
+        const auto& heights = each.second.heights;
+        return !heights.contains(proposal.height) && heights.upper_bound(proposal.height) != heights.end();
+    });
+    if (is_evicted) {
         outcomes = tallies = {"the records of the votes are incomplete"};
     }
     for (const auto& [block, ids] : commits) {
         // A later view can adopt a block that had too few votes in its own.
-        const bool is_short = voters_of(proposal.height, block).size() < cluster_.quorum.q;
+        const bool is_short =
+            !is_evicted && cluster_.missing.empty() && voters_of(proposal.height, block).size() < cluster_.quorum.q;
         outcomes.push_back(fmt::format("{} {}committed {}", replicas_phrase(ids), is_short ? "later " : "",
                                        letters.contains(block) ? letters[block] : "another block, " + block));
         plain_commits.push_back(fmt::format("{} {}committed {}", replicas_phrase(ids), is_short ? "later " : "",
@@ -323,7 +326,7 @@ void TraitorSection::add_proposal(const TraitorActivity::FalseProposal& proposal
         observers.insert(ids.begin(), ids.end());
     }
     const bool is_fork = commits.size() > 1;
-    shows_fork_ = shows_fork_ || is_fork;
+    shows_fork_ = shows_fork_ || (is_fork && !sent.empty());
     const Effect effect = is_fork ? Effect::harm : commits.size() == 1 && has_loser ? Effect::defense : Effect::neutral;
     findings_.push_back({effect, is_fork ? "disagreement" : "votes", observers,
                          fmt::format("{}, {}", where, fmt::join(outcomes, "; "))});
@@ -362,8 +365,10 @@ void TraitorSection::add_result(const TraitorActivity::FalseResult& result) {
                                          replicas_phrase(liars), request, lie, count_phrase(needed, "replica"))});
     } else if (!truthful.empty() && !liars.empty()) {
         const Effect effect = truthful.size() >= needed ? Effect::defense : Effect::neutral;
-        if (liars.contains(id_)) {
-            consider({effect, action, tally, replicas_phrase(truthful) + " answered with the correct result"});
+        ReplicaSet correct = truthful;
+        std::erase_if(correct, [this](std::uint16_t id) { return cluster_.replicas.at(id).traitor.has_value(); });
+        if (liars.contains(id_) && !correct.empty()) {
+            consider({effect, action, tally, replicas_phrase(correct) + " answered with the correct result"});
         }
         findings_.push_back({effect, "replies", truthful,
                              fmt::format("{} answered the {} with {}; {} got {} of {} matching replies needed",

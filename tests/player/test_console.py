@@ -365,10 +365,10 @@ def test_the_console_shows_the_actions_of_a_replica_with_an_injected_byzantine_f
         shows(page, "#traitor-2", "Waiting", "a key with that prefix")
         cluster.run("traitor", 2, "wrong-execution")
         cluster.run("put", "markup", MARKUP)
-        shows(page, "#traitor-2", "Replica 2 answered a", "came from 1 replica")
+        soon(lambda: cluster.run("get", "markup", "--responses") and "came from 1" in page.text("#traitor-2"), "a lie")
         assert "What it did" not in page.text("#traitor-2")
         page.click("#traitor-2 summary")
-        soon(lambda: cluster.run("get", "markup", "--responses") and "<img src=x" in page.text("#traitor-2"), "a lie")
+        soon(lambda: cluster.run("get", "markup", "--responses") and "<img src=x" in page.text("#traitor-2"), "markup")
         shows(page, "#traitor-2", "What it did", "What stopped it", "1 of 2 matching replies")
         assert page.js("return window.injected") is None
         look(page, "traitors")
