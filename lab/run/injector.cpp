@@ -406,7 +406,8 @@ std::vector<std::string> Injector::take_failures() {
     const std::lock_guard lock(shared_->mutex);
     for (const auto& [id, queue] : shared_->queues) {
         if (!queue.lines.empty()) {
-            shared_->failures.push_back(not_accepted(id, queue.lines.front(), "it was down until the end of the run"));
+            shared_->failures.push_back(fmt::format(
+                "replica {} had not confirmed the command \"{}\" when the run ended", id, queue.lines.front()));
         }
     }
     return std::exchange(shared_->failures, {});
