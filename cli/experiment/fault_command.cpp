@@ -171,8 +171,7 @@ Answer<Exit> set_fault(const Globals& globals, const FaultOptions& options) {
         TRY(check_named(fault, id, admin.replicas()));
         orders.push_back({id, "fault " + faults::with_accomplices(*line, ids)});
     }
-    const Reach reach = ends_all ? Reach::whoever : ends_faults ? Reach::patient : Reach::all;
-    const std::vector<Told> told = TRY(admin.give(orders, reach));
+    const std::vector<Told> told = TRY(admin.give(orders, ends_all ? Reach::whoever : Reach::patient));
     admin.lift_bans(ids);  // The behavior that earned a ban has been cleared or replaced.
     print_told(globals, told);
     TRY(finish_output());

@@ -50,6 +50,10 @@ std::future<Result<std::string>> send_admin_command(client::Client& client, cons
     return response;
 }
 
+bool is_unanswered(const Result<std::string>& response) {
+    return !response && (response.error().code == Errc::unavailable || response.error().code == Errc::timed_out);
+}
+
 // Builds the failure for an admin command that failed despite the checks before sending.
 Failure failure_of_order(const Order& order, const Error& error, const std::vector<Told>& told) {
     Failure failure = failure_of(error);
@@ -239,7 +243,8 @@ Answer<std::vector<Told>> Operator::give(const std::vector<Order>& orders, Reach
     TRY(check(orders));
     look_who_answers(orders, reach);
     if (!unreachable_.empty() && reach != Reach::whoever) {
-        return refuse_unreachable(unreachable_, "nothing was changed at any replica");
+        const char* remedy = reach == Reach::patient ? ". To wait longer for a restart, raise --timeout" : "";
+        return refuse_unreachable(unreachable_, fmt::format("nothing was changed at any replica{}", remedy));
     }
     std::vector<std::pair<Order, std::future<Result<std::string>>>> waiting;
     for (const Order& order : orders) {
@@ -250,8 +255,15 @@ Answer<std::vector<Told>> Operator::give(const std::vector<Order>& orders, Reach
     }
     std::vector<Told> told;
     std::vector<std::pair<Order, Error>> failed;
+    std::ranges::for_each(waiting, [](const auto& each) { each.second.wait(); });
+    const auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms_);
     for (auto& [order, answer] : waiting) {
         Result<std::string> said = answer.get();
+        // A replica in a crash loop can go down between its status response and the command.
+        while (reach != Reach::all && is_unanswered(said) && Clock::now() < deadline) {
+            std::this_thread::sleep_for(look_again_after);
+            said = send_admin_command(*connection_.client, order).get();
+        }
         if (said) {
             told.push_back({order.replica, std::move(*said)});
         } else {

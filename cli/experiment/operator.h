@@ -28,7 +28,8 @@ struct Told {
 enum class Reach : std::uint8_t {
     all,  // If any target replica is unreachable, fail immediately and send no admin command at all.
     // Wait up to the timeout for all target replicas to become reachable, because a crashed one may be restarting. If
-    // any is still unreachable, fail and send no command.
+    // any is still unreachable, fail and send no command. A command without a response is sent again, in this mode and
+    // the next.
     patient,
     // Best effort: wait up to the timeout, then send the admin commands to whichever replicas are reachable. This mode
     // is used to clear faults, where partial success is better than none.

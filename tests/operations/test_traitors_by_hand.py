@@ -63,3 +63,12 @@ def test_clearing_all_byzantine_faults_succeeds_while_one_replica_is_down(cluste
     soon(lambda: not cluster.status()[3]["reachable"], "the crash")
     assert [each["id"] for each in cluster.json("traitor all none")["faults"]] == [0, 1, 2]
     assert cluster.status()[2]["fault"] == "none"
+
+
+@pytest.mark.parametrize("command, fault", [("fault set 3 silent", "byzantine silent"), ("traitor 3 none", "none"),
+                                            ("fault clear", "none")])
+def test_a_fault_command_takes_effect_when_a_replica_in_a_crash_loop_is_back(cluster, command, fault):
+    cluster.loyal("fault set 3 crash-recovery --every 1s --down 3s")
+    soon(lambda: not cluster.status()[3]["reachable"], "the crash")
+    cluster.loyal(f"{command} --timeout 60s")
+    assert soon(lambda: cluster.status()[3]["fault"], "the replica's status") == fault
