@@ -197,8 +197,6 @@ export interface Catalogue {
 export interface Step {
   key: string;
   value: string;
-  /** In a simulated run, the step follows the click by this many ms. */
-  after?: number;
 }
 export type Click = Step & { at: number };
 export type Settings = Record<string, string>;

@@ -14,9 +14,13 @@ export interface Future {
   clicks: Click[];
   /** What was done last. */
   label: string;
+  /** The run with all its steps but that change, if it differs from the future in which the change was made. */
+  without?: Future | undefined;
 }
 
 const LOOK_EVERY_MS = 300;
+/** A client that has just received a reply cannot start its next request at the same moment. */
+const REST_MS = 50;
 /** The value of `Lab.variant` while all variants play side by side. */
 export const ALL_VARIANTS = -1;
 
@@ -28,7 +32,7 @@ export class Lab {
   chapter = 0;
   variant = 0;
   future: Future | undefined;
-  /** The futures that clicks have left behind; the last is the one to compare with. */
+  /** The futures that clicks have left behind. Undo returns to the last one. */
   earlier: Future[] = [];
   /** What is seen: `future`, or the one before it. */
   playback: Playback | undefined;
@@ -82,9 +86,13 @@ export class Lab {
   get isChanged(): boolean {
     return this.future !== undefined && this.future.clicks.length + Object.keys(this.future.set).length > 0;
   }
+  /** The future to compare with, which lacks only the last change. */
+  get before(): Future | undefined {
+    return this.future?.without ?? this.earlier[this.earlier.length - 1];
+  }
   /** The future that is not seen now, of two. */
   get other(): Future | undefined {
-    const before = this.earlier[this.earlier.length - 1];
+    const { before } = this;
     return before && this.playback?.show === before.show ? this.future : before;
   }
 
@@ -169,30 +177,36 @@ export class Lab {
     this.update({ chosen: again ? null : choice, doing: choice?.to !== undefined || this.doing });
   }
 
-  /** Steps at the moment that is seen, after everything that was shown. */
-  async act(label: string, ...steps: Step[]): Promise<void> {
+  /** Adds `steps` at the moment that is seen, after everything that was shown. `requests` follow in both futures. */
+  async act(label: string, steps: Step[], requests: Step[] = []): Promise<void> {
     const { playback, server } = this;
-    const from = this.other === this.future ? this.earlier[this.earlier.length - 1] : this.future;
+    const from = this.other === this.future ? this.before : this.future;
     if (!playback || !from || !server) return;
     if (this.real) {
-      await this.actOnReal(server, from, steps);
+      await this.actOnReal(server, from, [...steps, ...requests]);
       return;
     }
     const at = (Math.floor(playback.show.timeAt(playback.at) * 1000 + 0.001) + 1) / 1000;
-    // What was clicked later belongs to a future that is left now.
-    const clicks = [
-      ...from.clicks.filter((click) => click.at <= at),
-      ...steps.map(({ after = 0, ...step }) => ({ ...step, at: at + after })),
+    // Later faults belong to a future that is left now. Later requests stay, except in an exercise.
+    const common = [
+      ...from.clicks.filter((click) => click.at <= at || (click.key === 'ask' && !this.exercise)),
+      ...requests.map((step) => ({ ...step, at: at + REST_MS })),
     ];
+    const clicks = [...common, ...steps.map((step) => ({ ...step, at }))];
+    const isComparable = this.exercise !== null || JSON.stringify(common) === JSON.stringify(from.clicks);
+    const showOf = async (added: Click[]): Promise<Show> =>
+      new Show(await this.runOf(this.chapter, this.variant, from.set, added), this.lesson, true);
     // An exercise stays paused, so that the student can inject several faults at one moment.
     const plays = !this.exercise || playback.playing || playback.over;
     await this.attempt(
-      () => this.runOf(this.chapter, this.variant, from.set, clicks),
-      (run) => {
-        const show = new Show(run, this.lesson, true);
+      async () => ({
+        show: await showOf(clicks),
+        without: isComparable ? undefined : { ...from, show: await showOf(common), clicks: common },
+      }),
+      ({ show, without }) => {
         Object.assign(this, {
           earlier: [...this.earlier.filter((each) => each !== from), from],
-          future: { show, set: from.set, clicks, label },
+          future: { show, set: from.set, clicks, label, without },
           chosen: null,
         });
         this.watch(show, show.placeOf(at), plays);

@@ -99,7 +99,8 @@ def test_an_exercise_is_solved_by_following_its_hints_and_not_by_doing_nothing(p
 
 def test_an_exercise_is_not_solved_by_faults_that_also_break_the_correct_protocol(page, server):
     begin(page, server, 2)
-    act(page, 0, "Turn traitor", behaviour=page.js("return lab.behaviours.find((b) => b.name === 'collude').plain"))
+    act(page, 0, "Turn traitor", behaviour="collude: " + page.js(
+        "return lab.behaviours.find((b) => b.name === 'collude').plain"))
     assert judgement(page)[0] == "Not a solution"
     assert "You used 2 Byzantine replicas, but this cluster tolerates at most 1" in page.text(".judgement")
 

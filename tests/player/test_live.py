@@ -111,7 +111,7 @@ def test_the_playground_runs_fifty_consecutive_user_actions_without_an_error(pag
         (async () => {
           for (const [key, value] of steps) {
             lab.playback.go(Infinity);
-            await lab.act(key, {key, value});
+            await lab.act(key, [{key, value}]);
             if (lab.notice) notices.push(lab.notice);
           }
           lab.move((p) => p.go(Infinity));

@@ -3,7 +3,7 @@ import re
 
 import pytest
 from conftest import DESKTOP, PHONE, serving
-from test_lessons import at_sentence, card, lesson
+from test_lessons import INSPECTION, at_sentence, card, lesson
 from test_live import do
 
 LOGS = """return [...document.querySelectorAll('#log [data-replica]')].map((row) =>
@@ -146,12 +146,84 @@ def test_the_lesson_with_too_many_byzantine_replicas_highlights_the_diverged_log
     assert page.js("return ['#log .forked', '.slot.guilty'].map((s) => document.querySelectorAll(s).length)") == [2, 4]
 
 
-@pytest.mark.parametrize("who, share, lie", [(0, 1, "proposes “. → .” to replica.*, and “. → .” to"),
-                                             (0, 0.3, "Replica 0 lies to"), (2, 1, "Replica 2 lies to Ben")])
-def test_the_playground_narrates_the_misbehavior_of_a_replica_that_is_made_byzantine(page, server, who, share, lie):
+def requests_and_values(page):
+    """Returns the requests of both futures, and their stored values."""
+    requests = page.js("return [lab.before, lab.future].map(({ show }) => show.run.facts.flatMap("
+                       "(fact) => fact.what === 'asks' ? [`${fact.verb} ${fact.value}`.trim()] : []))")
+    return requests, page.js("return [...document.querySelectorAll('.future b')].map((b) => b.innerText.trim())")
+
+
+@pytest.mark.parametrize("who, share, lie, reads", [
+    (0, 0, "proposes “10:00” to replica.*, and “10:00′” to", 1), (0, 0.3, "Replica 0 lies to", 1),
+    (0, 1, "Replica 0 lies to Ben", 2), (2, 1, "Replica 2 lies to Ben", 2)])
+def test_a_traitor_in_the_playground_acts_on_requests_that_both_futures_have(page, server, who, share, lie, reads):
     page.open(f"{server.url}/playground/0/{share}")
     do(page, who, "Turn traitor")
     assert re.search(lie, " ".join(page.to_the_end()))
+    assert requests_and_values(page) == ([["put 10:00"] + ["get"] * reads] * 2, ["10:00"] * 2)
+    page.press("undo")
+    assert page.js("return [lab.future.clicks, lab.earlier]") == [[], []]
+
+
+def test_a_traitor_without_a_write_to_act_on_says_so_and_acts_on_the_next_one(page, server):
+    page.open(f"{server.url}/playground/0/1")
+    do(page, 0, "Turn traitor", behaviour="equivocate")
+    assert "No write follows" in page.text("#notice")
+    assert requests_and_values(page) == ([["put 10:00", "get"]] * 2, ["10:00"] * 2)
+    page.to_the_end()
+    do(page, ADA, "Write")
+    assert "Replica 0 equivocates" in " ".join(page.to_the_end())
+
+
+def test_an_action_at_an_earlier_moment_keeps_later_requests_and_drops_later_faults_in_both_futures(page, server):
+    page.open(f"{server.url}/playground/0/1")
+    do(page, ADA, "Write")
+    page.to_the_end()
+    do(page, 3, "Crash")
+    go(page, "0")
+    page.click('.card[data-id="0"]')
+    page.press("Turn traitor")
+    page.until("lab.future.label.includes('traitor')")
+    assert requests_and_values(page) == ([["put 10:00", "get", "put 11:00"]] * 2, ["11:00"] * 2)
+    assert page.js("return [lab.before, lab.future].map(({ clicks }) => clicks.map(({ key }) => key))") == [
+        ["ask"], ["ask", "fault"]]
+
+
+def test_the_log_and_the_narration_show_all_writes_of_a_block(page, server):
+    page.open(f"{server.url}/playground/0/0")
+    do(page, ADA + 1, "Write")
+    sentences = " ".join(page.to_the_end())
+    block = re.search("proposes “(.*?)”", sentences)[1]
+    assert sorted(block.split(" → ")) == ["10:00", "11:00"]
+    assert page.js(LOGS) == [f"{block} committed"] * 4
+    assert page.js("const entry = document.querySelector('td > .entry'), text = new Range();"
+                   "text.selectNode(entry.firstChild);"
+                   "return text.getBoundingClientRect().width <= entry.clientWidth"), "the text is cut off"
+
+
+OUT_OF_VIEW = """const main = document.querySelector('main').getBoundingClientRect();
+return arguments[0].filter((selector) => {
+  const box = document.querySelector(selector).getBoundingClientRect();
+  return box.height === 0 || box.top < main.top || box.bottom > main.bottom + 1 || box.right > innerWidth;
+})"""
+
+
+# On a screen of 1366x768, a browser leaves about 657 pixels to the page.
+@pytest.mark.parametrize("size, diagram", [((1366, 768), "#diagram"), ((1366, 657), "#diagram .cursor")])
+def test_seven_replicas_with_their_logs_diagram_and_traitor_control_fit_on_a_laptop(page, server, size, diagram):
+    pictures = ["#stage", "#log table", diagram]
+    page.open(server.url + "/playground/0/0", size)
+    page.press("7 replicas")
+    page.until("lab.playback.show.run.n === 7")
+    go(page, "0")
+    page.js("lab.update({chosen: {who: 0}, doing: true})")  # A click would scroll.
+    assert page.js(OUT_OF_VIEW, [*pictures, "[name=behaviour]", "[name='Turn traitor']"]) == []
+    assert page.js("return [...document.querySelector('[name=behaviour]').options].map(({ text }) => text)") == \
+        page.js("return lab.behaviours.map(({ name, plain }) => `${name}: ${plain}`)")
+    page.js("document.querySelector(`[name='Turn traitor']`).click()")
+    page.until("lab.future.clicks.length === 1")
+    assert page.js(INSPECTION, 12, False) == []
+    assert page.js(OUT_OF_VIEW, pictures) == []
 
 
 def test_the_narration_explains_fast_commits_and_never_says_that_a_primary_suspects_itself(page, tmp_path):

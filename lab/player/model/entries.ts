@@ -4,13 +4,14 @@ import type { Run } from '../data';
 /** Colour and outline say the same, so that neither is needed. */
 export type Shape = 'a' | 'b' | 'c';
 const SHAPES: readonly Shape[] = ['a', 'b', 'c'];
-/** A label lists all requests of its block if they fit in this many characters, and otherwise the last one. */
-const LABEL_MAX = 7;
+/** The number of characters of a label that fit in a tag or a log cell. */
+export const LABEL_MAX = 7;
 
 export interface Entry {
   block: string;
   height: number;
   view: number;
+  /** All requests of the block. Under a background workload, only the last one if they do not fit. */
   label: string;
   /** What the block's requests write, in order. Of a large block, only the last request is known. */
   requests: string[];
@@ -23,8 +24,10 @@ export class Entries {
   private readonly batches = new Map<string, string[]>();
   private readonly retries = new Set<string>();
   private readonly wishes: string[];
+  private readonly isBusy: boolean;
 
   constructor(run: Run) {
+    this.isBusy = run.callers > 0;
     this.wishes = [
       ...new Set(run.facts.flatMap((fact) => (fact.what === 'asks' && fact.verb === 'put' ? [fact.value] : []))),
     ];
@@ -82,7 +85,7 @@ export class Entries {
     const wanted = this.shapeOf(says) ?? 'a';
     const requests = this.batches.get(block) ?? [says || '?'];
     const inOrder = requests.join(' → ');
-    let label = inOrder.length <= LABEL_MAX ? inOrder : says || '?';
+    let label = this.isBusy && inOrder.length > LABEL_MAX ? says || '?' : inOrder;
     if (this.retries.has(block)) label = 'retry';
     while (rivals.some((other) => other.label === label)) label += '′';
     const free = SHAPES.filter(

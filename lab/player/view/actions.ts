@@ -1,7 +1,7 @@
 // "Do something to it": each button is a step of a scenario (docs/experiments/scenarios.md).
-import type { Party, Run, Step } from '../data';
+import type { FactOf, Party, Run, Step } from '../data';
 import type { Lab } from '../lab';
-import { defaultLie, requestsToLieAbout } from '../model/betrayal';
+import { defaultLie, hasWrite, readToLieAbout, requestsAfter } from '../model/betrayal';
 import { stepToLoseVotes } from '../model/lost_votes';
 import type { Replica, World } from '../model/world';
 import { called, isReplica, nameOf, voterOf } from '../model/words';
@@ -56,6 +56,16 @@ class Actions {
     private readonly world: World,
   ) {}
 
+  private label(text: string, about: Party): string {
+    return `${nameOf(this.world.run, about)}: ${text.toLowerCase()}`;
+  }
+
+  /** The requests that follow the playback position. On real processes, an action follows all of them. */
+  private get comingRequests(): FactOf<'asks'>[] {
+    const { playback, real } = this.lab;
+    return playback && !real ? requestsAfter(playback.show.run, playback.show.timeAt(playback.at)) : [];
+  }
+
   private button(text: string, about: Party, steps: () => Step[]): HTMLElement {
     return h(
       'button',
@@ -63,7 +73,7 @@ class Actions {
         class: 'act',
         name: text,
         click: () => {
-          void this.lab.act(`${nameOf(this.world.run, about)}: ${text.toLowerCase()}`, ...steps());
+          void this.lab.act(this.label(text, about), steps());
         },
       },
       text,
@@ -156,13 +166,25 @@ class Actions {
     return controls;
   }
 
+  /** In the playground, a liar without a request to answer gets a read. Writes are left to the viewer. */
+  private async betray(id: number, behaviour: string, steps: Step[]): Promise<void> {
+    const { lab, comingRequests } = this;
+    const { run } = this.world;
+    const isPlayground = lab.current?.name === 'playground';
+    const lies = behaviour === 'lie-to-clients';
+    const reads = isPlayground && lies && comingRequests.length === 0 ? readToLieAbout(run) : [];
+    await lab.act(this.label('Turn traitor', id), steps, reads);
+    if (isPlayground && !lies && !hasWrite(run, comingRequests) && lab.notice === '')
+      lab.update({ notice: 'No write follows. To see what the traitor does with one, choose a person and write.' });
+  }
+
   private betrayal(id: number, replica: Replica): HTMLElement {
     const { run } = this.world;
     const how = select(
       'behaviour',
       'What the traitor does',
-      this.lab.behaviours.map(({ name, plain }) => [name, plain]),
-      defaultLie(this.world, replica),
+      this.lab.behaviours.map(({ name, plain }) => [name, `${name}: ${plain}`]),
+      defaultLie(replica, hasWrite(run, this.comingRequests)),
     );
     const whom = select(
       'whom',
@@ -184,13 +206,16 @@ class Actions {
       const own = { key: 'fault', value: `${String(id)} byzantine ${how.value}${argument ? `=${argument}` : ''}` };
       return chosen()?.hasFriend
         ? [own, { key: 'fault', value: `${whom.value} byzantine ${how.value}=${String(id)}` }]
-        : [own, ...(this.lab.current?.name === 'playground' ? requestsToLieAbout(this.world, how.value) : [])];
+        : [own];
+    };
+    const click = (): void => {
+      void this.betray(id, how.value, steps());
     };
     return group(
-      'Make it a traitor that',
+      'Make it a traitor',
       how,
       whom,
-      this.button('Turn traitor', id, steps),
+      h('button', { class: 'act', name: 'Turn traitor', click }, 'Turn traitor'),
       replica.lies !== '' && this.step('Make honest again', id, 'fault', `${String(id)} none`),
     );
   }
@@ -218,7 +243,7 @@ class Actions {
         step('Erase its disk', 'lose-disk'),
         replica.disk ? step('Repair its disk', 'disk', 'mend') : step('Fill its disk', 'disk', 'full'),
       ),
-      this.world.run.n > 1 && [this.lines(id), this.canSplit && this.partition(id), this.betrayal(id, replica)],
+      this.world.run.n > 1 && [this.betrayal(id, replica), this.lines(id), this.canSplit && this.partition(id)],
     ];
   }
 

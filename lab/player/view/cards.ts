@@ -1,5 +1,6 @@
 // What stands on each one's card. With `eyes` it is only what that one can know.
 import type { Party } from '../data';
+import { LABEL_MAX } from '../model/entries';
 import type { Entry } from '../model/entries';
 import { beliefOf } from '../model/knowledge';
 import { usesTokens } from '../model/moments';
@@ -113,7 +114,8 @@ export function replicaCard(show: Show, world: World, replica: Replica, eyes: Pa
   const face = h('span', { class: 'face' });
   const written = replica.wrote.get(world.breach?.height ?? replica.height)?.entry;
   // The writes that the value has replaced within its own block, if they fit.
-  const earlier = written?.label.endsWith(` → ${replica.value}`) && !traitor ? written.requests.slice(0, -1) : [];
+  const fits = written?.label.endsWith(` → ${replica.value}`) && written.label.length <= LABEL_MAX;
+  const earlier = written && fits && !traitor ? written.requests.slice(0, -1) : [];
   const shape =
     written?.requests[written.requests.length - 1] === replica.value
       ? written.shape

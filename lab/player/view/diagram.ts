@@ -12,7 +12,7 @@ import { describe, looksOf } from './flights';
 import { icon } from './icons';
 import { stampMarks } from './logical_clocks';
 
-const [TOP, BOTTOM, LEFT, RIGHT, NAMES] = [34, 30, 14, 30, 54];
+const [TOP, BOTTOM, LEFT, RIGHT, NAMES] = [34, 30, 14, 30, 58];
 /** The share of its way that is drawn of a lost message, or of one whose fate the sender cannot see. */
 const CUT_SHORT = 0.55;
 /** More heartbeats than this are drawn faintly, so that they do not hide the other messages. */
@@ -88,7 +88,7 @@ class Sheet {
     this.margin = stamped ? 28 : 0;
     this.spacing = stamped
       ? Math.min(lowWindow.matches ? 62 : 80, width / 6)
-      : Math.max(20, Math.min(36, (lowWindow.matches ? 100 : 140) / (this.lanes.length - 1)));
+      : Math.max(lowWindow.matches ? 17 : 20, Math.min(36, (lowWindow.matches ? 100 : 140) / (this.lanes.length - 1)));
     this.height = TOP + 2 * this.margin + this.spacing * (this.lanes.length - 1) + BOTTOM;
     this.moments = show.moments.filter((moment) => moment.at >= 0 && isVisible(moment, eyes));
     const delays = show.flights.flatMap(({ t, r }) => (r === null ? [] : [r - t])).sort((a, b) => a - b);

@@ -72,13 +72,31 @@ function inRectangle(
   return { places, ring: null, height: null, size };
 }
 
-export function layoutOf(replicas: Party[], people: Party[], width: number, height: number, needs: Needs): Layout {
+/**
+ * For a stage that is too low for a ring: five to seven replicas in two rows, clockwise. A seventh stands between two
+ * people, or else at the right end. Returns null if the stage is too narrow.
+ */
+function inTwoRows(replicas: Party[], people: Party[], width: number, height: number): Layout | null {
+  const [top, bottom] = [Math.max(104, height / 2 - 130), Math.min(height - 70, height / 2 + 170)];
+  const middle = (top + bottom) / 2;
+  const endsRight = replicas.length === 7 && people.length !== 2;
+  const [left, right] = endsRight ? [272, width - 304] : [310, width - 112];
+  if (right - left < 2 * 198) return null;
+  const row = (y: number, ...shares: number[]): Point[] => shares.map((share) => [left + (right - left) * share, y]);
+  const spots: Point[] = [
+    ...row(top, 0, 0.5, 1),
+    ...(endsRight ? [[width - 102, middle] as const] : []),
+    ...(replicas.length === 5 ? row(bottom, 0.75, 0.25) : row(bottom, 1, 0.5, 0)),
+    [110, middle],
+  ];
+  const places = new Map(replicas.map((id, i): [Party, Point] => [id, spots[i] ?? [0, 0]]));
+  const apart = (bottom - top + 56) / Math.max(1, people.length - 1);
+  for (const [i, id] of people.entries()) places.set(id, [88, middle + apart * (i - (people.length - 1) / 2)]);
+  return { places, ring: null, height: null, size: 'tight' };
+}
+
+function inRing(replicas: Party[], people: Party[], width: number, height: number, size: Layout['size']): Layout {
   const narrow = width < 640;
-  if (replicas.length === 0) return aroundStore(people, width, height, narrow);
-  const size = replicas.length > 7 ? 'dots' : replicas.length > 4 || width < 800 ? 'tight' : 'full';
-  if (size !== 'dots' && width < (replicas.length > 4 ? 785 : 640)) return inRows(replicas, people, width, size);
-  if (height < 620 && !needs.ring && [3, 4].includes(replicas.length))
-    return inRectangle(needs.pairs ? besideClients(replicas) : replicas, people, width, height, size, needs.pairs);
   const half = { full: 122, tight: 102, dots: 40 }[size];
   const aside = narrow ? 0 : size === 'full' ? 40 : replicas.length > 4 ? 80 : 150;
   const tall = narrow ? 520 : height;
@@ -107,4 +125,15 @@ export function layoutOf(replicas: Party[], people: Party[], width: number, heig
     );
   }
   return { places, ring: replicas.length > 2 ? { centre, rx, ry } : null, height: narrow ? tall : null, size };
+}
+
+export function layoutOf(replicas: Party[], people: Party[], width: number, height: number, needs: Needs): Layout {
+  const narrow = width < 640;
+  if (replicas.length === 0) return aroundStore(people, width, height, narrow);
+  const size = replicas.length > 7 ? 'dots' : replicas.length > 4 || width < 800 ? 'tight' : 'full';
+  if (size !== 'dots' && width < (replicas.length > 4 ? 785 : 640)) return inRows(replicas, people, width, size);
+  if (height < 620 && !needs.ring && [3, 4].includes(replicas.length))
+    return inRectangle(needs.pairs ? besideClients(replicas) : replicas, people, width, height, size, needs.pairs);
+  const isLow = height < 600 && !needs.ring && size === 'tight' && replicas.length > 4 && people.length <= 4;
+  return (isLow ? inTwoRows(replicas, people, width, height) : null) ?? inRing(replicas, people, width, height, size);
 }

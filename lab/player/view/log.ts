@@ -1,5 +1,7 @@
 // The replicas' logs, one row per replica and one column per log position.
 import type { Party } from '../data';
+import { LABEL_MAX } from '../model/entries';
+import type { Entry } from '../model/entries';
 import { lastHeightOf, slotsAt } from '../model/log';
 import type { EntryState, Slot } from '../model/log';
 import type { Replica, World } from '../model/world';
@@ -9,13 +11,22 @@ import type { Child } from './dom';
 import { icon } from './icons';
 
 const COLUMNS = 4;
+/** The rest of the table's width is for the replicas' names. */
+const COLUMNS_PERCENT = 87;
+
+/** Shortens each request on its own, so that none of them is left out. */
+const textOf = ({ label }: Entry): string =>
+  label
+    .split(' → ')
+    .map((request) => brief(request, LABEL_MAX))
+    .join(' → ');
 
 function entryChip({ entry, state }: Slot): HTMLElement {
   const content = entry ? entry.requests.join(', then ') : 'not recorded';
   return h(
     'span',
     { class: classes('entry', entry?.shape ?? 'unknown', state), title: `${content}: ${state}` },
-    entry ? brief(entry.label, 7) : '…',
+    entry ? textOf(entry) : '…',
     h('span', { class: 'spoken' }, ` ${state}`),
   );
 }
@@ -44,6 +55,12 @@ export function logTable(world: World, eyes: Party | null): Child {
   const replicas = [...world.replicas.values()];
   const last = Math.max(COLUMNS, ...replicas.filter(({ id }) => eyes === null || eyes === id).map(lastHeightOf));
   const heights = [...Array(COLUMNS).keys()].map((i) => last - COLUMNS + 1 + i);
+  // A block with several writes gets a wider column.
+  const widthOf = (height: number): number =>
+    Math.max(LABEL_MAX, ...world.entries.at(height).map((entry) => textOf(entry).length + 2));
+  const total = heights.reduce((sum, height) => sum + widthOf(height), 0);
+  const heading = (height: number): HTMLElement =>
+    h('th', { scope: 'col', style: `width: ${String((COLUMNS_PERCENT * widthOf(height)) / total)}%` }, String(height));
   const states: EntryState[] =
     world.run.model === 'crash' ? ['proposed', 'committed'] : ['proposed', 'prepared', 'committed'];
   return [
@@ -60,12 +77,7 @@ export function logTable(world: World, eyes: Party | null): Child {
     h(
       'table',
       {},
-      h(
-        'tr',
-        {},
-        h('td'),
-        heights.map((height) => h('th', { scope: 'col' }, String(height))),
-      ),
+      h('tr', {}, h('td'), heights.map(heading)),
       replicas.map((replica) => row(world, replica, heights, eyes)),
     ),
   ];

@@ -72,7 +72,7 @@ export function partingOf(one: Show, other: Show): number | undefined {
 }
 
 function futures(lab: Lab, playback: Playback): Child {
-  const before = lab.earlier[lab.earlier.length - 1];
+  const { before } = lab;
   if (before && lab.future) {
     const row = (name: string, { show }: Future): HTMLElement =>
       futureRow(name, show, playback.show === show, () => {

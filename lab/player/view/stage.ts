@@ -94,8 +94,9 @@ export class Stage implements Geometry {
       ring: show.lesson?.show.length === 0 && show.run.facts.some((fact) => fact.what === 'split'),
       pairs: show.lesson?.stage === 'clocks' || show.lesson?.show.includes('bits') === true,
     };
-    const { height } = layoutOf(replicas, people, this.width, 0, needs);
-    this.root.style.minHeight = `${String(height ?? (replicas.length > 4 ? 600 : replicas.length > 2 ? 400 : 500))}px`;
+    const { height, ring } = layoutOf(replicas, people, this.width, 0, needs);
+    const least = replicas.length > 4 ? (ring ? 600 : 330) : replicas.length > 2 ? 400 : 500;
+    this.root.style.minHeight = `${String(height ?? least)}px`;
     this.layout = layoutOf(replicas, people, this.width, this.root.clientHeight, needs);
     this.root.className = classes(this.layout.size, height !== null && 'rows', show.run.n > 4 && 'many');
     const ids = [...people, ...(replicas.length > 0 ? replicas : [STORE])];
