@@ -1,10 +1,10 @@
 """Runs the fenced examples of every page in docs/experiments, in order and in one directory per page.
 
 - A `toml` block is a whole scenario or traitor file. It is saved under the last name such as `my.toml` in the paragraph
-  before it, and runs in the simulator.
-- In a block of commands, with or without the prompt "$ ", each must exit with 0 unless the next is `echo $?`. Output is
-  not compared. `loyal lab run` uses the simulator, `loyal lab live` is stopped once it serves, and commands that need a
-  cluster get one with --experiments.
+  before it, and runs in the simulator. The commands of every page can use it.
+- In a block of commands, with or without the prompt "$ ", each must exit with 0 unless its comment says "exits with N"
+  or the next is `echo $?`. Output is not compared. `loyal lab run` uses the simulator, `loyal lab live` is stopped once
+  it serves, and commands that need a cluster get one with --experiments.
 - A line with a placeholder such as ID only shows the syntax. The command's help must know its other words.
 - Any other block shows output, and is not run.
 """
@@ -23,7 +23,7 @@ from test_tutorial import Shell, commands, fixed_ports
 PAGES = {page.name: page.read_text() for page in sorted((rig.ROOT / "docs/experiments").glob("*.md"))}
 FENCE = re.compile(r"^([^\n]*)\n\n* *```(\w*)\n(.*?)^ *```$", re.M | re.S)
 PLACEHOLDER = re.compile(r"(?<=[ \[])[A-Z]+(?=$|[ \].])")
-SLOW = re.compile(r"loyal lab (?!list|run|report|live)|loyal-sim")
+SLOW = re.compile(r"loyal lab (?!list|rules|run|report|live)|loyal-sim")
 NEEDS_CLUSTER = re.compile(r"\bloyal (?!lab|demo)")
 
 
@@ -41,7 +41,7 @@ def command_lines(page):
         elif re.search(r"(^|\| )loyal[ -]", block, re.M):
             found += commands("```\n" + re.sub(r"^(?=\S)", "$ ", block, flags=re.M) + "```")
     assert not fixed_ports(found)
-    return [re.sub(r" +# .*", "", command.text) for command in found]
+    return [command.text for command in found]
 
 
 def in_the_simulator(line):
@@ -80,20 +80,23 @@ def run_examples(files, lines, directory):
     with contextlib.ExitStack() as at_end:
         shell = Shell(directory, at_end)
         shell.run(f"PATH={shlex.quote(str(rig.PROGRAMS))}:$PATH")
-        for name, text in files.items():
+        for name, text in (toml_files("\n".join(PAGES.values())) | files).items():
             (shell.home / name).write_text(text)
         for name in files:
             run_file(name, shell.home)
         if any(map(NEEDS_CLUSTER.search, lines)):
             shell.run(f"export LOYAL_CLUSTER={shlex.quote(str(rig.Cluster(directory / 'cluster', at_end).folder))}")
-        for line, following in zip(lines, [*lines[1:], ""]):
+        for text, following in zip(lines, [*lines[1:], ""]):
+            line, _, comment = map(str.strip, text.partition(" # "))
+            code = int(stated[1]) if (stated := re.search(r"exits with (\d)", comment)) else 0
             if line.startswith("loyal ") and PLACEHOLDER.search(line):
                 check_syntax(line)
             elif line.startswith("loyal lab live"):
                 serve(line, shell.home)
             else:
                 output = shell.run(in_the_simulator(line))
-                assert shell.status == 0 or following == "echo $?", f"`{line}` exited with {shell.status}:\n{output}"
+                assert shell.status == code or following == "echo $?", \
+                    f"`{line}` exited with {shell.status}:\n{output}"
 
 
 @pytest.mark.parametrize("name", [name for name, page in PAGES.items() if "```" in page])
@@ -113,6 +116,7 @@ def test_all_commands_of_a_page_with_slow_ones_work(tmp_path, name):
     ("toml\nrunners = ['sim']", "title"),
     ("toml\n[[rule]]\nkind = 'letter'\ndrop = true", "letter"),
     ("\nloyal lab list\nloyal lab run no-such-scenario", "exited with 2"),
+    ("\nloyal lab list  # exits with 1", "exited with 0"),
     ("\n$ loyal lab list --wide\noutput", "exited with 2"),
     ("\nloyal lab live no-such-scenario", "printed"),
     ("\nloyal lab run|walk FILE", "walk"),
