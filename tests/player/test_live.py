@@ -171,6 +171,7 @@ def test_a_run_exported_as_html_replays_without_a_server_and_escapes_user_input(
     with serving() as server:
         page.open(server.url + "/playground/0/1")
         do(page, 1001, "Write", value=value)
+        page.js("lab.move((p) => p.go(p.show.placeOf(lab.future.clicks[0].at)))")  # Playback has moved on meanwhile.
         sentences = page.to_the_end()
         picture = page.js("return document.getElementById('cast').innerHTML")
         shared = page.download("share").rename(tmp_path / "shared.html")
