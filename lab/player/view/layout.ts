@@ -134,6 +134,6 @@ export function layoutOf(replicas: Party[], people: Party[], width: number, heig
   if (size !== 'dots' && width < (replicas.length > 4 ? 785 : 640)) return inRows(replicas, people, width, size);
   if (height < 620 && !needs.ring && [3, 4].includes(replicas.length))
     return inRectangle(needs.pairs ? besideClients(replicas) : replicas, people, width, height, size, needs.pairs);
-  const isLow = height < 600 && !needs.ring && size === 'tight' && replicas.length > 4 && people.length <= 4;
+  const isLow = height < 600 && !needs.ring && size === 'tight' && replicas.length > 4 && people.length <= 3;
   return (isLow ? inTwoRows(replicas, people, width, height) : null) ?? inRing(replicas, people, width, height, size);
 }
