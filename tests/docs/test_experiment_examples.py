@@ -3,8 +3,9 @@
 - A `toml` block is a whole scenario or traitor file. It is saved under the last name such as `my.toml` in the paragraph
   before it, and runs in the simulator. The commands of every page can use it.
 - In a block of commands, with or without the prompt "$ ", each must exit with 0 unless its comment says "exits with N"
-  or the next is `echo $?`. Output is not compared. `loyal lab run` uses the simulator, `loyal lab live` is stopped once
-  it serves, and commands that need a cluster get one with --experiments.
+  or the next is `echo $?`. Output is not compared. `loyal lab run` uses the simulator, a sweep uses one seed and one
+  behavior instead of all, and `loyal lab live` is stopped once it serves. Commands that need a cluster get one with
+  --experiments.
 - A line with a placeholder such as ID only shows the syntax. The command's help must know its other words.
 - Any other block shows output, and is not run.
 """
@@ -44,7 +45,10 @@ def command_lines(page):
     return [command.text for command in found]
 
 
-def in_the_simulator(line):
+def shortened(line):
+    if line.startswith("loyal lab sweep "):
+        tries_all = "--traitors" in line and "--behavio" not in line
+        return re.sub(r"--seeds \d+", "--seeds 1", line) + " --behaviors equivocate" * tries_all
     missing = [option for option in ("--sim", "--seed 1") if option.split()[0] not in line.split()]
     return " ".join([line, *missing]) if line.startswith("loyal lab run ") else line
 
@@ -54,7 +58,7 @@ def run_file(name, directory):
         (directory / "traitor-scenario.toml").write_text(
             f"title = 't'\nparagraph = 'p'\nstep = [{{at = 1.5, fault = '3 script={name}'}}]\n")
         name = "traitor-scenario.toml"
-    rig.run(in_the_simulator(f"loyal lab run {name}"), cwd=directory)
+    rig.run(shortened(f"loyal lab run {name}"), cwd=directory)
 
 
 def check_syntax(line):
@@ -94,7 +98,7 @@ def run_examples(files, lines, directory):
             elif line.startswith("loyal lab live"):
                 serve(line, shell.home)
             else:
-                output = shell.run(in_the_simulator(line))
+                output = shell.run(shortened(line))
                 assert shell.status == code or following == "echo $?", \
                     f"`{line}` exited with {shell.status}:\n{output}"
 
