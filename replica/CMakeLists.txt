@@ -9,6 +9,11 @@ if(TARGET loyal_faults)
     target_link_libraries(loyal_node PUBLIC loyal_faults)
 endif()
 
+# loyal_actions: records what a Byzantine behavior does. The simulator links it too.
+loyal_library(loyal_actions SOURCES activity/action_recorder.cpp activity/message_changes.cpp
+    PUBLIC loyal_node
+    PRIVATE nlohmann_json::nlohmann_json)
+
 # loyal_replica: connects the node to sockets, threads and the disk.
 loyal_library(loyal_replica
     SOURCES
@@ -28,8 +33,8 @@ loyal_library(loyal_replica
         operations/log.cpp operations/host_services.cpp check.cpp disk/directory_formats.cpp upgrade.cpp
         ./faults/bit_rot.cpp ./faults/faulty_clock.cpp ./faults/faulty_links.cpp ./faults/faulty_store.cpp ./faults/lasting_fault.cpp
         ./faults/link_faults.cpp ./faults/message_trace.cpp ./faults/process_faults.cpp
-        activity/action_recorder.cpp activity/message_changes.cpp activity/observation_log.cpp
-    PUBLIC loyal_daemon loyal_node loyal_faults loyal_config loyal_local loyal_tls loyal_net loyal_crypto Boost::headers Threads::Threads
+        activity/observation_log.cpp
+    PUBLIC loyal_daemon loyal_actions loyal_node loyal_faults loyal_config loyal_local loyal_tls loyal_net loyal_crypto Boost::headers Threads::Threads
     PRIVATE OpenSSL::SSL spdlog::spdlog nlohmann_json::nlohmann_json PkgConfig::prometheus)
 target_compile_definitions(loyal_replica PRIVATE LOYAL_VERSION="${PROJECT_VERSION}")
 

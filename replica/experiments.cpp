@@ -189,16 +189,23 @@ Experiments::Experiments(boost::asio::io_context& loop, SocketTransport& sockets
 void Experiments::send(consensus::ReplicaIndex to, const OutgoingFrame& frame) {
     trace_.sent(to, frame.message(), monotonic_us());
     observations_.sent(frame.message());
+    traffic_[consensus::name_of(frame.message())].add({1, frame.bytes()->size()});
     links_.send(to, frame.bytes());
 }
 
 void Experiments::send(LinkId to, const wire::ReplicaMessage& message) {
     FaultyLinks::Delay delay;
+    std::size_t bytes = 0;
     for (Bytes& frame : wire::encode_frames(message)) {
+        bytes += frame.size();
         delay = links_.send(to, std::make_shared<const Bytes>(std::move(frame)));
     }
     if (const consensus::ClientId* client = sockets_.client_of(to)) {
         MessageSummary summary = summarize(message);
+        if (std::holds_alternative<wire::Reply>(message) || std::holds_alternative<wire::ReadReply>(message) ||
+            std::holds_alternative<wire::Refusal>(message)) {
+            traffic_[summary.kind].add({1, bytes});
+        }
         if (auto result = result_in(*client, message, summary)) {
             observations_.answered(std::move(*result));
         }
@@ -215,6 +222,7 @@ void Experiments::receive(VerifyResult result) {
     if (!summary) {
         return sockets_.receive(std::move(result));
     }
+    traffic_[summary->kind].add({1, result.frame_bytes});
     const consensus::ClientId client = std::get<ClientFrame>(result.author).client;
     if (!links_.spoils_requests()) {
         trace_.asked(client, std::move(*summary), monotonic_us(), 0);
@@ -255,6 +263,7 @@ Result<std::string> Experiments::set_behaviour(const faults::Fault& fault) {
 }
 
 void Experiments::put_in_force(const faults::Fault& fault, std::unique_ptr<ActionRecorder> model) {
+    earlier_actions_ = action_count();
     actions_ = model.get();
     node_.set_fault(std::move(model));
     behaviour_ = with_file_content(fault);
@@ -306,6 +315,10 @@ std::string Experiments::in_force() const {
         add(line_of(faults::Disk{faults::Disk::Kind::rot, rotten_bits_}));
     }
     return text.empty() ? "none" : text;
+}
+
+std::optional<std::uint64_t> Experiments::action_count() const {
+    return actions_ == nullptr ? earlier_actions_ : earlier_actions_.value_or(0) + actions_->count();
 }
 
 std::string Experiments::activity() {

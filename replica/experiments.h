@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "base/traffic.h"
 #include "faults/fault.h"
 #include "replica/activity/action_recorder.h"
 #include "replica/activity/observation_log.h"
@@ -69,6 +70,10 @@ class Experiments final : public Transport {
     [[nodiscard]] ObservationLog& observations() { return observations_; }
     // Returns the response to the admin command `activity`.
     [[nodiscard]] std::string activity();
+    // Returns the messages that this process has sent, and the reads and writes that it has received from clients.
+    [[nodiscard]] const TrafficByKind& traffic() const { return traffic_; }
+    // Returns the number of actions of all Byzantine behaviors that this process has had, or nullopt if it had none.
+    [[nodiscard]] std::optional<std::uint64_t> action_count() const;
 
  private:
     [[nodiscard]] Result<std::string> obey(const faults::Mend& mend);
@@ -98,7 +103,9 @@ class Experiments final : public Transport {
     FaultyLinks links_;
     MessageTrace trace_;
     ObservationLog observations_;
-    const ActionRecorder* actions_ = nullptr;  // The Byzantine behavior, which the node owns, or null.
+    const ActionRecorder* actions_ = nullptr;       // The Byzantine behavior, which the node owns, or null.
+    std::optional<std::uint64_t> earlier_actions_;  // Those of the behaviors that were replaced or cleared.
+    TrafficByKind traffic_;
     std::string behaviour_ = "none";
     std::optional<faults::Crash> crash_;
     boost::asio::steady_timer crash_timer_;

@@ -1,5 +1,6 @@
 // The monitoring side of Replica: tracks progress, collects the Report, and serves the HTTP endpoints.
 #include <algorithm>
+#include <ctime>
 #include <utility>
 
 #include <fmt/format.h>
@@ -172,6 +173,11 @@ Report Replica::report() const {
     r.long_disk_call = services_.disk_watchdog().worst();
     clock_monitor_.add_to(r);
     r.verifications = signatures_.count();
+    if (experiments_) {
+        static_assert(CLOCKS_PER_SEC == 1'000'000, "std::clock() must count microseconds");
+        r.experiment = {experiments_->traffic(), experiments_->action_count(),
+                        static_cast<std::uint64_t>(std::clock())};
+    }
     r.executes = std::chrono::steady_clock::now() - progress_.at < stuck_after;
     r.log_waits = workers_.log_writer.shortage().lasts();
     r.upgrade = {numbers_in(r.core.feature_version.waits_for, cluster_), options_.upgrade.hold,

@@ -185,6 +185,16 @@ Json costs_json(const Report& report) {
             {"syncs", report.log_transactions},     {"operations", report.node.operations_executed}};
 }
 
+Json experiment_json(const Report::ExperimentCounts& counts) {
+    Json traffic = Json::object();
+    for (const auto& [kind, each] : counts.traffic) {
+        traffic[kind] = {{"messages", each.messages}, {"bytes", each.bytes}};
+    }
+    return {{"traffic", std::move(traffic)},
+            {"actions", counts.actions ? Json(*counts.actions) : Json()},
+            {"cpu_us", counts.cpu_us}};
+}
+
 // The totals are cumulative. To measure an interval, query twice and subtract.
 Json stages_json(const Report& report) {
     Json json = Json::object();
@@ -418,6 +428,7 @@ std::string status_json(const Report& report) {
     json["commit_certificates"] = commit_certificates_json(report);
     json["detector"] = detector_json(report);
     json["costs"] = costs_json(report);
+    json["experiment"] = report.experiment ? experiment_json(*report.experiment) : Json();
     json["stages"] = stages_json(report);
     json["accusations"] = report.accusations;
     json["conviction_proofs"] = conviction_proofs_json(report);

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/disk_call.h"
+#include "base/traffic.h"
 #include "consensus/policy.h"
 #include "kvstore/operation/quota_use.h"
 #include "kvstore/operation/rights.h"
@@ -115,6 +116,13 @@ struct Report {
     double time_ahead_s = 0;        // How far the cluster's time is ahead of the local wall clock.
     ClockView clock;
     std::uint64_t verifications = 0;  // Number of signatures verified.
+    // Totals since startup, which only a cluster that allows experiments keeps.
+    struct ExperimentCounts {
+        TrafficByKind traffic;
+        std::optional<std::uint64_t> actions;  // Absent if the process has had no Byzantine behavior.
+        std::uint64_t cpu_us = 0;
+    };
+    std::optional<ExperimentCounts> experiment;
     KeeperStatus state;
     // Number of times that a state transfer or repair has replaced this replica's key-value state.
     std::uint64_t state_repairs = 0;

@@ -355,6 +355,25 @@ void ActionRecorder::recovered(consensus::Recovered& recovered) {
 
 // ---- The report
 
+std::vector<const ActionRecorder::Held*> ActionRecorder::withheld() const {
+    std::vector<const Held*> inputs;
+    std::set<std::size_t> writes;
+    for (const Held& each : held_) {
+        if (each.to || writes.insert(each.hash).second) {
+            inputs.push_back(&each);
+        }
+    }
+    return inputs;
+}
+
+std::uint64_t ActionRecorder::count() const {
+    std::uint64_t sum = withheld().size();
+    for (const auto& [what, tally] : tallies_) {
+        sum += tally.count;
+    }
+    return sum;
+}
+
 nlohmann::ordered_json ActionRecorder::json() const {
     using Document = nlohmann::ordered_json;
     const auto ids = [this](const std::set<consensus::ReplicaIndex>& peers) {
@@ -366,11 +385,8 @@ nlohmann::ordered_json ActionRecorder::json() const {
         return list;
     };
     Tallies all = tallies_;
-    std::set<std::size_t> writes;  // The retries and relays of a write count once.
-    for (const Held& each : held_) {
-        if (each.to || writes.insert(each.hash).second) {
-            all[{"withheld", each.summary.kind}].add(each.to, describe_message(each.summary));
-        }
+    for (const Held* each : withheld()) {
+        all[{"withheld", each->summary.kind}].add(each->to, describe_message(each->summary));
     }
     Document actions = Document::array(), proposals = Document::array(), results = Document::array();
     for (const auto& [what, tally] : all) {

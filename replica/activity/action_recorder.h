@@ -39,6 +39,8 @@ class ActionRecorder final : public faults::FaultModel {
     [[nodiscard]] faults::TraitorActions tick(std::uint64_t now_ms) override;
     void recovered(consensus::Recovered& recovered) override;
 
+    // Returns the number of actions so far, which is the sum of the counts in json().
+    [[nodiscard]] std::uint64_t count() const;
     // Returns the field "traitor" of the response to the admin command `activity`.
     [[nodiscard]] nlohmann::ordered_json json() const;
 
@@ -74,6 +76,8 @@ class ActionRecorder final : public faults::FaultModel {
         std::uint64_t at_ms = 0;
     };
 
+    // Returns the held inputs that count as withheld. The retries and relays of a write count once.
+    [[nodiscard]] std::vector<const Held*> withheld() const;
     Tally& act(const char* verb, const char* subject, Peer peer, std::string example);
     void hold(Held input);
     // Returns the held input with this hash and recipient, and counts it as delayed.
