@@ -59,7 +59,7 @@ replica/shares      :
 replica/links       : replica/shares
 replica/workers     : replica/node replica/state replica/disk replica/shares
 replica/operations  : replica/node replica/state replica/disk replica/links
-sim                 : base crypto consensus kvstore wire faults client replica/node replica/state
+sim                 : base crypto consensus kvstore wire faults client replica/node replica/state replica/activity
 lab                 : base crypto consensus config faults health client sim
 lab/plan            :
 lab/judge           : lab/plan

@@ -33,7 +33,7 @@ loyal_library(loyal_sim
             rounds/forger.cpp rounds/guide.cpp rounds/rounds.cpp
             rules/rule_search.cpp rules/rule_table.cpp
     PUBLIC loyal_reference_model loyal_node loyal_faults loyal_client loyal_kvstore loyal_consensus loyal_wire
-           loyal_protocol_change
+           loyal_actions loyal_protocol_change
     PRIVATE fmt::fmt)
 
 # loyal_message_log: writes the messages of a run to files.

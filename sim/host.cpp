@@ -44,13 +44,15 @@ Host::Host(World& world, Identity identity, Random random)
       key(std::move(identity.key)),
       directory(identity.directory),
       membership(world.membership_.in(consensus::Epoch())),
-      verifier(std::in_place, membership, world.signatures_, world.scenario_.core.rules_off),
+      cpu(world.scenario_.cpu, world.scheduler_, key, world.signatures_),
+      verifier(std::in_place, membership, cpu, world.scenario_.core.rules_off),
       state_options(world.state_options_),
       record{SigningLedger(membership, first_index(address, world.scenario_))},
       process(first_index(address, world.scenario_),
               {world.scenario_, membership, *verifier, state_options, world.scheduler_, world.trace_, *this,
-               world.traitors_keys_, world.client_names_, world.wall_off_ms_, world.options_.throttles},
-              key, random),
+               world.traitors_keys_, world.client_names_, world.wall_off_ms_, world.options_.throttles,
+               world.options_.observer != nullptr},
+              cpu, random),
       world_(world) {}
 
 // ---- What loyald does around its replica
@@ -72,7 +74,7 @@ void Host::start() {
             process.behave(with_numbers(lies(index, membership.replicas.size()), membership));
         }
         state_options.checkpoints = membership.grid();
-        verifier.emplace(membership, world_.signatures_, world_.scenario_.core.rules_off);
+        verifier.emplace(membership, cpu, world_.scenario_.core.rules_off);
         process.set_directory(directory);
         world_.trace_.event("host", number, index.value, epoch());
     }

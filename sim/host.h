@@ -8,10 +8,12 @@
 #include <map>
 #include <optional>
 
+#include "base/traffic.h"
 #include "sim/adversary.h"
 #include "sim/checkers/epoch_ledger.h"
 #include "sim/checkers/recovery_checker.h"
 #include "sim/checkers/signing_ledger.h"
+#include "sim/devices/sim_signer.h"
 #include "sim/sim_replica.h"
 
 namespace loyal::sim {
@@ -55,6 +57,7 @@ class Host final : private ReplicaWorld {
         bool unaware = false;
         bool amnesiac = false;
         std::uint64_t verifications = 0;
+        TrafficByKind traffic = {};       // See ReplicaSample::traffic. Counted only if the run has an observer.
         std::uint64_t fetched_bytes = 0;  // Bytes of blocks and state sent to it. Counted only with a geography.
         std::optional<TimeUs> behind_since = {};  // The time of its last start, until it has caught up.
         // The replica's view numbers after its last step: the highest view for which it requested a view change, and
@@ -112,6 +115,7 @@ class Host final : private ReplicaWorld {
     std::optional<SimSigner> next_key;
     crypto::Digest directory;
     consensus::Membership membership;
+    Cpu cpu;
     // Verifies incoming consensus messages. It is rebuilt in place after each membership change, because the replica
     // process holds a reference to it.
     std::optional<consensus::MessageVerifier> verifier;

@@ -2,9 +2,11 @@
 // run: a scenario produces the same trace with and without an observer.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 
+#include "base/traffic.h"
 #include "consensus/core.h"
 #include "consensus/evidence.h"
 #include "kvstore/state/state_machine.h"
@@ -24,6 +26,10 @@ struct ReplicaSample {
     // Digest of the replica's state after the last block that it executed. Zero if it has executed none.
     crypto::Digest digest;
     std::string fault = "none";  // The Byzantine behavior that the replica is configured with.
+    // Totals since the start of the run. `traffic` has the messages that the replica and its twin have sent to peers,
+    // and the requests and responses of their clients.
+    TrafficByKind traffic = {};
+    TimeUs cpu_us = 0;
 };
 
 // The number that MessageSeen gives to the clients that break the protocol (see hostile_client.h and greedy_client.h).
@@ -50,6 +56,8 @@ struct OperationSeen {
 
 struct CostsSeen {  // The resources that a run used, summed over the correct replicas.
     std::uint64_t messages = 0, bytes = 0, signatures = 0, verifications = 0, syncs = 0;
+    // The number of actions of each replica that had a Byzantine behavior or a twin. Each message of a twin counts.
+    std::map<std::uint16_t, std::uint64_t> actions = {};
 };
 
 class Observer {

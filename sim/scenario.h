@@ -14,6 +14,7 @@
 #include "consensus/core.h"
 #include "faults/order.h"
 #include "sim/cue.h"
+#include "sim/devices/cpu_costs.h"
 #include "sim/devices/network.h"
 
 namespace loyal::sim {
@@ -214,6 +215,10 @@ struct WorkloadShape {
     TimeUs think_us = 20'000;  // Mean pause between the starts of two operations.
     // If set, each client waits for a response and then pauses for this long before its next request (a closed loop).
     std::optional<TimeUs> pause_us;
+    // If set, each client's requests are due at this fixed interval, and a client that is late catches up.
+    std::optional<TimeUs> interval_us;
+    // If true, a client sends a request as soon as it is due. Otherwise it waits for its next tick or message.
+    bool is_punctual = false;
     // Timeout of one operation. The default is long enough that no operation should reach it.
     std::uint64_t timeout_ms = 60'000;
     std::uint64_t retry_ms = 100;
@@ -300,6 +305,7 @@ struct Scenario {
     TimeUs execute_us = 20;
     // Upper limit on the time for which a simulated replica collects inputs before it handles them as one batch.
     TimeUs batch_us = 30;
+    CpuCosts cpu;
     WorkloadShape workload;
     std::vector<std::uint16_t> traitors;
     std::vector<PlannedFault> plan;  // The faults to inject, sorted by time.

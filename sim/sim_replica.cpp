@@ -26,10 +26,10 @@ using consensus::PeerMessage;
 using consensus::ReplicaIndex;
 using replica::LinkId;
 
-SimReplica::SimReplica(ReplicaIndex id, const ReplicaContext& context, const SimSigner& signer, Random random)
+SimReplica::SimReplica(ReplicaIndex id, const ReplicaContext& context, Cpu& cpu, Random random)
     : id_(id),
       context_(context),
-      signer_(signer),
+      cpu_(cpu),
       random_(random),
       clock_(context.scenario.clocks.at(id.value).offset_ms, context.scenario.clocks.at(id.value).drift_ppm),
       log_files_(std::make_unique<SimFileSystem>(Random(random.next(), 1), [this] { return free_bytes(); })),
@@ -54,7 +54,7 @@ void SimReplica::start() {
     }
     check_recovered_log(*recovered);
     if (context_.membership.founders) {
-        id_ = replica::place_in(context_.membership, signer_.public_key(), recovered->voting);
+        id_ = replica::place_in(context_.membership, cpu_.public_key(), recovered->voting);
     }
     start_recovery();
     context_.trace.event("start", id_.value, executed().value, recovered->voting.promised.value);
@@ -84,7 +84,7 @@ void SimReplica::start() {
     options.directory = directory_;
     options.read_wait_max_ms = 300;
     replica::NodePort& port = *this;
-    node_ = std::make_unique<replica::Node>(options, context_.verifier, signer_, *recovered, port);
+    node_ = std::make_unique<replica::Node>(options, context_.verifier, cpu_, *recovered, port);
     node_->set_fault(std::move(fault));
     refuse_writes(writes_refused_);
     auto evidence = log_->evidence();
@@ -108,6 +108,8 @@ void SimReplica::crash() {
     interrupt_sync();
     ++incarnation_;
     signatures_before_ = signatures();
+    actions_before_ = actions();
+    recorder_ = nullptr;
     node_.reset();
     stop_executor();
     supervisor_ = {};
@@ -159,13 +161,15 @@ void SimReplica::behave(const faults::Fault& told) {
     }
 }
 
-std::unique_ptr<faults::FaultModel> SimReplica::make_fault() const {
+std::unique_ptr<faults::FaultModel> SimReplica::make_fault() {
+    actions_before_ = actions();
+    recorder_ = nullptr;
     if (id_.value >= context_.membership.replicas.size()) {
         return nullptr;
     }
     faults::FaultContext context{context_.membership,
                                  id_,
-                                 signer_,
+                                 cpu_,
                                  context_.scenario.seed ^ id_.value,
                                  context_.traitors_keys,
                                  context_.scenario.core.progress_min_ms,
@@ -177,7 +181,18 @@ std::unique_ptr<faults::FaultModel> SimReplica::make_fault() const {
     context.accomplices.erase(id_);
     auto made = faults::make_fault(told_.value_or(faults::Mend{}), context);
     LOYAL_ASSERT(made.has_value(), "the scenario's Byzantine behavior must be valid");
-    return std::move(*made);
+    if (*made == nullptr || !context_.counts_actions) {
+        return std::move(*made);
+    }
+    auto recorder =
+        std::make_unique<replica::ActionRecorder>(std::move(*made), std::vector<std::string>(), context_.membership,
+                                                  [this] { return context_.scheduler.now_ms(); });
+    recorder_ = recorder.get();
+    return recorder;
+}
+
+std::optional<std::uint64_t> SimReplica::actions() const {
+    return recorder_ == nullptr ? actions_before_ : actions_before_.value_or(0) + recorder_->count();
 }
 
 void SimReplica::fail_next_sync(bool of_state) {
@@ -320,6 +335,9 @@ void SimReplica::schedule_wake() {
 }
 
 void SimReplica::wake() {
+    if (const TimeUs busy = cpu_.busy_for(); busy > 0) {
+        return after(busy, [this] { wake(); });
+    }
     wake_scheduled_ = false;
     if (paused()) {
         return;  // the end of the pause wakes it
@@ -336,6 +354,7 @@ void SimReplica::wake() {
     if (!dying_) {
         node_->end_of_batch();
     }
+    cpu_.work();
     handling_ = false;
     if (dying_) {
         return crash();
@@ -489,7 +508,8 @@ void SimReplica::start_sync() {
     }
     syncing_ = std::exchange(to_sync_, {});
     const DiskShape& disk = context_.scenario.disk;
-    const TimeUs time = (disk.sync_min_us + random_.below(disk.sync_spread_us + 1)) * slow_factor_ + disk_delay_us_;
+    const TimeUs time = (disk.sync_min_us + random_.below(disk.sync_spread_us + 1)) * slow_factor_ + disk_delay_us_ +
+                        (handling_ ? cpu_.work() : 0);
     if (std::exchange(crash_in_sync_, false)) {
         after(random_.below(time + 1), [this, armed = armed_] {
             if (armed == armed_) {
@@ -622,6 +642,7 @@ void SimReplica::execute(consensus::BlockPtr block) {
     if (!alive_for_call() || !driver_) {
         return;
     }
+    cpu_.charge_block();
     submit(blocks_, [this, block = std::move(block), wanted = node_->watches().wanted()] {
         auto result = driver_->is_halted() ? std::nullopt : driver_->execute(*block, kvstore::Changes::listed, nullptr);
         if (!result) {

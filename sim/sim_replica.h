@@ -18,6 +18,7 @@
 
 #include "kvstore/log/consensus_log.h"
 #include "kvstore/state/state_machine.h"
+#include "replica/activity/action_recorder.h"
 #include "replica/node/node.h"
 #include "replica/node/slewed_clock.h"
 #include "replica/state/disk_watch.h"
@@ -26,7 +27,7 @@
 #include "replica/state/state_upkeep.h"
 #include "sim/checkers/reference_model.h"
 #include "sim/devices/clock.h"
-#include "sim/devices/sim_signer.h"
+#include "sim/devices/cpu.h"
 #include "sim/devices/sim_store.h"
 #include "sim/devices/trace.h"
 #include "sim/scenario.h"
@@ -78,7 +79,8 @@ struct ReplicaContext {
     const std::map<std::string, consensus::ClientId>& client_names;
     // The current error of the wall clocks, in ms ahead of the true time. All machines share this error.
     const std::int64_t& wall_off_ms;
-    bool throttles = false;  // See RunOptions::throttles.
+    bool throttles = false;       // See RunOptions::throttles.
+    bool counts_actions = false;  // If true, SimReplica::actions() counts what a Byzantine behavior does.
 };
 
 // Counts of how often replicas have throttled their clients (see RunOptions::throttles).
@@ -102,7 +104,7 @@ class SimReplica final : private replica::NodePort,
                          private replica::UpkeepListener,
                          private replica::ExecutionWitness {
  public:
-    SimReplica(consensus::ReplicaIndex id, const ReplicaContext& context, const SimSigner& signer, Random random);
+    SimReplica(consensus::ReplicaIndex id, const ReplicaContext& context, Cpu& cpu, Random random);
     ~SimReplica() override;
 
     // ---- Functions that start, crash, pause and otherwise disturb the replica process
@@ -181,6 +183,8 @@ class SimReplica final : private replica::NodePort,
     // ---- Counts of expensive operations that the replica has performed, summed over all its restarts
     [[nodiscard]] std::uint64_t signatures() const;
     [[nodiscard]] std::uint64_t syncs() const { return syncs_; }
+    // Returns the number of actions of its Byzantine behaviors, or nullopt if it has had none.
+    [[nodiscard]] std::optional<std::uint64_t> actions() const;
     [[nodiscard]] const ThrottleCounts& throttle_counts() const { return throttle_counts_; }
 
     // ---- Accessors for the replica's state, which may be called only while its process is running
@@ -297,12 +301,12 @@ class SimReplica final : private replica::NodePort,
     void flush(kvstore::Durability durability, bool is_retry);  // Implemented in sim_replica_disk.cpp.
     void set_full(bool full);
     [[nodiscard]] bool is_throttling() const;
-    [[nodiscard]] std::unique_ptr<faults::FaultModel> make_fault() const;
+    [[nodiscard]] std::unique_ptr<faults::FaultModel> make_fault();
     void sent(const consensus::PeerMessage& message, std::uint64_t to);
 
     consensus::ReplicaIndex id_;
     ReplicaContext context_;
-    const SimSigner& signer_;
+    Cpu& cpu_;  // Also the signer.
     Random random_;
     SimClock clock_;
     std::int64_t wall_error_ms_ = 0;  // The error of this machine's wall clock, on top of the one that all share.
@@ -417,7 +421,9 @@ class SimReplica final : private replica::NodePort,
     std::uint64_t incarnation_ = 0;
 
     TimeUs paused_until_ = 0;
-    std::optional<faults::Fault> told_;  // The configured Byzantine behavior, if any.
+    std::optional<faults::Fault> told_;                  // The configured Byzantine behavior, if any.
+    const replica::ActionRecorder* recorder_ = nullptr;  // Wraps that behavior in the node, or is null.
+    std::optional<std::uint64_t> actions_before_;
     bool writes_refused_ = false;
     bool disk_fails_ = false;  // True if a failure of the next disk sync has been injected.
     bool full_ = false;        // True if the last write failed because the disk was full.

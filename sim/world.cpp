@@ -84,6 +84,18 @@ void count_client(RunNumbers& numbers, const SimClient& client) {
     numbers.slowest_us = std::max(numbers.slowest_us, seen.slowest_us);
 }
 
+TrafficByKind traffic_at(const std::deque<Host>& hosts, ProcessIndex address) {
+    TrafficByKind sum;
+    for (const Host& host : hosts) {
+        if (host.address == address) {
+            for (const auto& [kind, traffic] : host.record.traffic) {
+                sum[kind].add(traffic);
+            }
+        }
+    }
+    return sum;
+}
+
 }  // namespace
 
 World::World(Scenario scenario, const RunOptions& options)
@@ -356,6 +368,9 @@ CostsSeen World::costs() const {
             costs.syncs += host.process.syncs();
             costs.verifications += host.record.verifications;
         }
+        if (const auto actions = host.is_twin ? total_of(host.record.traffic).messages : host.process.actions()) {
+            costs.actions[name_of(host).value] += *actions;
+        }
     }
     return costs;
 }
@@ -402,6 +417,8 @@ void World::sample() {
         seen.replica = name_of(host);
         seen.up = host.up();
         seen.fault = host.process.told();
+        seen.traffic = traffic_at(hosts_, host.address);
+        seen.cpu_us = host.cpu.used_us();
         if (seen.up) {
             seen.status = host.process.node().status();
             seen.executed = host.process.executed();

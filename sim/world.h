@@ -194,7 +194,7 @@ class World final : private ClientWorld {
     using PeerLink = std::optional<std::pair<consensus::ReplicaIndex, consensus::ReplicaIndex>>;
     struct Sent {  // A message in flight, with the key, epoch and role that its sender had when it was sent.
         replica::OutgoingFrame frame;
-        const Host* from = nullptr;
+        Host* from = nullptr;
         crypto::PublicKey key;
         std::uint32_t epoch = 0;
         bool by_member = false;
@@ -372,7 +372,10 @@ class World final : private ClientWorld {
     void drop_link(std::size_t client, std::size_t index);
     void drop_link(replica::LinkId link);  // Closes a client connection, unless it is already closed.
     void drop_links(std::size_t client, const Host& host);
-    void client_send(const Host& from, replica::LinkId link, const wire::ReplicaMessage& message);
+    void client_send(Host& from, replica::LinkId link, const wire::ReplicaMessage& message);
+    // Charges `from` for a message of this size, and calls `send` when its CPU has done all work up to that message.
+    template <class Send>
+    void send_after_work(Host& from, std::size_t bytes, const Send& send);
 
     Scenario scenario_;
     RunOptions options_;

@@ -100,6 +100,17 @@ void World::observe_cost(const Host& from, std::size_t bytes) {
     }
 }
 
+// ---- CPU time
+
+template <class Send>
+void World::send_after_work(Host& from, std::size_t bytes, const Send& send) {
+    if (scenario_.cpu.is_free()) {
+        return send();
+    }
+    from.cpu.charge_message(bytes);
+    scheduler_.after(from.cpu.work(), send);
+}
+
 // ---- Silent connections
 
 Connections::Outside World::connections_outside() {
@@ -165,17 +176,21 @@ void World::limit_proposals(const Host& from, ReplicaIndex to, std::optional<std
 }
 
 void World::send_frame(const std::shared_ptr<const Sent>& sent, Host& to) {
-    const Host& from = *sent->from;
+    Host& from = *sent->from;
     const consensus::PeerMessage& message = sent->frame.message();
     const std::uint64_t id = observe_sent(from.party, to.party, message);
     if (options_.observer != nullptr) {
         observe_cost(from, sent->frame.bytes()->size());
+        from.record.traffic[consensus::name_of(message)].add({1, sent->frame.bytes()->size()});
     }
     // A message to a replica that is down uses no bandwidth, because there is no connection.
     if (is_split(from, to, message) || (!to.up() && network_.has_rate(from.address, to.address))) {
         return;
     }
-    adversary_.schedule(name_of(from), name_of(to), message, [this, sent, &to, id] { transmit(sent, to, id); });
+    send_after_work(from, scenario_.cpu.is_free() ? 0 : sent->frame.bytes()->size(), [this, sent, &to, id] {
+        adversary_.schedule(name_of(*sent->from), name_of(to), sent->frame.message(),
+                            [this, sent, &to, id] { transmit(sent, to, id); });
+    });
 }
 
 void World::transmit(const std::shared_ptr<const Sent>& sent, Host& to, std::uint64_t id) {
@@ -248,6 +263,7 @@ void World::deliver_to_peer(const Sent& sent, Host& to, const Arrival& arrival, 
 
 // Handles one frame as loyald does. A frame that fails to decode or verify is dropped, but may yield evidence.
 bool World::deliver_frame(const Host& from, ReplicaIndex index, Host& to, ByteView frame, std::uint64_t id) {
+    to.cpu.charge_message(frame.size());
     auto decoded = wire::decode_peer(to.membership.context, frame);
     const std::uint64_t before = signatures_.verifications();
     auto verified = std::move(decoded).and_then(
@@ -475,6 +491,10 @@ void World::client_request(std::size_t client, ReplicaIndex to, const wire::Clie
         if (const auto* read = std::get_if<wire::Read>(&*decoded); read != nullptr && server.is_correct()) {
             read_premises_.arrived(server.number, server.process.node().core_state().entered, client, read->nonce);
         }
+        if (options_.observer != nullptr) {
+            server.record.traffic[replica::summarize(*decoded).kind].add({1, frame->size()});
+        }
+        server.cpu.charge_message(frame->size());
         const std::uint64_t before = signatures_.verifications();
         server.process.receive(link, client_ids_[client], std::move(*decoded));
         server.record.verifications += signatures_.verifications() - before;
@@ -488,7 +508,7 @@ void World::client_request(std::size_t client, ReplicaIndex to, const wire::Clie
     }
 }
 
-void World::client_send(const Host& from, replica::LinkId link, const wire::ReplicaMessage& message) {
+void World::client_send(Host& from, replica::LinkId link, const wire::ReplicaMessage& message) {
     const auto ends = link_ends_.find(link);
     if (ends == link_ends_.end()) {
         return;
@@ -509,6 +529,9 @@ void World::client_send(const Host& from, replica::LinkId link, const wire::Repl
         is_probe(message) ? observe_aside(from.party, party, message) : observe_sent(from.party, party, message);
     if (options_.observer != nullptr) {
         observe_cost(from, frame->size());
+        if (!std::holds_alternative<wire::Welcome>(message)) {
+            from.record.traffic[replica::summarize(message).kind].add({1, frame->size()});
+        }
     }
     const auto deliver = [this, index, client, link, frame, id](const Arrival& arrival) {
         if (!link_ends_.contains(link)) {
@@ -532,10 +555,12 @@ void World::client_send(const Host& from, replica::LinkId link, const wire::Repl
     if (scenario_.geography && from.is_correct()) {
         traffic_.responded(frame->size());
     }
-    if (separates(splits_, client, from) ||
-        !connections_.send(from.address, client_address(client), deliver, {frame->size()})) {
-        scheduler_.after(0, [this, link] { drop_link(link); });
-    }
+    send_after_work(from, frame->size(), [this, &from, client, link, deliver, bytes = frame->size()] {
+        if (separates(splits_, client, from) ||
+            !connections_.send(from.address, client_address(client), deliver, {bytes})) {
+            scheduler_.after(0, [this, link] { drop_link(link); });
+        }
+    });
 }
 
 }  // namespace loyal::sim

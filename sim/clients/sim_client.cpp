@@ -62,6 +62,9 @@ SimClient::SimClient(std::size_t index, const ClientContext& context, const cryp
     options.rules_off = context.scenario.state_rules_off;
     session_ = std::make_unique<client::Session>(context.membership, signer, options);
     next_issue_ = random_.below(2 * context.scenario.workload.think_us + 1);
+    if (const WorkloadShape& w = context.scenario.workload; w.interval_us && w.clients > w.people) {
+        next_issue_ = *w.interval_us * index / (w.clients - w.people);
+    }
     if (index + context.scenario.workload.people >= context.scenario.workload.clients) {
         issued_ = context.scenario.workload.operations;
     }
@@ -263,7 +266,8 @@ void SimClient::issue() {
     while (outstanding_ < w.outstanding && issued_ < w.operations && !last_phase_ && !reading_back_ &&
            now >= next_issue_) {
         ++issued_;
-        next_issue_ = now + (w.pause_us ? 0 : random_.below(2 * w.think_us + 1));
+        set_next_issue(w.interval_us ? next_issue_ + *w.interval_us
+                                     : now + (w.pause_us ? 0 : random_.below(2 * w.think_us + 1)));
         issue_one(false);
     }
     while (last_phase_ && outstanding_ < w.outstanding && last_done_ + last_outstanding_ < last_operations()) {
@@ -271,6 +275,16 @@ void SimClient::issue() {
         issue_one(true);
     }
     read_back_next();
+}
+
+void SimClient::set_next_issue(TimeUs time) {
+    next_issue_ = time;
+    if (context_.scenario.workload.is_punctual && time > context_.scheduler.now()) {
+        context_.scheduler.at(time, [this] {
+            issue();
+            pump();
+        });
+    }
 }
 
 void SimClient::issue_large() {
@@ -414,7 +428,7 @@ void SimClient::read(Call call, Range range) {
 void SimClient::ended(const Call& call, bool success, const char* what) {
     --outstanding_;
     if (const auto& pause = context_.scenario.workload.pause_us) {
-        next_issue_ = context_.scheduler.now() + *pause;
+        set_next_issue(context_.scheduler.now() + *pause);
     }
     if (call.last) {
         --last_outstanding_;

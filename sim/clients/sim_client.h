@@ -135,6 +135,7 @@ class SimClient {
     void add_watches();
     void pump();
     void issue();
+    void set_next_issue(TimeUs time);
     void issue_one(bool last);
     void issue_read(Call call, std::uint64_t draw);
     void issue_large();
