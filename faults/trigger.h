@@ -9,6 +9,7 @@ namespace loyal::faults {
 struct Trigger {
     std::string_view event = "a message that it applies to";  // Worded to follow "waits for".
     bool as_primary = false;                                  // True if the replica must also be the primary.
+    bool needs_straggler = false;  // True if the event needs a correct replica that falls behind.
 };
 
 // Returns the default for an unknown behaviour.

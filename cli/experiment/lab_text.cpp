@@ -93,7 +93,15 @@ std::string verdict_text(const lab::Run& run) {
     }
     line("expected", verdict.expected);
     const lab::RunClassText& result = lab::words_for(lab::class_of(run));
-    line("result", fmt::format("{}: {}", result.name, result.meaning));
+    const auto line_if_any = [&line](const char* name, const std::string& value) {
+        if (!value.empty()) {
+            line(name, value);
+        }
+    };
+    lab::IdleTraitors traitors;
+    traitors.add(run.record.actions);
+    line("result", fmt::format("{}{}: {}", result.name, traitors.remark(), result.meaning));
+    line_if_any("traitors", lab::actions_text(run.record));
     line("agreement", held_text(verdict.agreement));
     line("linearizable", held_text(verdict.linearizable));
     line("durable", held_text(verdict.durable));
@@ -101,6 +109,9 @@ std::string verdict_text(const lab::Run& run) {
     line("live", verdict.live && run.scenario.workload.clients > 0 ? live_text(verdict) : held_text(verdict.live));
     line("view changes", std::to_string(verdict.view_changes));
     line("operations", phase_figures_text(run));
+    line_if_any("rate", verdict.rate_limit);
+    line_if_any("per commit", lab::per_commit_text(verdict));
+    line_if_any("CPU time", verdict.simulated ? lab::cpu_text(run.scenario.cluster.cpu) : "");
     for (const std::string& each : evidence_lines(verdict.evidence)) {
         line("evidence", each);
     }

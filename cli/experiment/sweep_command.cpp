@@ -89,6 +89,14 @@ std::string traitor_grid_text(const std::string& scenario, const lab::Sweep& swe
             text += result == lab::RunClass::safe ? "" : "  " + replay_command(scenario, sweep, *first) + "\n";
         }
     }
+    const auto has_idle_traitor = [](const lab::SweepRun& run) {
+        return std::ranges::any_of(run.actions, [](const auto& traitor) { return traitor.second == 0; });
+    };
+    if (const auto first = std::ranges::find_if(sweep.runs, has_idle_traitor); first != sweep.runs.end()) {
+        text +=
+            fmt::format("{} never acted: a traitor behaved correctly throughout, so the run did not test it\n  {}\n",
+                        std::ranges::count_if(sweep.runs, has_idle_traitor), replay_command(scenario, sweep, *first));
+    }
     return text;
 }
 
@@ -208,6 +216,10 @@ Answer<Exit> sweep_scenario(const Globals& globals, SweepArguments arguments) {
     if (const std::string thin = lab::thin_samples_text(sweep); !thin.empty() && !json && !as_grid) {
         TRY(finish_output());
         print_error("* Thin sample: " + thin + "\n");
+    }
+    for (const std::string& remark : json ? std::vector<std::string>() : lab::sweep_remarks(sweep)) {
+        TRY(finish_output());
+        print_error(remark + "\n");
     }
     if (sweep.unfinished) {
         print_error("The sweep was interrupted; the results cover only the completed runs.\n");

@@ -185,6 +185,7 @@ const BehaviourKind traitors::bad_state_transfer{
      "sends corrupt, missing or endlessly repeated data to replicas that are catching up",
      "misleads replicas that catch up"},
     make_bad_state_transfer,
-    check_transfer};
+    check_transfer,
+    {.event = "a replica that fetches blocks or state from it", .needs_straggler = true}};
 
 }  // namespace loyal::faults

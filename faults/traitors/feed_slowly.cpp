@@ -212,6 +212,6 @@ const BehaviourKind traitors::feed_slowly{
      "keeps stragglers behind"},
     make<FeedSlowly>,
     nullptr,
-    {"a replica that has fallen behind and fetches blocks"}};
+    {.event = "a replica that has fallen behind and fetches blocks", .needs_straggler = true}};
 
 }  // namespace loyal::faults

@@ -234,9 +234,53 @@ void count_costs(const Record& record, Verdict& verdict) {
             verdict.view_changes = std::max(verdict.view_changes, sample.view);
         }
     }
+    verdict.fault_phase = record.fault_phase;
     if (verdict.ops > 0 && record.costs.messages > 0) {
         verdict.messages_per_op = static_cast<double>(record.costs.messages) / static_cast<double>(verdict.ops);
     }
+}
+
+// Returns the share of the fault phase for which the average client had a request pending.
+double waiting_share(const Workload& load, const Record& record) {
+    const double from_s = record.during_from_s, to_s = record.during_to_s;
+    double waited_s = 0;
+    for (const Operation& operation : record.operations) {
+        const double call_s = seconds_of(record, operation.call_ns);
+        const double ret_s = operation.status == Operation::Status::unknown
+                                 ? call_s + static_cast<double>(load.timeout_ms) / 1000
+                                 : seconds_of(record, operation.ret_ns);
+        waited_s += std::max(0.0, std::min(ret_s, to_s) - std::max(call_s, from_s));
+    }
+    return std::min(1.0, waited_s / (load.clients * (to_s - from_s)));
+}
+
+std::string rate_limit_of(const Workload& load, const Record& record, const PhaseNumbers& during) {
+    constexpr double delivered_share = 0.9, busy_share = 0.9;
+    const double due = load.rate_per_s * (record.during_to_s - record.during_from_s);
+    const double missing = due - static_cast<double>(during.ok);
+    // One request per client may be in flight when the phase ends.
+    if (load.clients == 0 || record.unfinished || during.ops_per_s >= delivered_share * load.rate_per_s ||
+        missing <= load.clients) {
+        return "";
+    }
+    const PhaseCosts& costs = record.fault_phase;
+    const double cpu_share = costs.seconds > 0 ? static_cast<double>(costs.cpu_us) * 1e-6 / costs.seconds : 0;
+    const double waiting = waiting_share(load, record);
+    std::string cause;
+    if (const std::uint64_t failed = during.failed + during.unknown; failed > 0) {
+        cause = fmt::format("{} failed or timed out; ", failed);
+    }
+    cause += fmt::format("the clients, with one request in flight each, waited for responses {:.0f} % of the time",
+                         100 * waiting);
+    if (cpu_share >= busy_share) {
+        cause += fmt::format(", and the busiest replica used {:.0f} % of a core", 100 * cpu_share);
+    } else if (waiting >= busy_share) {
+        cause += "; raise workload.clients";
+    } else if (!record.simulated) {
+        cause += ", and otherwise for the lab's load generator; raise workload.clients";
+    }
+    return fmt::format("{:.0f} of the requested {:g} operations per second completed: {}", during.ops_per_s,
+                       load.rate_per_s, cause);
 }
 
 // ---- What was expected
@@ -391,6 +435,7 @@ Verdict judge(const Scenario& scenario, const Record& record) {
                       [](const Operation& each) { return each.status == Operation::Status::ok; }));
     verdict.trace_hash = record.trace_hash;
     count_costs(record, verdict);
+    verdict.rate_limit = rate_limit_of(scenario.workload, record, verdict.during);
     if (record.unfinished) {
         verdict.reasons = record.failures;
         return verdict;

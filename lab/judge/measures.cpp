@@ -1,5 +1,11 @@
 #include "lab/judge/measures.h"
 
+#include <algorithm>
+#include <vector>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include "base/assert.h"
 
 namespace loyal::lab {
@@ -21,8 +27,23 @@ std::optional<double> measure(const Verdict& verdict, std::string_view name) {
     if (name == "view_changes") {
         return static_cast<double>(verdict.view_changes);
     }
-    LOYAL_ASSERT(name == "messages_per_op", "the name must be one of measure_names");
-    return verdict.messages_per_op;
+    if (name == "messages_per_op") {
+        return verdict.messages_per_op;
+    }
+    const PhaseCosts& costs = verdict.fault_phase;
+    const auto per_commit = [&costs](std::uint64_t total, double unit) {
+        const double value = static_cast<double>(total) / unit;
+        return total > 0 && costs.commits > 0 ? std::optional(value / static_cast<double>(costs.commits))
+                                              : std::nullopt;
+    };
+    if (name == "messages_per_commit") {
+        return per_commit(total_of(costs.traffic).messages, 1);
+    }
+    if (name == "bytes_per_commit") {
+        return per_commit(total_of(costs.traffic).bytes, 1);
+    }
+    LOYAL_ASSERT(name == "cpu_ms_per_commit", "the name must be one of measure_names");
+    return per_commit(costs.cpu_us, 1'000);
 }
 
 std::array<std::optional<double>, 3> phase_rates(const Run& run) {
@@ -32,6 +53,57 @@ std::array<std::optional<double>, 3> phase_rates(const Run& run) {
     };
     return {rate(run.verdict.before, 0), rate(run.verdict.during, record.during_from_s),
             rate(run.verdict.after, record.during_to_s)};
+}
+
+PerCommitByKind per_commit_by_kind(const Verdict& verdict) {
+    PerCommitByKind kinds;
+    if (const auto commits = static_cast<double>(verdict.fault_phase.commits); commits > 0) {
+        for (const auto& [kind, traffic] : verdict.fault_phase.traffic) {
+            kinds[kind] = {static_cast<double>(traffic.messages) / commits,
+                           static_cast<double>(traffic.bytes) / commits};
+        }
+    }
+    return kinds;
+}
+
+std::string per_commit_text(const Verdict& verdict) {
+    constexpr std::size_t kinds_shown_max = 4;
+    std::multimap<double, std::string, std::greater<>> by_count;
+    for (const auto& [kind, each] : per_commit_by_kind(verdict)) {
+        by_count.emplace(each.messages, fmt::format("{:.1f} {}", each.messages, kind));
+    }
+    if (by_count.empty()) {
+        return "";
+    }
+    std::vector<std::string> kinds;
+    for (const auto& [count, text] : by_count) {
+        if (kinds.size() <= kinds_shown_max) {
+            kinds.push_back(kinds.size() < kinds_shown_max ? text : "...");
+        }
+    }
+    const std::optional<double> cpu_ms = measure(verdict, "cpu_ms_per_commit");
+    return fmt::format("{:.1f} messages ({}), {:.0f} bytes{}", measure(verdict, "messages_per_commit").value_or(0),
+                       fmt::join(kinds, ", "), measure(verdict, "bytes_per_commit").value_or(0),
+                       cpu_ms ? fmt::format(", {:.2f} ms of the busiest replica's CPU", *cpu_ms) : "");
+}
+
+std::string actions_text(const Record& record) {
+    std::vector<std::string> parts;
+    for (const auto& [replica, count] : record.actions) {
+        parts.push_back(fmt::format("replica {} {}", replica,
+                                    count == 0   ? "never acted"
+                                    : count == 1 ? "acted once"
+                                                 : fmt::format("acted {} times", count)));
+    }
+    return fmt::format("{}", fmt::join(parts, "; "));
+}
+
+std::string cpu_text(const sim::CpuCosts& cpu) {
+    return cpu.is_free()
+               ? "not charged"
+               : fmt::format(
+                     "charged: {} us to sign, {} us to verify, {} us per message, {} ns per byte, {} us per block",
+                     cpu.sign_us, cpu.verify_us, cpu.message_us, cpu.byte_ns, cpu.block_us);
 }
 
 }  // namespace loyal::lab

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "base/traffic.h"
 #include "sim/cue.h"
 
 namespace loyal::lab {
@@ -122,6 +123,14 @@ struct Costs {
     std::uint64_t messages = 0, bytes = 0, signatures = 0, verifications = 0, syncs = 0;
 };
 
+// What all replicas, correct or not, did between the first and the last sample of the fault phase.
+struct PhaseCosts {
+    double seconds = 0;
+    std::uint64_t commits = 0;  // Number of blocks.
+    TrafficByKind traffic;      // The messages between replicas, and the requests and responses of clients.
+    std::uint64_t cpu_us = 0;   // The CPU time of the busiest replica.
+};
+
 struct Record {
     std::string scenario;
     std::uint64_t seed = 0;
@@ -155,6 +164,10 @@ struct Record {
     std::map<std::string, std::uint64_t> versions;
     std::vector<EvidenceFound> evidence;
     Costs costs;
+    PhaseCosts fault_phase;
+    // The number of actions of each replica that had a Byzantine behavior or a twin, over the whole run. A real replica
+    // that never reported its number is omitted.
+    std::map<std::uint16_t, std::uint64_t> actions;
     std::vector<std::string> failures;  // Problems with the run itself, such as a process that failed to start.
     // True if the run was interrupted or is still in progress. The checks then do not fail the run just because an
     // expected event has not happened yet.

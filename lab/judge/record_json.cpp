@@ -253,6 +253,25 @@ Costs costs_of(const Json& json) {
             json.at("syncs").get<std::uint64_t>()};
 }
 
+Json json_of(const PhaseCosts& costs) {
+    Json traffic = Json::object();
+    for (const auto& [kind, each] : costs.traffic) {
+        traffic[kind] = {{"messages", each.messages}, {"bytes", each.bytes}};
+    }
+    return {{"seconds", costs.seconds}, {"commits", costs.commits}, {"traffic", traffic}, {"cpu_us", costs.cpu_us}};
+}
+
+PhaseCosts phase_costs_of(const Json& json) {
+    PhaseCosts costs;
+    costs.seconds = json.at("seconds").get<double>();
+    costs.commits = json.at("commits").get<std::uint64_t>();
+    for (const auto& [kind, each] : json.at("traffic").items()) {
+        costs.traffic[kind] = {each.at("messages").get<std::uint64_t>(), each.at("bytes").get<std::uint64_t>()};
+    }
+    costs.cpu_us = json.at("cpu_us").get<std::uint64_t>();
+    return costs;
+}
+
 Json digests_json(const Record& record) {
     Json digests = Json::object();
     for (const auto& [height, said] : record.digests) {
@@ -314,6 +333,10 @@ Record read(const Json& json) {
     record.facts = list_of(json.value("facts", Json::array()), fact_of);
     record.unfinished = json.value("unfinished", false);
     record.trace_hash = json.value("trace_hash", "");
+    if (json.contains("fault_phase")) {  // Releases up to 0.5 wrote neither of these.
+        record.fault_phase = phase_costs_of(json.at("fault_phase"));
+        record.actions = json.at("actions").get<decltype(record.actions)>();
+    }
     return record;
 }
 
@@ -340,6 +363,8 @@ std::string record_to_json(const Record& record) {
                        {"read_back", read_back_json(record)},
                        {"evidence", list_json(record.evidence, json_of)},
                        {"costs", json_of(record.costs)},
+                       {"fault_phase", json_of(record.fault_phase)},
+                       {"actions", record.actions},
                        {"failures", list_json(record.failures, bytes_json)},
                        {"load_until", record.load_until_s},
                        {"messages_left_out", record.messages_left_out},

@@ -3,6 +3,8 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
+#include <string>
 #include <string_view>
 
 #include "lab/judge/verdict.h"
@@ -39,5 +41,22 @@ inline constexpr std::array<RunClassText, 5> run_classes{
     }
     return verdict.agreement == true && verdict.linearizable == true ? RunClass::safe : RunClass::unknown;
 }
+
+// Counts the traitors of one or more runs that never acted. A result says nothing about such a traitor's behavior.
+struct IdleTraitors {
+    std::size_t idle = 0, all = 0;
+
+    void add(const std::map<std::uint16_t, std::uint64_t>& actions) {
+        for (const auto& [replica, count] : actions) {
+            idle += count == 0 ? 1 : 0;
+            ++all;
+        }
+    }
+    // Returns the words that follow the name of a result, such as ", never acted" or ", 1/2 never acted".
+    [[nodiscard]] std::string remark() const {
+        const std::string share = idle == all ? "" : std::to_string(idle) + "/" + std::to_string(all) + " ";
+        return idle == 0 ? "" : ", " + share + "never acted";
+    }
+};
 
 }  // namespace loyal::lab

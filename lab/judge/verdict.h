@@ -66,6 +66,9 @@ struct Verdict {
     // Number of view changes in the run, measured as the highest view that a correct replica was seen in.
     std::uint64_t view_changes = 0;
     std::optional<double> messages_per_op;
+    PhaseCosts fault_phase;
+    // Says what kept the throughput of the fault phase below the scenario's rate. Empty if the rate was delivered.
+    std::string rate_limit;
     std::string trace_hash;
 };
 // Returns a one-line summary that says whether the run was as expected and which properties were violated.

@@ -5,6 +5,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "lab/judge/measures.h"
 #include "lab/judge/run_class.h"
 
 namespace loyal::lab {
@@ -57,6 +58,42 @@ Json violations_json(const std::vector<Violation>& all) {
     return list;
 }
 
+Json per_commit_json(const Verdict& verdict) {
+    const auto of = [&verdict](const char* name) {
+        const std::optional<double> value = measure(verdict, name);
+        return value ? Json(rounded(*value)) : Json();
+    };
+    Json kinds = Json::object();
+    for (const auto& [kind, each] : per_commit_by_kind(verdict)) {
+        kinds[kind] = {{"messages", rounded(each.messages)}, {"bytes", rounded(each.bytes)}};
+    }
+    return {{"commits", verdict.fault_phase.commits},
+            {"messages", of("messages_per_commit")},
+            {"bytes", of("bytes_per_commit")},
+            {"cpu_ms", of("cpu_ms_per_commit")},
+            {"by_kind", std::move(kinds)}};
+}
+
+Json actions_json(const Record& record) {
+    Json actions = Json::object();
+    for (const auto& [replica, count] : record.actions) {
+        actions[std::to_string(replica)] = count;
+    }
+    return actions;
+}
+
+Json cpu_costs_json(const Run& run) {
+    const sim::CpuCosts& cpu = run.scenario.cluster.cpu;
+    if (!run.verdict.simulated || cpu.is_free()) {
+        return nullptr;
+    }
+    return {{"sign_us", cpu.sign_us},
+            {"verify_us", cpu.verify_us},
+            {"message_us", cpu.message_us},
+            {"byte_ns", cpu.byte_ns},
+            {"block_us", cpu.block_us}};
+}
+
 Json json_of(const Run& run) {
     const Verdict& verdict = run.verdict;
     return Json{{"scenario", verdict.scenario},
@@ -95,7 +132,11 @@ Json json_of(const Run& run) {
                 {"phases",
                  {{"before", phase_json(verdict.before)},
                   {"during", phase_json(verdict.during)},
-                  {"after", phase_json(verdict.after)}}}};
+                  {"after", phase_json(verdict.after)}}},
+                {"actions", actions_json(run.record)},
+                {"per_commit", per_commit_json(verdict)},
+                {"rate_limit", verdict.rate_limit.empty() ? Json() : Json(verdict.rate_limit)},
+                {"cpu_costs", cpu_costs_json(run)}};
 }
 
 const char* name_of(Operation::Status status) {

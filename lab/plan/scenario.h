@@ -21,6 +21,7 @@
 #include "lab/plan/exercise.h"
 #include "lab/plan/lesson.h"
 #include "sim/cue.h"
+#include "sim/devices/cpu_costs.h"
 #include "sim/rules/protocol_change.h"
 
 namespace loyal::lab {
@@ -42,6 +43,7 @@ struct ClusterShape {
     Timing timing = Timing::partial;
     // Simulator only: the network delay of every message, in ms. If 0, delays are typical of machines in one rack.
     std::uint64_t delay_ms = 0;
+    sim::CpuCosts cpu;  // Simulator only.
     // The distances and the bandwidth between the replicas. They last for the whole run, and faults come on top.
     std::optional<faults::Geography> geography;
     std::uint16_t client_site = 0;          // With a geography: the replica at whose site all clients run.
@@ -88,6 +90,9 @@ struct Workload {
     // Time that a client waits between a response and its next request, in ms. It applies only if no fixed request rate
     // is set.
     std::uint64_t pause_ms = 10;
+    // True if the scenario sets the pause. Otherwise a simulated client waits for its next tick after the pause, which
+    // keeps the traces of such scenarios stable and their runs short.
+    bool has_pause = false;
     std::uint64_t timeout_ms = 3000;  // Timeout of one operation.
     CasBy cas_by = CasBy::operation;
     std::uint64_t lock_ttl_ms = 1000;  // TTL, in ms, of the leases under which workload clients hold distributed locks.
@@ -160,8 +165,10 @@ enum class Property : std::uint8_t { agreement, linearizable, durable, once, liv
 
 // The names of a run's performance metrics. A scenario can set bounds on them, and a parameter sweep plots them (see
 // judge/measures.h).
-inline constexpr std::array<std::string_view, 7> measure_names{
-    "ops_per_s", "p50_ms", "p99_ms", "longest_gap_s", "recovery_s", "view_changes", "messages_per_op"};
+inline constexpr std::array<std::string_view, 10> measure_names{
+    "ops_per_s",        "p50_ms",           "p99_ms",          "longest_gap_s",
+    "recovery_s",       "view_changes",     "messages_per_op", "messages_per_commit",
+    "bytes_per_commit", "cpu_ms_per_commit"};
 struct Bound {
     std::string measure;
     std::optional<double> min, max;

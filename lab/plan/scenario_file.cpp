@@ -30,6 +30,9 @@ constexpr std::size_t file_bytes_max = 256 * 1024;
 constexpr std::size_t steps_max = 200, variants_max = 8, people_max = 4, name_bytes_max = 10;
 constexpr std::uint16_t replicas_max = 31;  // of one machine
 constexpr std::uint64_t timer_ms_max = 600'000;
+constexpr std::uint64_t cpu_cost_max = 100'000;
+// docs/experiments/measurements.md says how these were measured.
+constexpr sim::CpuCosts measured_cpu{.sign_us = 43, .verify_us = 112, .message_us = 65, .byte_ns = 14, .block_us = 360};
 
 // One table, or the base table with a variant's changes laid over it.
 class ScenarioParser {
@@ -134,9 +137,11 @@ class ScenarioParser {
     }
 
     void read_cluster(const toml::table& table, ClusterShape& cluster) {
-        TomlFields fields(table, "[cluster]", error_,
-                          {"replicas", "fault_model", "crash_mode", "store", "timing", "checkpoint_interval", "delay",
-                           "twins", "geography", "mbit", "client_site", "without", "quorum", "fast_commits"});
+        TomlFields fields(
+            table, "[cluster]", error_,
+            {"replicas",  "fault_model", "crash_mode",  "store",   "timing", "checkpoint_interval", "delay", "twins",
+             "geography", "mbit",        "client_site", "without", "quorum", "fast_commits",        "cpu",   "sign_us",
+             "verify_us", "message_us",  "byte_ns",     "block_us"});
         cluster.replicas = static_cast<std::uint16_t>(fields.number("replicas", 1, replicas_max, cluster.replicas));
         config::read_fault_model(fields, cluster, "byzantine");
         if (fields.has("crash_mode") && cluster.fault_model != consensus::FaultModel::crash) {
@@ -149,6 +154,7 @@ class ScenarioParser {
         cluster.timing = static_cast<Timing>(fields.choice("timing", {"synchronous", "partial", "asynchronous"}, 1));
         cluster.delay_ms = fields.duration_ms("delay", 0, 10'000, 0);
         read_geography(fields, cluster);
+        read_cpu(fields, cluster);
         read_protocol(fields, cluster);
         if (fields.has("twins")) {
             const auto twins = faults::parse_who(fields.ids("twins"), cluster.replicas);
@@ -190,6 +196,19 @@ class ScenarioParser {
         }
         if (fields.has("fast_commits")) {
             cluster.fast_commits = fields.flag("fast_commits", true);
+        }
+    }
+
+    static void read_cpu(TomlFields& fields, ClusterShape& cluster) {
+        sim::CpuCosts& cpu = cluster.cpu;
+        cpu = fields.choice("cpu", {"free", "measured"}, 0) == 0 ? sim::CpuCosts() : measured_cpu;
+        cpu.sign_us = fields.number("sign_us", 0, cpu_cost_max, cpu.sign_us);
+        cpu.verify_us = fields.number("verify_us", 0, cpu_cost_max, cpu.verify_us);
+        cpu.message_us = fields.number("message_us", 0, cpu_cost_max, cpu.message_us);
+        cpu.byte_ns = fields.number("byte_ns", 0, cpu_cost_max, cpu.byte_ns);
+        cpu.block_us = fields.number("block_us", 0, cpu_cost_max, cpu.block_us);
+        if (!cpu.is_free() && cluster.store != Store::loyal) {
+            fields.refuse("store", "the last-write-wins store cannot charge CPU time; remove store or the CPU costs");
         }
     }
 
@@ -280,6 +299,7 @@ class ScenarioParser {
         }
         workload.rate_per_s = fields.real("rate", 0, 100'000, workload.rate_per_s);
         workload.pause_ms = fields.duration_ms("pause", 0, 60'000, workload.pause_ms);
+        workload.has_pause = fields.has("pause");
         workload.timeout_ms = fields.duration_ms("timeout", 100, 120'000, workload.timeout_ms);
         workload.cas_by = static_cast<CasBy>(fields.choice("cas_by", {"operation", "lock", "fenced-lock"}, 0));
         workload.lock_ttl_ms = fields.duration_ms("lock_ttl", limits::lease_ttl_ms_min, 60'000, workload.lock_ttl_ms);

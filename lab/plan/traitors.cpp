@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "faults/fault.h"
+#include "faults/trigger.h"
 
 namespace loyal::lab {
 
@@ -15,6 +16,8 @@ namespace {
 
 // When a traitor that acts only at a restart is killed and restarted, as shares of the fault phase.
 constexpr double traitor_kill_share = 0.05, traitor_restart_share = 0.1;
+// When the last replica is killed and restarted, for traitors that need a replica that has fallen behind.
+constexpr double straggler_kill_share = 0.02, straggler_restart_share = 0.1;
 
 Result<std::size_t> traitor_count(std::string_view text, const ClusterShape& cluster) {
     const bool relative = text == "f" || text.starts_with("f+") || text.starts_with("f-");
@@ -89,6 +92,7 @@ Result<std::vector<AddedStep>> traitor_steps(const Scenario& scenario, std::stri
     }
     const Times& times = scenario.times;
     const std::vector<faults::BehaviourInfo>& known = faults::behaviours();
+    const bool may_restart = scenario.cluster.crash_mode != config::CrashMode::stop;
     std::vector<AddedStep> steps;
     for (std::size_t id = 0; id < traitors; ++id) {
         const std::string who = std::to_string(id);
@@ -101,10 +105,18 @@ Result<std::vector<AddedStep>> traitor_steps(const Scenario& scenario, std::stri
             restarts = restarts || (info != known.end() && info->special == faults::Special::acts_at_restart);
         }
         steps.push_back({times.before, "fault", line});
-        if (restarts && scenario.cluster.crash_mode != config::CrashMode::stop) {
+        if (restarts && may_restart) {
             steps.push_back({times.before + traitor_kill_share * times.during, "kill", who});
             steps.push_back({times.before + traitor_restart_share * times.during, "restart", who});
         }
+    }
+    const auto needs_straggler = [](std::string_view word) {
+        return faults::trigger_of(word.substr(0, word.find('='))).needs_straggler;
+    };
+    if (traitors > 0 && may_restart && std::ranges::any_of(faults::words_of_line(behavior), needs_straggler)) {
+        const std::string last = std::to_string(scenario.cluster.replicas - 1);
+        steps.push_back({times.before + straggler_kill_share * times.during, "kill", last});
+        steps.push_back({times.before + straggler_restart_share * times.during, "restart", last});
     }
     return steps;
 }

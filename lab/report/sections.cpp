@@ -311,6 +311,10 @@ std::string findings_html(const Run& run, std::size_t number) {
                             finding.meaning);
     }
     text += "</ul>\n";
+    for (const auto& [label, note] :
+         {std::pair("Traitors", actions_text(run.record)), std::pair("Rate", verdict.rate_limit)}) {
+        text += note.empty() ? "" : fmt::format("<p><b>{}:</b> {}.</p>\n", label, html(note, 2'000));
+    }
     const std::vector<const Violation*> shown = violations_shown(verdict);
     const Violation* first = first_breach(verdict);
     std::string others;
@@ -337,7 +341,8 @@ std::string workload_text(const Scenario& scenario) {
         counted(load.clients, "client"), counted(load.keys, "key"), load.read_percent, load.cas_percent,
         load.delete_percent, load.value_bytes,
         load.rate_per_s > 0 ? fmt::format("offered load of {} operations per second", number_text(load.rate_per_s))
-                            : fmt::format("{} ms between a response and the next request", load.pause_ms),
+                            : fmt::format("{}{} ms between a response and the next request",
+                                          load.has_pause ? "" : "at least ", load.pause_ms),
         load.timeout_ms);
 }
 
@@ -355,6 +360,9 @@ std::string environment_html(const Run& run) {
     text += record.trace_hash.empty() ? "" : row("Trace hash", record.trace_hash);
     text += row("Workload", workload_text(run.scenario));
     text += row("Total cost of correct replicas", costs_text(record.costs, run.verdict.ops));
+    const std::string per_commit = per_commit_text(run.verdict);
+    text += per_commit.empty() ? "" : row("Cost per commit in the fault phase", per_commit);
+    text += record.simulated ? row("CPU time", cpu_text(run.scenario.cluster.cpu)) : "";
     return text + "</tbody></table>\n";
 }
 

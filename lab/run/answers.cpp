@@ -85,6 +85,21 @@ std::map<std::uint64_t, std::string> digests_in(const Json& json, const char* ke
 }
 
 }  // namespace
+std::optional<ReplicaCounters> counters_of_status(const std::string& json) {
+    const Json said = parse_untrusted_json(json);
+    const Json& experiment = json_field(said, "experiment");
+    const Json& traffic = json_field(experiment, "traffic");
+    if (!traffic.is_object()) {
+        return std::nullopt;
+    }
+    ReplicaCounters counters{
+        number_in(said, "executed"), {}, number_in(experiment, "cpu_us"), json_unsigned(experiment, "actions")};
+    for (const auto& [kind, each] : traffic.items()) {
+        counters.traffic[kind] = {number_in(each, "messages"), number_in(each, "bytes")};
+    }
+    return counters;
+}
+
 Sample sample_of_status(std::uint16_t replica, double at_s, const std::string& json) {
     Sample sample;
     sample.at_s = at_s;

@@ -11,11 +11,14 @@
 #include "consensus/evidence.h"
 #include "consensus/verifier.h"
 #include "lab/judge/record.h"
+#include "lab/run/cost_meter.h"
 
 namespace loyal::lab {
 
 // Parses one replica's status, in the format of a `replicas[]` element of `status -w json`.
 [[nodiscard]] Sample sample_of_status(std::uint16_t replica, double at_s, const std::string& json);
+// Parses the counters in one replica's status. Returns nullopt if it has none.
+[[nodiscard]] std::optional<ReplicaCounters> counters_of_status(const std::string& json);
 // One piece of evidence from a replica's response to the `evidence` command. It has not been verified yet.
 struct HeldProof {
     consensus::Evidence evidence;

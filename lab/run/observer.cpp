@@ -56,6 +56,7 @@ struct Observer::Shared {
     std::map<std::uint16_t, Costs> costs;                                   // since the replica's start
     std::map<std::uint64_t, std::map<std::uint16_t, std::string>> digests;  // by height and replica
     std::map<std::uint64_t, std::map<std::uint16_t, std::string>> recent;   // the newest heights of all
+    CostMeter meter;
     std::uint64_t highest_view = 0;
     std::vector<Event> events;
     std::map<std::pair<std::uint16_t, std::string>, EvidenceFound> evidence;  // by holder and id
@@ -124,6 +125,9 @@ struct Observer::Shared {
             latest[id] = sample;
             if (const Result<Costs> said = costs_of_status(status.json)) {
                 costs[id] = *said;
+            }
+            if (const auto counters = counters_of_status(status.json)) {
+                meter.read(at_s, id, *counters);
             }
             take_digests(sample);
             if (sample.view > highest_view && sample.view < std::numeric_limits<std::uint32_t>::max()) {
@@ -321,6 +325,8 @@ void Observer::add_to(Record& record) const {
             record.costs.syncs += costs.syncs;
         }
     }
+    record.fault_phase = shared_->meter.between(record.during_from_s, record.during_to_s);
+    record.actions = shared_->meter.actions();
     for (const auto& [key, found] : shared_->evidence) {
         record.evidence.push_back(found);
     }

@@ -82,6 +82,7 @@ class Translation {
         s.traitors = from_.traitors();
         s.twins = cluster.twins;
         s.geography = cluster.geography;
+        s.cpu = cluster.cpu;
         s.workload.first_site = cluster.client_site;
         s.workload.share_site = true;
         if (cluster.delay_ms != 0) {
@@ -114,11 +115,12 @@ class Translation {
         w.timeout_ms = load.timeout_ms;
         w.retry_ms = 2 * from_.cluster.timers.order_latency_ms;
         if (load.rate_per_s > 0) {
-            w.think_us = us_of(static_cast<double>(load.clients) / load.rate_per_s);
+            w.interval_us = us_of(std::min(load.clients / load.rate_per_s, load.clients * from_.times.total()));
         } else {
             w.think_us = sim::ms;
             w.pause_us = load.pause_ms * sim::ms;
         }
+        w.is_punctual = load.rate_per_s > 0 || load.has_pause;
         // As they sign in to real processes (runner.cpp).
         const std::vector<std::string> names = client_names_of(load);
         for (std::size_t i = 0; i < names.size(); ++i) {

@@ -13,6 +13,7 @@
 #include "crypto/identity.h"
 #include "lab/judge/evidence_words.h"
 #include "lab/judge/moments.h"
+#include "lab/run/cost_meter.h"
 #include "lab/run/sim_plan.h"
 #include "lab/run/step_facts.h"
 #include "sim/export/message_log.h"
@@ -82,6 +83,7 @@ class Recorder final : public sim::Observer {
     }
 
     void sampled(TimeUs now, const sim::ReplicaSample& seen) override {
+        meter_.read(seconds(now), seen.replica.value, {seen.executed.value, seen.traffic, seen.cpu_us});
         Sample sample;
         sample.at_s = seconds(now);
         sample.replica = seen.replica.value;
@@ -280,6 +282,8 @@ class Recorder final : public sim::Observer {
     void ended(TimeUs now, const sim::CostsSeen& costs) override {
         record_.end_s = seconds(now);
         record_.costs = {costs.messages, costs.bytes, costs.signatures, costs.verifications, costs.syncs};
+        record_.fault_phase = meter_.between(record_.during_from_s, record_.during_to_s);
+        record_.actions = costs.actions;
         if (violations_ > violations_max) {
             note(record_.end_s, Event::Kind::note, {},
                  fmt::format("{} more violations found by the simulator's checkers", violations_ - violations_max));
@@ -326,6 +330,7 @@ class Recorder final : public sim::Observer {
     Record record_ = record_for(scenario_, plan_.scenario.seed);
     sim::MessageLog log_{options_.messages_file, options_.shiviz_file};
     bool records_message_ = false;  // True if the message that is being sent goes into the record.
+    CostMeter meter_;
     double last_step_s_ = 0;
     TimeUs next_progress_us_ = 0;
     double ops_per_s_ = 0;

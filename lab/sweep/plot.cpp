@@ -57,13 +57,24 @@ constexpr std::array<Pen, 8> pens{{{"#0072b2", "none", "m-4 0a4 4 0 1 0 8 0a4 4 
                                    {"#777777", "7 2 2 2 2 2", "m-5-2h10v4h-10z"}}};
 
 const char* caption_of(std::string_view measure) {
-    return measure == "ops_per_s"         ? "Throughput (operations/s)"
-           : measure == "p50_ms"          ? "Median latency (ms)"
-           : measure == "p99_ms"          ? "99th percentile latency (ms)"
-           : measure == "longest_gap_s"   ? "Longest time without a response (s)"
-           : measure == "view_changes"    ? "View changes per run"
-           : measure == "messages_per_op" ? "Messages per operation"
-                                          : nullptr;
+    return measure == "ops_per_s"             ? "Throughput (operations/s)"
+           : measure == "p50_ms"              ? "Median latency (ms)"
+           : measure == "p99_ms"              ? "99th percentile latency (ms)"
+           : measure == "longest_gap_s"       ? "Longest time without a response (s)"
+           : measure == "view_changes"        ? "View changes per run"
+           : measure == "messages_per_op"     ? "Messages per operation"
+           : measure == "messages_per_commit" ? "Messages per commit"
+           : measure == "bytes_per_commit"    ? "Bytes per commit"
+           : measure == "cpu_ms_per_commit"   ? "CPU time per commit, busiest replica (ms)"
+                                              : nullptr;
+}
+
+// Returns the caption of a measure's chart, or null if the sweep has no such chart.
+const char* chart_caption(const Sweep& sweep, std::size_t measure) {
+    const bool is_absent =
+        measure_names.at(measure) == "cpu_ms_per_commit" &&
+        std::ranges::none_of(sweep.runs, [measure](const SweepRun& run) { return run.values.at(measure).has_value(); });
+    return is_absent ? nullptr : caption_of(measure_names.at(measure));
 }
 
 // Names a swept setting for readers: "step.2.drop" becomes "Drop probability in step 2".
@@ -85,6 +96,11 @@ std::string setting_label(const std::string& path) {
         {"step.slow-primary", "Proposal delay (share of the timeout)"},
         {"cluster.mbit", "Bandwidth per site (Mbit/s)"},
         {"workload.rate", "Offered load (operations/s)"},
+        {"cluster.sign_us", "CPU time to sign (µs)"},
+        {"cluster.verify_us", "CPU time to verify (µs)"},
+        {"cluster.message_us", "CPU time per message (µs)"},
+        {"cluster.byte_ns", "CPU time per byte (ns)"},
+        {"cluster.block_us", "CPU time per block (µs)"},
         {"workload.reads", "Reads (%)"},
         {"workload.cas", "Compare-and-set (%)"},
         {"workload.deletes", "Deletes (%)"},
@@ -258,7 +274,7 @@ std::vector<std::string> traitor_notes(const Sweep& sweep) {
         "The traitors are the first primaries. To the right of a dashed line, there are more Byzantine replicas than "
         "the cluster tolerates, and \"safe\" means only that this behavior broke no guarantee in these runs. All "
         "behaviors "
-        "share the runs without traitors.",
+        "share the runs without traitors. A replica is restarted once for the behaviors that need it.",
         fmt::format(
             "{} Bars show the responses that clients accepted in the fault phase, right or wrong, under the workload "
             "below; they do not show the cluster's capacity. * marks a percentile of fewer than {} operations.",
@@ -290,6 +306,7 @@ std::vector<std::string> plot_notes(const Sweep& sweep, const PlotSource& source
     if (sweep.unfinished) {
         notes.emplace_back("The sweep was interrupted, so the results cover only the completed runs.");
     }
+    std::ranges::copy(sweep_remarks(sweep), std::back_inserter(notes));
     const SweepSeries& first = sweep.series.front();
     const std::string where = sweep.path.starts_with("workload.") ? " at the first point" : "";
     if (std::ranges::all_of(sweep.series,
@@ -334,7 +351,7 @@ std::string charts_html(const Sweep& sweep) {
     }
     text += "</ul>\n<main>\n";
     for (std::size_t i = 0; i < measure_names.size(); ++i) {
-        if (const char* caption = caption_of(measure_names.at(i))) {
+        if (const char* caption = chart_caption(sweep, i)) {
             text += fmt::format(
                 "<figure><figcaption>{0}</figcaption><svg viewBox=\"0 0 {1} {2}\" role=\"img\" aria-label=\"{0}\">{3}"
                 "</svg></figure>\n",
@@ -356,7 +373,7 @@ std::string charts_svg(const Sweep& sweep, double& y) {
     y += legend_height / 2;
     std::size_t charts = 0;
     for (std::size_t i = 0; i < measure_names.size(); ++i) {
-        if (const char* caption = caption_of(measure_names.at(i))) {
+        if (const char* caption = chart_caption(sweep, i)) {
             const std::size_t column = charts++ % figure_columns;
             y += column == 0 ? caption_height + chart_height : 0;
             body += fmt::format("<g class=\"chart\" transform=\"translate({} {})\">{}{}</g>\n",

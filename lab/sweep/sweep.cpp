@@ -132,6 +132,9 @@ std::optional<SweepRun> measured(const std::vector<Scenario>& cases, std::size_t
     result.detail = verdict.violations.empty() ? "" : verdict.violations.front().text;
     result.trace_hash = verdict.trace_hash;
     result.operations = verdict.during.ok;
+    result.actions = run->record.actions;
+    result.by_kind = per_commit_by_kind(verdict);
+    result.rate_limit = verdict.rate_limit;
     std::ranges::transform(measure_names, result.values.begin(),
                            [&verdict](std::string_view name) { return measure(verdict, name); });
     return result;
@@ -166,10 +169,29 @@ std::vector<std::optional<SweepRun>> measure_all(const std::vector<Scenario>& ca
     return all;
 }
 
+// A kind that a run lacks counts as 0 in that run.
+PerCommitByKind medians_by_kind(const std::vector<const PerCommitByKind*>& runs) {
+    PerCommitByKind medians;
+    for (const PerCommitByKind* run : runs) {
+        medians.insert(run->begin(), run->end());
+    }
+    for (auto& [kind, median] : medians) {
+        for (double PerCommit::*field : {&PerCommit::messages, &PerCommit::bytes}) {
+            std::vector<double> values;
+            for (const PerCommitByKind* run : runs) {
+                values.push_back(run->contains(kind) ? run->at(kind).*field : 0);
+            }
+            median.*field = spread_of(std::move(values))->median;
+        }
+    }
+    return medians;
+}
+
 void summarise(const std::vector<std::optional<SweepRun>>& all, std::size_t index, std::size_t cases,
                SweepPoint& point) {
     std::array<std::vector<double>, measure_names.size()> values;
-    std::vector<double> operations;
+    std::vector<double> operations, actions;
+    std::vector<const PerCommitByKind*> kinds;
     for (std::size_t i = index; i < all.size(); i += cases) {
         const std::optional<SweepRun>& run = all[i];
         if (!run) {
@@ -180,6 +202,14 @@ void summarise(const std::vector<std::optional<SweepRun>>& all, std::size_t inde
         if (!run->failed) {
             operations.push_back(static_cast<double>(run->operations));
         }
+        if (const auto total = total_actions(*run)) {
+            actions.push_back(static_cast<double>(*total));
+        }
+        point.traitors.add(run->actions);
+        if (!run->by_kind.empty()) {
+            kinds.push_back(&run->by_kind);
+        }
+        point.rate_limit = point.rate_limit.empty() ? run->rate_limit : point.rate_limit;
         if (run->result >= RunClass::wrong && point.unsafe++ == 0) {
             point.first_unsafe_seed = run->seed;
         }
@@ -191,6 +221,8 @@ void summarise(const std::vector<std::optional<SweepRun>>& all, std::size_t inde
     }
     std::ranges::transform(values, point.measures.begin(), spread_of);
     point.operations = spread_of(std::move(operations));
+    point.actions = spread_of(std::move(actions));
+    point.by_kind = medians_by_kind(kinds);
 }
 
 // Describes the cluster of a series. A property that varies along the x-axis is given as a range.
@@ -249,7 +281,8 @@ SweepCase case_of(const Scenario& scenario, const std::string& variant, const Ed
             given != edit.settings.end() ? given->value : fmt::format("{}", fmt::join(behaviors, " ")),
             cluster.replicas,
             cluster.quorum().f,
-            count != edit.settings.end() ? std::stoul(count->value) : scenario.traitors().size()};
+            count != edit.settings.end() ? std::stoul(count->value) : scenario.traitors().size(),
+            cluster.cpu};
 }
 
 // Builds and checks the scenario of every point, and then runs them.
@@ -393,6 +426,14 @@ class SweepPlan {
 };
 
 }  // namespace
+
+std::optional<std::uint64_t> total_actions(const SweepRun& run) {
+    std::optional<std::uint64_t> total;
+    for (const auto& [replica, count] : run.actions) {
+        total = total.value_or(0) + count;
+    }
+    return total;
+}
 
 bool varies_traitors(const Sweep& sweep) {
     return sweep.path == traitor_count_path;

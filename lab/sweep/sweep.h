@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "lab/judge/measures.h"
 #include "lab/judge/run_class.h"
 #include "lab/plan/edit.h"
 #include "lab/plan/scenario.h"
@@ -46,10 +47,15 @@ struct SweepPoint {
     // Successful operations per run in the fault phase, which are the samples of the latency percentiles.
     std::optional<Spread> operations;
     std::array<std::size_t, run_classes.size()> results{};  // Number of runs in each RunClass.
-    bool beyond_model = false;  // True if the sweep added more traitors than the cluster tolerates.
+    bool beyond_model = false;           // True if the sweep added more traitors than the cluster tolerates.
+    std::optional<Spread> actions = {};  // Of all traitors together. Absent if no run had one.
+    IdleTraitors traitors = {};
+    PerCommitByKind by_kind = {};  // The medians.
+    std::string rate_limit = {};   // Verdict::rate_limit of the first run that has one.
 };
 [[nodiscard]] RunClass worst_result(const SweepPoint& point);
-// Returns the name of the worst result, and its share if the runs differ, such as "forked 2/5".
+// Returns the name of the worst result, and its share if the runs differ, such as "forked 2/5". It adds
+// "never acted" if a traitor did not act.
 [[nodiscard]] std::string result_text(const SweepPoint& point);
 // The numbers of samples below which a latency percentile is marked as unreliable.
 inline constexpr int p50_samples_min = 20, p99_samples_min = 100;
@@ -73,6 +79,7 @@ struct SweepCase {
     std::vector<Setting> settings;
     std::string fault_model, behavior;
     std::size_t replicas = 0, f = 0, traitors = 0;
+    sim::CpuCosts cpu = {};
 };
 struct SweepRun {
     std::size_t case_index = 0;
@@ -81,7 +88,12 @@ struct SweepRun {
     bool failed = false;  // True if the experiment itself did not work.
     std::array<std::optional<double>, measure_names.size()> values;
     std::string detail, trace_hash;  // `detail` describes the violation or failure behind the result.
+    std::map<std::uint16_t, std::uint64_t> actions = {};  // See Record::actions.
+    PerCommitByKind by_kind = {};
+    std::string rate_limit = {};
 };
+// Returns the number of actions of all traitors together, or nullopt if the run had no traitor.
+[[nodiscard]] std::optional<std::uint64_t> total_actions(const SweepRun& run);
 struct Sweep {
     std::string scenario, title, path;  // The scenario's name and title, and the path of the setting on the x-axis.
     std::uint64_t seeds = 0, first_seed = 0;
@@ -113,6 +125,8 @@ struct Sweep {
 [[nodiscard]] std::string sweep_json(const Sweep& sweep);
 // Returns the definition of a thin sample, worded to follow "Thin sample: ", or an empty string if none is.
 [[nodiscard]] std::string thin_samples_text(const Sweep& sweep);
+// Returns the remarks that belong below the results: whether CPU time was charged, and where a rate was not delivered.
+[[nodiscard]] std::vector<std::string> sweep_remarks(const Sweep& sweep);
 
 // What a reader needs to reproduce a plot. It is printed below the charts.
 struct PlotSource {

@@ -1,6 +1,8 @@
 // Formats the results of a sweep as a text table, CSV and JSON.
 #include <algorithm>
 #include <cmath>
+#include <set>
+#include <span>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -13,6 +15,18 @@
 namespace loyal::lab {
 
 namespace {
+
+// The order of CSV columns is fixed, so the measures after this many have their columns at the end of a row.
+constexpr std::size_t leading_measures = 7;
+
+template <class T>
+std::span<const T> leading(const std::array<T, measure_names.size()>& all) {
+    return std::span(all).first(leading_measures);
+}
+template <class T>
+std::span<const T> trailing(const std::array<T, measure_names.size()>& all) {
+    return std::span(all).subspan(leading_measures);
+}
 
 std::string spread_text(const std::optional<Spread>& spread) {
     if (!spread) {
@@ -29,6 +43,50 @@ std::string csv_field(const std::string& label) {
 std::string spread_csv(const std::optional<Spread>& of) {
     return of ? fmt::format(",{:.6g},{:.6g},{:.6g},{:.6g},{:.6g}", of->min, of->q1, of->median, of->q3, of->max)
               : ",,,,,";
+}
+
+std::string spread_headings(std::span<const std::string_view> names) {
+    std::string text;
+    for (const std::string_view name : names) {
+        text += fmt::format(",{0}_min,{0}_q1,{0}_median,{0}_q3,{0}_max", name);
+    }
+    return text;
+}
+
+std::string spreads_csv(std::span<const std::optional<Spread>> spreads) {
+    std::string text;
+    for (const std::optional<Spread>& spread : spreads) {
+        text += spread_csv(spread);
+    }
+    return text;
+}
+
+std::string values_csv(std::span<const std::optional<double>> values) {
+    std::string text;
+    for (const std::optional<double>& value : values) {
+        text += value ? fmt::format(",{:.6g}", *value) : ",";
+    }
+    return text;
+}
+
+// Returns two cells such as "PROPOSE=3;VOTE=12", for the messages and for the bytes.
+std::string kinds_csv(const PerCommitByKind& kinds) {
+    std::vector<std::string> messages, bytes;
+    for (const auto& [kind, each] : kinds) {
+        messages.push_back(fmt::format("{}={:.6g}", kind, each.messages));
+        bytes.push_back(fmt::format("{}={:.6g}", kind, each.bytes));
+    }
+    return fmt::format(",{},{}", csv_field(fmt::format("{}", fmt::join(messages, ";"))),
+                       csv_field(fmt::format("{}", fmt::join(bytes, ";"))));
+}
+
+// Returns two cells: the total, and the count of each traitor, such as "0=12;1=0".
+std::string actions_csv(const SweepRun& run) {
+    std::vector<std::string> each;
+    for (const auto& [replica, count] : run.actions) {
+        each.push_back(fmt::format("{}={}", replica, count));
+    }
+    return fmt::format(",{},{}", each.empty() ? "" : std::to_string(*total_actions(run)), fmt::join(each, ";"));
 }
 
 nlohmann::ordered_json spread_json(const std::optional<Spread>& of) {
@@ -56,7 +114,8 @@ std::string result_text(const SweepPoint& point) {
     }
     const RunClass worst = worst_result(point);
     const std::size_t count = point.results.at(static_cast<std::size_t>(worst));
-    return std::string(words_for(worst).name) + (count == point.runs ? "" : fmt::format(" {}/{}", count, point.runs));
+    return std::string(words_for(worst).name) + (count == point.runs ? "" : fmt::format(" {}/{}", count, point.runs)) +
+           point.traitors.remark();
 }
 
 std::vector<std::vector<std::string>> grid_rows(std::span<const SweepSeries> group) {
@@ -108,21 +167,49 @@ std::string thin_samples_text(const Sweep& sweep) {
         p99_samples_min, p50_samples_min, std::floor(*fewest));
 }
 
+std::vector<std::string> sweep_remarks(const Sweep& sweep) {
+    constexpr std::size_t limits_shown_max = 8;
+    std::vector<std::string> remarks;
+    std::size_t limited = 0;
+    for (const SweepSeries& series : sweep.series) {
+        for (const SweepPoint& point : series.points) {
+            if (!point.rate_limit.empty() && ++limited <= limits_shown_max) {
+                const std::string place = sweep.path.empty() ? "" : fmt::format(", {}={}", sweep.path, point.value);
+                remarks.push_back(fmt::format("{}{}: {}.", series.name, place, point.rate_limit));
+            }
+        }
+    }
+    if (limited > limits_shown_max) {
+        remarks.push_back(
+            fmt::format("The rate was also missed at {}.", counted(limited - limits_shown_max, "more point")));
+    }
+    std::set<std::string> cpus;
+    for (const SweepCase& each : sweep.cases) {
+        cpus.insert(cpu_text(each.cpu));
+    }
+    if (!sweep.real && !cpus.empty()) {
+        remarks.push_back(
+            fmt::format("CPU time is {}.", cpus.size() == 1 ? *cpus.begin() : "charged as the settings say"));
+    }
+    return remarks;
+}
+
 std::string sweep_csv(const Sweep& sweep) {
     std::string text = "series,setting,value,runs,unsafe,first_unsafe_seed";
-    for (const std::string_view name : measure_names) {
-        text += fmt::format(",{0}_min,{0}_q1,{0}_median,{0}_q3,{0}_max", name);
-    }
+    text += spread_headings(leading(measure_names));
     text += ",operations_min,operations_q1,operations_median,operations_q3,operations_max,thin";
+    text += spread_headings(trailing(measure_names));
+    text += ",messages_by_kind,bytes_by_kind,actions_min,actions_q1,actions_median,actions_q3,actions_max";
+    text += ",never_acted,rate_limit";
     for (const SweepSeries& series : sweep.series) {
         for (const SweepPoint& point : series.points) {
             text += fmt::format("\n{},{},{},{},{},{}", csv_field(series.name), csv_field(sweep.path),
                                 csv_field(point.value), point.runs, point.unsafe,
                                 point.first_unsafe_seed ? std::to_string(*point.first_unsafe_seed) : "");
-            for (const auto& of : point.measures) {
-                text += spread_csv(of);
-            }
+            text += spreads_csv(leading(point.measures));
             text += fmt::format("{},{}", spread_csv(point.operations), fmt::join(thin_measures(point), " "));
+            text += spreads_csv(trailing(point.measures)) + kinds_csv(point.by_kind) + spread_csv(point.actions);
+            text += fmt::format(",{},{}", point.traitors.idle, csv_field(point.rate_limit));
         }
     }
     return text + "\n";
@@ -132,8 +219,8 @@ std::string runs_csv(const Sweep& sweep, std::string_view version,
                      const std::function<std::string(const SweepRun&)>& replay) {
     std::string text = fmt::format(
         "scenario,variant,settings,fault_model,replicas,f,traitors,behavior,result,{},operations,detail,runner,seed,"
-        "version,trace_hash,replay\n",
-        fmt::join(measure_names, ","));
+        "version,trace_hash,replay,{},messages_by_kind,bytes_by_kind,actions,actions_by_traitor,rate_limit\n",
+        fmt::join(leading(measure_names), ","), fmt::join(trailing(measure_names), ","));
     for (const SweepRun& run : sweep.runs) {
         const SweepCase& of = sweep.cases.at(run.case_index);
         std::string settings;
@@ -143,12 +230,12 @@ std::string runs_csv(const Sweep& sweep, std::string_view version,
         text += fmt::format("{},{},{},{},{},{},{},{},{}", csv_field(sweep.scenario), csv_field(of.variant),
                             csv_field(settings), of.fault_model, of.replicas, of.f, of.traitors, csv_field(of.behavior),
                             words_for(run.result).name);
-        for (const std::optional<double>& value : run.values) {
-            text += value ? fmt::format(",{:.6g}", *value) : ",";
-        }
-        text += fmt::format(",{},{},{},{},{},{},{}\n", run.failed ? "" : std::to_string(run.operations),
+        text += values_csv(leading(run.values));
+        text += fmt::format(",{},{},{},{},{},{},{}", run.failed ? "" : std::to_string(run.operations),
                             csv_field(run.detail), sweep.real ? "real" : "sim", run.seed, version, run.trace_hash,
                             csv_quoted(replay(run)));
+        text += values_csv(trailing(run.values)) + kinds_csv(run.by_kind) + actions_csv(run);
+        text += fmt::format(",{}\n", csv_field(run.rate_limit));
     }
     return text;
 }
@@ -172,6 +259,13 @@ std::string sweep_json(const Sweep& sweep) {
             for (std::size_t i = 0; i < run_classes.size(); ++i) {
                 one["results"][std::string(run_classes.at(i).name)] = point.results.at(i);
             }
+            one["by_kind"] = Document::object();
+            for (const auto& [kind, each] : point.by_kind) {
+                one["by_kind"][kind] = {{"messages", each.messages}, {"bytes", each.bytes}};
+            }
+            one["actions"] = spread_json(point.actions);
+            one["never_acted"] = point.traitors.idle;
+            one["rate_limit"] = point.rate_limit.empty() ? Document() : Document(point.rate_limit);
             points.push_back(std::move(one));
         }
     }

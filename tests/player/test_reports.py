@@ -109,7 +109,7 @@ def test_a_parameter_sweep_reports_the_min_median_and_max_latency_across_seeds(p
     swept = [float(rows["crash", "10ms"][f"p50_ms_{which}"]) for which in ("min", "median", "max")]
     assert swept == pytest.approx(alone)
     page.open((tmp_path / "s.html").as_uri(), PHONE, player=False)
-    assert page.js("return document.querySelectorAll('figure .line').length") == 12
+    assert page.js("return document.querySelectorAll('figure .line').length") == 16
     assert page.js("return document.documentElement.scrollWidth <= innerWidth")
 
 
