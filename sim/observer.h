@@ -41,6 +41,9 @@ struct MessageSeen {
     // The numbers of the sending and the receiving replica or client. cue.h defines the numbering.
     std::uint16_t from = 0, to = 0;
     replica::MessageSummary summary;
+    // The message itself, if it is between replicas or a response to a client. It is valid only during the call.
+    const consensus::PeerMessage* peer = nullptr;
+    const wire::ReplicaMessage* response = nullptr;
 };
 
 struct OperationSeen {
@@ -82,6 +85,11 @@ class Observer {
     virtual void sent(TimeUs, const MessageSeen&) {}
     virtual void received(TimeUs, std::uint64_t /*id*/) {}
     virtual void refused(std::uint64_t /*id*/) {}  // Reports that a received message failed to decode or verify.
+    // Reports that a Byzantine replica's message passed the receiver's verifier, which lacks the removed rules.
+    virtual void admitted(std::uint64_t /*id*/, consensus::ReplicaIndex /*from*/, const consensus::Membership&,
+                          const crypto::SignatureVerifier&) {}
+    virtual void stepped(TimeUs, std::uint16_t /*who*/, const consensus::CoreState&) {}
+    virtual void synced(TimeUs, std::uint16_t /*who*/) {}  // Reports that a replica has synced its log.
     virtual void noted(TimeUs, const Fact&) {}
     virtual void executed(consensus::ReplicaIndex, consensus::Height, const crypto::Digest&) {}
     virtual void answered(const OperationSeen&) {}

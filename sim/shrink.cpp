@@ -108,8 +108,8 @@ namespace {
 class Shrinker {
  public:
     Shrinker(std::uint64_t seed, std::size_t runs_max,
-             const std::function<void(const Reduction&, const std::string&)>& on_step)
-        : seed_(seed), runs_max_(runs_max), on_step_(on_step) {}
+             const std::function<void(const Reduction&, const std::string&)>& on_step, const Trial& trial)
+        : seed_(seed), runs_max_(runs_max), on_step_(on_step), trial_(trial) {}
 
     [[nodiscard]] Shrunk run(const Reduction& from) {
         best_.reduction = from;
@@ -136,7 +136,7 @@ class Shrinker {
             return false;
         }
         ++best_.runs;
-        const RunResult result = run_isolated(candidate.apply(seed_), candidate.throttles);
+        const RunResult result = trial_ ? trial_(candidate) : run_isolated(candidate.apply(seed_), candidate.throttles);
         if (result.passed) {
             return false;
         }
@@ -212,14 +212,15 @@ class Shrinker {
     std::uint64_t seed_;
     std::size_t runs_max_;
     const std::function<void(const Reduction&, const std::string&)>& on_step_;
+    const Trial& trial_;
     Shrunk best_;
 };
 
 }  // namespace
 
 Shrunk shrink(std::uint64_t seed, const Reduction& from, std::size_t runs_max,
-              const std::function<void(const Reduction&, const std::string&)>& on_step) {
-    return Shrinker(seed, runs_max, on_step).run(from);
+              const std::function<void(const Reduction&, const std::string&)>& on_step, const Trial& trial) {
+    return Shrinker(seed, runs_max, on_step, trial).run(from);
 }
 
 }  // namespace loyal::sim

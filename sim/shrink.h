@@ -30,9 +30,13 @@ struct Shrunk {
     std::size_t runs = 0;
 };
 
+// Runs a candidate in place of run_isolated(). It may edit the scenario, or report a pass to reject the candidate.
+using Trial = std::function<RunResult(const Reduction&)>;
+
 // Searches for a smaller version of the failing scenario of `seed` that still fails, using at most `runs_max` runs.
 // Calls `on_step` each time it finds one.
 [[nodiscard]] Shrunk shrink(std::uint64_t seed, const Reduction& from, std::size_t runs_max,
-                            const std::function<void(const Reduction&, const std::string& failure)>& on_step = {});
+                            const std::function<void(const Reduction&, const std::string& failure)>& on_step = {},
+                            const Trial& trial = {});
 
 }  // namespace loyal::sim

@@ -235,13 +235,16 @@ class Swarm {
         std::unique_ptr<Worker> worker;
     };
 
-    [[nodiscard]] bool enough() const {
-        return options_.failures_max != 0 && report_.failures.size() >= options_.failures_max;
+    [[nodiscard]] bool enough(const Lane& lane) const {
+        const auto is_lower = [&](const SwarmFailure& failure) { return failure.seed < lane.next; };
+        return (options_.stops && options_.stops()) ||
+               (options_.failures_max != 0 && report_.failures.size() >= options_.failures_max &&
+                (!options_.finds_lowest || std::ranges::any_of(report_.failures, is_lower)));
     }
     void start(Lane& lane) {
         lane.worker.reset();
         const std::uint64_t end = options_.first + options_.seeds;
-        if (lane.next >= end || enough()) {
+        if (lane.next >= end || enough(lane)) {
             return;
         }
         lane.worker = std::make_unique<Worker>(
@@ -276,7 +279,7 @@ class Swarm {
             while (const auto report = lane.worker->next_report()) {
                 take(lane, *report);
             }
-            if (enough()) {
+            if (enough(lane)) {
                 lane.worker.reset();
             } else if (stream_ended) {
                 worker_ended(lane);
@@ -349,7 +352,8 @@ SwarmReport run_generations(const SwarmOptions& options, const std::function<voi
         }
     };
     SwarmReport report;
-    while (report.ran < options.seeds && (options.failures_max == 0 || report.failures.size() < options.failures_max)) {
+    while (report.ran < options.seeds && (options.failures_max == 0 || report.failures.size() < options.failures_max) &&
+           !(options.stops && options.stops())) {
         generation.first = options.first + report.ran;
         generation.seeds = std::min(generation_seeds, options.seeds - report.ran);
         generation.failures_max = options.failures_max == 0 ? 0 : options.failures_max - report.failures.size();

@@ -21,7 +21,10 @@ struct SwarmOptions {
     // Limit on the wall-clock time that the simulation of one seed may take, in seconds.
     std::uint64_t seed_time_max_s = 120;
     std::size_t failures_max = 0;  // Number of failed seeds after which no more are run. If 0, all seeds are run.
-    bool only_unsafe = false;      // If true, a seed that only stalls or hangs is not listed or counted as a failure.
+    // If true, the seeds below a failed one still run, so that the first failure does not depend on `jobs`.
+    bool finds_lowest = false;
+    std::function<bool()> stops;  // If set, it is polled at least twice a second, and true ends the swarm.
+    bool only_unsafe = false;     // If true, a seed that only stalls or hangs is not listed or counted as a failure.
     Mix mix;
     EditScenario edit;
     bool go_on = false;      // If true, a run continues after a failed check (see RunOptions::go_on).

@@ -28,6 +28,7 @@ void Witness::stepped(std::uint16_t who, SimReplica& replica, const consensus::C
     if (observer_ == nullptr) {
         return;
     }
+    observer_->stepped(scheduler_.now(), who, core_state);
     const bool recovers = core_state.amnesiac || !core_state.state_lost.empty();
     const Seen now{core_state.entered, core_state.promised,
                    core_state.halted ? "halted"

@@ -145,8 +145,9 @@ class World final : private ClientWorld {
     // Optional hooks like `drops`, for the requests of clients and for the responses to them.
     std::function<bool(std::size_t client, const Host& to, const wire::ClientMessage& message)> drops_request;
     std::function<bool(const Host& from, std::size_t client, const wire::ReplicaMessage& message)> drops_response;
-    // Delivers the message as if `from` had sent it. Returns false if the receiver rejected it.
-    bool inject(const Host& from, Host& to, const consensus::PeerMessage& message);
+    // Delivers the message as if `from` had sent it. Returns false if the receiver rejected it. `id` is the message's
+    // MessageSeen::id, or 0 if the observer has not seen it.
+    bool inject(const Host& from, Host& to, const consensus::PeerMessage& message, std::uint64_t id = 0);
 
     // ---- Functions that inspect and make membership changes (implemented in world_epochs.cpp)
     // Returns the newest membership that any host knows of.

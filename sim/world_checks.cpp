@@ -55,6 +55,9 @@ void World::note_clock(const Host& host) {
 }
 
 void World::on_durable(Host& host, const std::vector<consensus::Persist>& group) {
+    if (options_.observer != nullptr) {
+        options_.observer->synced(now(), host.party);
+    }
     for (const consensus::Persist& persist : group) {
         host.record.signatures.durable(persist.records);
         if (host.is_correct()) {

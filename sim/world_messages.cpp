@@ -73,9 +73,18 @@ std::uint64_t World::observe_sent(std::uint16_t from, std::uint16_t to, const Me
     if (observer == nullptr || !observer->wants_messages(scheduler_.now())) {
         return 0;
     }
-    observer->sent(scheduler_.now(), {++messages_seen_, from, to, replica::summarize(message)});
+    MessageSeen seen{++messages_seen_, from, to, replica::summarize(message)};
+    if constexpr (std::is_same_v<Message, consensus::PeerMessage>) {
+        seen.peer = &message;
+    } else if constexpr (std::is_same_v<Message, wire::ReplicaMessage>) {
+        seen.response = &message;
+    }
+    observer->sent(scheduler_.now(), seen);
     return messages_seen_;
 }
+// Rounds delivers messages itself.
+template std::uint64_t World::observe_sent(std::uint16_t, std::uint16_t, const consensus::PeerMessage&);
+template std::uint64_t World::observe_sent(std::uint16_t, std::uint16_t, const wire::ReplicaMessage&);
 
 void World::observe_received(std::uint64_t id) {
     if (id != 0) {
@@ -275,6 +284,9 @@ bool World::deliver_frame(const Host& from, ReplicaIndex index, Host& to, ByteVi
                               frame.size(), from.number));
     }
     if (verified) {
+        if (id != 0 && !from.is_correct()) {
+            options_.observer->admitted(id, index, to.membership, signatures_);
+        }
         to.process.receive(index, std::move(*verified));
         return true;
     }
@@ -291,13 +303,13 @@ bool World::deliver_frame(const Host& from, ReplicaIndex index, Host& to, ByteVi
     return false;
 }
 
-bool World::inject(const Host& from, Host& to, const consensus::PeerMessage& message) {
+bool World::inject(const Host& from, Host& to, const consensus::PeerMessage& message, std::uint64_t id) {
     const PeerLink link = link_between(to, from);
     LOYAL_ASSERT(link.has_value(), "the two hosts must be connected");
     if (const auto* proposal = std::get_if<consensus::Propose>(&message)) {
         tree_.add(*proposal->block);
     }
-    return deliver_frame(from, link->first, to, wire::encode(message), 0);
+    return deliver_frame(from, link->first, to, wire::encode(message), id);
 }
 
 // Connects each pair of running replicas that can reach each other. Each end then sends the other the signed messages

@@ -345,20 +345,28 @@ class Recorder final : public sim::Observer {
     std::uint64_t answered_ok_ = 0, answered_shown_ = 0;
 };
 
+Record record_plan(const Scenario& scenario, const SimPlan& plan, const RunOptions& options, bool go_on) {
+    Recorder recorder(scenario, plan, options);
+    sim::RunOptions how;
+    how.observer = &recorder;
+    how.sample_us = sample_us;
+    how.go_on = go_on;
+    const sim::RunResult result = sim::run_scenario(plan.scenario, how);
+    Record record = recorder.take();
+    record.trace_hash = fmt::format("{:016x}", result.numbers.trace_hash);
+    return record;
+}
+
 }  // namespace
 
 Result<Record> run_in_simulator(const Scenario& scenario, const RunOptions& options) {
     crypto::initialize();
     const auto plan = TRY(plan_for_simulator(scenario, options.seed));
-    Recorder recorder(scenario, plan, options);
-    sim::RunOptions how;
-    how.observer = &recorder;
-    how.sample_us = sample_us;
-    how.go_on = true;  // the judge decides, of all that happened
-    const sim::RunResult result = sim::run_scenario(plan.scenario, how);
-    Record record = recorder.take();
-    record.trace_hash = fmt::format("{:016x}", result.numbers.trace_hash);
-    return record;
+    return record_plan(scenario, plan, options, true);  // the judge decides, of all that happened
+}
+
+Record record_generated_run(const Scenario& scenario, const SimPlan& plan) {
+    return record_plan(scenario, plan, {}, false);
 }
 
 }  // namespace loyal::lab

@@ -7,10 +7,13 @@
 #include "lab/judge/record.h"
 #include "lab/plan/scenario.h"
 #include "lab/run/run.h"
+#include "lab/run/sim_plan.h"
 
 namespace loyal::lab {
 
 // Runs the scenario. Fails with Errc::invalid_argument if it needs real processes (see sim_plan.h).
 [[nodiscard]] Result<Record> run_in_simulator(const Scenario& scenario, const RunOptions& options);
+// Runs a plan that the simulator generated, up to the first failed check. `scenario` only describes it.
+[[nodiscard]] Record record_generated_run(const Scenario& scenario, const SimPlan& plan);
 
 }  // namespace loyal::lab

@@ -49,6 +49,7 @@ class Rounds {
         const Host* from = nullptr;
         Host* to = nullptr;
         PeerMessage message;
+        std::uint64_t id = 0;  // See MessageSeen::id.
     };
     struct BlockPlan {  // The receivers of each round.
         Set proposal = 0, prepare = 0, commit = 0;
@@ -62,6 +63,7 @@ class Rounds {
     struct ReadResponse {
         std::size_t client = 0;
         wire::ReadReply reply;
+        std::uint64_t id = 0;
     };
 
     [[nodiscard]] static Set bit(const Host& host) { return Set{1} << host.number; }
@@ -84,7 +86,10 @@ class Rounds {
     bool intercept(const Host& from, const Host& to, const PeerMessage& message);
     bool intercept_request(std::size_t client, const Host& to, const wire::ClientMessage& message);
     bool intercept_response(const Host& from, std::size_t client, const wire::ReplicaMessage& message);
-    void send(const Host& from, Host& to, const PeerMessage& message);
+    void withhold(const Host& from, Host& to, const PeerMessage& message);
+    void send(const Host& from, Host& to, const PeerMessage& message, std::uint64_t id = 0);
+    [[nodiscard]] std::uint64_t observe_response(const Host& from, std::size_t client,
+                                                 const wire::ReplicaMessage& message);
     void deliver(const std::function<bool(const Withheld&)>& is_due);
     void wait(TimeUs time = round_us);
     void respond_to_reads();
@@ -221,6 +226,9 @@ bool Rounds::intercept(const Host& from, const Host& to, const PeerMessage& mess
     check_promise(from, message);
     if (!has(everybody_, to)) {
         forger_.see(message);
+        if (is_any_of<consensus::Propose, consensus::Vote, consensus::ViewChange, consensus::NewView>(message)) {
+            world_.observe_received(world_.observe_sent(from.party, to.party, message));
+        }
         return true;
     }
     if (const auto* start = std::get_if<consensus::NewView>(&message)) {
@@ -236,9 +244,17 @@ bool Rounds::intercept(const Host& from, const Host& to, const PeerMessage& mess
     };
     if (vote != nullptr ? std::ranges::none_of(withheld_, is_same_vote)
                         : is_any_of<consensus::Propose, consensus::ViewChange, consensus::NewView>(message)) {
-        withheld_.push_back({&from, &world_.host(to.number), message});
+        withhold(from, world_.host(to.number), message);
     }
     return true;
+}
+
+void Rounds::withhold(const Host& from, Host& to, const PeerMessage& message) {
+    withheld_.push_back({&from, &to, message, world_.observe_sent(from.party, to.party, message)});
+}
+
+std::uint64_t Rounds::observe_response(const Host& from, std::size_t client, const wire::ReplicaMessage& message) {
+    return world_.observe_sent(from.party, static_cast<std::uint16_t>(first_client + client), message);
 }
 
 // Writes are withheld, so that the schedule decides when a primary proposes.
@@ -257,30 +273,36 @@ bool Rounds::intercept_response(const Host& from, std::size_t client, const wire
         return true;
     }
     if (const auto* response = std::get_if<wire::ReadReply>(&message)) {
-        read_responses_.push_back({client, *response});
+        read_responses_.push_back({client, *response, observe_response(from, client, message)});
         return true;
     }
     if (const auto* reply = std::get_if<wire::Reply>(&message)) {
         for (const Host* liar : forged_) {
             wire::Reply copy = *reply;
             copy.replica = id_of(*liar);
-            world_.scheduler_.after(0, [this, client, copy] { world_.clients_[client]->receive(copy.replica, copy); });
+            world_.scheduler_.after(0, [this, liar, client, copy] {
+                world_.observe_received(observe_response(*liar, client, copy));
+                world_.clients_[client]->receive(copy.replica, copy);
+            });
         }
     }
     return false;
 }
 
-void Rounds::send(const Host& from, Host& to, const PeerMessage& message) {
+// `id` is 0 unless the message was withheld.
+void Rounds::send(const Host& from, Host& to, const PeerMessage& message, std::uint64_t id) {
     if (!from.up() || !to.up() || is_over()) {
         return;
     }
+    id = id != 0 ? id : world_.observe_sent(from.party, to.party, message);
+    world_.observe_received(id);
     if (const auto* start = std::get_if<consensus::NewView>(&message)) {
         bases_.emplace(std::pair(to.number, start->view), start->base.block);
     }
     if (is_any_of<consensus::Vote>(message) && from.is_correct()) {  // Saves the time to encode and decode it.
         to.process.receive(id_of(from), to.verifier->own(message));
     } else {
-        world_.inject(from, to, message);
+        world_.inject(from, to, message, id);
     }
 }
 
@@ -291,7 +313,7 @@ void Rounds::deliver(const std::function<bool(const Withheld&)>& is_due) {
     const std::vector<Withheld> due(std::make_move_iterator(first), std::make_move_iterator(withheld_.end()));
     withheld_.erase(first, withheld_.end());
     for (const Withheld& each : due) {
-        send(*each.from, *each.to, each.message);
+        send(*each.from, *each.to, each.message, each.id);
         if (is_paced_) {
             wait(random_.below(round_us / 8));
         }
@@ -315,17 +337,18 @@ void Rounds::wait(TimeUs time) {
 void Rounds::respond_to_reads() {
     std::vector<ReadResponse> responses = std::exchange(read_responses_, {});
     std::ranges::stable_sort(responses, {}, [](const ReadResponse& each) { return each.reply.executed; });
-    const auto respond = [this](std::size_t client, const wire::ReadReply& reply) {
+    const auto respond = [this](std::size_t client, const wire::ReadReply& reply, std::uint64_t id) {
+        world_.observe_received(id);
         world_.read_premises_.received(client, world_.membership_.epoch(), reply.replica, reply);
         world_.clients_[client]->receive(reply.replica, reply);
     };
-    for (auto& [client, reply] : responses) {
-        respond(client, reply);
+    for (auto& [client, reply, id] : responses) {
+        respond(client, reply, id);
         reply.lock = {};
         reply.executed = reply.executed.plus(world_.scenario_.window);
         for (const Host* liar : forged_) {
             reply.replica = id_of(*liar);
-            respond(client, reply);
+            respond(client, reply, observe_response(*liar, client, reply));
         }
     }
 }
@@ -592,7 +615,7 @@ void Rounds::forge_proposals(Set to) {
         const auto block =
             parent && envelope != nullptr && (side & to) != 0 ? forger_.block(view_, *parent, *envelope, now) : nullptr;
         for (Host* host : block ? shuffled(side) : Hosts()) {
-            withheld_.push_back({&primary, host, consensus::Propose{block, {}}});
+            withhold(primary, *host, consensus::Propose{block, {}});
         }
     }
 }
@@ -730,7 +753,7 @@ void Rounds::observe() {
 void Rounds::check_keeps_commits(const Host& host, View view, const BlockRef& block, const char* what) {
     const auto commit =
         std::find_if(commits_.rbegin(), commits_.rend(), [&](const Commit& each) { return each.by < view; });
-    if (commit != commits_.rend() && !extends(block, commit->block) && !is_over()) {
+    if (commit != commits_.rend() && !extends(block, commit->block) && !is_over() && !world_.scenario_.awaits_harm) {
         world_.violation(fmt::format(
             "LOST BLOCK: in view {}, replica {} has the {} {}@{}, which does not extend the committed block {}@{}",
             view.value, host.number, what, block.id.short_hex(), block.height.value, commit->block.id.short_hex(),

@@ -29,6 +29,14 @@ std::string search_options(const RuleSearch& search) {
     return fmt::format("{}{}", search.mix, faults);
 }
 
+std::string table_cell(const std::string& violation) {
+    std::string text = violation.substr(0, violation.find('\n'));
+    std::ranges::replace(text, '|', '/');
+    return text.size() > violation_chars_max ? text.substr(0, violation_chars_max) + "..." : text;
+}
+
+}  // namespace
+
 // Geographies and membership changes are left out unless the search needs them, because their seeds are slow.
 Result<Mix> search_mix(const RuleSearch& search) {
     using enum RuleSearch::Faults;
@@ -50,14 +58,6 @@ Result<Mix> search_mix(const RuleSearch& search) {
     TRY(check_mix(mix));
     return mix;
 }
-
-std::string table_cell(const std::string& violation) {
-    std::string text = violation.substr(0, violation.find('\n'));
-    std::ranges::replace(text, '|', '/');
-    return text.size() > violation_chars_max ? text.substr(0, violation_chars_max) + "..." : text;
-}
-
-}  // namespace
 
 Result<std::optional<FoundRemoval>> find_removal(std::string_view rule, RuleClass kind, const RuleSearch& search,
                                                  std::uint64_t first, std::uint64_t seeds) {

@@ -9,8 +9,12 @@
 
 #include "base/result.h"
 #include "sim/rules/rule_table.h"
+#include "sim/scenario.h"
 
 namespace loyal::sim {
+
+// Returns the family of scenarios that `search` runs, or an error if it is invalid.
+[[nodiscard]] Result<Mix> search_mix(const RuleSearch& search);
 
 struct FoundRemoval {
     std::uint64_t seeds = 0;  // Number of seeds that were needed, including the one that failed.
