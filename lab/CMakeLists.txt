@@ -33,3 +33,9 @@ loyal_library(loyal_lab COLD
 set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/shipped_scenarios.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/lab/scenarios DESTINATION share/loyalkv FILES_MATCHING PATTERN "*.toml")
 add_subdirectory(report)
+
+loyal_library(loyal_lab_attack COLD
+    SOURCES
+        attack/attack.cpp attack/attack_page.cpp attack/attack_report.cpp attack/attack_story.cpp attack/harm.cpp
+        attack/phrases.cpp attack/search.cpp attack/transcript.cpp
+    PRIVATE loyal_lab loyal_sim fmt::fmt)

@@ -66,6 +66,7 @@ lab/judge           : lab/plan
 lab/run             : lab/plan lab/judge
 lab/report          : lab/plan lab/judge
 lab/live            : lab/plan lab/judge lab/run lab/report
+lab/attack          : kvstore wire lab/plan lab/judge lab/run lab/report
 lab/sweep           : lab/plan lab/judge lab/run lab/report
 cli                 : base crypto consensus kvstore net config faults health client lab
 cli/terminal        :

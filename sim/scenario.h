@@ -313,7 +313,8 @@ struct Scenario {
     // If not empty, a round-by-round schedule takes the place of the fault plan (see rounds/rounds.h). The first number
     // is the seed of the cluster's shape, and each further one is the seed of one view.
     std::vector<std::uint32_t> schedule;
-    // If true, a schedule continues when a view drops a committed block, so that the resulting fork can be seen.
+    // If true, the checks that warn of harm are off, so that the run can show the fork or stale read itself. They are
+    // those of the proof's premises, of what a replica signs, and of the blocks that a view keeps.
     bool awaits_harm = false;
     std::vector<std::uint16_t> twins;  // Byzantine replicas that run as two processes with one key (see host.h).
     TimeUs faults_end_us = 2 * second;

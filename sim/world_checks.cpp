@@ -389,7 +389,7 @@ void World::check_sent(Host& from, const consensus::PeerMessage& message) {
     if (auto finding = from.record.epochs.sent(message, from.membership, from.is_member(), end_of(from.epoch()))) {
         violation(fmt::format("replica {} {}", from.number, *finding));
     }
-    if (auto finding = from.record.signatures.sent(message); !from.record.put_back) {
+    if (auto finding = from.record.signatures.sent(message); !from.record.put_back && !scenario_.awaits_harm) {
         report(finding);
     }
 }

@@ -40,7 +40,7 @@ void World::on_breach(std::string_view premise, const premises::Event& event) {
                                                 std::ranges::all_of(history_.epochs, is_within_bound));
     };
     const bool contradicts = std::ranges::count(contradictions, premise) > 0;
-    if (!contradicts && (failure_ || !checks_all())) {
+    if (scenario_.awaits_harm || (!contradicts && (failure_ || !checks_all()))) {
         return;
     }
     // A replica whose disk was rolled back cannot honor the events that it has forgotten, until it notices.

@@ -126,14 +126,6 @@ fs::path file_of(const fs::path& directory, const char* stem, const char* extens
            (index == 0 ? fmt::format("{}.{}", stem, extension) : fmt::format("{}-{}.{}", stem, index + 1, extension));
 }
 
-Answer<void> make_out_directory(const fs::path& directory) {
-    std::error_code error;
-    fs::create_directories(directory, error);
-    return error ? Answer<void>(refuse_input(
-                       fmt::format("cannot create the --out directory {}: {}", directory.string(), error.message())))
-                 : Answer<void>();
-}
-
 Answer<void> store(const fs::path& directory, const std::string& scenario_toml, const std::vector<lab::Run>& runs) {
     std::vector<std::pair<fs::path, std::string>> files = {{directory / "scenario.toml", scenario_toml},
                                                            {directory / "verdict.json", lab::verdict_json(runs)},
@@ -358,6 +350,14 @@ void add_run(CLI::App& group, CommandContext& context) {
 
 }  // namespace
 
+Answer<void> make_out_directory(const fs::path& directory) {
+    std::error_code error;
+    fs::create_directories(directory, error);
+    return error ? Answer<void>(refuse_input(
+                       fmt::format("cannot create the --out directory {}: {}", directory.string(), error.message())))
+                 : Answer<void>();
+}
+
 Answer<void> write_text(const fs::path& path, const std::string& text) {
     std::ofstream file(path, std::ios::binary | std::ios::trunc);
     file << text;
@@ -395,6 +395,7 @@ void add_lab_commands(CLI::App& app, CommandContext& context) {
         return Exit::done;
     });
     add_run(*group, context);
+    add_attack_command(*group, context);
     add_sweep_command(*group, context);
 
     auto directory = std::make_shared<std::string>();

@@ -11,8 +11,10 @@ class Option;
 
 namespace loyal::cli {
 
+[[nodiscard]] Answer<void> make_out_directory(const std::filesystem::path& directory);
 [[nodiscard]] Answer<void> write_text(const std::filesystem::path& path, const std::string& text);
 
+void add_attack_command(CLI::App& group, CommandContext& context);
 void add_live_command(CLI::App& group, CommandContext& context);
 void add_site_command(CLI::App& group, CommandContext& context);
 void add_sweep_command(CLI::App& group, CommandContext& context);

@@ -68,7 +68,8 @@ export type FactOf<What extends Fact['what']> = Extract<Fact, { what: What }>;
 /** The first promise that was broken. */
 export interface Breach {
   t: number;
-  property: 'agreement' | 'linearizable' | 'durable' | 'once';
+  /** Only an attack has `checked` (any other safety check of the simulator) and `live`. */
+  property: 'agreement' | 'linearizable' | 'durable' | 'once' | 'checked' | 'live';
   text: string;
   replicas: number[];
   height: number;

@@ -716,7 +716,7 @@ void Rounds::check_promise(const Host& from, const PeerMessage& message) {
     if (const auto* change = std::get_if<consensus::ViewChange>(&message); change != nullptr && from.is_correct()) {
         requested_[from.number] = change->new_view;
     } else if (const auto* vote = std::get_if<consensus::Vote>(&message);
-               vote != nullptr && vote->view < requested_[from.number]) {
+               vote != nullptr && vote->view < requested_[from.number] && !world_.scenario_.awaits_harm) {
         world_.violation(fmt::format("PROMISE: replica {} voted in view {} after its VIEW-CHANGE for view {} (I2)",
                                      from.number, vote->view.value, requested_[from.number].value));
     }

@@ -132,6 +132,7 @@ LONG_RUNNING = [
     Case("loyal import --format tsv --exact -", PRINTS_LAST, (1,)),
     Case("loyal bench --seconds 600 --clients 1 --rate 10 --keys 1", PRINTS_LAST),
     Case("loyal lab run steady-load", PRINTS_LAST, (1, 3)),
+    Case("loyal lab attack guard --time 1h --jobs 1", PRINTS_LAST, ()),
     Case("loyal lab price --seconds 600 --clients 1", PRINTS_LAST, (1, 3)),
     Case("loyal txn", PRINTS_LAST, ()),
     Case("loyal shell", READS_COMMANDS, ()),

@@ -31,8 +31,8 @@ def soon(condition, what, seconds=60):
     return result
 
 
-def loyal(*words, code=0, **options):
-    done = subprocess.run([LOYAL, *map(str, words)], capture_output=True, text=True, timeout=300, **options)
+def loyal(*words, code=0, timeout=300, **options):
+    done = subprocess.run([LOYAL, *map(str, words)], capture_output=True, text=True, timeout=timeout, **options)
     assert done.returncode == code, done.stdout + done.stderr
     return done
 

@@ -15,7 +15,7 @@ function matches(run: Run, moment: Moment, what: string, who: string | undefined
     : what === moment.flight.plain || (what === 'lost' && moment.flight.r === null);
 }
 
-/** "CUE [WHO] [#MARK]: sentence". Null: a cue does not come, so these words are not about this run. */
+/** "CUE [WHO] [#MARK]: sentence", or "at MS: sentence". Null: a cue does not come, so these words are not about this run. */
 export function beatsByCues(
   run: Run,
   moments: readonly Moment[],
@@ -28,8 +28,15 @@ export function beatsByCues(
     const words = line.slice(0, colon).split(' ');
     const [what = '', who] = words.filter((word) => !word.startsWith('#'));
     const from = (beats[beats.length - 1]?.index ?? first - 1) + 1;
-    const index =
-      what === 'start' ? first : moments.findIndex((moment, i) => i >= from && matches(run, moment, what, who));
+    const isCued = (moment: Moment): boolean =>
+      what === 'at' ? moment.type !== 'arrive' && moment.t >= Number(who) : matches(run, moment, what, who);
+    const index = what === 'start' ? first : moments.findIndex((moment, i) => i >= from && isCued(moment));
+    const previous = beats[beats.length - 1];
+    // The last steps of an attack may share one moment.
+    if (index < 0 && what === 'at' && previous) {
+      previous.say += line.slice(colon + 1);
+      continue;
+    }
     if (index < 0) return null;
     beats.push({
       index,

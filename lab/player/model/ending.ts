@@ -51,9 +51,9 @@ export function endingOf(world: World, timed: boolean): Ending {
   if (breach)
     return {
       kind: 'broken',
-      head: 'Safety violated',
+      head: breach.property === 'live' ? 'Liveness violated' : 'Safety violated',
       say: whyBroken(world, breach) + beyondTheModel(run),
-      result: 'safety violated',
+      result: breach.property === 'live' ? 'liveness violated' : 'safety violated',
     };
   if (run.latent)
     return {

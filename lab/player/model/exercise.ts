@@ -17,6 +17,8 @@ const PROPERTIES: Record<Breach['property'], string> = {
   linearizable: 'linearizability',
   durable: 'durability',
   once: 'exactly-once',
+  checked: 'safety',
+  live: 'liveness',
 };
 
 /**

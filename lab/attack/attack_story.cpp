@@ -1,0 +1,463 @@
+#include "lab/attack/attack_story.h"
+
+#include <algorithm>
+#include <cctype>
+#include <map>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "consensus/quorum_switch.h"
+#include "lab/attack/harm.h"
+#include "lab/attack/phrases.h"
+#include "lab/judge/moments.h"
+#include "lab/report/text.h"
+
+namespace loyal::lab {
+namespace {
+
+using consensus::BlockRef;
+using Deed = Transcript::Event;
+using Index = Transcript::Index;
+
+constexpr std::size_t named_blocks_max = 3, explained_rules_max = 2, finding_bytes_max = 190, step_bytes_max = 320;
+
+std::string sentence(std::string clause) {
+    clause.at(0) = static_cast<char>(std::toupper(static_cast<unsigned char>(clause.at(0))));
+    return clause + ".";
+}
+
+void add_wrapped(std::vector<std::string>& lines, std::string text) {
+    const std::string indent(4, ' ');
+    while (text.size() > AttackStory::columns) {
+        const std::size_t space = text.rfind(' ', AttackStory::columns);
+        if (space == std::string::npos || space <= indent.size()) {
+            break;
+        }
+        lines.push_back(text.substr(0, space));
+        text = indent + text.substr(space + 1);
+    }
+    lines.push_back(std::move(text));
+}
+
+std::vector<std::string> opening_of(const Attack& attack, const Transcript& run) {
+    std::vector<std::string> lines;
+    const std::vector<std::string>& rules = attack.change.without;
+    for (const std::string& rule : rules.size() <= explained_rules_max ? rules : std::vector<std::string>()) {
+        lines.push_back(fmt::format("Removed rule {}: {}", rule, sim::rule_sentence(rule)));
+    }
+    if (rules.size() > explained_rules_max) {
+        lines.push_back("Removed rules: " + readable(listed(rules), finding_bytes_max) + ".");
+    }
+    const sim::Scenario& scenario = run.scenario;
+    const consensus::Quorum safe = scenario.quorum();
+    const std::size_t used = consensus::under_rules(safe, consensus::RuleSet(scenario.core.rules_off)).q;
+    std::string text = fmt::format("{} replicas, quorum {}{}. ", scenario.n, used,
+                                   used == safe.q ? "" : fmt::format(" instead of {}", safe.q));
+    text += scenario.traitors.empty() ? std::string(safe.fb == 0 ? "Crash fault model, no traitor." : "No traitor.")
+                                      : sentence(replicas_text(scenario.traitors) +
+                                                 (scenario.traitors.size() > 1 ? " are traitors" : " is a traitor") +
+                                                 (scenario.twins.empty() ? "" : " that runs twice"));
+    text += scenario.schedule.empty() ? "" : " The network delays and drops messages.";
+    text += attack.backstops.empty() ? "" : fmt::format(" The backstop {} is off too.", listed(attack.backstops));
+    lines.push_back(std::move(text));
+    return lines;
+}
+
+// Returns the last thing that a replica or client did, if the checker failed the run at that moment.
+std::optional<Index> final_deed(const Transcript& run) {
+    const auto index = run.last([&run](const Deed& event) {
+        const Transcript::Message* message = run.message_of(event);
+        const bool is_routine = message != nullptr
+                                    ? is_background(message->summary.kind)
+                                    : event.kind == Deed::Kind::synced || event.kind == Deed::Kind::injected;
+        return event.at == run.end && !is_routine;
+    });
+    const bool is_arrival = index && run.events[*index].kind == Deed::Kind::received;
+    return is_arrival && run.events[run.sending_of(*index)].at == run.end ? run.sending_of(*index) : index;
+}
+
+// Returns the last event in which a correct replica accepts a block, if no correct replica ever commits that block.
+std::optional<Index> stuck_block(const Transcript& run) {
+    const auto index = run.last([&run](const Deed& event) {
+        return event.kind == Deed::Kind::accepted && run.is_correct_replica(event.who) && event.block.height.value > 0;
+    });
+    return index && !first_commit(run, run.events[*index].block) ? index : std::nullopt;
+}
+
+// Returns the blocks that the story is about, in the order of their proposals.
+std::vector<BlockRef> blocks_to_name(const Transcript& run, const Harm& harm,
+                                     const std::optional<Divergence>& parting) {
+    std::vector<BlockRef> wanted;
+    if (harm.kind != Harm::Kind::other) {
+        wanted = {harm.block, harm.rival};
+    } else {
+        for (const auto& [id, block] : run.blocks) {
+            if (run.violation.find(id.short_hex()) != std::string::npos) {
+                wanted.push_back(block->ref());
+            }
+        }
+        for (const auto index : {run.result.numbers.unsafe != 0 ? final_deed(run) : stuck_block(run),
+                                 parting && parting->is_in_broken ? std::optional(parting->event) : std::nullopt}) {
+            const auto* vote = index ? run.content_of<consensus::Vote>(run.events[*index], Deed::Kind::sent) : nullptr;
+            wanted.push_back(vote != nullptr ? vote->prep : index ? run.events[*index].block : BlockRef());
+        }
+    }
+    std::vector<BlockRef> named;
+    for (const Transcript::Message& message : run.messages) {
+        const auto* proposal = message.as<consensus::Propose>();
+        if (proposal != nullptr && named.size() < named_blocks_max && std::erase(wanted, proposal->block->ref()) > 0) {
+            named.push_back(proposal->block->ref());
+        }
+    }
+    return named;
+}
+
+bool is_restart(const sim::PlannedFault& planned) {
+    const auto* order = std::get_if<faults::Order>(&planned.what);
+    const auto* machine = order != nullptr ? std::get_if<faults::Machine>(&order->what) : nullptr;
+    return machine != nullptr && machine->kind == faults::Machine::Kind::start;
+}
+
+class Teller {
+ public:
+    Teller(const Attack& attack, const Transcript& broken, const Transcript& sound)
+        : attack_(attack), run_(broken), sound_(sound) {}
+
+    [[nodiscard]] AttackStory tell() {
+        story_.opening = opening_of(attack_, run_);
+        add_proposals();
+        switch (harm_.kind) {
+            case Harm::Kind::fork: tell_fork(); break;
+            case Harm::Kind::lost_block: tell_lost_block(); break;
+            case Harm::Kind::stale_read: tell_stale_read(); break;
+            case Harm::Kind::other: tell_finding(); break;
+        }
+        add_turning_point();
+        add_faults();
+        // Drops the earliest of the least important steps until the story fits.
+        for (number_steps(); story_.lines().size() > AttackStory::lines_max && !drafts_.empty(); number_steps()) {
+            drafts_.erase(std::ranges::min_element(drafts_, {}, [](const auto& each) { return each.second.weight; }));
+        }
+        return story_;
+    }
+
+ private:
+    enum class Weight : std::uint8_t { background, context, essential, turning_point };
+    struct Draft {
+        std::string text;
+        Weight weight = Weight::context;
+        std::vector<Index> events;  // The events that the text describes.
+    };
+
+    // The key leaves space for a step just before the event.
+    void add(Index index, Weight weight, const std::string& text = {}, std::vector<Index> events = {}) {
+        if (events.empty()) {
+            events = run_.events[index].kind == Deed::Kind::sent ? run_.copies_of(index) : std::vector{index};
+        }
+        if (Draft* known = draft_of(index)) {
+            known->weight = std::max(known->weight, weight);
+        } else {
+            drafts_[2 * index + 1] = {text.empty() ? words_.deed(index) : text, weight, std::move(events)};
+        }
+    }
+    [[nodiscard]] Draft* draft_of(Index index) {
+        const auto tells = [index](const auto& each) { return std::ranges::count(each.second.events, index) > 0; };
+        const auto found = std::ranges::find_if(drafts_, tells);
+        return found == drafts_.end() ? nullptr : &found->second;
+    }
+
+    void add_proposals() {
+        for (const BlockRef& block : named_) {
+            const auto proposes = [&](const Deed& event) {
+                const auto* proposal = run_.content_of<consensus::Propose>(event, Deed::Kind::sent);
+                return proposal != nullptr && proposal->block->id == block.id;
+            };
+            if (const auto index = run_.first(proposes)) {
+                add(*index, Weight::essential);
+            }
+        }
+    }
+
+    void add_commit(Index index, const BlockRef& block) { add(index, Weight::essential, words_.commit(index, block)); }
+
+    // Adds the reports and the NEW-VIEW with which a replica entered a view.
+    void add_view_change(Index entered, Weight weight) {
+        const auto start = new_view_of(run_, entered);
+        if (!start) {
+            return;
+        }
+        const Index sent = run_.sending_of(*start);
+        const BlockRef base = run_.message_of(run_.events[sent])->as<consensus::NewView>()->base.block;
+        if (told_views_.emplace(run_.events[entered].view, base).second) {
+            const bool drops =
+                harm_.kind != Harm::Kind::other && sent > harm_.first && !run_.extends(base, harm_.block);
+            drafts_[2 * sent] = {words_.reports(sent), weight, {}};
+            add(sent, weight, words_.deed(sent) + (drops ? ", which drops " + words_.block(harm_.block) : ""));
+        }
+    }
+
+    // Returns the first entry into a view after that of the first commit, with a base that lacks the committed block.
+    [[nodiscard]] std::optional<Index> dropping_entry() const {
+        const consensus::View committed_in = run_.events[first_commit(run_, harm_.block).value()].view;
+        const auto drops = [&](const Deed& event) {
+            const bool is_later =
+                event.kind == Deed::Kind::entered && run_.is_correct_replica(event.who) && event.view > committed_in;
+            const auto start =
+                is_later ? new_view_of(run_, static_cast<Index>(&event - run_.events.data())) : std::nullopt;
+            return start && !run_.extends(run_.message_of(run_.events[*start])->as<consensus::NewView>()->base.block,
+                                          harm_.block);
+        };
+        return run_.first(drops);
+    }
+
+    // If the block was committed in a later view than that of its proposal, adds how that view began.
+    void add_carry_over(Index commit, const BlockRef& block) {
+        const Deed& deed = run_.events[commit];
+        const auto entered = run_.last(
+            [&](const Deed& event) { return event.kind == Deed::Kind::entered && event.who == deed.who; }, commit);
+        const auto known = run_.blocks.find(block.id);
+        if (entered && known != run_.blocks.end() && known->second->header.view < deed.view) {
+            add_view_change(*entered, Weight::background);
+        }
+    }
+
+    void tell_fork() {
+        add_commit(harm_.first, harm_.block);
+        add_commit(harm_.second, harm_.rival);
+        if (const auto entered = dropping_entry(); entered && *entered < harm_.second) {
+            add_view_change(*entered, Weight::essential);
+        }
+        add_carry_over(harm_.first, harm_.block);
+        add_carry_over(harm_.second, harm_.rival);
+        const std::uint16_t one = run_.events[harm_.first].who, other = run_.events[harm_.second].who;
+        story_.guarantee = "agreement";
+        story_.fork = Fork{{one, other}, harm_.block.height.value};
+        story_.broken = fmt::format("Agreement is broken: at height {}, replica {} has committed {} and replica {} {}.",
+                                    harm_.block.height.value, one, words_.block(harm_.block), other,
+                                    "has committed " + words_.block(harm_.rival));
+    }
+
+    void tell_lost_block() {
+        add_commit(harm_.first, harm_.block);
+        add_view_change(harm_.second, Weight::essential);
+        add_carry_over(harm_.first, harm_.block);
+        story_.guarantee = "durability";
+        story_.broken = fmt::format("Durability is broken: {} is committed, but {} without it.",
+                                    words_.block(harm_.block), words_.deed(harm_.second));
+    }
+
+    void tell_stale_read() {
+        add_commit(first_commit(run_, harm_.block).value(), harm_.block);
+        add(harm_.first, Weight::essential);
+        if (const auto entered = dropping_entry()) {
+            add_view_change(*entered, Weight::essential);
+        }
+        add_responses(harm_.second);
+        story_.guarantee = "linearizability";
+        story_.broken =
+            fmt::format("Linearizability is broken: {}, although the write of {} had succeeded before.",
+                        words_.deed(harm_.second), value_text(run_.operations[run_.events[harm_.first].item].op.value));
+    }
+
+    // Adds the responses to the read whose response the client received last before the event.
+    void add_responses(Index end) {
+        const auto reply_in = [&](const Deed& event) {
+            const bool arrives = event.kind == Deed::Kind::received && event.who == run_.events[end].who;
+            return arrives ? run_.messages[event.item].read_reply : std::nullopt;
+        };
+        const auto latest = run_.last([&](const Deed& event) { return reply_in(event).has_value(); }, end + 1);
+        if (!latest || run_.events[*latest].at != run_.events[end].at) {
+            return;
+        }
+        std::vector<Index> received, told;
+        for (Index index = 0; index <= *latest; ++index) {
+            const auto reply = reply_in(run_.events[index]);
+            if (reply && reply->nonce == reply_in(run_.events[*latest]).value().nonce) {
+                received.push_back(index);
+                told.insert(told.end(), {index, run_.sending_of(index)});
+            }
+        }
+        add(*latest, Weight::essential, words_.responses(received), told);
+    }
+
+    // Adds the latest vote, VIEW-CHANGE and NEW-VIEW that a replica had sent, which its last message may contradict.
+    void add_earlier_messages(Index index) {
+        const Deed& deed = run_.events[index];
+        for (const std::string_view kind : {"VOTE", "VIEW-CHANGE", "NEW-VIEW"}) {
+            const auto is_earlier = [&](const Deed& event) {
+                return event.kind == Deed::Kind::sent && event.who == deed.who && event.at < deed.at &&
+                       run_.messages[event.item].summary.kind == kind;
+            };
+            if (const auto earlier = run_.last(is_earlier, index)) {
+                add(*earlier, Weight::context);
+            }
+        }
+    }
+
+    void tell_finding() {
+        const bool is_unsafe = run_.result.numbers.unsafe != 0;
+        if (const auto last = is_unsafe ? final_deed(run_) : std::nullopt) {
+            const Deed& deed = run_.events[*last];
+            add_responses(*last);
+            add(*last, Weight::essential);
+            if (deed.kind == Deed::Kind::sent && run_.messages[deed.item].peer) {
+                add_earlier_messages(*last);
+            }
+        }
+        if (const auto stuck = is_unsafe ? std::nullopt : stuck_block(run_)) {
+            const Deed& deed = run_.events[*stuck];
+            const Index last = run_.last([&](const Deed& event) { return event.who == deed.who; }).value();
+            add(last, Weight::essential, words_.tally(last, deed.block), {last});
+        }
+        for (const BlockRef& block : named_) {
+            if (const auto commit = first_commit(run_, block)) {
+                add(*commit, Weight::context, words_.commit(*commit, block));
+            }
+        }
+        story_.guarantee = is_unsafe ? "safety" : "liveness";
+        const std::string finding = words_.with_names(run_.violation.substr(0, run_.violation.find('\n')));
+        story_.broken = fmt::format("A {} check fails: {}.", story_.guarantee, readable(finding, finding_bytes_max));
+    }
+
+    // Prefers a message that a removed check would have rejected to the first difference between the two runs.
+    void add_turning_point() {
+        const auto is_objected = [this](const Deed& event) {
+            return event.kind == Deed::Kind::sent && !run_.messages[event.item].objection.empty();
+        };
+        const auto is_told = [&](const Deed& event) {
+            return is_objected(event) && draft_of(static_cast<Index>(&event - run_.events.data())) != nullptr;
+        };
+        objected_ = run_.first(is_told);
+        if (const auto first = run_.first(is_objected);
+            !objected_ && first && (!parting_ || run_.events[*first].at <= parting_time())) {
+            objected_ = first;
+        }
+        if (objected_) {
+            add(*objected_, Weight::turning_point);
+        } else if (other_result_) {
+            add(*other_result_, Weight::turning_point);
+        } else if (parting_ && parting_->is_in_broken) {
+            add(parting_->event, Weight::turning_point, words_.deed_with_cause(parting_->event));
+        }
+    }
+    [[nodiscard]] sim::TimeUs parting_time() const {
+        return (parting_.value().is_in_broken ? run_ : sound_).events[parting_.value().event].at;
+    }
+
+    [[nodiscard]] bool stays_down(Index index) const {
+        const auto restarts = [&](const Deed& event) {
+            return event.kind == Deed::Kind::restarted && event.who == run_.events[index].who;
+        };
+        return run_.events[index].kind == Deed::Kind::crashed && !run_.first(restarts, index);
+    }
+
+    // Adds the injected faults, and the restarts since the first step.
+    void add_faults() {
+        const Index begin = drafts_.empty() ? 0 : drafts_.begin()->first / 2;
+        std::map<sim::TimeUs, std::pair<Index, Phrases::Parties>> restarts;
+        for (Index index = 0; index < run_.events.size(); ++index) {
+            const Deed& event = run_.events[index];
+            if (event.kind == Deed::Kind::injected && !is_restart(run_.scenario.plan.at(event.item))) {
+                add(index, run_.is_correct_replica(event.who) ? Weight::background : Weight::context);
+            } else if ((event.kind == Deed::Kind::noted && run_.is_correct_replica(event.who)) || stays_down(index)) {
+                add(index, Weight::background);
+            } else if (event.kind == Deed::Kind::restarted && index >= begin) {
+                restarts.try_emplace(event.at, index, Phrases::Parties()).first->second.second.insert(event.who);
+            }
+        }
+        for (const auto& [at, restart] : restarts) {
+            const auto& [index, who] = restart;
+            add(index, Weight::background,
+                words_.parties(who) + (who.size() > 1 ? " restart after a crash" : " restarts after a crash"));
+        }
+    }
+
+    void number_steps() {
+        story_.steps.clear();
+        std::size_t turning = 0;
+        for (const auto& [key, draft] : drafts_) {
+            story_.steps.push_back({run_.events[key / 2].at, sentence(readable(draft.text, step_bytes_max))});
+            turning = draft.weight == Weight::turning_point ? story_.steps.size() : turning;
+        }
+        if (!attack_.change.empty()) {
+            const std::string end =
+                sound_.result.passed ? "That run breaks no guarantee." : "That run fails a check too.";
+            const char* with = attack_.change.without.empty()       ? "safe quorum"
+                               : attack_.change.words().size() == 1 ? "rule"
+                                                                    : "rules";
+            story_.instead = fmt::format("With the {}, {}. {}", with, readable(instead(turning), step_bytes_max), end);
+        }
+    }
+
+    [[nodiscard]] std::string instead(std::size_t step) const {
+        if (objected_) {
+            const Transcript::Message& message = run_.messages[run_.events[*objected_].item];
+            return fmt::format("replicas reject the {} of step {}: {}", message.summary.kind, step, message.objection);
+        }
+        if (other_result_) {
+            return fmt::format("the replicas execute the same block as in step {}, but with another result", step);
+        }
+        if (!parting_) {
+            return "the replicas send the same messages up to here, but pass the check";
+        }
+        const Phrases words(sound_, named_);
+        if (!parting_->is_in_broken) {
+            const auto before =
+                std::ranges::count_if(story_.steps, [&](const auto& each) { return each.at < parting_time(); });
+            return fmt::format("the run first differs {}: {}",
+                               before == 0 ? "before step 1" : fmt::format("after step {}", before),
+                               words.deed(parting_->event));
+        }
+        const std::string same = fmt::format("the run is the same until step {}", step);
+        const auto other = parting_->same ? parting_->same : parting_->next;
+        const sim::TimeUs delay = other ? sound_.events[*other].at - parting_time() : 0;
+        if (parting_->same) {
+            const std::string cause = words.cause(*other);
+            return fmt::format("{}, which comes {} later{}", same, ms_text(in_ms(delay)),
+                               cause.empty() ? "" : ", after " + cause);
+        }
+        if (other && delay <= sim::ms) {
+            return fmt::format("{}. Instead, {}", same, words.deed(*other));
+        }
+        if (other && run_.message_of(run_.events[parting_->event]) != nullptr) {
+            return fmt::format("{}. Instead, {} only {} later", same, words.deed(*other), ms_text(in_ms(delay)));
+        }
+        return fmt::format("{}, where {}", same, words_.omission(parting_->event));
+    }
+
+    const Attack& attack_;
+    const Transcript &run_, &sound_;
+    const Harm harm_ = harm_of(run_);
+    const std::optional<Divergence> parting_ = attack_.change.empty() ? std::nullopt : divergence_of(run_, sound_);
+    const std::optional<Index> other_result_ = first_other_result(run_, sound_);
+    const std::vector<BlockRef> named_ = blocks_to_name(run_, harm_, parting_);
+    const Phrases words_{run_, named_};
+    std::optional<Index> objected_;
+    std::set<std::pair<consensus::View, BlockRef>> told_views_;  // With their bases.
+    std::map<std::size_t, Draft> drafts_;                        // In the order of the run.
+    AttackStory story_;
+};
+
+}  // namespace
+
+std::vector<std::string> AttackStory::lines() const {
+    std::vector<std::string> all;
+    for (const std::string& text : opening) {
+        add_wrapped(all, text);
+    }
+    for (std::size_t i = 0; i < steps.size(); ++i) {
+        add_wrapped(all, fmt::format("{:2}. {}", i + 1, steps[i].text));
+    }
+    add_wrapped(all, broken);
+    if (!instead.empty()) {
+        add_wrapped(all, instead);
+    }
+    return all;
+}
+
+AttackStory tell_attack(const Attack& attack, const Transcript& broken, const Transcript& sound) {
+    return Teller(attack, broken, sound).tell();
+}
+
+}  // namespace loyal::lab
