@@ -104,8 +104,8 @@ def check_read(attack, at, client, clauses):
     responses = attack.received("READ_REPLY", FIRST_CLIENT + int(client), at)
     for who, value, rest in re.findall(r'([^;]+?) responds? with "(.*?)"([^;]*)', clauses):
         for replica in attack.parties(who):
-            digest = [each for each in responses if each["from"] == replica][-1]["block"]
-            assert value in {each["says"] for each in attack.messages("READ_REPLY", block=digest)}
+            said = [each["says"] for each in responses if each["from"] == replica]
+            assert value in (said if replica in attack.broken["traitors"] else said[-1:])  # A traitor sends several.
             if "having voted for A" in rest:
                 votes = attack.messages("VOTE", block=attack.blocks["A"]["block"], **{"from": replica})
                 assert votes and all(each.get("sure") != attack.blocks["A"] for each in votes)
