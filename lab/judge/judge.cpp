@@ -275,7 +275,7 @@ std::string rate_limit_of(const Workload& load, const Record& record, const Phas
     if (cpu_share >= busy_share) {
         cause += fmt::format(", and the busiest replica used {:.0f} % of a core", 100 * cpu_share);
     } else if (waiting >= busy_share) {
-        cause += "; raise workload.clients";
+        cause += "; unless a fault stalled the cluster, raise workload.clients";
     } else if (!record.simulated) {
         cause += ", and otherwise for the lab's load generator; raise workload.clients";
     }

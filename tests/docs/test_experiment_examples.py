@@ -4,8 +4,8 @@
   before it, and runs in the simulator. The commands of every page can use it.
 - In a block of commands, with or without the prompt "$ ", each must exit with 0 unless its comment says "exits with N"
   or the next is `echo $?`. Output is not compared. `loyal lab run` uses the simulator, a sweep uses one seed and one
-  behavior instead of all, and `loyal lab live` is stopped once it serves. Commands that need a cluster get one with
-  --experiments.
+  behavior instead of all, a search with all rules on is brief, and `loyal lab live` is stopped once it serves. Commands
+  that need a cluster get one with --experiments.
 - A line with a placeholder such as ID only shows the syntax. The command's help must know its other words.
 - Any other block shows output, and is not run.
 """
@@ -46,6 +46,10 @@ def command_lines(page):
 
 
 def shortened(line):
+    if line.startswith("loyal lab attack ") and "--time" not in line:
+        return line + (" --time 2s" if "--traitor" in line else " --time 200s")
+    if re.match("loyal (put|get|cas) ", line):  # A traitor can delay a request, and so can a busy machine.
+        return line.replace("loyal", "loyal --timeout 60s", 1)
     if line.startswith("loyal lab sweep "):
         tries_all = "--traitors" in line and "--behavio" not in line
         return re.sub(r"--seeds \d+", "--seeds 1", line) + " --behaviors equivocate" * tries_all

@@ -61,13 +61,13 @@ def test_a_step_for_a_replica_that_is_down_in_a_crash_loop_takes_effect_when_it_
 
 
 def test_an_interrupted_run_names_the_command_that_a_replica_in_a_crash_loop_had_not_confirmed(tmp_path):
-    steps = "step = [{at = 0.5, fault = '1 crash-recovery --every 200ms --down 10m'}, {at = 3, fault = '1 forge'}]"
+    steps = "step = [{at = 0.5, fault = '1 crash-recovery --every 200ms --down 10m'}, {at = 8, fault = '1 forge'}]"
     (tmp_path / "s.toml").write_text(SCENARIO.replace("during = 2", "during = 60") + steps)
     command = [LOYAL, "lab", "run", tmp_path / "s.toml", "--out", tmp_path / "run"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
         assert any("forge" in line for line in process.stderr)
         process.send_signal(signal.SIGINT)
-        process.communicate()
+        process.communicate(timeout=60)
     reasons = " ".join(json.loads((tmp_path / "run/verdict.json").read_text())["reasons"])
     assert 'replica 1 had not confirmed the command "fault byzantine forge" when the run ended' in reasons
     assert "the run was interrupted" in reasons
