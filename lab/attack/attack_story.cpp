@@ -417,6 +417,9 @@ class Teller {
             return fmt::format("{}, which comes {} later{}", same, ms_text(in_ms(delay)),
                                cause.empty() ? "" : ", after " + cause);
         }
+        if (other && words.deed(*other) == words_.deed(parting_->event)) {
+            return same + ", which differs only in details that the story does not show";
+        }
         if (other && delay <= sim::ms) {
             return fmt::format("{}. Instead, {}", same, words.deed(*other));
         }

@@ -283,6 +283,7 @@ std::string Phrases::fault(const Deed& event) const {
     switch (own.kind) {
         case sim::SimFault::Kind::partition: return fmt::format("the network cuts off {}", parties(side));
         case sim::SimFault::Kind::one_way: return fmt::format("the network drops what {} send", parties(side));
+        case sim::SimFault::Kind::cue: return "a scripted client starts an operation";
         case sim::SimFault::Kind::hostile_episode: return "a hostile client sends requests that break the protocol";
         default: break;
     }
