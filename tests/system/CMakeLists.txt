@@ -12,7 +12,8 @@ target_include_directories(system_test PRIVATE ${PROJECT_SOURCE_DIR})
 add_dependencies(system_test loyal loyald)
 
 loyal_test(library_test
-    SOURCES cluster.cpp fault_report_test.cpp library_test.cpp process.cpp scratch.cpp ../unit/kvstore/state/operation_generator.cpp
+    SOURCES cluster.cpp process.cpp scratch.cpp with_library/fault_report_test.cpp with_library/library_test.cpp
+        ../unit/kvstore/state/operation_generator.cpp
     LINK loyal_client loyal_kvstore nlohmann_json::nlohmann_json fmt::fmt rapidcheck
     LABELS system)
 add_dependencies(library_test loyal loyald)
