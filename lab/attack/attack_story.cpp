@@ -35,7 +35,7 @@ void add_wrapped(std::vector<std::string>& lines, std::string text) {
             break;
         }
         lines.push_back(text.substr(0, space));
-        text = indent + text.substr(space + 1);
+        text.replace(0, space + 1, indent);
     }
     lines.push_back(std::move(text));
 }
