@@ -44,6 +44,9 @@ class FaultReportAgainstTrace : public testing::Test {
 
     void inject(int replica, const std::string& behavior) {
         ASSERT_EQ(cluster.loyal({"traitor", std::to_string(replica), behavior}).exit, 0);
+        trace_from_now();
+    }
+    void trace_from_now() {
         const auto now = std::chrono::steady_clock::now().time_since_epoch();
         since_us = std::chrono::duration_cast<std::chrono::microseconds>(now).count();
     }
@@ -59,7 +62,7 @@ class FaultReportAgainstTrace : public testing::Test {
         return section;
     }
 
-    // Returns the replicas whose trace has an entry in `list` since the injection that `matches`.
+    // Returns the replicas whose trace has an entry in `list` since `since_us` that `matches`.
     Replicas traced(const std::string& list, const std::function<bool(const json&)>& matches) {
         Replicas replicas;
         for (std::uint16_t id = 0; id < 4; ++id) {
@@ -120,7 +123,16 @@ TEST_F(FaultReportAgainstTrace, the_recipients_votes_commits_and_new_primary_aft
 
 TEST_F(FaultReportAgainstTrace, the_false_and_the_correct_result_and_their_senders_match) {
     const int traitor = (cluster.await_primary() + 3) % 4;
-    inject(traitor, "lie-to-clients");
+    inject(traitor, "stale-reads");
+    // The traitor repeats the first result that it has sent in full.
+    ASSERT_TRUE(eventually([&] {
+        (void)cluster.loyal({"get", "k", "--responses"});
+        return traced("clients",
+                      [](const json& entry) { return is(entry, "answered", "READ_REPLY") && entry["says"] == "first"; })
+            .contains(traitor);
+    }));
+    ASSERT_EQ(cluster.loyal({"put", "k", "second", "--timeout", "60s"}).exit, 0);
+    trace_from_now();
     const json section = await_section("stopped_by", "replies", {"get", "k", "--responses"});
     const auto story =
         groups_of(fmt::format("{} {} {}", section["story"][0].get<std::string>(),
@@ -131,7 +143,8 @@ TEST_F(FaultReportAgainstTrace, the_false_and_the_correct_result_and_their_sende
         return traced("clients",
                       [&](const json& entry) { return is(entry, "answered", "READ_REPLY") && entry["says"] == value; });
     };
-    EXPECT_EQ(story[2], "first");
+    EXPECT_EQ(story[1], "first");
+    EXPECT_EQ(story[2], "second");
     EXPECT_EQ(senders_of(story[1]), Replicas{traitor});
     EXPECT_THAT(replicas_named(story[3]), testing::IsSubsetOf(senders_of(story[2])));
 }
