@@ -5,6 +5,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/fast_paths.h"
 #include "lab/judge/measures.h"
 #include "lab/judge/run_class.h"
 
@@ -103,8 +104,9 @@ Json json_of(const Run& run) {
                 {"protocol",
                  {{"without", run.scenario.cluster.change.without},
                   {"quorum", run.record.q},
-                  {"fast_commits",
-                   run.scenario.cluster.has_fast_path() && run.scenario.allows_fast_commits(verdict.simulated)}}},
+                  {"fast_commits", run.scenario.cluster.has_fast_path() &&
+                                       run.scenario.allows_fast_commits(verdict.simulated) &&
+                                       (verdict.simulated || takes(FastPath::fast_commit))}}},
                 {"expected", verdict.expected},
                 {"verdict", name_of(verdict.outcome)},
                 {"agreement", held_json(verdict.agreement)},
