@@ -16,6 +16,7 @@
 #include <array>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
 #include <string>
 #include <unordered_map>
@@ -210,9 +211,9 @@ class SessionReads {
     SessionWrites& writes_;
     SessionOutbox& outbox_;
     bool closed_ = false;
-    std::uint64_t connections_changed_ms_ = 0;              // When a connection last opened or closed.
-    ReplicaSet unreached_ = 0;                              // The replicas whose last connection attempt failed.
-    std::unordered_map<std::uint64_t, PendingRead> reads_;  // Pending reads, by ID.
+    std::uint64_t connections_changed_ms_ = 0;    // When a connection last opened or closed.
+    ReplicaSet unreached_ = 0;                    // The replicas whose last connection attempt failed.
+    std::map<std::uint64_t, PendingRead> reads_;  // Pending reads, by ID. They are retried in that order.
     std::unordered_map<std::uint64_t, std::uint64_t> later_nonces_;  // Maps a read's other nonces to its ID.
     std::array<std::deque<std::uint64_t>, read_lanes.size()> waiting_;
     ReadWindow window_;

@@ -45,8 +45,8 @@ std::optional<std::string> fellows(std::uint16_t self, const std::vector<std::ui
 }
 
 std::string signed_duration(Random& random) {
-    return fmt::format("{}{}ms", random.one_in(2) ? "-" : "+",
-                       random.one_in(2) ? random.between(10, 2'000) : random.between(2'000, 600'000));
+    const auto size_ms = random.one_in(2) ? random.between(10, 2'000) : random.between(2'000, 600'000);
+    return fmt::format("{}{}ms", random.one_in(2) ? "-" : "+", size_ms);
 }
 
 std::string_view one_alternative(Random& random, std::string_view form) {

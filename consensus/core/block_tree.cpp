@@ -18,10 +18,13 @@ BlockTree::Node* BlockTree::find(const crypto::Digest& id) {
 }
 
 BlockPtr BlockTree::find_block(const std::function<bool(const BlockPtr&)>& matches) const {
-    const auto found = std::find_if(nodes_.begin(), nodes_.end(), [&](const auto& entry) {
-        return entry.second.block != nullptr && matches(entry.second.block);
-    });
-    return found == nodes_.end() ? nullptr : found->second.block;
+    BlockPtr found;
+    for (const auto& [id, node] : nodes_) {  // The order of the hash table must not choose among the matches.
+        if (node.block != nullptr && (found == nullptr || id < found->id) && matches(node.block)) {
+            found = node.block;
+        }
+    }
+    return found;
 }
 
 bool BlockTree::has_body(const crypto::Digest& id) const {
