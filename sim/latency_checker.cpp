@@ -84,10 +84,9 @@ Finding LatencyChecker::waits(std::size_t client, TimeUs since, TimeUs from, Tim
         return std::nullopt;
     }
     return fmt::format(
-        "LIVENESS: a request of client {} has been pending since {} ms, but from {} ms on, only {} ms for writes, {} "
-        "ms "
-        "for retries, {} ms for faulty primaries and {} ms after a disturbance are justified",
-        client, since / ms, start / ms, writes / ms, clients / ms, primaries / ms, aftermath / ms);
+        "LIVENESS: a request of client {} has been pending for {} ms, longer than the faults justify\n  from {} ms on, "
+        "they justify {} ms for writes, {} ms for retries, {} ms for faulty primaries and {} ms after a disturbance",
+        client, (now - since) / ms, start / ms, writes / ms, clients / ms, primaries / ms, aftermath / ms);
 }
 
 }  // namespace loyal::sim

@@ -125,8 +125,10 @@ Finding ViewChangeChecker::entered(consensus::View view, TimeUs now) {
                         requested_.upper_bound(view_)->second};
         if (!is_justified(turn, now) && judges_) {
             judges_ = false;  // one finding per run
-            finding = fmt::format("VIEW CHANGE: correct primary {} of view {} was replaced on a good network",
-                                  turn.primary.value, view_.value);
+            finding = fmt::format(
+                "VIEW CHANGE: correct primary {} of view {} was replaced on a good network, which needlessly "
+                "interrupts writes",
+                turn.primary.value, view_.value);
         }
     }
     return finding;

@@ -1,6 +1,7 @@
 #include "sim/world.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <exception>
@@ -561,13 +562,7 @@ void World::poll() {
         if (!must_recover) {
             return stop();
         }
-        std::string why =
-            "LIVENESS: " + lagging() + (awaits_step ? "; a clock has not stepped to its system clock" : "");
-        for (const auto& client : clients_) {
-            if (!client->finished()) {
-                why += "; " + client->waiting_for();
-            }
-        }
+        const std::string why = describe_stall(awaits_step);
         only_slow_ = !failure_;
         return violation(why);
     }
@@ -643,6 +638,32 @@ bool World::has_converged(const Host& host) const {
     }
     const consensus::CoreState status = replica.node().core_state();
     return !status.amnesiac && status.state_lost.empty() && replica.log_is_whole() && replica.holds(chain_.model());
+}
+
+// The first line says what has not recovered, and the others give the state of the replicas and clients.
+std::string World::describe_stall(bool awaits_step) const {
+    std::vector<std::string> causes;
+    std::string details = "\n  " + lagging();
+    for (std::size_t i = 0; i < clients_.size(); ++i) {
+        if (!clients_[i]->finished()) {
+            causes.push_back(fmt::format("client {} is still waiting for a result", i));
+            details += "\n  " + clients_[i]->waiting_for();
+        }
+    }
+    for (const Host& host : hosts_) {
+        if (host.up() && !host.process.log_is_whole()) {
+            causes.push_back(fmt::format(
+                "the log of replica {} is still corrupt, so it cannot serve those blocks to peers", host.number));
+        }
+    }
+    if (awaits_step) {
+        causes.emplace_back("a replica still keeps the wrong time, although its wall clock has been corrected");
+    }
+    if (causes.empty()) {
+        causes.emplace_back("the replicas have not converged");
+    }
+    return fmt::format("LIVENESS: {} s after the last fault, {}{}", scenario_.recovery_max_us / (1'000 * ms),
+                       fmt::join(causes, ", and "), details);
 }
 
 std::string World::lagging() const {

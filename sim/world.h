@@ -240,6 +240,7 @@ class World final : private ClientWorld {
     void check_histories(RunNumbers& numbers);
     void count(RunNumbers& numbers) const;
     [[nodiscard]] std::string lagging() const;
+    [[nodiscard]] std::string describe_stall(bool awaits_step) const;
     [[nodiscard]] CostsSeen costs() const;
     void fail_run(Observer::Happening kind, const std::string& what);
     void observe(Observer::Happening what, std::optional<consensus::ReplicaIndex> replica, const std::string& text);

@@ -279,7 +279,7 @@ void World::check_view(consensus::View entered) {
     }
     for (const Host& host : hosts_) {
         const std::string why = host.up() ? host.process.node().status().last_time_out : "";
-        *finding += why.empty() ? "" : fmt::format("; replica {}: {}", host.number, why);
+        *finding += why.empty() ? "" : fmt::format("\n  replica {} timed out: {}", host.number, why);
     }
     report_waste(*finding);
 }
@@ -328,7 +328,7 @@ void World::note_disturbances() {
 void World::report_slow(const Finding& finding) {
     if (finding && !failure_) {
         only_slow_ = true;
-        violation(fmt::format("{}; {}", *finding, lagging()));
+        violation(fmt::format("{}\n  {}", *finding, lagging()));
     }
 }
 
@@ -387,7 +387,7 @@ void World::check_sent(Host& from, const consensus::PeerMessage& message) {
     }
     from.record.recovery.sent(message, from.process.id());
     if (auto finding = from.record.epochs.sent(message, from.membership, from.is_member(), end_of(from.epoch()))) {
-        violation(fmt::format("replica {} {}", from.number, *finding));
+        violation(fmt::format("BEYOND THE EPOCH: replica {} {}", from.number, *finding));
     }
     if (auto finding = from.record.signatures.sent(message); !from.record.put_back && !scenario_.awaits_harm) {
         report(finding);

@@ -274,6 +274,7 @@ void World::deliver_to_peer(const Sent& sent, Host& to, const Arrival& arrival, 
 bool World::deliver_frame(const Host& from, ReplicaIndex index, Host& to, ByteView frame, std::uint64_t id) {
     to.cpu.charge_message(frame.size());
     auto decoded = wire::decode_peer(to.membership.context, frame);
+    const std::string_view kind = decoded ? consensus::name_of(*decoded) : "malformed";
     const std::uint64_t before = signatures_.verifications();
     auto verified = std::move(decoded).and_then(
         [&](consensus::PeerMessage&& message) { return to.verifier->verify(std::move(message), index); });
@@ -291,8 +292,8 @@ bool World::deliver_frame(const Host& from, ReplicaIndex index, Host& to, ByteVi
         return true;
     }
     if (from.is_correct()) {
-        violation(
-            fmt::format("a frame from correct replica {} was rejected: {}", from.number, verified.error().message));
+        violation(fmt::format("a peer rejected the {} message of correct replica {}, and would ban it for more: {}",
+                              kind, from.number, verified.error().message));
     }
     if (id != 0) {
         options_.observer->refused(id);

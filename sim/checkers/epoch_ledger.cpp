@@ -29,8 +29,10 @@ Finding EpochLedger::sent(const consensus::PeerMessage& message, const consensus
     const consensus::Height first =
         membership.handovers.empty() ? consensus::Height() : membership.handovers.back()->last.height;
     if (vote != nullptr && ((end && vote->prep.height > *end) || vote->prep.height <= first)) {
-        return fmt::format("BEYOND: voted for height {}, which is outside epoch {}", vote->prep.height.value,
-                           membership.epoch().value);
+        return fmt::format(
+            "voted for height {}, which is outside epoch {}, so the members of two epochs could commit different "
+            "blocks there",
+            vote->prep.height.value, membership.epoch().value);
     }
     return {};
 }

@@ -25,8 +25,10 @@ Finding LeaseChecker::committed(const consensus::Header& header, const Reference
     for (const ReferenceModel::TimedLease& lease : model.expired()) {
         const auto proposed = proposed_.find(lease.kept.packed);
         if (proposed != proposed_.end() && now < proposed->second + lease.ttl_ms * ms) {
-            return fmt::format("LEASE {} with a TTL of {} ms expired only {} ms after it was granted or renewed",
-                               lease.lease.value, lease.ttl_ms, (now - proposed->second) / ms);
+            return fmt::format(
+                "LEASE {} with a TTL of {} ms expired only {} ms after it was granted or renewed, while its holder may "
+                "still rely on it",
+                lease.lease.value, lease.ttl_ms, (now - proposed->second) / ms);
         }
     }
     return std::nullopt;
@@ -74,7 +76,8 @@ Finding LeaseChecker::check(const ReferenceModel& model, const Conditions& condi
                      limit = limit_us(lease.ttl_ms, since->second, conditions.small_write);
         if (counted > limit) {
             return fmt::format(
-                "LATE LEASE {} with a TTL of {} ms has lasted for more than {} ms under correct primaries",
+                "LATE LEASE {} with a TTL of {} ms has lasted for more than {} ms under correct primaries, so a dead "
+                "holder keeps its locks",
                 lease.lease.value, lease.ttl_ms, limit / ms);
         }
     }

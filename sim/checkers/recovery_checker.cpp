@@ -46,14 +46,18 @@ Finding RecoveryChecker::durable(const consensus::VotingState& voting) {
 Finding RecoveryChecker::stepped(const consensus::CoreState& state) {
     const auto returned = std::exchange(returned_, std::nullopt);
     if (returned && !state.amnesiac && !state.halted && *returned > std::pair(state.entered, state.prep.height)) {
-        return fmt::format("keeps voting, but a peer has returned its lost vote for height {} in view {} (A1)",
-                           returned->second.value, returned->first.value);
+        return fmt::format(
+            "keeps voting, but a peer has returned its lost vote for height {} in view {}, which a new vote could "
+            "contradict (A1)",
+            returned->second.value, returned->first.value);
     }
     const bool is_intact = state.state_lost.empty();
     const auto before = std::exchange(intact_at_, is_intact ? std::optional(state.committed.height) : std::nullopt);
     if (before && !is_intact && state.state_loss == consensus::StateLoss::fell_behind && offered_ <= *before) {
-        return fmt::format("has committed height {}, but gives up its state for checkpoint {} (S6)", before->value,
-                           offered_.value);
+        return fmt::format(
+            "has committed height {}, but gives up its state for the older checkpoint {}, and so loses committed "
+            "blocks (S6)",
+            before->value, offered_.value);
     }
     return {};
 }

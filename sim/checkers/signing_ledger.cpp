@@ -65,6 +65,14 @@ void SigningLedger::disk_rolled_back(const std::vector<consensus::LogRecord>& re
     durable(records);
 }
 
+namespace {
+
+std::string not_durable(std::string_view record) {
+    return fmt::format("{} is not durable yet, so after a crash it could forget the message and contradict it", record);
+}
+
+}  // namespace
+
 Finding SigningLedger::recovered(const consensus::Recovered& recovered) {
     if (std::exchange(put_back_, false) || (disk_lies_ && recovered.voting.amnesiac)) {
         voting_ = recovered.fresh ? std::nullopt : std::optional(recovered.voting);
@@ -131,7 +139,7 @@ Finding SigningLedger::by_amnesiac(const consensus::PeerMessage& message) const 
         const bool own = consensus::primary_of(header.view, membership_.replicas.size()) == self_;
         says_something = own && (said == proposed_.end() || said->second != propose->block->id);
     }
-    return says_something ? Finding("it may have lost votes, so it must not send new consensus messages (A2)")
+    return says_something ? Finding("it may have lost votes, which a new consensus message could contradict (A2)")
                           : Finding();
 }
 
@@ -147,25 +155,25 @@ Finding SigningLedger::on_propose(const consensus::Propose& message) {
                            header.height.value);
     }
     if (first && (!voting_ || voting_->leading < static_cast<std::int64_t>(header.view.value))) {
-        return fmt::format("the record that it is leading view {} is not durable", header.view.value);
+        return not_durable(fmt::format("the record that it is leading view {}", header.view.value));
     }
     return {};
 }
 
 Finding SigningLedger::vote_is_durable(const Vote& vote) const {
     if (!voting_) {
-        return "no voting state is durable";
+        return not_durable("its vote");
     }
     if (voting_->entered < vote.view || voting_->promised < vote.view) {
-        return fmt::format("its entry into view {} is not durable", vote.view.value);
+        return not_durable(fmt::format("its entry into view {}", vote.view.value));
     }
     if (voting_->prep.view < vote.view ||
         (voting_->prep.view == vote.view && voting_->prep.block.height < vote.prep.height)) {
-        return fmt::format("its prepare vote for {} is not durable", text(vote.prep));
+        return not_durable(fmt::format("its prepare vote for {}", text(vote.prep)));
     }
     const std::pair<std::int64_t, std::uint64_t> rank{LockView(vote.view).value, vote.com.height.value};
     if (vote.has_commit() && voting_->lock.rank() < rank) {
-        return fmt::format("its lock on {} is not durable", text(vote.com));
+        return not_durable(fmt::format("its lock on {}", text(vote.com)));
     }
     return {};
 }
@@ -185,17 +193,20 @@ Finding SigningLedger::on_view_change(const consensus::ViewChange& message) {
     const crypto::Digest content = content_of(message);
     const auto [said, first] = view_changes_.try_emplace(message.new_view, content);
     if (said->second != content) {
-        return fmt::format("E7: it sent two different VIEW-CHANGE messages for view {}", message.new_view.value);
+        return fmt::format(
+            "E7: it sent two different VIEW-CHANGE messages for view {}, which is evidence against it, and may let the "
+            "view start from its older lock",
+            message.new_view.value);
     }
     if (!first) {
         return {};
     }
     const auto stored = durable_view_changes_.find(message.new_view);
     if (stored == durable_view_changes_.end() || stored->second != content) {
-        return fmt::format("the message for view {} is not durable", message.new_view.value);
+        return not_durable(fmt::format("the message for view {}", message.new_view.value));
     }
     if (!voting_ || voting_->promised < message.new_view || voting_->lock.rank() < message.lock.rank()) {
-        return fmt::format("the promise of view {} is not durable", message.new_view.value);
+        return not_durable(fmt::format("the promise of view {}", message.new_view.value));
     }
     return {};
 }
@@ -211,10 +222,10 @@ Finding SigningLedger::on_new_view(const consensus::NewView& message) {
     }
     const auto stored = durable_new_views_.find(message.view);
     if (first && (stored == durable_new_views_.end() || stored->second != content)) {
-        return fmt::format("the message for view {} is not durable", message.view.value);
+        return not_durable(fmt::format("the message for view {}", message.view.value));
     }
     if (first && (!voting_ || voting_->leading < static_cast<std::int64_t>(message.view.value))) {
-        return fmt::format("the record that it is leading view {} is not durable", message.view.value);
+        return not_durable(fmt::format("the record that it is leading view {}", message.view.value));
     }
     return {};
 }

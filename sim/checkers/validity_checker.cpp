@@ -64,20 +64,20 @@ Finding ValidityChecker::root_computed(const consensus::StateRoot& root) {
 const char* ValidityChecker::check_accepted(const Stored& block) {
     const consensus::Header& header = block.header;
     if (block.repeats_envelope) {
-        return "it contains an envelope twice";
+        return "it contains an envelope twice, and each copy costs every replica a signature check";
     }
     if (const std::size_t executed = header.executed.value;
         executed > 0 && (executed >= digests_.size() || header.executed_digest != digests_[executed])) {
-        return "no correct replica has computed its execution digest";
+        return "no correct replica has computed its execution digest, so a quorum could certify false results";
     }
     if (header.checkpoint.value != 0 && root_computed({header.checkpoint, header.checkpoint_root})) {
-        return "its checkpoint root is false";
+        return "its checkpoint root is false, so a quorum could certify a false state for state transfers and proofs";
     }
     const auto parent = blocks_.find(header.parent);
     const bool may_count_on =
         parent == blocks_.end() ? header.height.value > 1 : advances_only_counter(parent->second.header.hlc, header);
     if (!may_count_on && header.hlc.wall_ms() > latest_clock_ms_ + precision_ms_) {
-        return "its timestamp is ahead of every correct replica's clock";
+        return "its timestamp is ahead of every correct replica's clock, and would drag all later timestamps along";
     }
     return nullptr;
 }

@@ -480,7 +480,8 @@ void SimClient::record(const Call& call, bool known, bool applied) {
 void SimClient::write_ended(const Call& call, const Operation& operation, const WriteResult& result) {
     context_.trace.event("return", index_, static_cast<std::uint64_t>(result.certainty), result.outcome.revision.value);
     if (result.denied && !kvstore::decode_violation(result.outcome.result)) {  // The model judges prefix rules.
-        context_.world.violation(fmt::format("client {} was denied: {}", index_, result.why));
+        context_.world.violation(
+            fmt::format("client {} was denied a write that it is permitted to make\n  {}", index_, result.why));
     }
     if (result.certainty == Certainty::maybe_applied) {
         ++counters_.unknown;

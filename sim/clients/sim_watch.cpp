@@ -90,7 +90,9 @@ void SimWatch::on(const WatchNews& news) {
             }
             if (news.revision > outside_.ledger.revision() && news.revision > at_.revision) {
                 wrong(
-                    fmt::format("reported progress to revision {}, which has not been committed", news.revision.value));
+                    fmt::format("reported progress to revision {}, which has not been committed, so it would skip the "
+                                "changes up to there",
+                                news.revision.value));
             }
             return;
         case WatchNews::Kind::behind: return;

@@ -717,8 +717,10 @@ void Rounds::check_promise(const Host& from, const PeerMessage& message) {
         requested_[from.number] = change->new_view;
     } else if (const auto* vote = std::get_if<consensus::Vote>(&message);
                vote != nullptr && vote->view < requested_[from.number] && !world_.scenario_.awaits_harm) {
-        world_.violation(fmt::format("PROMISE: replica {} voted in view {} after its VIEW-CHANGE for view {} (I2)",
-                                     from.number, vote->view.value, requested_[from.number].value));
+        world_.violation(
+            fmt::format("PROMISE: replica {} voted in view {} after its VIEW-CHANGE for view {}, so it could help to "
+                        "commit a block that the new view drops (I2)",
+                        from.number, vote->view.value, requested_[from.number].value));
     }
 }
 
@@ -742,9 +744,9 @@ void Rounds::observe() {
         }
         const consensus::ReadTarget target = host->process.node().core().read_target();
         if (const auto base = bases_.find({host->number, target.view}); base != bases_.end()) {
-            check_keeps_commits(*host, target.view, base->second, "base (I7)");
+            check_keeps_commits(*host, target.view, base->second, "has the base (I7)");
         }
-        check_keeps_commits(*host, target.view, target.block, "read target (R2)");
+        check_keeps_commits(*host, target.view, target.block, "would serve reads (R2) from");
     }
 }
 
@@ -754,10 +756,10 @@ void Rounds::check_keeps_commits(const Host& host, View view, const BlockRef& bl
     const auto commit =
         std::find_if(commits_.rbegin(), commits_.rend(), [&](const Commit& each) { return each.by < view; });
     if (commit != commits_.rend() && !extends(block, commit->block) && !is_over() && !world_.scenario_.awaits_harm) {
-        world_.violation(fmt::format(
-            "LOST BLOCK: in view {}, replica {} has the {} {}@{}, which does not extend the committed block {}@{}",
-            view.value, host.number, what, block.id.short_hex(), block.height.value, commit->block.id.short_hex(),
-            commit->block.height.value));
+        world_.violation(
+            fmt::format("LOST BLOCK: in view {}, replica {} {} {}@{}, which does not extend the committed block {}@{}",
+                        view.value, host.number, what, block.id.short_hex(), block.height.value,
+                        commit->block.id.short_hex(), commit->block.height.value));
     }
 }
 

@@ -44,7 +44,9 @@ constexpr SwitchSentence switch_sentences[] = {
      "A client's permissions are checked when its operation executes, because a replica that lags may wrongly reject "
      "it on arrival."},
     {"D1", "A replica sends a vote only after it has synced that vote to its disk."},
-    {"D3", "A primary that restarts gives up its view, because it cannot know what it proposed before the crash."},
+    {"D3",
+     "A primary records on its disk that it leads a view before it acts in that view, and gives up the view if it "
+     "restarts, because it cannot know what it proposed."},
     {"G12",
      "A replica serves a linearizable read only if the client is in the replica's epoch and that epoch has not ended."},
     {"G2", "A replica accepts no prepare certificate from an earlier epoch, whose members may have been replaced."},
