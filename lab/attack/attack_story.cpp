@@ -20,7 +20,7 @@ using consensus::BlockRef;
 using Deed = Transcript::Event;
 using Index = Transcript::Index;
 
-constexpr std::size_t named_blocks_max = 3, explained_rules_max = 2, finding_bytes_max = 190, step_bytes_max = 320;
+constexpr std::size_t named_blocks_max = 3, explained_rules_max = 2, finding_bytes_max = 300, step_bytes_max = 320;
 
 std::string sentence(std::string clause) {
     clause.at(0) = static_cast<char>(std::toupper(static_cast<unsigned char>(clause.at(0))));
@@ -59,22 +59,39 @@ std::vector<std::string> opening_of(const Attack& attack, const Transcript& run)
                                                  (scenario.traitors.size() > 1 ? " are traitors" : " is a traitor") +
                                                  (scenario.twins.empty() ? "" : " that runs twice"));
     text += scenario.schedule.empty() ? "" : " The network delays and drops messages.";
-    text += attack.backstops.empty() ? "" : fmt::format(" The backstop {} is off too.", listed(attack.backstops));
+    if (scenario.wall_off_ms != 0) {
+        text += fmt::format(" At first, all wall clocks are {} {}.",
+                            seconds_text(std::abs(static_cast<double>(scenario.wall_off_ms)) / 1000),
+                            scenario.wall_off_ms > 0 ? "fast" : "slow");
+    }
+    text += attack.backstops.empty() ? "" : fmt::format(" The backstop rule {} is off too.", listed(attack.backstops));
     lines.push_back(std::move(text));
     return lines;
 }
 
-// Returns the last thing that a replica or client did, if the checker failed the run at that moment.
+// Returns what a replica or client did when the checker failed the run. A checker sees a message before it is sent.
 std::optional<Index> final_deed(const Transcript& run) {
-    const auto index = run.last([&run](const Deed& event) {
+    const auto is_notable = [&run](const Deed& event) {
         const Transcript::Message* message = run.message_of(event);
         const bool is_routine = message != nullptr
-                                    ? is_background(message->summary.kind)
+                                    ? is_background(message->summary.kind) || message->from >= sim::first_client
                                     : event.kind == Deed::Kind::synced || event.kind == Deed::Kind::injected;
         return event.at == run.end && !is_routine;
-    });
+    };
+    const auto next = run.first(is_notable, run.failed_at);
+    if (next == run.failed_at && run.events[*next].kind == Deed::Kind::sent) {
+        return next;
+    }
+    const auto index = run.last(is_notable, run.failed_at);
     const bool is_arrival = index && run.events[*index].kind == Deed::Kind::received;
     return is_arrival && run.events[run.sending_of(*index)].at == run.end ? run.sending_of(*index) : index;
+}
+
+// Returns the first line of a checker's finding, without a leading label such as "LIVENESS: ".
+std::string summary_of(const std::string& finding) {
+    const std::size_t label = finding.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ ");
+    const std::size_t begin = label != std::string::npos && finding.compare(label, 2, ": ") == 0 ? label + 2 : 0;
+    return finding.substr(begin, finding.find('\n') - begin);
 }
 
 // Returns the last event in which a correct replica accepts a block, if no correct replica ever commits that block.
@@ -113,9 +130,13 @@ std::vector<BlockRef> blocks_to_name(const Transcript& run, const Harm& harm,
     return named;
 }
 
-bool is_restart(const sim::PlannedFault& planned) {
+// Returns true for a restart, which has an event of its own, and for the start of a client's operation.
+bool is_routine(const sim::PlannedFault& planned) {
     const auto* order = std::get_if<faults::Order>(&planned.what);
-    const auto* machine = order != nullptr ? std::get_if<faults::Machine>(&order->what) : nullptr;
+    if (order == nullptr) {
+        return std::get<sim::SimFault>(planned.what).kind == sim::SimFault::Kind::cue;
+    }
+    const auto* machine = std::get_if<faults::Machine>(&order->what);
     return machine != nullptr && machine->kind == faults::Machine::Kind::start;
 }
 
@@ -284,14 +305,47 @@ class Teller {
     // Adds the latest vote, VIEW-CHANGE and NEW-VIEW that a replica had sent, which its last message may contradict.
     void add_earlier_messages(Index index) {
         const Deed& deed = run_.events[index];
+        const Index first_copy = run_.copies_of(index).front();
         for (const std::string_view kind : {"VOTE", "VIEW-CHANGE", "NEW-VIEW"}) {
             const auto is_earlier = [&](const Deed& event) {
-                return event.kind == Deed::Kind::sent && event.who == deed.who && event.at < deed.at &&
+                return event.kind == Deed::Kind::sent && event.who == deed.who &&
                        run_.messages[event.item].summary.kind == kind;
             };
-            if (const auto earlier = run_.last(is_earlier, index)) {
+            if (const auto earlier = run_.last(is_earlier, first_copy)) {
                 add(*earlier, Weight::context);
             }
+        }
+    }
+
+    // Adds the committed block of a traitor that overstates the elapsed time most.
+    void add_false_elapsed_time() {
+        std::pair<double, Index> worst(noticeable_ms, 0);
+        for (Index index = 0; index < run_.events.size(); ++index) {
+            const auto* proposal = run_.content_of<consensus::Propose>(run_.events[index], Deed::Kind::sent);
+            if (proposal != nullptr && !run_.is_correct_replica(run_.events[index].who)) {
+                const auto elapsed = elapsed_time_of(run_, *proposal->block);
+                if (elapsed && elapsed->stated_ms - elapsed->actual_ms > worst.first &&
+                    first_commit(run_, proposal->block->ref())) {
+                    worst = {elapsed->stated_ms - elapsed->actual_ms, index};
+                }
+            }
+        }
+        if (worst.second != 0) {
+            add(worst.second, Weight::context);
+        }
+    }
+
+    // Adds the views that the correct replicas entered after the last commit, if every replica had a turn.
+    void add_futile_views() {
+        const auto latest = [this](Deed::Kind kind) {
+            return run_.last(
+                [&](const Deed& event) { return event.kind == kind && run_.is_correct_replica(event.who); });
+        };
+        const auto commit = latest(Deed::Kind::committed), entry = latest(Deed::Kind::entered);
+        if (commit && entry > commit && run_.events[*entry].view > run_.events[*commit].view.plus(run_.scenario.n)) {
+            add(*entry, Weight::essential,
+                fmt::format("the replicas go from view {} to view {} without committing a block",
+                            run_.events[*commit].view.value, run_.events[*entry].view.value));
         }
     }
 
@@ -315,8 +369,10 @@ class Teller {
                 add(*commit, Weight::context, words_.commit(*commit, block));
             }
         }
+        add_false_elapsed_time();
+        add_futile_views();
         story_.guarantee = is_unsafe ? "safety" : "liveness";
-        const std::string finding = words_.with_names(run_.violation.substr(0, run_.violation.find('\n')));
+        const std::string finding = words_.with_names(summary_of(run_.violation));
         story_.broken = fmt::format("A {} check fails: {}.", story_.guarantee, readable(finding, finding_bytes_max));
     }
 
@@ -352,13 +408,15 @@ class Teller {
         return run_.events[index].kind == Deed::Kind::crashed && !run_.first(restarts, index);
     }
 
-    // Adds the injected faults, and the restarts since the first step.
+    // Adds the injected faults without repetitions, and the restarts since the first step.
     void add_faults() {
         const Index begin = drafts_.empty() ? 0 : drafts_.begin()->first / 2;
         std::map<sim::TimeUs, std::pair<Index, Phrases::Parties>> restarts;
+        std::set<std::string> told;
         for (Index index = 0; index < run_.events.size(); ++index) {
             const Deed& event = run_.events[index];
-            if (event.kind == Deed::Kind::injected && !is_restart(run_.scenario.plan.at(event.item))) {
+            if (event.kind == Deed::Kind::injected && !is_routine(run_.scenario.plan.at(event.item)) &&
+                told.insert(words_.deed(index)).second) {
                 add(index, run_.is_correct_replica(event.who) ? Weight::background : Weight::context);
             } else if ((event.kind == Deed::Kind::noted && run_.is_correct_replica(event.who)) || stays_down(index)) {
                 add(index, Weight::background);
@@ -393,7 +451,8 @@ class Teller {
     [[nodiscard]] std::string instead(std::size_t step) const {
         if (objected_) {
             const Transcript::Message& message = run_.messages[run_.events[*objected_].item];
-            return fmt::format("replicas reject the {} of step {}: {}", message.summary.kind, step, message.objection);
+            return fmt::format("{} the {} of step {}: {}", message.peer ? "replicas reject" : "the client rejects",
+                               message.summary.kind, step, message.objection);
         }
         if (other_result_) {
             return fmt::format("the replicas execute the same block as in step {}, but with another result", step);
@@ -418,7 +477,14 @@ class Teller {
                                cause.empty() ? "" : ", after " + cause);
         }
         if (other && words.deed(*other) == words_.deed(parting_->event)) {
-            return same + ", which differs only in details that the story does not show";
+            const auto* proposal = sound_.content_of<consensus::Propose>(sound_.events[*other], Deed::Kind::sent);
+            const auto* own = run_.content_of<consensus::Propose>(run_.events[parting_->event], Deed::Kind::sent);
+            const auto elapsed = proposal != nullptr ? elapsed_time_of(sound_, *proposal->block) : std::nullopt;
+            const auto own_elapsed = own != nullptr ? elapsed_time_of(run_, *own->block) : std::nullopt;
+            return elapsed && own_elapsed && elapsed->stated_ms != own_elapsed->stated_ms
+                       ? fmt::format("{}, whose block states {} of elapsed time instead of {}", same,
+                                     ms_text(elapsed->stated_ms), ms_text(own_elapsed->stated_ms))
+                       : same + ", which differs only in details that the story does not show";
         }
         if (other && delay <= sim::ms) {
             return fmt::format("{}. Instead, {}", same, words.deed(*other));

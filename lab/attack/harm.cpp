@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "consensus/elapsed_time.h"
 #include "kvstore/operation/operation.h"
 #include "lab/judge/moments.h"
 
@@ -188,6 +189,17 @@ Harm harm_of(const Transcript& run) {
         }
     }
     return {};
+}
+
+std::optional<ElapsedTime> elapsed_time_of(const Transcript& run, const consensus::Block& block) {
+    const auto parent = run.blocks.find(block.header.parent);
+    if (parent == run.blocks.end() || !run.proposed_at.contains(block.id) ||
+        block.header.execution_rules < consensus::feature_version_elapsed_time) {
+        return std::nullopt;
+    }
+    const sim::TimeUs at = run.proposed_at.at(block.id);
+    return ElapsedTime{in_ms(at - std::min(at, run.proposed_at.at(parent->first))),
+                       static_cast<double>(consensus::stated_elapsed_ms(parent->second->header.hlc, block.header.hlc))};
 }
 
 std::optional<Index> first_other_result(const Transcript& broken, const Transcript& sound) {

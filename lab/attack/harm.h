@@ -28,6 +28,15 @@ struct Harm {
 // Returns the arrival of the last NEW-VIEW for that view before an `entered` event, or its sending by the primary.
 [[nodiscard]] std::optional<Transcript::Index> new_view_of(const Transcript& run, Transcript::Index entered);
 
+// Smaller errors of a time are left out of a story.
+inline constexpr double noticeable_ms = 100;
+// The time since the proposal of a block's parent, and the time that the block states for leases (H7).
+struct ElapsedTime {
+    double actual_ms = 0, stated_ms = 0;
+};
+// Returns nullopt if the run has not shown the proposals of the block and its parent.
+[[nodiscard]] std::optional<ElapsedTime> elapsed_time_of(const Transcript& run, const consensus::Block& block);
+
 // Returns the first execution in `broken` of a block that `sound` executes with another result.
 [[nodiscard]] std::optional<Transcript::Index> first_other_result(const Transcript& broken, const Transcript& sound);
 

@@ -8,6 +8,7 @@
 
 #include "base/overloaded.h"
 #include "consensus/quorum_switch.h"
+#include "lab/attack/harm.h"
 #include "lab/report/text.h"
 #include "lab/run/step_facts.h"
 
@@ -131,7 +132,11 @@ std::string Phrases::block(const BlockRef& ref) const {
 }
 
 std::string Phrases::with_names(std::string text) const {
-    for (const BlockRef& ref : named_) {
+    std::vector<BlockRef> known = named_;
+    for (const auto& [id, each] : run_.blocks) {
+        known.insert(known.end(), {each->ref(), {each->header.height.minus(1), each->header.parent}});
+    }
+    for (const BlockRef& ref : known) {
         const std::string id = ref.id.short_hex();
         for (const std::string& form : {fmt::format("{}@{}", id, ref.height.value), id}) {
             for (std::size_t at = text.find(form); at != std::string::npos; at = text.find(form)) {
@@ -170,7 +175,8 @@ std::string Phrases::value_read(const Transcript::Message& response) const {
 
 std::string Phrases::message(const Transcript::Message& sent) const {
     const auto other = [&sent](const auto&) {
-        const std::string says = readable(sent.summary.shown());
+        const std::string says =
+            readable(std::string_view(sent.summary.kind) == "REFUSAL" ? sent.summary.detail : sent.summary.shown());
         return fmt::format("a {} message{}", sent.summary.kind, says.empty() ? "" : " (" + says + ")");
     };
     if (!sent.peer) {
@@ -203,12 +209,16 @@ std::string Phrases::message(const Transcript::Message& sent) const {
 }
 
 std::string Phrases::oddities(const consensus::Block& proposed, sim::TimeUs at) const {
-    constexpr double noticeable_ms = 100;
     std::string text;
     const double ahead_ms =
         static_cast<double>(proposed.header.hlc.wall_ms()) - static_cast<double>(sim::SimClock::epoch_ms) - in_ms(at);
     if (std::abs(ahead_ms) >= noticeable_ms) {
         text += fmt::format(", dated {} {}", seconds_text(std::abs(ahead_ms) / 1000), ahead_ms > 0 ? "ahead" : "back");
+    }
+    if (const auto elapsed = elapsed_time_of(run_, proposed);
+        elapsed && elapsed->stated_ms - elapsed->actual_ms >= noticeable_ms) {
+        text += fmt::format(", stating that {} have elapsed in the {} since the previous block",
+                            seconds_text(elapsed->stated_ms / 1000), seconds_text(elapsed->actual_ms / 1000));
     }
     std::set<crypto::Digest> requests;
     for (const consensus::Envelope& envelope : proposed.envelopes) {
@@ -280,11 +290,32 @@ std::string Phrases::fault(const Deed& event) const {
             side.insert(id);
         }
     }
+    using Kind = sim::SimFault::Kind;
+    const std::string target = party(own.a);
     switch (own.kind) {
-        case sim::SimFault::Kind::partition: return fmt::format("the network cuts off {}", parties(side));
-        case sim::SimFault::Kind::one_way: return fmt::format("the network drops what {} send", parties(side));
-        case sim::SimFault::Kind::cue: return "a scripted client starts an operation";
-        case sim::SimFault::Kind::hostile_episode: return "a hostile client sends requests that break the protocol";
+        case Kind::partition: return fmt::format("the network cuts off {}", parties(side));
+        case Kind::one_way: return fmt::format("the network drops the messages of {}", parties(side));
+        case Kind::cut_links: return fmt::format("the network separates {} from {}", target, party(own.b));
+        case Kind::cut_client:
+            return fmt::format("the network separates client {} from {}", own.a,
+                               parties(own.arg != 0 ? side : Parties{own.b}));
+        case Kind::silence_peers:
+        case Kind::silence_client:
+            return fmt::format("the connections between {} and {} go silent, but stay open",
+                               own.kind == Kind::silence_peers ? target : party(sim::first_client + own.b),
+                               parties(side));
+        case Kind::crash_midway:
+        case Kind::crash_in_sync: return target + " is made to crash in the middle of its work";
+        case Kind::fail_sync: return fmt::format("the next sync of the state of {} fails", target);
+        case Kind::rot: return fmt::format("a record on the disk of {} becomes corrupt", target);
+        case Kind::set_time: return "the wall clocks of all machines are corrected";
+        case Kind::set_wall_clocks:
+            return fmt::format("the wall clock of {} is set {} {}", parties(side),
+                               seconds_text(std::abs(static_cast<double>(own.arg)) / 1000),
+                               own.arg < 0 ? "slow" : "fast");
+        case Kind::forget_clock: return target + " crashes, and loses the time that it had saved";
+        case Kind::hostile_episode: return "a hostile client sends requests that break the protocol";
+        case Kind::remove_hostile: return "an admin removes the hostile client, so its pending requests become invalid";
         default: break;
     }
     const std::string text = sim::text_of(planned);
@@ -422,6 +453,7 @@ std::string Phrases::responses(const std::vector<Index>& received) const {
             return run_.last(is_it, run_.sending_of(index)).has_value();
         };
         std::string text = "with " + value_read(response);
+        text += response.objection.empty() ? "" : ", but alters the result and keeps its hash";
         if (!named_.empty() && run_.is_correct_replica(response.from) && !has(Deed::Kind::committed, named_.front())) {
             text += has(Deed::Kind::locked, named_.front())     ? ", having locked A but not committed it"
                     : has(Deed::Kind::accepted, named_.front()) ? ", having voted for A but not locked or committed it"

@@ -22,7 +22,7 @@ class Phrases {
     [[nodiscard]] std::string parties(const Parties& all) const;
     [[nodiscard]] std::string block(const consensus::BlockRef& ref) const;
     [[nodiscard]] std::string message(const Transcript::Message& sent) const;
-    // Returns `text` with names in place of the IDs of named blocks.
+    // Returns `text` with names or descriptions in place of the IDs of blocks.
     [[nodiscard]] std::string with_names(std::string text) const;
 
     // The following functions take an event, and return a clause without a capital or a full stop.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "kvstore/tree/read_result.h"
+
 namespace loyal::lab {
 namespace {
 
@@ -20,12 +22,16 @@ class Transcriber final : public sim::Observer {
         Transcript::Message& message = run_.messages.emplace_back(seen.from, seen.to, seen.summary);
         if (const auto* reply = std::get_if<wire::ReadReply>(seen.response)) {
             message.read_reply = *reply;
+            if (lacks("R6") && reply->result && kvstore::read_digest(*reply->result) != reply->digest) {
+                message.objection = "its result does not match its hash";
+            }
         }
         if (seen.peer != nullptr) {
             message.peer = *seen.peer;
         }
         if (const auto* proposal = message.as<consensus::Propose>()) {
             run_.blocks.emplace(proposal->block->id, proposal->block);
+            run_.proposed_at.emplace(proposal->block->id, now);
         }
     }
     void received(TimeUs now, std::uint64_t id) override {
@@ -40,9 +46,14 @@ class Transcriber final : public sim::Observer {
     void admitted(std::uint64_t id, ReplicaIndex from, const consensus::Membership& membership,
                   const crypto::SignatureVerifier& signatures) override {
         Transcript::Message& message = run_.messages.at(id - 1);
-        if (const auto verified = consensus::MessageVerifier(membership, signatures).verify(message.peer.value(), from);
-            !verified) {
+        const consensus::MessageVerifier verifier(membership, signatures);
+        const auto* vote = message.as<consensus::Vote>();  // A replica verifies its signature only when it needs it.
+        if (const auto verified = verifier.verify(message.peer.value(), from); !verified) {
             message.objection = verified.error().message;
+        } else if (vote != nullptr && run_.scenario.fault_model == consensus::FaultModel::byzantine && lacks("N9") &&
+                   !verifier.signature_ok(vote->voter, consensus::SignDomain::vote, vote_content(*vote),
+                                          vote->signature)) {
+            message.objection = "its signature is invalid";
         }
     }
 
@@ -94,16 +105,18 @@ class Transcriber final : public sim::Observer {
             run_.events.push_back({Kind::noted, now, who, run_.notes.size()});
             run_.notes.push_back(text);
         } else if (what == Happening::violation || what == Happening::not_linearizable) {
-            violations_.emplace_back(now, text);
+            violations_.emplace_back(now, text, run_.events.size());
         }
     }
 
     // A run goes on after a finding about wasted effort, so the first finding need not be the one that failed it.
     void finish() {
         run_.end = run_.result.numbers.virtual_us;
-        const auto position = [this](const auto& violation) { return run_.result.failure.find(violation.second); };
+        const auto position = [this](const auto& violation) {
+            return run_.result.failure.find(std::get<1>(violation));
+        };
         if (!violations_.empty()) {
-            std::tie(run_.end, run_.violation) = std::ranges::min(violations_, {}, position);
+            std::tie(run_.end, run_.violation, run_.failed_at) = std::ranges::min(violations_, {}, position);
         }
         std::erase_if(run_.events, [this](const Transcript::Event& event) { return event.at > run_.end; });
     }
@@ -111,11 +124,15 @@ class Transcriber final : public sim::Observer {
  private:
     using Kind = Transcript::Event::Kind;
 
+    [[nodiscard]] bool lacks(std::string_view rule) const {
+        return std::ranges::count(run_.scenario.core.rules_off, rule) > 0;
+    }
+
     Transcript& run_;
     std::map<std::uint16_t, consensus::CoreState> states_;
     std::set<std::uint16_t> started_;
     TimeUs noted_at_ = 0;
-    std::vector<std::pair<TimeUs, std::string>> violations_;
+    std::vector<std::tuple<TimeUs, std::string, Transcript::Index>> violations_;
 };
 
 }  // namespace

@@ -20,7 +20,7 @@ struct Transcript {
         std::optional<consensus::PeerMessage> peer;
         std::optional<wire::ReadReply> read_reply;
         bool is_delivered = false;
-        // For a traitor's message that the receiver admitted: why a verifier with all rules rejects it, if it does.
+        // For a traitor's message that the receiver admitted: why a receiver with all rules rejects it, if it does.
         std::string objection = {};
 
         template <class Kind>
@@ -60,7 +60,9 @@ struct Transcript {
     std::vector<std::string> notes;
     std::vector<sim::OperationSeen> operations;
     std::map<crypto::Digest, consensus::BlockPtr> blocks;
+    std::map<crypto::Digest, sim::TimeUs> proposed_at;  // Has the same keys as `blocks`.
     sim::TimeUs end = 0;
+    Index failed_at = 0;  // The number of events that preceded the failure.
 
     [[nodiscard]] bool is_correct_replica(std::uint16_t who) const;
     // Returns the message of a `sent` or `received` event, and null for the other kinds.
