@@ -77,7 +77,6 @@ if(LOYAL_PROGRAMS)
     pkg_check_modules(nghttp2 REQUIRED IMPORTED_TARGET libnghttp2)
     pkg_check_modules(zlib REQUIRED IMPORTED_TARGET zlib)
     pkg_check_modules(prometheus REQUIRED IMPORTED_TARGET prometheus-cpp-core)
-    find_library(CSV_LIBRARY csv REQUIRED)
 endif()
 
 # The compiler warnings for all LoyalKV targets. Warnings do not stop a build, because a newer compiler may add some,

@@ -1,6 +1,6 @@
 # A `loyal` command runs for only a few milliseconds, and resolving its symbols in 15 shared libraries takes 4 ms. This
-# file therefore links all libraries statically, except the C library and libcsv, which are under the LGPL. If a static
-# archive is missing or the linker is not LLD, `loyal` is linked dynamically like the other programs.
+# file therefore links all libraries statically, except the C library, which is under the LGPL. If a static archive
+# is missing or the linker is not LLD, `loyal` is linked dynamically like the other programs.
 #
 # The archives come before the shared libraries on the link line. LLD takes each symbol from the first library
 # that defines it, and drops the shared libraries that are then unused.

@@ -1,57 +1,35 @@
 #include "cli/records/table_rows.h"
 
-#include <csv.h>
-
 #include <algorithm>
 #include <map>
 
 #include <fmt/format.h>
 
 #include "cli/records/encoding.h"
+#include "cli/records/field_splitter.h"
 #include "cli/records/record_format.h"
 
 namespace loyal::cli {
 
 namespace {
 
-// libcsv always needs a quote character. This byte never occurs in UTF-8, so it disables quoting.
-constexpr char unused_quote = '\xFF';
 constexpr std::size_t table_columns_max = 16'384;  // as in a spreadsheet
 
 constexpr const char* comment_or_row =
     "this line could be a comment or a row that starts with #; give --comments to skip such lines, or --no-comments to "
     "read them as rows";
 
-void open_csv_parser(csv_parser& parser, const RowSyntax& syntax) {
-    ::csv_init(&parser, CSV_STRICT | CSV_STRICT_FINI | CSV_REPALL_NL);
-    ::csv_set_blk_size(&parser, 64U << 10U);
-    ::csv_set_delim(&parser, static_cast<unsigned char>(syntax.delimiter));
-    ::csv_set_quote(&parser, static_cast<unsigned char>(syntax.quotes ? '"' : unused_quote));
-    ::csv_set_space_func(
-        &parser, syntax.trim ? +[](unsigned char c) { return c == ' ' ? 1 : 0; } : +[](unsigned char) { return 0; });
-}
-
 // Returns the number of fields that `line` has if it is read as a row, or 0 if a quote is misplaced.
 std::size_t columns_in(std::string_view line, const RowSyntax& syntax) {
-    line = line.substr(0, line.find_first_of("\r\n"));
-    csv_parser parser{};
-    open_csv_parser(parser, syntax);
-    std::size_t columns = 1;  // libcsv has not reported the last field when the text ends.
-    const auto count = [](void* /*bytes*/, std::size_t /*size*/, void* sum) { ++*static_cast<std::size_t*>(sum); };
-    const bool parsed = ::csv_parse(&parser, line.data(), line.size(), count, nullptr, &columns) == line.size();
-    ::csv_free(&parser);
-    return parsed ? columns : 0;
+    std::vector<std::string> fields;  // The last field is not complete, and may have an open quote.
+    FieldSplitter splitter(syntax, table_columns_max);
+    return splitter.read(line.substr(0, line.find_first_of("\r\n")), fields) ? fields.size() + 1 : 0;
 }
 
 class RowParser {
  public:
     RowParser(const RowSyntax& syntax, std::uint64_t first_line, const OnRow& on_row)
-        : syntax_(syntax), on_row_(on_row), line_(first_line) {
-        open_csv_parser(parser_, syntax);
-    }
-    ~RowParser() { ::csv_free(&parser_); }
-    RowParser(const RowParser&) = delete;
-    RowParser& operator=(const RowParser&) = delete;
+        : syntax_(syntax), on_row_(on_row), splitter_(syntax, table_columns_max + 1), line_(first_line) {}
 
     // Parses the next line, including its CR or LF. The LF of a CRLF is a piece of its own.
     [[nodiscard]] Answer<void> take(std::string_view piece) {
@@ -72,20 +50,21 @@ class RowParser {
             return refuse_input(fmt::format(
                 "the row is longer than the maximum of {} bytes; check for a missing closing quote", line_bytes_max));
         }
-        if (piece.find(unused_quote) != std::string_view::npos) {
-            return refuse_input(ask_for_encoding(piece));
-        }
-        if (::csv_parse(&parser_, piece.data(), piece.size(), add_field, end_row, this) != piece.size()) {
+        if (!splitter_.read(piece, row_.fields)) {
             return refuse_input(
                 "a quote is misplaced or not closed; enclose the field in quotes and double any quotes inside it, give "
                 "--no-quotes to keep quotes as data, or give --trim if spaces surround the quotes");
         }
         count_line(piece);
-        return row_bytes_ == 0 ? hand_over() : Answer<void>();
+        if (!splitter_.is_between_rows()) {
+            return {};
+        }
+        row_bytes_ = 0;
+        return hand_over();
     }
 
     [[nodiscard]] Answer<void> finish() {
-        if (::csv_fini(&parser_, add_field, end_row, this) != 0) {
+        if (!splitter_.finish(row_.fields)) {
             return refuse_input("a quote is not closed; check whether the file is truncated");
         }
         TRY(hand_over());
@@ -136,14 +115,6 @@ class RowParser {
         return refuse_input(comment_or_row);
     }
 
-    static void add_field(void* bytes, std::size_t size, void* self) {
-        std::vector<std::string>& fields = static_cast<RowParser*>(self)->row_.fields;
-        if (fields.size() <= table_columns_max) {
-            fields.emplace_back(static_cast<const char*>(bytes), size);
-        }
-    }
-    static void end_row(int /*terminator*/, void* self) { static_cast<RowParser*>(self)->row_bytes_ = 0; }
-
     [[nodiscard]] Answer<void> hand_over() {
         if (row_.fields.size() > table_columns_max) {
             return refuse_input(fmt::format("the row has more than the maximum of {} columns", table_columns_max));
@@ -184,7 +155,7 @@ class RowParser {
 
     RowSyntax syntax_;
     const OnRow& on_row_;
-    csv_parser parser_{};
+    FieldSplitter splitter_;
     TableRow row_;
     std::size_t row_bytes_ = 0;  // bytes of the current row so far; 0 between rows
     std::size_t width_ = 0;

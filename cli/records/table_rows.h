@@ -1,4 +1,4 @@
-// Splits a table into rows and fields with libcsv. It follows RFC 4180 but accepts any delimiter and any line ending.
+// Reads the rows of a CSV or TSV table, skips its comments, and checks that the rows have the same number of fields.
 #pragma once
 
 #include <cstdint>
