@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/files.h"
+#include "base/limits.h"
 #include "config/fields.h"
 #include "config/validate.h"
 
@@ -10,6 +11,7 @@ namespace {
 
 constexpr std::size_t local_bytes_max = 64U << 10U;
 constexpr std::size_t audit_prefixes_max = 64;
+constexpr std::size_t map_bytes_min = 64U << 20U;
 constexpr std::uint64_t key_age_ms_max = std::uint64_t{36'500} * 86'400'000;
 
 class LocalParser {
@@ -18,12 +20,13 @@ class LocalParser {
 
     [[nodiscard]] ExaminedLocal parse(std::string_view text) {
         if (const auto root = problems_.parse(text)) {
-            const Fields known(*root, "the file", problems_, {"log", "audit", "http", "key", "peers"});
+            const Fields known(*root, "the file", problems_, {"log", "audit", "http", "key", "peers", "storage"});
             read_log(problems_.section(*root, "log"));
             read_audit(problems_.section(*root, "audit"));
             read_http(problems_.section(*root, "http"));
             read_key(problems_.section(*root, "key"));
             read_peers(problems_.section(*root, "peers"));
+            read_storage(problems_.section(*root, "storage"));
         }
         return {problems_.by_line(), std::move(settings_)};
     }
@@ -91,6 +94,13 @@ class LocalParser {
             settings_.connect_to = std::move(*parsed);
         } else {
             fields.refuse("connect_to", parsed.error().message);
+        }
+    }
+
+    void read_storage(const toml::table& table) {
+        Fields fields(table, "[storage]", problems_, {"map_bytes"});
+        if (table.contains("map_bytes")) {
+            settings_.map_bytes = fields.number<std::size_t>("map_bytes", map_bytes_min, limits::lmdb_map_bytes);
         }
     }
 

@@ -26,7 +26,7 @@ loyal_library(loyal_kvstore
         state/key_layout.cpp state/tree_engine.cpp state/free_locks.cpp
         state/tree_layout.cpp state/tree_records.cpp state/conversion.cpp state/proposal_rules.cpp
         store/data_lock.cpp store/disk_calls.cpp store/free_pages.cpp store/lmdb_environment.cpp store/lmdb_store.cpp
-        store/lmdb_transactions.cpp store/page_walk.cpp store/readable_map.cpp
+        store/lmdb_transactions.cpp store/map_size.cpp store/page_walk.cpp store/readable_map.cpp
         store/lmdb_version.cpp store/reader_table.cpp store/store_check.cpp state/storage_ledger.cpp
     PUBLIC loyal_data
     PRIVATE PkgConfig::lmdb PkgConfig::xxhash)

@@ -432,6 +432,7 @@ constexpr KnownAlarm known_alarms[] = {
     {"log", Hinders::nothing, "check this replica's disk; the alarm stays until the replica restarts"},
     {"evidence", Hinders::nothing, "check this replica's disk; the alarm stays until the replica restarts"},
     {"state", Hinders::nothing, "check this replica's disk and the kernel log"},
+    {"lmdb_hooks", Hinders::nothing, "restart this replica with another build of LMDB 0.9, such as Debian's liblmdb0"},
 };
 
 // A replica that cannot write its log or has lost its state executes no deletes, so the space must be freed externally.

@@ -5,18 +5,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/limits.h"
 #include "config/log_quota.h"
+#include "kvstore/store/disk_calls.h"
+#include "kvstore/store/map_size.h"
 #include "replica/clock.h"
 #include "replica/disk/fatal_of.h"
 
 namespace loyal::replica {
-namespace {
-
-// Below the map, which LMDB cannot grow.
-constexpr std::uint64_t state_quota_bytes = limits::lmdb_map_bytes / 8 * 7;
-
-}  // namespace
 
 StorageManager::StorageManager(const config::Cluster& cluster, OpenedData& data, Node& node, Workers& workers,
                                ClientLinks& clients, EvidenceStore& evidence, Alarms& alarms, StorageHooks hooks)
@@ -29,7 +24,7 @@ StorageManager::StorageManager(const config::Cluster& cluster, OpenedData& data,
       alarms_(alarms),
       hooks_(std::move(hooks)),
       directory_(state_setup(cluster, data.path, data.disk_faults)),
-      disk_watch_({config::log_quota_of(cluster), state_quota_bytes}) {
+      disk_watch_({config::log_quota_of(cluster), state_quota_of(kvstore::store_map_bytes())}) {
     workers_.executor_options.witness = data_.witness;
     adopt_state();
 }
@@ -168,6 +163,9 @@ void StorageManager::disk_measured(const DiskUse& use) {
     alarms_.raise("checkpoint_evicted", keeper.is_checkpoint_evicted,
                   "the stable checkpoint was evicted to free disk space, so this replica cannot serve a state transfer "
                   "until the next one; `loyal compact 1 --erase` makes the cluster take one");
+    alarms_.raise("lmdb_hooks", kvstore::disk_hooks_are_bypassed(),
+                  "the LMDB library does not write and sync through pwrite, writev and fdatasync, so this replica "
+                  "cannot complete an erasure, and may take a failed sync for a full disk");
     const auto round = keeper.erasing;
     is_erasing_ = round.has_value();
     if (round) {

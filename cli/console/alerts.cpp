@@ -59,6 +59,7 @@ constexpr ReasonKind reason_kinds[] = {
     {"log_damage", "Log is corrupt", "runbooks/disk-damaged.md"},
     {"log", "Log cannot be read", "runbooks/disk-damaged.md"},
     {"evidence", "Stored evidence cannot be read", "runbooks/disk-damaged.md"},
+    {"lmdb_hooks", "LMDB library is unsuitable", other_remedies},
     {"bans", "A peer is banned for invalid messages", other_remedies},
     {"clone", "Two processes use one replica's key", "runbooks/clone.md"},
     {"settings", "Settings differ between replicas", "runbooks/settings-differ.md"},

@@ -2,6 +2,7 @@
 
 #include "crypto/canonical.h"
 #include "crypto/checksum.h"
+#include "kvstore/store/disk_calls.h"
 #include "kvstore/tables/kv_tables.h"
 #include "kvstore/tree/garbage.h"
 #include "kvstore/tree/tree_entries.h"
@@ -72,7 +73,7 @@ Result<bool> Reclaimer::step(Store& store, Checkpoints& checkpoints, consensus::
         if (erases) {
             TRY(extend_round(store, checkpoints));
         }
-    } else if (erasing_ && log_erased >= erasing_->height) {
+    } else if (erasing_ && log_erased >= erasing_->height && !disk_hooks_are_bypassed()) {
         TRY(complete_round(store));
     }
     if (erases || wanted_ > passes_) {

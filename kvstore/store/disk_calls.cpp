@@ -22,6 +22,8 @@ thread_local std::size_t unsent_bytes = 0;
 thread_local std::uint64_t failures = 0;
 thread_local bool cut_short = false;
 thread_local std::size_t cleaned_page_bytes = 0;  // Nonzero while a CleanPageWrites exists.
+thread_local loyal::kvstore::HookedCalls calls;
+std::atomic<bool> is_bypassed{false};
 
 template <class Function>
 Function next_of(const char* name) {
@@ -68,6 +70,7 @@ void clean_after_write(const void* bytes, std::size_t size) {
 }
 
 ssize_t watched(int file, ssize_t written, std::size_t wanted) {
+    ++(wanted >= loyal::kvstore::lmdb_format::page_bytes_min ? calls.page_writes : calls.meta_writes);
     cut_short = written >= 0 && static_cast<std::size_t>(written) < wanted;
     if (!paced || written < 0 || cut_short) {
         return written;
@@ -86,6 +89,7 @@ extern "C" __attribute__((visibility("default"))) int fdatasync(int file) {
     const loyal::DiskCall call;
     const Sync instead = loyal::kvstore::sync_instead;
     const int result = instead != nullptr ? instead(file) : next != nullptr ? next(file) : ::fsync(file);
+    ++calls.syncs;
     failures += result != 0 ? 1U : 0U;
     unsent_bytes = 0;
     return result;
@@ -126,6 +130,21 @@ std::atomic<Write> write_instead{nullptr};
 
 std::uint64_t failed_syncs() noexcept {
     return failures;
+}
+
+HookedCalls hooked_calls() noexcept {
+    return calls;
+}
+
+void check_disk_hooks(const HookedCalls& before) noexcept {
+    if (calls.page_writes == before.page_writes || calls.meta_writes == before.meta_writes ||
+        calls.syncs == before.syncs) {
+        is_bypassed = true;
+    }
+}
+
+bool disk_hooks_are_bypassed() noexcept {
+    return is_bypassed;
 }
 
 CleanPageWrites::CleanPageWrites(std::size_t page_bytes) noexcept {

@@ -17,6 +17,16 @@ namespace loyal::kvstore {
 // Returns true if the calling thread's most recent write was a short write.
 [[nodiscard]] bool write_was_cut_short() noexcept;
 
+// The calls that have reached the hooks on one thread. LMDB writes whole pages, and then a part of a meta page.
+struct HookedCalls {
+    std::uint64_t page_writes = 0, meta_writes = 0, syncs = 0;
+};
+[[nodiscard]] HookedCalls hooked_calls() noexcept;
+// Call this after an LMDB commit that wrote pages, with the counts from before the commit. Each must have grown.
+void check_disk_hooks(const HookedCalls& before) noexcept;
+// Returns true if such a commit has bypassed a hook, as an LMDB library that calls pwrite64 or pwritev would.
+[[nodiscard]] bool disk_hooks_are_bypassed() noexcept;
+
 // Makes the calling thread flush its later writes to disk in small pieces instead of all at its next sync, so that
 // other threads' syncs wait for at most one piece. An error while flushing a piece counts as a failed sync.
 void pace_writes() noexcept;

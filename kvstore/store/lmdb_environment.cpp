@@ -110,8 +110,15 @@ Result<void> LmdbStore::Environment::commit(MDB_txn* txn, const std::string& wha
         return sync_error(sync_failure);
     }
     const std::uint64_t syncs_failed = failed_syncs();
+    const HookedCalls calls = hooked_calls();
+    const std::size_t id = mdb_txn_id(txn);
     const int rc = mdb_txn_commit(txn);
     if (rc == MDB_SUCCESS) {
+        // A transaction without changes writes nothing, and does not use up its ID.
+        if (MDB_envinfo info{}; !are_hooks_checked && mdb_env_info(env, &info) == 0 && info.me_last_txnid == id) {
+            check_disk_hooks(calls);
+            are_hooks_checked = true;
+        }
         return {};
     }
     if (failed_syncs() != syncs_failed) {

@@ -27,6 +27,7 @@ struct LmdbStore::Environment {
     std::mutex mutex;
     std::mutex sync_mutex;
     mutable std::atomic<int> sync_failure{MDB_SUCCESS};
+    bool are_hooks_checked = false;      // Guarded by sync_mutex.
     std::vector<MDB_txn*> idle_readers;  // reset, to be renewed: a fifth of the price of a new one
     std::uint64_t zeroed_end = 0;        // the data file is written up to here; of the writing thread
     ReaderTable reader_table;

@@ -18,17 +18,11 @@
 #include "kvstore/store/lmdb_format.h"
 #include "kvstore/store/lmdb_transactions.h"
 #include "kvstore/store/lmdb_version.h"
+#include "kvstore/store/map_size.h"
 
 namespace loyal::kvstore {
 
 namespace {
-
-// The thread sanitizer's address space has no room for two maps of a tebibyte.
-#if defined(LOYAL_THREAD_SANITIZER)
-constexpr std::size_t map_bytes_max = std::size_t{16} << 30U;
-#else
-constexpr std::size_t map_bytes_max = limits::lmdb_map_bytes;
-#endif
 
 // Readers at one time: executor, log reader, background threads and their idle, pooled transactions.
 constexpr unsigned readers_max = 126;
@@ -122,11 +116,20 @@ Result<void> watch_map(Environment& environment, std::size_t map_bytes) {
     return {};
 }
 
+// A file that has outgrown the usual map, because it was written with a larger one, still needs space for deletes.
+std::size_t map_bytes_for(const std::filesystem::path& data) {
+    std::error_code missing;
+    const std::uintmax_t size = std::filesystem::file_size(data, missing);
+    const std::size_t needed = missing ? 0 : std::min<std::uintmax_t>(size + size / 8, limits::lmdb_map_bytes);
+    constexpr std::size_t unit = std::size_t{1} << 20U;  // The size must be a multiple of the page size.
+    return (std::max(store_map_bytes(), needed) + unit - 1) / unit * unit;
+}
+
 Result<void> open_environment(Environment& environment, const LmdbOptions& options) {
     const std::filesystem::path data = options.path / "data.mdb";
     std::error_code unknown;
     const bool is_new = !std::filesystem::exists(data, unknown) && !unknown;
-    const std::size_t map_bytes = std::min(options.map_bytes, map_bytes_max);
+    const std::size_t map_bytes = options.map_bytes != 0 ? options.map_bytes : map_bytes_for(data);
     if (const int rc = mdb_env_create(&environment.env); rc != MDB_SUCCESS) {
         environment.env = nullptr;
         return environment.error(rc, "initialize LMDB");
@@ -171,12 +174,13 @@ tl::unexpected<Error> no_address_space(const std::filesystem::path& directory, s
     const bool limited = ::getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
     return fail(
         Errc::system,
-        "cannot map " + std::to_string(map_bytes >> 30U) + " GiB of virtual address space for " + directory.string() +
+        "cannot map " + std::to_string(map_bytes >> 20U) + " MiB of virtual address space for " + directory.string() +
             " (the mapping itself uses no memory): " +
             (limited ? "this process is limited to " + std::to_string(limit.rlim_cur >> 20U) +
                            " MiB; remove the limit (`ulimit -v unlimited`, or LimitAS=infinity in its "
                            "systemd unit)"
-                     : "the kernel's address space is too small; use a kernel with at least 47-bit virtual addresses"));
+                     : "the kernel's address space is too small; use a kernel with at least 47-bit virtual addresses") +
+            ", or lower [storage] map_bytes if the replica's local file sets it");
 }
 
 Result<std::unique_ptr<LmdbStore>> LmdbStore::open(const LmdbOptions& options) {

@@ -40,7 +40,7 @@ struct LmdbOptions {
     std::filesystem::path path;
     std::vector<std::string> tables;  // Table names, in TableIndex order. Missing tables are created.
     bool lazy = false;
-    std::size_t map_bytes = limits::lmdb_map_bytes;  // Size of the sparse memory map. Only tests lower it.
+    std::size_t map_bytes = 0;  // Size of the sparse memory map. Only tests set it; 0 selects the size in map_size.h.
 };
 
 class LmdbStore final : public Store {

@@ -218,10 +218,13 @@ Result<void> open_here(const std::filesystem::path& directory, const std::vector
     }
     int rc = mdb_env_create(&opened.env);
     if (rc == MDB_SUCCESS) {
+        // By default, LMDB would map as much as the writer did. The margin is for a replica that is still writing.
+        const std::size_t map_bytes = size + (std::size_t{256} << 20U);
+        mdb_env_set_mapsize(opened.env, map_bytes);
         mdb_env_set_maxdbs(opened.env, static_cast<MDB_dbi>(names.size()));
         rc = mdb_env_open(opened.env, directory.c_str(), MDB_RDONLY | MDB_NOLOCK | MDB_NOTLS, 0600);
         if (rc == ENOMEM) {
-            return no_address_space(directory, limits::lmdb_map_bytes);
+            return no_address_space(directory, map_bytes);
         }
     }
     if (rc == MDB_SUCCESS) {

@@ -12,8 +12,10 @@
 
 #include "base/daemon.h"
 #include "base/thread_name.h"
+#include "kvstore/store/map_size.h"
 #include "replica/operations/audit_entries.h"
 #include "replica/operations/log.h"
+#include "replica/state/disk_watch.h"
 
 namespace loyal::replica {
 namespace {
@@ -23,6 +25,19 @@ sigset_t hangup_signal() {
     ::sigemptyset(&signals);
     ::sigaddset(&signals, SIGHUP);
     return signals;
+}
+
+// `setting` is 0 if the local file has none.
+void choose_map_size(std::size_t setting) {
+    if (setting != 0) {
+        kvstore::set_store_map_bytes(setting);
+    }
+    if (const std::size_t bytes = kvstore::store_map_bytes(); bytes < limits::lmdb_map_bytes) {
+        spdlog::log(setting != 0 ? spdlog::level::info : spdlog::level::warn,
+                    "event=small_map map_bytes={} text=\"{} limits this replica's state to {} MiB\"", bytes,
+                    setting != 0 ? "[storage] map_bytes" : "the address space (`ulimit -v`, or the kernel's)",
+                    state_quota_of(bytes) >> 20U);
+    }
 }
 
 // From the text, so that no field can be forgotten here.
@@ -71,6 +86,7 @@ HostServices::HostServices(LocalOptions options, Whose whose, LocalSetup setup)
     : options_(std::move(options)),
       whose_(std::move(whose)),
       http_listen_(setup.settings.http_listen),
+      map_bytes_(setup.settings.map_bytes),
       audit_(whose_.key.stem().string(), whose_.cluster.membership().founders),
       setup_(std::make_shared<const LocalSetup>(std::move(setup))) {}
 
@@ -92,6 +108,7 @@ StartResult<std::unique_ptr<HostServices>> HostServices::start(LocalOptions opti
     if (errors.empty()) {
         made->audit_.carry_losses_in(made->whose_.data / "audit.lost");
         made->note_settings("started");
+        choose_map_size(made->map_bytes_);
         made->hangups_ = std::thread(&HostServices::wait_for_hangups, made.get());
     }
     ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
@@ -243,6 +260,9 @@ void HostServices::name_what_needs_restart(const LocalSetup& next) const {
     }
     if (next.settings.http_listen != http_listen_) {
         fields.emplace_back("[http] listen");
+    }
+    if (next.settings.map_bytes != map_bytes_) {
+        fields.emplace_back("[storage] map_bytes");
     }
     if (!fields.empty()) {
         spdlog::warn("event=restart_needed fields=\"{}\"", fmt::join(fields, ", "));

@@ -69,6 +69,7 @@ class HostServices {
     const Whose whose_;
     // The HTTP listening address from the per-host settings file, as read at startup. Changing it requires a restart.
     const std::string http_listen_;
+    const std::size_t map_bytes_;
     DiskWatchdog disk_watchdog_;
     AuditLog audit_;
     mutable std::mutex mutex_;

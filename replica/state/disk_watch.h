@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/limits.h"
 #include "consensus/types.h"
 #include "kvstore/log/consensus_log.h"
 
@@ -40,6 +41,7 @@ struct DiskUse {
     // This matters because one of those blocks may be a compaction that frees space.
     bool executes_on = false;
     std::uint64_t kv_used_bytes = 0;  // The part of `kv_bytes` that a defragmentation would not return.
+    std::uint64_t map_bytes = limits::lmdb_map_bytes;  // The size that each copy of the state cannot exceed.
 };
 
 struct DiskLimits {
@@ -47,6 +49,10 @@ struct DiskLimits {
     std::uint64_t state_quota_bytes = 0;
 };
 
+// Returns the state quota for a memory map of this size. The rest of the map is for deletes and compaction.
+[[nodiscard]] constexpr std::uint64_t state_quota_of(std::uint64_t map_bytes) {
+    return map_bytes / 8 * 7;
+}
 // Returns the disk reserve for a file system of this size. The reserve is a threshold: when less space is available,
 // the replica refuses writes. Space that the replica has preallocated counts as available.
 [[nodiscard]] std::uint64_t disk_reserve_of(std::uint64_t total_bytes);

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/thread_name.h"
+#include "kvstore/store/map_size.h"
 #include "replica/node/serve_committed.h"
 
 namespace loyal::replica {
@@ -215,6 +216,7 @@ DiskUse Background::disk_use() const {
     use.free_bytes = free_bytes(data_);
     use.held_bytes = reserve_.bytes();
     use.total_bytes = total_bytes(data_);
+    use.map_bytes = kvstore::store_map_bytes();
     use.finds_none = room_.awaited() && reserve_.bytes() == 0;
     use.log_bytes = log_.used_bytes();
     use.log_damaged = log_.damaged_blocks();

@@ -456,7 +456,7 @@ TEST(StoreDiskFailure, an_address_space_limit_is_reported_with_its_remedy) {
         [&](const Say& say) {
             const rlimit limit{std::uint64_t{8} << 30U, std::uint64_t{8} << 30U};
             ::setrlimit(RLIMIT_AS, &limit);
-            const auto store = LmdbStore::open({directory.path() / "env", tables, false});
+            const auto store = LmdbStore::open({directory.path() / "env", tables, false, limits::lmdb_map_bytes});
             say(store ? "opened" : std::string(to_string(store.error().code)) + ": " + store.error().message);
         },
         [&](std::string_view line) { said = line; }));
