@@ -33,7 +33,7 @@ loyal_library(loyal_cli COLD
     PUBLIC loyal_cli_core loyal_cli_bench loyal_proposals
     PRIVATE loyal_backup_source loyal_console_assets loyal_etcd_restore loyal_help loyal_lab loyal_proof_collect loyal_net
         loyal_lab_attack CLI11::CLI11 fmt::fmt tomlplusplus::tomlplusplus Boost::headers protobuf::libprotobuf PkgConfig::sodium
-        PkgConfig::lmdb PkgConfig::edit)
+        loyal_lmdb PkgConfig::edit)
 target_compile_definitions(loyal_cli PRIVATE LOYAL_VERSION="${PROJECT_VERSION}")
 # The parser in loyal_cli_core refers back to these commands. Unlike LLD, GNU ld does not search an archive twice.
 if(NOT LLD)

@@ -29,7 +29,7 @@ loyal_library(loyal_kvstore
         store/lmdb_transactions.cpp store/map_size.cpp store/page_walk.cpp store/readable_map.cpp
         store/lmdb_version.cpp store/reader_table.cpp store/store_check.cpp state/storage_ledger.cpp
     PUBLIC loyal_data
-    PRIVATE PkgConfig::lmdb PkgConfig::xxhash)
+    PRIVATE loyal_lmdb PkgConfig::xxhash)
 # This file redefines C library functions. In a unity build, the headers of other files could define them inline first.
 set_source_files_properties(store/disk_calls.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 

@@ -1,9 +1,17 @@
 # Functions and variables that the scripts of this directory share. Source this file; it is not a program.
 # shellcheck shell=bash
 
+# This check comes first, because macOS has neither GNU's tools nor Bash 4.
+if [[ "$(uname -s)" != Linux ]]; then
+    printf '%s\n' "LoyalKV runs only on Linux. On $(uname -s), run these commands in the root of the source tree:" \
+        "  docker build --file docs/containers/Dockerfile --tag loyalkv ." \
+        "  docker run --rm -it loyalkv loyal demo" >&2
+    exit 1
+fi
+
 root="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"
 export root
-jobs="${LOYAL_JOBS:-$(nproc)}"
+jobs="${LOYAL_JOBS:-$("$root/script/capacity" | cut -d ' ' -f 1)}"
 export jobs
 
 # Use colours only if standard output is a terminal.
@@ -39,6 +47,18 @@ now_ms() {
 # Formats milliseconds as seconds: 12345 -> 12.3 s
 seconds() { printf '%d.%d s' "$(($1 / 1000))" "$(($1 % 1000 / 100))"; }
 
+# Makes the tools and libraries of build/conda the only ones that a build finds, if script/bootstrap has chosen them.
+conda_environment=''
+use_conda_environment() {
+    [[ -z "$conda_environment" && -f "$root/build/conda/in-use" ]] || return 0
+    conda_environment="$root/build/conda"
+    export PATH="$conda_environment/bin:$PATH" CMAKE_PREFIX_PATH="$conda_environment"
+    export PKG_CONFIG_LIBDIR="$conda_environment/lib/pkgconfig:$conda_environment/share/pkgconfig"
+}
+
+# Runs script/bootstrap, and uses the packages that it has chosen.
+bootstrap() { "$root/script/bootstrap" "$@" && use_conda_environment; }
+
 # Prints the name of an installed clang tool. Tries Debian's unversioned default first, then versions 14 and 19.
 find_clang() {
     local name
@@ -63,15 +83,23 @@ in_npm_package() (
 # Runs a command in each npm package.
 in_npm_packages() { in_npm_package lab/player "$@" && in_npm_package client/verifier "$@"; }
 
+# Returns true if a preset is configured for the packages that are in use.
+is_configured() {
+    [[ -f "$root/build/$1/build.ninja" && "$(cat "$root/build/$1/.packages" 2> /dev/null)" == "$conda_environment" ]]
+}
+
 # Configures a CMake preset if it is not configured yet, or if CMakePresets.json or the arguments have changed.
 configure() {
     local preset="$1"
     shift
     local stamp="$root/build/$preset/.configured" wanted
     wanted="$(cksum < "$root/CMakePresets.json") $*"
-    if [[ -f "$stamp" && -f "$root/build/$preset/build.ninja" && "$(cat "$stamp")" == "$wanted" ]]; then
+    if ! is_configured "$preset"; then
+        set -- --fresh "$@"
+    elif [[ -f "$stamp" && "$(cat "$stamp")" == "$wanted" ]]; then
         return 0
     fi
+    [[ -z "$conda_environment" ]] || set -- "$@" '-DCMAKE_IGNORE_PREFIX_PATH=/usr;/usr/local;/'
     (cd "$root" && cmake --preset "$preset" "$@" > "/tmp/loyal-configure-$$.log" 2>&1) || {
         cat "/tmp/loyal-configure-$$.log"
         rm -f "/tmp/loyal-configure-$$.log"
@@ -79,6 +107,7 @@ configure() {
     }
     rm -f "/tmp/loyal-configure-$$.log"
     printf '%s' "$wanted" > "$stamp"
+    printf '%s' "$conda_environment" > "$root/build/$preset/.packages"
 }
 
 # build_targets PRESET TARGET...: builds, and shows the progress and the compiler's messages. Sets `warned` to the number of

@@ -20,7 +20,15 @@ foreach(suffix "" _static)
         "$<BUILD_INTERFACE:PkgConfig::sodium;PkgConfig::xxhash;protobuf::libprotobuf-lite;fmt::fmt;tomlplusplus::tomlplusplus>")
     add_library(LoyalKV::client${suffix} ALIAS loyalkv${suffix})
 endforeach()
-set(needed -lsodium -lxxhash -lprotobuf-lite -lfmt -ltomlplusplus)
+# The libraries that a program must link beside the static library. Protobuf's pkg-config file lists those of Abseil.
+pkg_check_modules(protobuf_lite QUIET protobuf-lite)
+set(needed sodium xxhash protobuf-lite ${protobuf_lite_LIBRARIES} fmt)
+list(TRANSFORM needed PREPEND -l)
+list(REMOVE_DUPLICATES needed)
+get_target_property(toml_type tomlplusplus::tomlplusplus TYPE)
+if(NOT toml_type STREQUAL "INTERFACE_LIBRARY")
+    list(APPEND needed -ltomlplusplus)
+endif()
 target_link_libraries(loyalkv_static INTERFACE "$<INSTALL_INTERFACE:${needed}>")
 # The SOVERSION includes the minor version, because public types may change size between minor versions.
 set_target_properties(loyalkv PROPERTIES VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}

@@ -32,7 +32,7 @@ find_path(CALLGRIND_HEADER valgrind/callgrind.h)
 if(CALLGRIND_HEADER)
     add_executable(loyal-instructions instructions/main.cpp instructions/small_maps.cpp instructions/still_cluster.cpp
         instructions/still_replica.cpp)
-    target_link_libraries(loyal-instructions PRIVATE loyal_replica loyal_client loyal_config PkgConfig::lmdb loyal_flags)
+    target_link_libraries(loyal-instructions PRIVATE loyal_replica loyal_client loyal_config loyal_lmdb loyal_flags)
     loyal_link_hot_code_first(loyal-instructions)
     target_link_options(loyal-instructions PRIVATE LINKER:--wrap=mdb_env_set_mapsize)
 else()

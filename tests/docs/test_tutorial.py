@@ -24,7 +24,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
-from rig import PROGRAMS, ROOT, soon
+from rig import PROGRAMS, ROOT, TOOLS, soon
 
 # Detects a hang. It allows for a full rotation of primaries, which the tutorial's wait for evidence can need.
 COMMAND_TIMEOUT_S = 240
@@ -92,7 +92,8 @@ class Shell:
         self.home, self.output, self.status = directory / "home", directory / "output", 0
         (self.home / "build/release").mkdir(parents=True)
         (self.home / "build/release/bin").symlink_to(PROGRAMS)
-        environment = {"PATH": "/usr/local/bin:/usr/bin:/bin", "HOME": str(self.home), "TMPDIR": str(self.home)}
+        environment = {"PATH": f"{TOOLS}:/usr/local/bin:/usr/bin:/bin", "HOME": str(self.home),
+                       "TMPDIR": str(self.home)}
         self.bash = at_end.enter_context(subprocess.Popen(
             ["bash"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, cwd=self.home, env=environment))
         at_end.callback(soon, self.kill, "the exit of the page's processes")

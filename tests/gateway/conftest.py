@@ -1,11 +1,27 @@
 import contextlib
+import importlib.util
 import shutil
 import sys
 import threading
+import types
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from rig import ROOT, Cluster, Endpoint, soon
+
+
+class MissingModule(types.ModuleType):
+    """Skips each test that uses the module. conda-forge has no etcd3."""
+
+    def __getattr__(self, name):
+        if name.startswith("_"):
+            raise AttributeError(name)
+        pytest.skip(f"{self.__name__} is not installed (Debian's package: python3-etcd3)", allow_module_level=True)
+
+
+if not importlib.util.find_spec("etcd3"):
+    sys.modules.update(etcd3=MissingModule("etcd3"), grpc=MissingModule("grpc"))
+    sys.modules["etcd3"].etcdrpc = MissingModule("etcd3")
 
 
 @pytest.fixture

@@ -18,7 +18,7 @@ from reserved_ports import init_on_reserved_ports  # noqa: E402
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = ROOT / "build/release/bin"
 GATEWAY = os.environ.get("LOYAL_GATEWAY", PROGRAMS / "loyal-gateway")  # say, one with sanitizers
-ENVIRONMENT = {"PATH": f"{PROGRAMS}:/usr/bin:/bin"}
+ENVIRONMENT = {"PATH": f"{PROGRAMS}:{Path(sys.executable).parent}:/usr/bin:/bin"}
 PATIENCE_S = 60
 SEED = int(os.environ.get("LOYAL_TEST_SEED", "1"))
 

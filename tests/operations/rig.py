@@ -7,6 +7,7 @@ import shlex
 import signal
 import socket
 import subprocess
+import sys
 import time
 import tomllib
 import urllib.request
@@ -18,6 +19,7 @@ from reserved_ports import RECENT_PORTS, init_on_reserved_ports, reserve_ports
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = Path(os.environ.get("LOYAL_BIN", ROOT / "build/release/bin")).resolve()
+TOOLS = Path(sys.executable).parent  # In a conda environment, the other tools are beside Python.
 PATIENCE_S = 90
 SEED = int(os.environ.get("LOYAL_TEST_SEED", "1"))
 
@@ -27,7 +29,7 @@ Found = TypeVar("Found")
 def environment(programs: Path = PROGRAMS) -> dict[str, str]:
     """Without a home, so nothing is cached outside a test's folder."""
     allocator = {name: value for name, value in os.environ.items() if name.startswith("MIMALLOC_")}
-    return {"PATH": f"{programs}:/usr/bin:/bin:/usr/sbin:/sbin", **allocator}
+    return {"PATH": f"{programs}:{TOOLS}:/usr/bin:/bin:/usr/sbin:/sbin", **allocator}
 
 
 def soon(holds: Callable[[], Found | None], what: str = "it") -> Found:

@@ -1,0 +1,116 @@
+"""The scripts that choose packages and the number of compilers, on systems that stub programs imitate."""
+import os
+import shutil
+import subprocess
+
+import pytest
+from rig import ROOT
+
+GIB = 1 << 30
+CPUS = len(os.sched_getaffinity(0))
+
+
+@pytest.mark.parametrize(("cgroup", "files", "expected"), [
+    ("0::/", {}, (CPUS, 8192)),
+    ("0::/", {"memory.max": "max", "cpu.max": "max 100000"}, (CPUS, 8192)),
+    ("0::/", {"memory.max": 3 * GIB, "cpu.max": "50000 100000"}, (1, 3072)),
+    ("0::/a/b", {"a/memory.max": 2 * GIB, "a/b/memory.max": 4 * GIB, "a/b/cpu.max": "100000 100000"}, (1, 2048)),
+    ("4:memory:/host/path\n3:cpu,cpuacct:/host/path",
+     {"memory/memory.limit_in_bytes": GIB, "cpu,cpuacct/cpu.cfs_quota_us": 70000,
+      "cpu,cpuacct/cpu.cfs_period_us": 100000}, (1, 1024)),
+    ("4:memory:/\n3:cpu:/", {"memory/memory.limit_in_bytes": 2 ** 63 - 4096, "cpu/cpu.cfs_quota_us": -1,
+                             "cpu/cpu.cfs_period_us": 100000}, (CPUS, 8192)),
+])
+def test_the_capacity_respects_the_limits_of_a_container(tmp_path, cgroup, files, expected):
+    files = {"proc/meminfo": "MemTotal: 8388608 kB", "proc/self/cgroup": cgroup,
+             **{f"sys/fs/cgroup/{name}": content for name, content in files.items()}}
+    for name, content in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(f"{content}\n")
+    assert tuple(map(int, subprocess.check_output([ROOT / "script/capacity", tmp_path]).split())) == expected
+
+
+class System:
+    """A copy of the scripts, with a PATH that has only the basic tools and the stubs that a test adds."""
+
+    def __init__(self, directory):
+        self.directory = directory
+        shutil.copytree(ROOT / "script", directory / "script")
+        shutil.copy(ROOT / "environment.yml", directory)
+        (directory / "bin").mkdir()
+        (directory / "calls").touch()
+        for tool in "awk basename bash cat cmp cp cut dirname env head id mkdir nproc rm touch tr uname".split():
+            (directory / "bin" / tool).symlink_to(shutil.which(tool))
+
+    def stub(self, name, body=""):
+        path = self.directory / "bin" / name
+        path.unlink(missing_ok=True)
+        path.write_text(f'#!/usr/bin/env bash\necho "{name} $*" >> {self.directory}/calls\n{body}\n')
+        path.chmod(0o755)
+
+    def with_apt(self, glibc, lacks=""):
+        self.stub("dpkg-query", f'[[ "$*" == *libc6 ]] && echo {glibc}')
+        self.stub("dpkg", '[[ ! "$2" < "$4" ]]')
+        self.stub("apt-cache", f'[[ "$2" == "{lacks}" ]] || echo "Candidate: 1.0"')
+        self.stub("apt-get")
+        self.stub("sudo", '[[ "$1" == -n ]] || "$@"')
+
+    def with_conda(self):
+        self.stub("micromamba", f"mkdir -p {self.directory}/build/conda")
+
+    def run(self, *words, code=0, **variables):
+        """Returns the errors and the calls of the stubs."""
+        (self.directory / "calls").write_text("")
+        done = subprocess.run(words, cwd=self.directory, env={"PATH": str(self.directory / "bin"), **variables},
+                              capture_output=True, text=True)
+        assert done.returncode == code, done.stdout + done.stderr
+        return done.stderr, (self.directory / "calls").read_text()
+
+
+@pytest.fixture
+def system(tmp_path):
+    return System(tmp_path)
+
+
+@pytest.mark.parametrize(("glibc", "boost"),
+                         [("2.36-9+deb12u10", "libboost1.81-dev"), ("2.39-0ubuntu8", "libboost-dev")])
+def test_debian_and_ubuntu_get_their_packages_except_a_test_tool_that_they_lack(system, glibc, boost):
+    system.with_apt(glibc, lacks="softhsm2")
+    system.with_conda()
+    errors, calls = system.run("script/bootstrap", "test")
+    (install,) = [line.split() for line in calls.splitlines() if line.startswith("apt-get") and " install " in line]
+    assert {boost, "libgtest-dev"} <= set(install) and "softhsm2" not in install
+    assert "no package softhsm2" in errors and "micromamba" not in calls
+
+
+@pytest.mark.parametrize("glibc", [None, "2.35-0ubuntu3"])
+def test_another_system_gets_two_lines_of_advice_or_the_environment(system, glibc):
+    if glibc:
+        system.with_apt(glibc)
+    errors, calls = system.run("script/bootstrap", "build", code=1)
+    assert len(errors.splitlines()) == 2 and "micromamba" in errors and "apt-get" not in calls
+    system.with_conda()
+    assert "micromamba env create" in system.run("script/bootstrap", "build")[1]
+    assert "micromamba" not in system.run("script/bootstrap", "test")[1]
+    with (system.directory / "environment.yml").open("a") as file:
+        file.write("  - another-package\n")
+    assert "micromamba env create" in system.run("script/bootstrap", "test")[1]
+
+
+def test_a_variable_chooses_the_source_of_the_packages_until_it_chooses_the_other(system):
+    system.with_apt("2.39-0ubuntu8")
+    assert "needs micromamba" in system.run("script/bootstrap", "build", code=1, LOYAL_PACKAGES="conda")[0]
+    system.with_conda()
+    assert "micromamba env create" in system.run("script/bootstrap", "build", LOYAL_PACKAGES="conda")[1]
+    assert "apt-get" not in system.run("script/bootstrap", "build")[1]
+    assert "apt-get" in system.run("script/bootstrap", "build", LOYAL_PACKAGES="system")[1]
+    assert "apt-get" in system.run("script/bootstrap", "build")[1]
+    assert "conda or system" in system.run("script/bootstrap", "build", code=2, LOYAL_PACKAGES="pip")[0]
+
+
+@pytest.mark.parametrize("script", ["script/demo", "script/test"])
+def test_macos_gets_the_commands_for_a_container(system, script):
+    system.stub("uname", "echo Darwin")
+    (system.directory / "bin/nproc").unlink()
+    errors, _ = system.run(script, code=1)
+    assert "docker build" in errors and "docker run" in errors and "nproc" not in errors
