@@ -146,6 +146,11 @@ void World::on_executed(Host& host, const consensus::Block& block, const kvstore
         violation(*finding);
     } else if (chain_.height() > known) {
         on_committed(block, result);
+        if (result.governance && result.governance->decision) {
+            observe(Observer::Happening::note, host,
+                    fmt::format("executes a membership change: epoch {} ends with height {}, and new members take over",
+                                result.governance->epoch().value, result.governance->last.value));
+        }
     }
 }
 
@@ -222,7 +227,7 @@ void World::on_step(Host& host, const consensus::CoreState& status) {
         if (host.is_correct() && !record.signatures.disk_lies()) {
             violation(fmt::format("replica {} reports lost votes, but its disk never had a fault", host.number));
         }
-        observe(Observer::Happening::note, host, "may have lost votes");
+        observe(Observer::Happening::note, host, "notices that it may have lost votes");
     }
     report(about(host, record.recovery.stepped(status)));
     record.views = {status.promised, status.entered};

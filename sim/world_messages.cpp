@@ -292,8 +292,9 @@ bool World::deliver_frame(const Host& from, ReplicaIndex index, Host& to, ByteVi
         return true;
     }
     if (from.is_correct()) {
-        violation(fmt::format("a peer rejected the {} message of correct replica {}, and would ban it for more: {}",
-                              kind, from.number, verified.error().message));
+        violation(fmt::format(
+            "a peer rejected the {} message of correct replica {}, and repeated rejections get a replica banned: {}",
+            kind, from.number, verified.error().message));
     }
     if (id != 0) {
         options_.observer->refused(id);

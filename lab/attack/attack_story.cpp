@@ -64,7 +64,9 @@ std::vector<std::string> opening_of(const Attack& attack, const Transcript& run)
                             seconds_text(std::abs(static_cast<double>(scenario.wall_off_ms)) / 1000),
                             scenario.wall_off_ms > 0 ? "fast" : "slow");
     }
-    text += attack.backstops.empty() ? "" : fmt::format(" The backstop rule {} is off too.", listed(attack.backstops));
+    text += attack.backstops.empty()
+                ? ""
+                : fmt::format(" Rule {}, a second check against the same error, is off too.", listed(attack.backstops));
     lines.push_back(std::move(text));
     return lines;
 }
@@ -87,11 +89,12 @@ std::optional<Index> final_deed(const Transcript& run) {
     return is_arrival && run.events[run.sending_of(*index)].at == run.end ? run.sending_of(*index) : index;
 }
 
-// Returns the first line of a checker's finding, without a leading label such as "LIVENESS: ".
+// Returns the first line of a checker's finding, without the labels around it, such as "LIVENESS: " and " (N3)".
 std::string summary_of(const std::string& finding) {
     const std::size_t label = finding.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ ");
     const std::size_t begin = label != std::string::npos && finding.compare(label, 2, ": ") == 0 ? label + 2 : 0;
-    return finding.substr(begin, finding.find('\n') - begin);
+    const std::string line = finding.substr(begin, finding.find('\n') - begin);
+    return line.ends_with(')') && line.size() - line.rfind(" (") <= 5 ? line.substr(0, line.rfind(" (")) : line;
 }
 
 // Returns the last event in which a correct replica accepts a block, if no correct replica ever commits that block.
@@ -147,7 +150,10 @@ class Teller {
 
     [[nodiscard]] AttackStory tell() {
         story_.opening = opening_of(attack_, run_);
-        add_proposals();
+        for (const BlockRef& block : named_) {
+            add_proposal(block, Weight::essential);
+            add_ignored_base(block);
+        }
         switch (harm_.kind) {
             case Harm::Kind::fork: tell_fork(); break;
             case Harm::Kind::lost_block: tell_lost_block(); break;
@@ -188,15 +194,28 @@ class Teller {
         return found == drafts_.end() ? nullptr : &found->second;
     }
 
-    void add_proposals() {
-        for (const BlockRef& block : named_) {
-            const auto proposes = [&](const Deed& event) {
-                const auto* proposal = run_.content_of<consensus::Propose>(event, Deed::Kind::sent);
-                return proposal != nullptr && proposal->block->id == block.id;
-            };
-            if (const auto index = run_.first(proposes)) {
-                add(*index, Weight::essential);
-            }
+    [[nodiscard]] std::optional<Index> proposal_of(const BlockRef& block) const {
+        return run_.first([&](const Deed& event) {
+            const auto* proposal = run_.content_of<consensus::Propose>(event, Deed::Kind::sent);
+            return proposal != nullptr && proposal->block->id == block.id;
+        });
+    }
+    void add_proposal(const BlockRef& block, Weight weight) {
+        if (const auto index = proposal_of(block)) {
+            add(*index, weight);
+        }
+    }
+
+    // Adds how a view began, if its primary proposes a block that does not extend that view's base.
+    void add_ignored_base(const BlockRef& block) {
+        const auto known = run_.blocks.find(block.id);
+        const auto start = run_.first([&](const Deed& event) {
+            const auto* each = run_.content_of<consensus::NewView>(event, Deed::Kind::sent);
+            return each != nullptr && known != run_.blocks.end() && each->view == known->second->header.view &&
+                   !run_.extends(block, each->base.block);
+        });
+        if (start) {
+            add(*start, Weight::essential);
         }
     }
 
@@ -302,51 +321,77 @@ class Teller {
         add(*latest, Weight::essential, words_.responses(received), told);
     }
 
-    // Adds the latest vote, VIEW-CHANGE and NEW-VIEW that a replica had sent, which its last message may contradict.
+    // Adds the messages that a replica's last one may contradict: its latest VIEW-CHANGE for a later view, and its
+    // latest vote, VIEW-CHANGE and NEW-VIEW before its last restart.
     void add_earlier_messages(Index index) {
         const Deed& deed = run_.events[index];
-        const Index first_copy = run_.copies_of(index).front();
-        for (const std::string_view kind : {"VOTE", "VIEW-CHANGE", "NEW-VIEW"}) {
-            const auto is_earlier = [&](const Deed& event) {
+        const auto restart = run_.last(
+            [&](const Deed& event) { return event.kind == Deed::Kind::restarted && event.who == deed.who; }, index);
+        const auto add_latest = [&](std::string_view kind, std::uint64_t view_min, Index before) {
+            const auto is_it = [&](const Deed& event) {
                 return event.kind == Deed::Kind::sent && event.who == deed.who &&
-                       run_.messages[event.item].summary.kind == kind;
+                       run_.messages[event.item].summary.kind == kind &&
+                       run_.messages[event.item].summary.view >= view_min;
             };
-            if (const auto earlier = run_.last(is_earlier, first_copy)) {
+            if (const auto earlier = run_.last(is_it, before)) {
                 add(*earlier, Weight::context);
             }
-        }
-    }
-
-    // Adds the committed block of a traitor that overstates the elapsed time most.
-    void add_false_elapsed_time() {
-        std::pair<double, Index> worst(noticeable_ms, 0);
-        for (Index index = 0; index < run_.events.size(); ++index) {
-            const auto* proposal = run_.content_of<consensus::Propose>(run_.events[index], Deed::Kind::sent);
-            if (proposal != nullptr && !run_.is_correct_replica(run_.events[index].who)) {
-                const auto elapsed = elapsed_time_of(run_, *proposal->block);
-                if (elapsed && elapsed->stated_ms - elapsed->actual_ms > worst.first &&
-                    first_commit(run_, proposal->block->ref())) {
-                    worst = {elapsed->stated_ms - elapsed->actual_ms, index};
-                }
-            }
-        }
-        if (worst.second != 0) {
-            add(worst.second, Weight::context);
-        }
-    }
-
-    // Adds the views that the correct replicas entered after the last commit, if every replica had a turn.
-    void add_futile_views() {
-        const auto latest = [this](Deed::Kind kind) {
-            return run_.last(
-                [&](const Deed& event) { return event.kind == kind && run_.is_correct_replica(event.who); });
         };
-        const auto commit = latest(Deed::Kind::committed), entry = latest(Deed::Kind::entered);
-        if (commit && entry > commit && run_.events[*entry].view > run_.events[*commit].view.plus(run_.scenario.n)) {
-            add(*entry, Weight::essential,
-                fmt::format("the replicas go from view {} to view {} without committing a block",
-                            run_.events[*commit].view.value, run_.events[*entry].view.value));
+        add_latest("VIEW-CHANGE", run_.messages[deed.item].summary.view + 1, index);
+        for (const std::string_view kind : {"VOTE", "VIEW-CHANGE", "NEW-VIEW"}) {
+            add_latest(kind, 0, restart.value_or(0));
         }
+    }
+
+    // If a lease has been granted, adds how far the elapsed time that the blocks state since then is from the truth.
+    void add_false_elapsed_time() {
+        const auto commit = latest(Deed::Kind::committed);
+        std::optional<BlockRef> grant;
+        std::pair<double, BlockRef> worst(noticeable_ms, BlockRef());
+        ElapsedTime total, since_grant;
+        for (auto at = commit ? run_.blocks.find(run_.events[*commit].block.id) : run_.blocks.end();
+             at != run_.blocks.end(); at = run_.blocks.find(at->second->header.parent)) {
+            if (grants_lease(*at->second)) {
+                std::tie(grant, since_grant) = std::pair(at->second->ref(), total);
+            }
+            const ElapsedTime elapsed = elapsed_time_of(run_, *at->second).value_or(ElapsedTime());
+            worst = std::max(worst, {elapsed.stated_ms - elapsed.actual_ms, at->second->ref()});
+            total = {total.actual_ms + elapsed.actual_ms, total.stated_ms + elapsed.stated_ms};
+        }
+        if (!grant || run_.scenario.cues.empty() ||
+            std::abs(since_grant.stated_ms - since_grant.actual_ms) < noticeable_ms) {
+            return;
+        }
+        if (since_grant.stated_ms > since_grant.actual_ms) {
+            add_proposal(worst.second, Weight::essential);
+        }
+        drafts_[2 * *commit] = {fmt::format("the blocks after the lease grant at height {} state that {} have elapsed "
+                                            "in all, and leases expire by that time; really, {} have",
+                                            grant->height.value, seconds_text(since_grant.stated_ms / 1000),
+                                            seconds_text(since_grant.actual_ms / 1000)),
+                                Weight::essential,
+                                {}};
+    }
+
+    // If every replica has had a turn since the last commit, adds that commit and what became of later proposals.
+    void add_futile_views() {
+        const auto commit = latest(Deed::Kind::committed), entry = latest(Deed::Kind::entered);
+        if (!commit || entry <= commit || run_.events[*entry].view <= run_.events[*commit].view.plus(run_.scenario.n)) {
+            return;
+        }
+        const Deed& last = run_.events[*commit];
+        const auto proposals =
+            std::ranges::count_if(run_.proposed_at, [&](const auto& each) { return each.second > last.at; });
+        add_proposal(last.block, Weight::context);
+        add(*entry, Weight::essential,
+            fmt::format(
+                "the replicas go from view {} to view {}, but commit nothing after height {}; the primaries propose {}",
+                last.view.value, run_.events[*entry].view.value, last.block.height.value,
+                proposals == 0 ? "no block" : counted(static_cast<std::size_t>(proposals), "block")));
+    }
+
+    [[nodiscard]] std::optional<Index> latest(Deed::Kind kind) const {
+        return run_.last([&](const Deed& event) { return event.kind == kind && run_.is_correct_replica(event.who); });
     }
 
     void tell_finding() {
@@ -366,7 +411,7 @@ class Teller {
         }
         for (const BlockRef& block : named_) {
             if (const auto commit = first_commit(run_, block)) {
-                add(*commit, Weight::context, words_.commit(*commit, block));
+                add(*commit, Weight::background, words_.commit(*commit, block));
             }
         }
         add_false_elapsed_time();
@@ -393,9 +438,19 @@ class Teller {
             add(*objected_, Weight::turning_point);
         } else if (other_result_) {
             add(*other_result_, Weight::turning_point);
+        } else if (const auto proposal = own_proposal_at_parting()) {
+            add(*proposal, Weight::turning_point);
         } else if (parting_ && parting_->is_in_broken) {
             add(parting_->event, Weight::turning_point, words_.deed_with_cause(parting_->event));
         }
+    }
+    // A primary accepts its block just before it sends the proposal.
+    [[nodiscard]] std::optional<Index> own_proposal_at_parting() const {
+        if (!parting_ || !parting_->is_in_broken || run_.events[parting_->event].kind != Deed::Kind::accepted) {
+            return std::nullopt;
+        }
+        const auto proposal = proposal_of(run_.events[parting_->event].block);
+        return proposal > parting_->event ? proposal : std::nullopt;
     }
     [[nodiscard]] sim::TimeUs parting_time() const {
         return (parting_.value().is_in_broken ? run_ : sound_).events[parting_.value().event].at;
@@ -417,7 +472,8 @@ class Teller {
             const Deed& event = run_.events[index];
             if (event.kind == Deed::Kind::injected && !is_routine(run_.scenario.plan.at(event.item)) &&
                 told.insert(words_.deed(index)).second) {
-                add(index, run_.is_correct_replica(event.who) ? Weight::background : Weight::context);
+                add(index, run_.is_correct_replica(event.who) && harm_.kind != Harm::Kind::other ? Weight::background
+                                                                                                 : Weight::context);
             } else if ((event.kind == Deed::Kind::noted && run_.is_correct_replica(event.who)) || stays_down(index)) {
                 add(index, Weight::background);
             } else if (event.kind == Deed::Kind::restarted && index >= begin) {
@@ -490,7 +546,7 @@ class Teller {
             return fmt::format("{}. Instead, {}", same, words.deed(*other));
         }
         if (other && run_.message_of(run_.events[parting_->event]) != nullptr) {
-            return fmt::format("{}. Instead, {} only {} later", same, words.deed(*other), ms_text(in_ms(delay)));
+            return fmt::format("{}. Instead, {} later, {}", same, ms_text(in_ms(delay)), words.deed(*other));
         }
         return fmt::format("{}, where {}", same, words_.omission(parting_->event));
     }

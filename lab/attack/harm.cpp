@@ -76,18 +76,24 @@ std::optional<Harm> find_lost_block(const Transcript& run) {
     return std::nullopt;
 }
 
+template <class Matches>
+bool has_operation(const consensus::Block& block, const Matches& matches) {
+    return std::ranges::any_of(block.envelopes, [&](const consensus::Envelope& envelope) {
+        const auto operations = kvstore::decode_operations(envelope.operations, envelope.count);
+        return operations &&
+               std::ranges::any_of(*operations, [&](const auto& each) { return matches(each.operation); });
+    });
+}
+
 // Returns the highest committed block with a put of `value`. The workloads never write a value twice.
 std::optional<BlockRef> block_with_put(const Transcript& run, const std::string& value) {
-    const auto puts = [&value](const consensus::Envelope& envelope) {
-        const auto operations = kvstore::decode_operations(envelope.operations, envelope.count);
-        return operations && std::ranges::any_of(*operations, [&value](const auto& each) {
-                   const auto* put = std::get_if<kvstore::Put>(&each.operation);
-                   return put != nullptr && string_of(put->value) == value;
-               });
+    const auto puts = [&value](const kvstore::Operation& operation) {
+        const auto* put = std::get_if<kvstore::Put>(&operation);
+        return put != nullptr && string_of(put->value) == value;
     };
     std::optional<BlockRef> highest;
     for (const auto& [id, block] : run.blocks) {
-        if (std::ranges::any_of(block->envelopes, puts) && first_commit(run, block->ref())) {
+        if (has_operation(*block, puts) && first_commit(run, block->ref())) {
             highest = std::max(highest, std::optional(block->ref()));
         }
     }
@@ -189,6 +195,10 @@ Harm harm_of(const Transcript& run) {
         }
     }
     return {};
+}
+
+bool grants_lease(const consensus::Block& block) {
+    return has_operation(block, [](const auto& each) { return std::holds_alternative<kvstore::LeaseGrant>(each); });
 }
 
 std::optional<ElapsedTime> elapsed_time_of(const Transcript& run, const consensus::Block& block) {

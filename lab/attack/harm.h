@@ -28,6 +28,8 @@ struct Harm {
 // Returns the arrival of the last NEW-VIEW for that view before an `entered` event, or its sending by the primary.
 [[nodiscard]] std::optional<Transcript::Index> new_view_of(const Transcript& run, Transcript::Index entered);
 
+[[nodiscard]] bool grants_lease(const consensus::Block& block);
+
 // Smaller errors of a time are left out of a story.
 inline constexpr double noticeable_ms = 100;
 // The time since the proposal of a block's parent, and the time that the block states for leases (H7).

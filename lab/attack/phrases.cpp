@@ -62,7 +62,7 @@ std::string content_text(const consensus::Block& block) {
         return block.envelopes.empty() ? "empty" : counted(block.envelopes.size(), "request");
     }
     const replica::MessageSummary summary = replica::summarize(block.envelopes.front());
-    return summary.is_value ? "write " + value_text(summary.says) : "1 request";
+    return summary.is_value ? "write " + value_text(summary.says) : grants_lease(block) ? "a lease grant" : "1 request";
 }
 
 std::string operation_text(const sim::OperationSeen& seen) {
@@ -90,7 +90,7 @@ std::string grouped(const Phrases& phrases, const std::map<std::string, Phrases:
 }  // namespace
 
 std::string value_text(const std::optional<std::string>& value) {
-    return value ? fmt::format("\"{}\"", readable(replica::short_value(view_of(*value)))) : "nothing";
+    return value ? fmt::format("\"{}\"", readable(replica::short_value(view_of(*value)))) : "\"not found\"";
 }
 
 std::string Phrases::party(std::uint16_t who) const {
@@ -169,7 +169,7 @@ std::string Phrases::value_read(const Transcript::Message& response) const {
     };
     const auto full = std::ranges::find_if(run_.messages, has_value);
     return full != run_.messages.end()
-               ? readable(full->summary.shown())
+               ? full->summary.is_value ? readable(full->summary.shown()) : "\"not found\""
                : fmt::format("the state at height {}", response.read_reply.value().executed.value);
 }
 
@@ -313,7 +313,7 @@ std::string Phrases::fault(const Deed& event) const {
             return fmt::format("the wall clock of {} is set {} {}", parties(side),
                                seconds_text(std::abs(static_cast<double>(own.arg)) / 1000),
                                own.arg < 0 ? "slow" : "fast");
-        case Kind::forget_clock: return target + " crashes, and loses the time that it had saved";
+        case Kind::forget_clock: return target + " crashes, and keeps no time other than that of its wall clock";
         case Kind::hostile_episode: return "a hostile client sends requests that break the protocol";
         case Kind::remove_hostile: return "an admin removes the hostile client, so its pending requests become invalid";
         default: break;

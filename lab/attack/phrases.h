@@ -53,7 +53,7 @@ class Phrases {
     std::vector<consensus::BlockRef> named_;
 };
 
-// Returns a stored value in quotes, or "nothing".
+// Returns a stored value in quotes, or "not found" in quotes.
 [[nodiscard]] std::string value_text(const std::optional<std::string>& value);
 
 }  // namespace loyal::lab

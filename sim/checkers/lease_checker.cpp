@@ -26,7 +26,8 @@ Finding LeaseChecker::committed(const consensus::Header& header, const Reference
         const auto proposed = proposed_.find(lease.kept.packed);
         if (proposed != proposed_.end() && now < proposed->second + lease.ttl_ms * ms) {
             return fmt::format(
-                "LEASE {} with a TTL of {} ms expired only {} ms after it was granted or renewed, while its holder may "
+                "EARLY LEASE: lease {} with a TTL of {} ms expired only {} ms after it was granted or renewed, while "
+                "its holder may "
                 "still rely on it",
                 lease.lease.value, lease.ttl_ms, (now - proposed->second) / ms);
         }
@@ -76,7 +77,8 @@ Finding LeaseChecker::check(const ReferenceModel& model, const Conditions& condi
                      limit = limit_us(lease.ttl_ms, since->second, conditions.small_write);
         if (counted > limit) {
             return fmt::format(
-                "LATE LEASE {} with a TTL of {} ms has lasted for more than {} ms under correct primaries, so a dead "
+                "LATE LEASE: lease {} with a TTL of {} ms has lasted for more than {} ms under correct primaries, so a "
+                "dead "
                 "holder keeps its locks",
                 lease.lease.value, lease.ttl_ms, limit / ms);
         }

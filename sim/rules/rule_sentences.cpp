@@ -59,7 +59,8 @@ constexpr SwitchSentence switch_sentences[] = {
     {"G8-folder",
      "A new member that starts in another data directory than the one it joined with assumes that it has lost votes."},
     {"H1-parent",
-     "When the clocks are behind the last block, the next block may continue from that block's timestamp."},
+     "A block's timestamp must exceed its parent's and be close to the clocks, but if the clocks are behind the "
+     "parent, it may simply continue from the parent's timestamp."},
     {"H2", "A replica accepts a proposal only if its timestamp is close to the replica's own clock."},
     {"H2-announced",
      "A replica judges the age of a large block by when the primary announced it, not by when its last byte arrived."},
