@@ -50,11 +50,12 @@ seconds() { printf '%d.%d s' "$(($1 / 1000))" "$(($1 % 1000 / 100))"; }
 # Makes the tools and libraries of build/conda the only ones that a build finds, if script/bootstrap has chosen them.
 conda_environment=''
 use_conda_environment() {
-    [[ -z "$conda_environment" && -f "$root/build/conda/in-use" ]] || return 0
+    [[ -z "$conda_environment" && "${LOYAL_PACKAGES:-}" != system && -f "$root/build/conda/in-use" ]] || return 0
     conda_environment="$root/build/conda"
     export PATH="$conda_environment/bin:$PATH" CMAKE_PREFIX_PATH="$conda_environment"
     export PKG_CONFIG_LIBDIR="$conda_environment/lib/pkgconfig:$conda_environment/share/pkgconfig"
 }
+use_conda_environment
 
 # Runs script/bootstrap, and uses the packages that it has chosen.
 bootstrap() { "$root/script/bootstrap" "$@" && use_conda_environment; }

@@ -102,6 +102,7 @@ def test_a_variable_chooses_the_source_of_the_packages_until_it_chooses_the_othe
     assert "needs micromamba" in system.run("script/bootstrap", "build", code=1, LOYAL_PACKAGES="conda")[0]
     system.with_conda()
     assert "micromamba env create" in system.run("script/bootstrap", "build", LOYAL_PACKAGES="conda")[1]
+    assert "apt-get" in system.run("script/bootstrap", "servers")[1]
     assert "apt-get" not in system.run("script/bootstrap", "build")[1]
     assert "apt-get" in system.run("script/bootstrap", "build", LOYAL_PACKAGES="system")[1]
     assert "apt-get" in system.run("script/bootstrap", "build")[1]
