@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::size_t local_bytes_max = 64U << 10U;
 constexpr std::size_t audit_prefixes_max = 64;
-constexpr std::size_t map_bytes_min = 64U << 20U;
+constexpr std::size_t map_bytes_min = 512U << 20U;
 constexpr std::uint64_t key_age_ms_max = std::uint64_t{36'500} * 86'400'000;
 
 class LocalParser {

@@ -432,7 +432,9 @@ constexpr KnownAlarm known_alarms[] = {
     {"log", Hinders::nothing, "check this replica's disk; the alarm stays until the replica restarts"},
     {"evidence", Hinders::nothing, "check this replica's disk; the alarm stays until the replica restarts"},
     {"state", Hinders::nothing, "check this replica's disk and the kernel log"},
-    {"lmdb_hooks", Hinders::nothing, "restart this replica with another build of LMDB 0.9, such as Debian's liblmdb0"},
+    {"lmdb_hooks", Hinders::nothing,
+     "install another build of LMDB 0.9, such as Debian's liblmdb0, and restart this replica with an empty data "
+     "directory, because its files may keep deleted values"},
 };
 
 // A replica that cannot write its log or has lost its state executes no deletes, so the space must be freed externally.

@@ -73,7 +73,10 @@ Result<bool> Reclaimer::step(Store& store, Checkpoints& checkpoints, consensus::
         if (erases) {
             TRY(extend_round(store, checkpoints));
         }
-    } else if (erasing_ && log_erased >= erasing_->height && !disk_hooks_are_bypassed()) {
+    } else if (erasing_ && disk_hooks_are_bypassed()) {  // LMDB's pages may still hold the erased values.
+        erasing_.reset();
+        is_state_erased_ = false;
+    } else if (erasing_ && log_erased >= erasing_->height) {
         TRY(complete_round(store));
     }
     if (erases || wanted_ > passes_) {
@@ -87,7 +90,7 @@ Result<void> Reclaimer::look_for_round(Store& store, Clock::time_point now) {
     const auto txn = TRY(store.begin_read());
     erased_ = TRY(read_erased_round(*txn));
     const ErasureRound newest = TRY(read_newest_round(*txn));
-    if (newest.height > erased_.height) {
+    if (newest.height > erased_.height && !disk_hooks_are_bypassed()) {
         erasing_ = newest;
         erasing_since_ = now;
     }

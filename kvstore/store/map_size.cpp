@@ -10,7 +10,7 @@
 namespace loyal::kvstore {
 namespace {
 
-constexpr std::size_t smallest_map_bytes = std::size_t{64} << 20U;
+constexpr std::size_t smallest_map_bytes = std::size_t{512} << 20U;
 
 std::atomic<std::size_t> chosen_map_bytes{0};
 

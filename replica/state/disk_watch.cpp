@@ -25,7 +25,8 @@ std::uint64_t disk_reserve_of(std::uint64_t total_bytes) {
 }
 
 bool wants_room(const DiskUse& use) {
-    return use.free_bytes < 2 * disk_reserve_of(use.total_bytes) || use.kv_largest_bytes > use.map_bytes / 4 * 3;
+    return use.free_bytes < 2 * disk_reserve_of(use.total_bytes) ||
+           use.kv_largest_bytes > state_quota_of(use.map_bytes) / 7 * 6;
 }
 
 // An eighth of the reserve is the least that lets a replica accept writes again. Less is enough when the reserve is
@@ -36,7 +37,7 @@ std::optional<std::uint64_t> worth_evicting(const DiskUse& use) {
     if (use.finds_none) {
         return 0;
     }
-    const bool is_full = room < reserve + reserve / 8 || use.kv_largest_bytes > use.map_bytes / 4 * 3;
+    const bool is_full = room < reserve + reserve / 8 || use.kv_largest_bytes > state_quota_of(use.map_bytes) / 7 * 6;
     return is_full ? std::optional(std::min(reserve / 8, room / 8)) : std::nullopt;
 }
 

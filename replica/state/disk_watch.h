@@ -9,6 +9,7 @@
 // Single-threaded, without I/O.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <optional>
@@ -49,9 +50,10 @@ struct DiskLimits {
     std::uint64_t state_quota_bytes = 0;
 };
 
-// Returns the state quota for a memory map of this size. The rest of the map is for deletes and compaction.
+// Returns the state quota for a memory map of this size. The rest of the map is for deletes and compaction, and for the
+// writes that are still in the overlay when the quota is reached.
 [[nodiscard]] constexpr std::uint64_t state_quota_of(std::uint64_t map_bytes) {
-    return map_bytes / 8 * 7;
+    return map_bytes - std::max<std::uint64_t>(map_bytes / 8, 4 * limits::overlay_bytes_max);
 }
 // Returns the disk reserve for a file system of this size. The reserve is a threshold: when less space is available,
 // the replica refuses writes. Space that the replica has preallocated counts as available.

@@ -35,15 +35,16 @@ def test_replicas_serve_under_an_address_space_limit_and_their_data_opens_withou
 def test_a_small_map_refuses_writes_in_time_and_deletes_make_space_again(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, up=False)
     for number in range(4):
-        (cluster.folder / f"replica-{number}.local.toml").write_text(f"[storage]\nmap_bytes = {256 * MIB}\n")
+        (cluster.folder / f"replica-{number}.local.toml").write_text(f"[storage]\nmap_bytes = {512 * MIB}\n")
     cluster.loyal("cluster up")
     cluster.loyal("put marker 1")
-    (tmp_path / "value").write_bytes(bytes(MIB))
-    count = 0
-    while "state_quota" not in reasons(cluster, 0):
-        assert (count := count + 1) < 400
-        cluster.loyal(f"put large/{count} @value --timeout 2s", None)
-    assert count > 150 and "[storage] map_bytes limits this replica's state to 224 MiB" in log_of(cluster, 0)
+    (tmp_path / "value").write_text("x" * MIB)
+    (tmp_path / "rows.tsv").write_text("".join(f"large/{number}\t{'x' * MIB}\n" for number in range(520)))
+    cluster.loyal("import rows.tsv", None)
+    assert 200 < int(cluster.loyal("get --prefix large/ --count")) < 512
+    assert "[storage] map_bytes limits this replica's state to 256 MiB" in log_of(cluster, 0)
+    soon(lambda: any("state_quota" in reasons(cluster, number) for number in range(4)), "the alarm")
+    assert not any("disk_full" in reasons(cluster, number) for number in range(4))
     cluster.loyal("del --prefix large/ --timeout 60s")
     revision = cluster.json("del marker --timeout 60s")["revision"]
     cluster.loyal(f"compact {revision} --timeout 60s")
