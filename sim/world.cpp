@@ -657,7 +657,9 @@ std::string World::describe_stall(bool awaits_step) const {
         }
     }
     if (awaits_step) {
-        causes.emplace_back("a replica still keeps the wrong time, although its wall clock has been corrected");
+        causes.emplace_back(
+            "a replica still keeps the wrong time, although its wall clock has been corrected, so new blocks get wrong "
+            "timestamps");
     }
     if (causes.empty()) {
         causes.emplace_back("the replicas have not converged");

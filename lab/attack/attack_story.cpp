@@ -66,7 +66,7 @@ std::vector<std::string> opening_of(const Attack& attack, const Transcript& run)
     }
     text += attack.backstops.empty()
                 ? ""
-                : fmt::format(" Rule {}, a second check against the same error, is off too.", listed(attack.backstops));
+                : fmt::format(" A second check against the same error ({}) is off too.", listed(attack.backstops));
     lines.push_back(std::move(text));
     return lines;
 }
@@ -262,6 +262,39 @@ class Teller {
         }
     }
 
+    // If a heartbeat of a correct replica caused the commit, adds what that replica itself had committed.
+    void add_announced_commit(Index commit) {
+        const auto input = run_.last(
+            [&](const Deed& event) {
+                return event.kind == Deed::Kind::received && event.who == run_.events[commit].who;
+            },
+            commit);
+        if (!input || run_.content_of<consensus::Heartbeat>(run_.events[*input], Deed::Kind::received) == nullptr) {
+            return;
+        }
+        const std::uint16_t sender = run_.messages[run_.events[*input].item].from;
+        const auto commits = [&](const Deed& event) {
+            return event.kind == Deed::Kind::committed && event.who == sender && run_.extends(event.block, harm_.block);
+        };
+        if (const auto own = run_.first(commits); own && *own < commit) {
+            add_commit(*own, harm_.block);
+        }
+    }
+
+    // Adds why the view of the first committed block did not continue with its rival, if that was proposed earlier.
+    void add_start_of_later_view() {
+        const auto first = run_.blocks.find(harm_.block.id), rival = run_.blocks.find(harm_.rival.id);
+        if (first == run_.blocks.end() || rival == run_.blocks.end() ||
+            rival->second->header.view >= first->second->header.view) {
+            return;
+        }
+        if (const auto entered = run_.first([&](const Deed& event) {
+                return event.kind == Deed::Kind::entered && event.view == first->second->header.view;
+            })) {
+            add_view_change(*entered, Weight::background);
+        }
+    }
+
     void tell_fork() {
         add_commit(harm_.first, harm_.block);
         add_commit(harm_.second, harm_.rival);
@@ -270,6 +303,8 @@ class Teller {
         }
         add_carry_over(harm_.first, harm_.block);
         add_carry_over(harm_.second, harm_.rival);
+        add_announced_commit(harm_.second);
+        add_start_of_later_view();
         const std::uint16_t one = run_.events[harm_.first].who, other = run_.events[harm_.second].who;
         story_.guarantee = "agreement";
         story_.fork = Fork{{one, other}, harm_.block.height.value};
@@ -343,6 +378,20 @@ class Teller {
         }
     }
 
+    // Adds how the replica of an event entered its view, if that view starts from a named block.
+    void add_current_view(Index index) {
+        const auto entered = run_.last(
+            [&](const Deed& event) { return event.kind == Deed::Kind::entered && event.who == run_.events[index].who; },
+            index);
+        const auto start = entered ? new_view_of(run_, *entered) : std::nullopt;
+        if (start && std::ranges::any_of(named_, [&](const BlockRef& each) {
+                return run_.extends(run_.message_of(run_.events[*start])->as<consensus::NewView>()->base.block, each);
+            })) {
+            add(run_.sending_of(*start), Weight::context);
+            add(*entered, Weight::context);
+        }
+    }
+
     // If a lease has been granted, adds how far the elapsed time that the blocks state since then is from the truth.
     void add_false_elapsed_time() {
         const auto commit = latest(Deed::Kind::committed);
@@ -400,6 +449,7 @@ class Teller {
             const Deed& deed = run_.events[*last];
             add_responses(*last);
             add(*last, Weight::essential);
+            add_current_view(*last);
             if (deed.kind == Deed::Kind::sent && run_.messages[deed.item].peer) {
                 add_earlier_messages(*last);
             }
@@ -504,6 +554,15 @@ class Teller {
         }
     }
 
+    // Returns the first NEW-VIEW of the run with the rules that gives a view of the story another base.
+    [[nodiscard]] std::optional<Index> other_new_view() const {
+        return sound_.first([this](const Deed& event) {
+            const auto* start = sound_.content_of<consensus::NewView>(event, Deed::Kind::sent);
+            return start != nullptr && !told_views_.contains({start->view, start->base.block}) &&
+                   std::ranges::any_of(told_views_, [&](const auto& told) { return told.first == start->view; });
+        });
+    }
+
     [[nodiscard]] std::string instead(std::size_t step) const {
         if (objected_) {
             const Transcript::Message& message = run_.messages[run_.events[*objected_].item];
@@ -517,6 +576,9 @@ class Teller {
             return "the replicas send the same messages up to here, but pass the check";
         }
         const Phrases words(sound_, named_);
+        if (const auto start = other_new_view(); start && !parting_->is_in_broken) {
+            return words.deed(*start);
+        }
         if (!parting_->is_in_broken) {
             const auto before =
                 std::ranges::count_if(story_.steps, [&](const auto& each) { return each.at < parting_time(); });

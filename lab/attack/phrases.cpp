@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/limits.h"
 #include "base/overloaded.h"
 #include "consensus/quorum_switch.h"
 #include "lab/attack/harm.h"
@@ -225,6 +226,12 @@ std::string Phrases::oddities(const consensus::Block& proposed, sim::TimeUs at) 
         requests.insert(envelope.digest);
     }
     text += requests.size() < proposed.envelopes.size() ? ", with one request twice" : "";
+    for (const consensus::Envelope& envelope : proposed.envelopes) {
+        const std::uint64_t now_ms = proposed.header.hlc.wall_ms(), until_ms = envelope.not_after.wall_ms();
+        if (until_ms > now_ms + limits::session_horizon_ms) {
+            return text + fmt::format(", expiring only in {} minutes", count_text((until_ms - now_ms) / 60'000));
+        }
+    }
     const auto is_repeated = [&](const consensus::Envelope& old) {
         return std::ranges::any_of(proposed.envelopes, [&old](const consensus::Envelope& each) {
             return each.client == old.client && each.session == old.session && each.seq0 < old.seq0.plus(old.count) &&

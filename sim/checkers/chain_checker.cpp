@@ -275,7 +275,7 @@ Finding ChainChecker::expect(Status status, const Outcome& outcome) const {
     if (outcome.status == status && outcome.revision == model().revision()) {
         return {};
     }
-    return fmt::format("the outcome is {} at revision {}, but the model expects {} at revision {}",
+    return fmt::format("the outcome is \"{}\" at revision {}, but the model expects \"{}\" at revision {}",
                        to_string(outcome.status), outcome.revision.value, to_string(status), model().revision().value);
 }
 

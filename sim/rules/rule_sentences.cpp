@@ -19,7 +19,8 @@ constexpr SwitchSentence switch_sentences[] = {
      "In the crash model, a replica commits up to an announced height only if the primary of its current view "
      "announced it."},
     {"8c-own",
-     "In the crash model, a primary announces as committed only heights on the chain that it proposed itself."},
+     "In the crash model, a primary announces a height as committed only if the committed block there is the one that "
+     "it proposed itself."},
     {"A1-echo", "A replica stops voting when a peer shows it a message that it signed but no longer has on its disk."},
     {"A2", "A replica that may have lost the record of its votes signs nothing until it has recovered."},
     {"A3-proof",
@@ -70,7 +71,8 @@ constexpr SwitchSentence switch_sentences[] = {
     {"H5-margin",
      "A lease expires only after its TTL plus a margin, which covers the time that a Byzantine primary can gain."},
     {"H6",
-     "A replica sets its clock to its machine's wall clock once the wall clocks of a quorum agree with that one."},
+     "A replica follows a jump of its machine's wall clock only slowly, but adopts the new time at once when the wall "
+     "clocks of a quorum agree on it."},
     {"H7", "A replica refuses a block that counts an outage of the cluster as elapsed time for leases."},
     {"H7-adopt",
      "A replica adopts the elapsed time that f+1 peers report, so that leases still expire after it restarts."},
@@ -127,7 +129,8 @@ constexpr SwitchSentence switch_sentences[] = {
      "A block can commit after one round of votes if all replicas voted for it; otherwise it takes PBFT's three "
      "phases."},
     {"N6-locked",
-     "A block commits after one round of votes only if a quorum also holds recent locks from the same view."},
+     "A block commits after one round of votes only if a quorum also holds recent locks from the same view, because a "
+     "view change counts only the votes that extend such a lock."},
     {"N6-provable",
      "A replica counts commit votes for a block that it has not accepted only if they form a certificate that peers "
      "can verify."},

@@ -140,7 +140,7 @@ TEST_F(SimSafetyCheckerTest, detects_a_result_that_differs_from_the_reference_mo
 
 TEST_F(SimSafetyCheckerTest, detects_the_execution_of_an_expired_client_request) {
     not_after_ = consensus::Hlc(99, 0);
-    EXPECT_THAT(execute(next({"a"}, 1)), Optional(HasSubstr("the model expects expired")));
+    EXPECT_THAT(execute(next({"a"}, 1)), Optional(HasSubstr("the model expects \"expired\"")));
 }
 
 TEST_F(SimSafetyCheckerTest, detects_an_executed_operation_whose_sequence_number_is_too_far_ahead_for_its_session) {
@@ -157,7 +157,7 @@ TEST_F(SimSafetyCheckerTest, detects_the_execution_of_a_sequence_number_that_the
 
 TEST_F(SimSafetyCheckerTest, detects_the_execution_of_a_write_without_permission) {
     checker_.add_genesis_client(kvstore::client_with("c", {}, kvstore::right_read));
-    EXPECT_THAT(execute(next({"a"}, 1)), Optional(HasSubstr("the model expects denied")));
+    EXPECT_THAT(execute(next({"a"}, 1)), Optional(HasSubstr("the model expects \"denied\"")));
 }
 
 TEST_F(SimSafetyCheckerTest, accepts_a_query_result_only_if_it_was_current_at_some_point_during_the_query) {
