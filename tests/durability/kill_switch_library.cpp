@@ -231,7 +231,7 @@ int ftruncate64(int file, off64_t size) noexcept {
 }
 int rename(const char* from, const char* to) noexcept {
     const bool fails = !is_clock_record(from) && ask(FileCall::call_rename, -1) == Verdict::fail;
-    return fails ? -1 : static_cast<int>(::syscall(SYS_rename, from, to));
+    return fails ? -1 : static_cast<int>(::renameat(AT_FDCWD, from, AT_FDCWD, to));
 }
 
 }  // extern "C"
