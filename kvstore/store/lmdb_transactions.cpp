@@ -37,8 +37,8 @@ class Lookup {
         if (rc == MDB_NOTFOUND) {
             return std::optional<ByteView>();
         }
-        if (rc != MDB_SUCCESS) {
-            return environment_.error(rc, "read a record");
+        if (rc != MDB_SUCCESS || leaves_map(found)) {
+            return environment_.error(rc != MDB_SUCCESS ? rc : MDB_CORRUPTED, "read a record");
         }
         return std::optional(view_of_value(found));
     }
@@ -104,11 +104,18 @@ class Lookup {
     }
 
  private:
+    // LMDB does not check a value's size, and a corrupt one can be up to 4 GiB.
+    [[nodiscard]] bool leaves_map(const MDB_val& value) const {
+        return environment_.map && environment_.map->ends_within(value.mv_data, value.mv_size);
+    }
     Result<bool> move(TableIndex table, MDB_val& key, MDB_val& value, MDB_cursor_op op) {
         MDB_cursor* at = TRY(cursor(table));
         const int rc = mdb_cursor_get(at, &key, &value, op);
         if (rc != MDB_SUCCESS && rc != MDB_NOTFOUND) {
             return environment_.error(rc, "scan a table");
+        }
+        if (rc == MDB_SUCCESS && leaves_map(value)) {
+            return environment_.error(MDB_CORRUPTED, "scan a table");
         }
         return rc == MDB_SUCCESS;
     }

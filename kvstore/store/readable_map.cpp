@@ -125,6 +125,11 @@ bool ReadableMap::has_zeros() const {
     return place_->replaced.load(std::memory_order_relaxed);
 }
 
+bool ReadableMap::ends_within(const void* begin, std::size_t bytes) const {
+    // The difference wraps around to a huge number if the range begins after the map.
+    return place_->end.load(std::memory_order_relaxed) - reinterpret_cast<std::uintptr_t>(begin) < bytes;
+}
+
 void ReadableMap::look_again() {
     if (!has_zeros()) {
         return;

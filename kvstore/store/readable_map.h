@@ -26,6 +26,8 @@ class ReadableMap {
     void look_again();
     // Returns true if any unreadable page is currently replaced by zeros.
     [[nodiscard]] bool has_zeros() const;
+    // Returns true if the map ends within this range, whose remainder is then not protected.
+    [[nodiscard]] bool ends_within(const void* begin, std::size_t bytes) const;
 
     struct Place;
 

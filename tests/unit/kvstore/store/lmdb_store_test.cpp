@@ -182,6 +182,25 @@ TEST(LmdbStore, a_full_map_is_reported_as_a_full_disk_and_loses_nothing) {
     EXPECT_EQ(get(*store, 0, "before"), "here");
 }
 
+// Reading such a value would touch whatever lies after the map.
+TEST(LmdbStore, a_value_that_would_end_beyond_a_small_map_is_reported_as_corrupt) {
+    const TemporaryDirectory directory;
+    const auto store = must(LmdbStore::open({directory.path() / "env", {"one"}, false, 1U << 20U}));
+    put(*store, 0, "the key", "the value");
+    std::fstream file(directory.path() / "env" / "data.mdb", std::ios::in | std::ios::out | std::ios::binary);
+    const std::size_t key_at = std::string(std::istreambuf_iterator<char>(file), {}).find("the keythe value");
+    ASSERT_NE(key_at, std::string::npos);
+    constexpr std::size_t high_byte_of_size = 5;  // The distance from that byte of LMDB's node header to the key.
+    file.seekp(static_cast<std::streamoff>(key_at - high_byte_of_size)).put('\x40').flush();
+
+    const auto is_corrupt = [](const auto& result) { return !result && result.error().code == Errc::corrupted; };
+    const auto reader = must(store->begin_read());
+    EXPECT_TRUE(is_corrupt(reader->get(0, view_of("the key"))));
+    EXPECT_TRUE(is_corrupt(reader->seek(0, {}, false)));
+    EXPECT_TRUE(is_corrupt(reader->seek_before(0, {})));
+    EXPECT_TRUE(is_corrupt(must(store->begin_write())->get(0, view_of("the key"))));
+}
+
 TEST(LmdbStore, a_file_that_is_not_an_lmdb_file_is_reported_as_corrupt) {
     const TemporaryDirectory directory;
     std::filesystem::create_directory(directory.path() / "env");
