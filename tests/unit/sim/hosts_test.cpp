@@ -49,7 +49,7 @@ TEST_P(SimHostSafeguardMutation, the_simulator_finds_a_failing_seed_when_a_proto
 
 INSTANTIATE_TEST_SUITE_P(Swarm, SimHostSafeguardMutation,
                          ::testing::Values(HostRule{"silence", {"W4"}, "LIVENESS", MixKind::ordinary, 2'000},
-                                           HostRule{"clocks", {"H6"}, "has not stepped", MixKind::ordinary, 2'000},
+                                           HostRule{"clocks", {"H6"}, "wrong time", MixKind::ordinary, 2'000},
                                            HostRule{"disks", {"T8-disk"}, "VIEW CHANGE", MixKind::slow_disks, 30}),
                          [](const auto& one) { return one.param.name; });
 
