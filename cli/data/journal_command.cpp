@@ -1,4 +1,5 @@
 // `loyal journal` prints the verified changes below a journaled prefix as JSON lines (docs/develop/journal.md).
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -43,6 +44,18 @@ struct JournalOptions {
 void note_journal(const Globals& globals, const std::string& text) {
     if (globals.format != OutputFormat::json) {
         print_error("note: " + text + "\n");
+    }
+}
+
+// Only the reader of a pipe knows which lines it has stored.
+void warn_of_position_with_pipe(const JournalOptions& options) {
+    struct stat output {};
+    if (!options.position_file.empty() && ::fstat(STDOUT_FILENO, &output) == 0 &&
+        (S_ISFIFO(output.st_mode) || S_ISSOCK(output.st_mode))) {
+        print_error(
+            "warning: the output is a pipe, so --position skips the lines that its reader has not stored when it "
+            "fails. Append the output to a file, or have the reader store each line's \"position\" and pass the last "
+            "one to --after\n");
     }
 }
 
@@ -244,7 +257,15 @@ Answer<Exit> print_journal(const Globals& globals, const JournalOptions& options
         note_journal(globals, "this cluster was restored, and the position is from another cluster ID");
     }
     const proof::JournalReader reader = TRY(open_journal(globals, options, *connection.client, prefix, saved));
-    return JournalFeed(globals, options, connection, keyring, reader, prefix, std::move(saved)).run();
+    const bool is_json = globals.format == OutputFormat::json;  // An error must then be alone on standard error.
+    if (!is_json) {
+        warn_of_position_with_pipe(options);
+    }
+    const Exit exit = TRY(JournalFeed(globals, options, connection, keyring, reader, prefix, std::move(saved)).run());
+    if (is_json) {
+        warn_of_position_with_pipe(options);
+    }
+    return exit;
 }
 
 }  // namespace
@@ -255,7 +276,7 @@ void add_journal_command(CLI::App& app, CommandContext& context) {
         add_command(app, "journal",
                     "Verify a prefix's journal, and print its new entries\n"
                     "The entries are printed as JSON lines",
-                    "loyal journal shared/payments/ --position payments.position --follow\n"
+                    "loyal journal shared/payments/ --position payments.position --follow >> payments.jsonl\n"
                     "  loyal journal shared/payments/ --after may.proof --proof june.proof\n\n"
                     "Exit code 6 if the journal no longer contains the position, or contradicts the current keys.");
     command->add_option("prefix", options->prefix, "Prefix whose rule was set with --journal")->required();

@@ -116,6 +116,15 @@ def test_journal_follow_resumes_from_its_saved_position_and_survives_a_restart(j
     assert "has no journal" in journaled.loyal("journal k/", 1) and "part of" in journaled.loyal("journal j/1", 1)
 
 
+@pytest.mark.parametrize("form", ["", "-w json"])
+def test_journal_warns_of_a_position_file_only_if_its_output_is_a_pipe(journaled, tmp_path, form):
+    def errors(line):
+        run(f"sh -c '{journaled.command} {form} journal j/ 2> errors {line}'", cwd=tmp_path)
+        return (tmp_path / "errors").read_text()
+    assert re.search("^warning: .* pipe.* --after$", errors("--position piped | cat"), re.M)
+    assert "warning" not in errors("--position saved >> lines") + errors("| cat")
+
+
 def sqlite_copy(tmp_path, options=""):
     script = re.search(r"```python\n(.*?)```", (ROOT / "docs/develop/journal.md").read_text(), re.S)[1]
     (tmp_path / "copy_journal.py").write_text(script)
@@ -132,6 +141,11 @@ def test_the_sqlite_example_mirrors_journaled_keys_and_removes_erased_values_fro
     journaled.loyal("del j/2")
     erase(journaled, "j/1")
     assert records() == {b"j/\xff": b"\0\xff"} and b"personal" not in (tmp_path / "j.db").read_bytes()
+
+
+def test_the_sqlite_example_copies_an_auditors_entries_without_values(journaled, tmp_path):
+    journaled.loyal("put j/1 personal")
+    assert list(sqlite_copy(tmp_path, "--as audit").execute("SELECT * FROM records")) == [("j/1", None)]
 
 
 def test_partial_erasures_are_not_reported_as_complete(journaled, tmp_path):
