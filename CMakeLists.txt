@@ -75,6 +75,7 @@ if(LOYAL_PROGRAMS)
     find_package(spdlog REQUIRED)
     find_package(nlohmann_json REQUIRED)
     find_package(OpenSSL REQUIRED)
+    find_package(Iconv REQUIRED)  # part of glibc, but a library of its own in conda-forge
     find_package(mimalloc QUIET)  # an optional, faster allocator (see replica/CMakeLists.txt)
     pkg_check_modules(edit REQUIRED IMPORTED_TARGET libedit)
     pkg_check_modules(nghttp2 REQUIRED IMPORTED_TARGET libnghttp2)

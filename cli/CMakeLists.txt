@@ -17,7 +17,7 @@ loyal_library(loyal_cli_core
     SOURCES ${core_sources}
     PUBLIC loyal_client loyal_local loyal_config loyal_faults loyal_health nlohmann_json::nlohmann_json
     PRIVATE loyal_help loyal_proof_collect loyal_net CLI11::CLI11 fmt::fmt tomlplusplus::tomlplusplus Boost::headers
-        PkgConfig::sodium)
+        PkgConfig::sodium Iconv::Iconv)
 
 # loyal_cli_bench: the load generator of `loyal bench`, which loyal-etcd-load shares.
 file(GLOB bench_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} bench/*.cpp)
