@@ -250,6 +250,8 @@ std::unique_ptr<CLI::App> make_parser(CommandContext& context, const std::string
     auto app = std::make_unique<CLI::App>(
         "LoyalKV: a Byzantine fault-tolerant key-value store with an etcd-compatible API.", "loyal");
     use_help_format(*app);
+    // Newer CLI11 refuses the positional `key` beside --key, unless no configuration file can set either.
+    app->option_defaults()->configurable(false);
     app->require_subcommand(1);
     app->footer(
         "Run `loyal help COMMAND` for the options of a command.\n\n"

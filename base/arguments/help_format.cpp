@@ -153,6 +153,17 @@ std::string description_of(const CLI::App& app) {
     return end == std::string::npos ? text : text.replace(end, 1, ". ");
 }
 
+// Newer CLI11 also returns the options that a command passes on to its parents.
+std::vector<const CLI::Option*> own_options_of(const CLI::App& app) {
+    std::vector<const CLI::Option*> options = app.get_options();
+    if (const CLI::App* parent = app.get_parent()) {
+        for (const CLI::Option* inherited : parent->get_options()) {
+            std::erase(options, inherited);
+        }
+    }
+    return options;
+}
+
 class HelpFormat final : public CLI::FormatterBase {
  public:
     std::string make_help(const CLI::App* app, std::string name, CLI::AppFormatMode /*mode*/) const override {
@@ -160,7 +171,7 @@ class HelpFormat final : public CLI::FormatterBase {
         std::string usage = "Usage: " + name.substr(name.rfind('/') + 1) + " [OPTIONS]";
         std::string positionals;
         std::string options;
-        for (const CLI::Option* option : app->get_options()) {
+        for (const CLI::Option* option : own_options_of(*app)) {
             if (option->get_group().empty()) {  // hidden
                 continue;
             }
