@@ -215,7 +215,9 @@ std::unique_ptr<CLI::App> parse_with_program(const std::vector<std::string>& arg
 CLI::App* add_command(CLI::App& parent, const std::string& name, const std::string& description,
                       const std::string& example) {
     CLI::App* command = parent.add_subcommand(name, description);
-    command->fallthrough();
+    // Once a command passes unknown options to its parent, newer CLI11 refuses positionals that share a name with the
+    // parent's arguments, such as `key` and --key. That setting therefore waits until the command is parsed.
+    command->preparse_callback([command](std::size_t) { command->fallthrough(); });
     command->footer(
         fmt::format("Example:\n  {}\n\nGlobal options (--cluster, --as, --key, --keyring, --timeout, -w and others): "
                     "see `loyal --help`.",
@@ -250,8 +252,6 @@ std::unique_ptr<CLI::App> make_parser(CommandContext& context, const std::string
     auto app = std::make_unique<CLI::App>(
         "LoyalKV: a Byzantine fault-tolerant key-value store with an etcd-compatible API.", "loyal");
     use_help_format(*app);
-    // Newer CLI11 refuses the positional `key` beside --key, unless no configuration file can set either.
-    app->option_defaults()->configurable(false);
     app->require_subcommand(1);
     app->footer(
         "Run `loyal help COMMAND` for the options of a command.\n\n"
