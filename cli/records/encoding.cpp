@@ -87,7 +87,9 @@ bool looks_like_utf16(std::string_view head, std::size_t low) {
 class Decoder {
  public:
     [[nodiscard]] static Answer<Decoder> open(const std::string& encoding) {
-        iconv_t opened = ::iconv_open("UTF-8", encoding.c_str());
+        // Unlike glibc, GNU libiconv accepts neither a trailing // nor the name utf8.
+        const std::string name = encoding.substr(0, encoding.size() - (encoding.ends_with("//") ? 2 : 0));
+        iconv_t opened = ::iconv_open("UTF-8", name == "utf8" || name == "UTF8" ? "UTF-8" : name.c_str());
         if (reinterpret_cast<std::intptr_t>(opened) == -1) {
             return refuse_input(fmt::format("unknown encoding {}; `iconv --list` shows the supported names", encoding));
         }
