@@ -454,13 +454,19 @@ TEST(StoreDiskFailure, an_address_space_limit_is_reported_with_its_remedy) {
     std::string said;
     const auto end = must(run_in_child(
         [&](const Say& say) {
-            const rlimit limit{std::uint64_t{8} << 30U, std::uint64_t{8} << 30U};
+            rlimit limit{std::uint64_t{8} << 30U, std::uint64_t{8} << 30U};
             ::setrlimit(RLIMIT_AS, &limit);
+            if (::getrlimit(RLIMIT_AS, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) {
+                return;
+            }
             const auto store = LmdbStore::open({directory.path() / "env", tables, false, limits::lmdb_map_bytes});
             say(store ? "opened" : std::string(to_string(store.error().code)) + ": " + store.error().message);
         },
         [&](std::string_view line) { said = line; }));
     ASSERT_TRUE(end.finished) << end.how;
+    if (said.empty()) {
+        GTEST_SKIP() << "this system ignores the limit, as qemu-user does";
+    }
     EXPECT_TRUE(said.starts_with("system: ")) << said;
     EXPECT_NE(said.find("8192 MiB"), std::string::npos) << said;
     EXPECT_NE(said.find("ulimit -v unlimited"), std::string::npos) << said;
