@@ -27,8 +27,7 @@ Finding LeaseChecker::committed(const consensus::Header& header, const Reference
         if (proposed != proposed_.end() && now < proposed->second + lease.ttl_ms * ms) {
             return fmt::format(
                 "EARLY LEASE: lease {} with a TTL of {} ms expired only {} ms after it was granted or renewed, while "
-                "its holder may "
-                "still rely on it",
+                "its holder may still rely on it",
                 lease.lease.value, lease.ttl_ms, (now - proposed->second) / ms);
         }
     }
@@ -78,8 +77,7 @@ Finding LeaseChecker::check(const ReferenceModel& model, const Conditions& condi
         if (counted > limit) {
             return fmt::format(
                 "LATE LEASE: lease {} with a TTL of {} ms has lasted for more than {} ms under correct primaries, so a "
-                "dead "
-                "holder keeps its locks",
+                "dead holder keeps its locks",
                 lease.lease.value, lease.ttl_ms, limit / ms);
         }
     }

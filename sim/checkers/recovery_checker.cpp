@@ -55,8 +55,8 @@ Finding RecoveryChecker::stepped(const consensus::CoreState& state) {
     const auto before = std::exchange(intact_at_, is_intact ? std::optional(state.committed.height) : std::nullopt);
     if (before && !is_intact && state.state_loss == consensus::StateLoss::fell_behind && offered_ <= *before) {
         return fmt::format(
-            "has committed height {}, but gives up its state for the older checkpoint {}, and so loses committed "
-            "blocks (S6)",
+            "has committed height {}, but gives up its state for checkpoint {}, which is not newer, and so loses any "
+            "later blocks (S6)",
             before->value, offered_.value);
     }
     return {};
