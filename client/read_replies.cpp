@@ -32,6 +32,8 @@ struct Decodes {
     bool operator()(const kvstore::ClientQuery&) const { return kvstore::decode_client_report(result).has_value(); }
     bool operator()(const kvstore::MembersQuery&) const { return consensus::decode_governance(result).has_value(); }
     bool operator()(const kvstore::ApprovalQuery&) const { return kvstore::decode_approval_report(result).has_value(); }
+    bool operator()(const kvstore::ProposalQuery&) const { return kvstore::decode_proposal_report(result).has_value(); }
+    bool operator()(const kvstore::ShareQuery&) const { return kvstore::decode_share_report(result).has_value(); }
     bool operator()(const kvstore::UsageQuery&) const { return kvstore::decode_usage_report(result).has_value(); }
 };
 

@@ -31,6 +31,14 @@ bool requests_seals(const kvstore::Query& query) {
     return range != nullptr && range->seals;
 }
 
+// Returns the feature version of a query about proposals or journals, and 0 for any other query.
+std::uint8_t version_of_record_query(const kvstore::Query& query) {
+    const bool is_on_records = std::holds_alternative<kvstore::ApprovalQuery>(query) ||
+                               std::holds_alternative<kvstore::ProposalQuery>(query) ||
+                               std::holds_alternative<kvstore::ShareQuery>(query);
+    return is_on_records ? kvstore::feature_version_of(kvstore::to_operation(query)) : std::uint8_t{0};
+}
+
 // Returns true if the read was linearizable, and the replicas agreed on its revision.
 bool has_exact_revision(const ReadResult& result, bool was_requested) {
     const bool is_denial_of_earlier_release = result.denied && result.revision.value == 0;  // It has no revision.
@@ -59,8 +67,7 @@ void SessionReads::read(kvstore::Query query, OnRead done, std::optional<Replica
             return order(*added);
         }
         // An older replica drops a read with an unknown flag without a response, but rejects it when it is ordered.
-        const bool may_be_unknown =
-            requests_seals(added->query) || std::holds_alternative<kvstore::ApprovalQuery>(added->query);
+        const bool may_be_unknown = requests_seals(added->query) || version_of_record_query(added->query) != 0;
         if (may_be_unknown && !stale_from &&
             writes_.feature_version() < kvstore::feature_version_of(kvstore::to_operation(added->query))) {
             return order(*added);
@@ -289,8 +296,9 @@ void SessionReads::ordered_answer(PendingRead& read, const WriteResult& result) 
             answer.why = "this client does not have permission to read";
             answer.revision = result.outcome.revision;
             answer.replicas = result.replicas;
-        } else if (result.malformed && std::holds_alternative<kvstore::ApprovalQuery>(read.query)) {
-            answer.why = std::string(invalid_prefix) + "this query needs feature version 8; upgrade all replicas";
+        } else if (const std::uint8_t version = version_of_record_query(read.query); result.malformed && version != 0) {
+            answer.why = std::string(invalid_prefix) + "this query needs feature version " + std::to_string(version) +
+                         "; upgrade all replicas";
             answer.status = Status::invalid;
         } else if (is_long_key_rejected(result)) {
             answer.why = invalid_prefix + kvstore::explain_long_key(kvstore::longest_key_bytes(read.query));

@@ -58,6 +58,11 @@ auto first_journal_after(const std::vector<Bytes>& prefixes, ByteView key) {
 
 // ---- Entries and copies
 
+const char* journal_change_name(const JournalEntry& entry) {
+    constexpr const char* names[] = {"put", "del", "erase", "rule"};
+    return names[static_cast<std::size_t>(entry.kind) - 1];
+}
+
 Bytes encode_journal_entry(const JournalEntry& entry) {
     crypto::CanonicalWriter out(256 + entry.key.size());
     out.numbers(static_cast<std::uint8_t>(entry.kind), entry.number).digest(entry.previous);

@@ -57,6 +57,8 @@ struct JournalEntry {
 
     friend bool operator==(const JournalEntry&, const JournalEntry&) = default;
 };
+// Returns "put", "del", "erase" or "rule".
+[[nodiscard]] const char* journal_change_name(const JournalEntry& entry);
 [[nodiscard]] Bytes encode_journal_entry(const JournalEntry& entry);
 // All decoders fail with Errc::corrupted.
 [[nodiscard]] Result<JournalEntry> decode_journal_entry(ByteView encoded);

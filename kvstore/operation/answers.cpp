@@ -411,11 +411,58 @@ Bytes encode_approval_report(const ApprovalReport& report) {
 }
 
 std::optional<ApprovalReport> decode_approval_report(ByteView bytes) {
-    if (bytes.size() != 2 || bytes[0] == 0 || bytes[0] > static_cast<std::uint8_t>(ApprovalState::lapsed) ||
+    if (bytes.size() != 2 || bytes[0] == 0 || bytes[0] > static_cast<std::uint8_t>(ApprovalState::rejected) ||
         bytes[1] > 1) {
         return std::nullopt;
     }
     return ApprovalReport{static_cast<ApprovalState>(bytes[0]), bytes[1] == 1};
+}
+
+Bytes encode_proposal_report(const ProposalReport& report) {
+    CanonicalWriter out;
+    out.number(static_cast<std::uint8_t>(report.more));
+    for (const ProposalSummary& each : report.proposals) {
+        out.raw(view_of(each.id)).numbers(each.created.value, each.value_bytes, static_cast<std::uint8_t>(each.end));
+    }
+    return out.take();
+}
+
+Result<ProposalReport> decode_proposal_report(ByteView bytes) {
+    CanonicalReader in(bytes);
+    ProposalReport report{{}, read_flag(in)};
+    while (in.ok() && in.left() > 0 && report.proposals.size() < limits::range_items_max) {
+        report.proposals.push_back({string_of(in.raw(ProposalSummary::id_digits)), Revision(in.number<std::uint64_t>()),
+                                    in.number<std::uint32_t>(), static_cast<ProposalEnd>(in.number<std::uint8_t>())});
+        if (report.proposals.back().end > ProposalEnd::rule_changed) {
+            in.reject();
+        }
+    }
+    if (!in.finish()) {
+        return malformed_answer("list of proposals");
+    }
+    return report;
+}
+
+Bytes encode_share_report(const ShareReport& report) {
+    CanonicalWriter out;
+    for (const JournalShare& each : report.shares) {
+        write_short(out, each.prefix);
+        out.numbers(each.limit_bytes, each.used_bytes);
+    }
+    return out.take();
+}
+
+Result<ShareReport> decode_share_report(ByteView bytes) {
+    CanonicalReader in(bytes);
+    ShareReport report;
+    while (in.ok() && in.left() > 0) {
+        report.shares.push_back(
+            {bytes_of(text_of(read_short(in))), in.number<std::uint64_t>(), in.number<std::uint64_t>()});
+    }
+    if (!in.finish()) {
+        return malformed_answer("list of journal shares");
+    }
+    return report;
 }
 
 Bytes encode_exceeded_quota(const ExceededQuota& exceeded) {

@@ -166,7 +166,8 @@ struct UsageReport {
 enum class ApprovalState : std::uint8_t {
     counted = 1,  // Execution has counted the approval, or its client may still approve for the party.
     withdrawn = 2,
-    lapsed = 3,  // The approval is void: neither counted nor withdrawn.
+    lapsed = 3,    // The approval is void: neither counted nor withdrawn.
+    rejected = 4,  // Returned only for ApprovalQuery::rejections.
 };
 // The result of an ApprovalQuery. Encoding: state u8 | is own u8.
 struct ApprovalReport {
@@ -175,6 +176,37 @@ struct ApprovalReport {
 };
 [[nodiscard]] Bytes encode_approval_report(const ApprovalReport& report);
 [[nodiscard]] std::optional<ApprovalReport> decode_approval_report(ByteView bytes);
+
+// What has ended a proposed change for good, although its keys remain until it expires.
+enum class ProposalEnd : std::uint8_t { none, key_written, rule_changed };
+struct ProposalSummary {
+    static constexpr std::size_t id_digits = 64;
+    std::string id;  // In hexadecimal.
+    Revision created;
+    std::uint32_t value_bytes = 0;
+    ProposalEnd end = ProposalEnd::none;
+    friend bool operator==(const ProposalSummary&, const ProposalSummary&) = default;
+};
+// The result of a ProposalQuery, oldest first. Encoding: more u8 | (ID 64 | created u64 | value bytes u32 | end u8)*.
+struct ProposalReport {
+    std::vector<ProposalSummary> proposals;
+    bool more = false;
+};
+[[nodiscard]] Bytes encode_proposal_report(const ProposalReport& report);
+[[nodiscard]] Result<ProposalReport> decode_proposal_report(ByteView bytes);
+
+struct JournalShare {
+    Bytes prefix;
+    std::uint64_t limit_bytes = 0;
+    std::uint64_t used_bytes = 0;  // By the caller's organization, or by the caller if it has none.
+    friend bool operator==(const JournalShare&, const JournalShare&) = default;
+};
+// The result of a ShareQuery. Encoding: (prefix u8+bytes | limit u64 | used u64)*.
+struct ShareReport {
+    std::vector<JournalShare> shares;
+};
+[[nodiscard]] Bytes encode_share_report(const ShareReport& report);
+[[nodiscard]] Result<ShareReport> decode_share_report(ByteView bytes);
 
 // The result of a write that fails with Status::exhausted for lack of storage. Encoding: bytes u64 | [1 for a guest].
 struct ExceededQuota {

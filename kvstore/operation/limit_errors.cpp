@@ -105,6 +105,9 @@ std::string explain_exhausted(const Operation& operation) {
 }
 
 std::string explain_quota(const ExceededQuota& exceeded) {
+    constexpr const char* on_journals =
+        ". The entries of a journal (see `loyal rule list`) stay charged after a delete or compaction, so if they "
+        "fill the space, only a higher limit helps; --journal-share keeps one party from doing that";
     constexpr const char* on_locks =
         ". Locks count too: a released one for up to a minute, and one that expired or predates feature version 8 for "
         "the time set by `loyal propose lock-idle-time`, which needs state format 3";
@@ -113,7 +116,7 @@ std::string explain_quota(const ExceededQuota& exceeded) {
                " bytes that this client's organization may store below the owner's prefixes, which includes the "
                "values that were overwritten or deleted within the retention (see `loyal usage`); delete keys and wait "
                "for the retention to pass, or ask the owner's admin to raise the limit with `loyal auth limit`" +
-               on_locks;
+               on_journals + on_locks;
     }
     if (exceeded.bytes == 0) {
         return "no organization with a storage quota owns the key; assign a prefix and a quota with `loyal members "
@@ -121,8 +124,9 @@ std::string explain_quota(const ExceededQuota& exceeded) {
     }
     return "the write would exceed the organization's storage quota of " + std::to_string(exceeded.bytes) +
            " bytes, which includes the values that it overwrote or deleted within the retention (see `loyal "
-           "usage`); delete keys and wait for the retention to pass, or propose a larger quota or a compaction" +
-           on_locks;
+           "usage`); delete keys and wait for the retention to pass, or propose a compaction or a larger quota (`loyal "
+           "members set quota.ORG=SIZE`)" +
+           on_journals + on_locks;
 }
 
 // The result of a read that exceeded the work limit holds that limit.

@@ -30,6 +30,7 @@ struct LongestKey {
     std::size_t operator()(const LockRelease& release) const { return release.name.size(); }
     std::size_t operator()(const LockQuery& query) const { return query.name.size(); }
     std::size_t operator()(const ApprovalQuery& query) const { return query.key.size(); }
+    std::size_t operator()(const ProposalQuery& query) const { return query.key.size(); }
     std::size_t operator()(const LeaseQuery& query) const { return query.after_key.size(); }
     std::size_t operator()(const RightGrant& grant) const { return grant.prefix.size(); }
     std::size_t operator()(const RightRevoke& revoke) const { return revoke.prefix.size(); }

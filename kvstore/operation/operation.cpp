@@ -204,10 +204,22 @@ struct Encoder {
         write_head(out, Kind::members_query, flags_of({{query.retractions, members_query_retractions}}));
     }
     void operator()(const ApprovalQuery& query) const {
-        write_head(out, Kind::approval_query, 0);
+        write_head(out, Kind::approval_query, flags_of({{query.rejections, approval_query_rejections}}));
         write_key(out, query.key);
         out.number(query.revision.value);
     }
+    void operator()(const ProposalQuery& query) const {
+        write_head(out, Kind::proposal_query,
+                   flags_of({{query.is_prefix, proposal_query_is_prefix},
+                             {query.value_bytes.has_value(), proposal_query_has_value_bytes}}));
+        write_key(out, query.rule_prefix);
+        write_key(out, query.key);
+        out.numbers(query.after.value, query.limit);
+        if (query.value_bytes) {
+            out.number(*query.value_bytes);
+        }
+    }
+    void operator()(const ShareQuery&) const { write_head(out, Kind::share_query, 0); }
     void operator()(const UsageQuery& query) const {
         write_head(out, Kind::usage_query, flags_of({{query.guests, usage_query_guests}}));
     }
@@ -239,13 +251,15 @@ struct Encoder {
     }
 };
 
+template <class Type, class Variant>
+constexpr bool is_alternative = false;
+template <class Type, class... Types>
+constexpr bool is_alternative<Type, std::variant<Types...>> = (std::is_same_v<Type, Types> || ...);
+
 }  // namespace
 
 bool is_query(const Operation& operation) {
-    return std::holds_alternative<Range>(operation) || std::holds_alternative<LeaseQuery>(operation) ||
-           std::holds_alternative<LockQuery>(operation) || std::holds_alternative<ClientQuery>(operation) ||
-           std::holds_alternative<MembersQuery>(operation) || std::holds_alternative<UsageQuery>(operation) ||
-           std::holds_alternative<ApprovalQuery>(operation);
+    return std::visit([]<class Each>(const Each&) { return is_alternative<Each, Query>; }, operation);
 }
 
 Operation to_operation(Query query) {
@@ -254,25 +268,14 @@ Operation to_operation(Query query) {
 
 Query to_query(Operation operation) {
     LOYAL_ASSERT(is_query(operation), "only a read-only operation can be converted to a query");
-    if (const auto* lease = std::get_if<LeaseQuery>(&operation)) {
-        return *lease;
-    }
-    if (const auto* lock = std::get_if<LockQuery>(&operation)) {
-        return *lock;
-    }
-    if (const auto* clients = std::get_if<ClientQuery>(&operation)) {
-        return *clients;
-    }
-    if (const auto* members = std::get_if<MembersQuery>(&operation)) {
-        return *members;
-    }
-    if (const auto* usage = std::get_if<UsageQuery>(&operation)) {
-        return *usage;
-    }
-    if (const auto* approval = std::get_if<ApprovalQuery>(&operation)) {
-        return *approval;
-    }
-    return std::get<Range>(std::move(operation));
+    const auto convert = []<class Each>(Each& each) -> Query {
+        if constexpr (is_alternative<Each, Query>) {
+            return std::move(each);
+        } else {
+            return {};
+        }
+    };
+    return std::visit(convert, operation);
 }
 
 bool covers(ByteView begin, const std::optional<Bytes>& end, ByteView key) {

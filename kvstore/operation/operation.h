@@ -36,7 +36,12 @@
 //   22 usage query    flags 1: guests
 //   23 suspend right  flags 1: resume | as 16
 //   24 guest limit    flags 1: has bytes | organization: like a client name, which may be empty | [bytes u64]
-//   25 proposal       flags hold the step: 0 propose, 1 approve, 2 withdraw | key | [if 0: proposal u32+bytes]
+//   25 proposal       flags hold the step: 0 propose, 1 approve, 2 withdraw, 3 reject | key
+//                     | [if 0: proposal u32+bytes]
+//   26 approval query flags 1: rejections | key | revision u64
+//   27 proposal query flags 1: is prefix, 2: has value bytes | rule prefix, as a key | key | after u64 | limit u32
+//                     | [value bytes u32]
+//   28 share query
 //   fence: name | token u64
 // Keys and names must not be empty, except for the bounds of a range that has an end and the prefix of a permission.
 // All functions in this file are pure and thread-safe.
@@ -286,9 +291,9 @@ struct MembersStep {
 };
 
 // One step of a proposal that starts no epoch (proposal.h). kvstore/state/proposal_desk.h lists the results. Requires
-// state format 3 and cluster feature version 7.
+// state format 3 and cluster feature version 7, or 9 for a rejection.
 struct ProposalStep {
-    enum class Kind : std::uint8_t { propose, approve, withdraw };
+    enum class Kind : std::uint8_t { propose, approve, withdraw, reject };
     Kind kind = Kind::propose;
     Bytes key;         // The proposal's key (proposal_key).
     Bytes proposal{};  // The encoded proposal. Set only when proposing.
@@ -299,7 +304,26 @@ struct ProposalStep {
 struct ApprovalQuery {
     Bytes key;            // The approval's key (system_keys.h).
     Revision revision{};  // Selects the approval's last version up to this revision. 0 means the present.
+    // If false, a rejection is reported as a withdrawal, which release 0.5.0 can decode. Requires feature version 9.
+    bool rejections = false;
 };
+
+// Returns a ProposalReport on the proposed changes of a key, or of the keys below a prefix, without their values. It
+// needs the permission to read the proposals under the rule, and cluster feature version 9.
+struct ProposalQuery {
+    // Only this many bytes of a prefix are compared, so a longer one may select too much.
+    static constexpr std::size_t prefix_bytes_max = 200;
+    Bytes rule_prefix;
+    Bytes key;  // It selects nothing unless it starts with `rule_prefix`.
+    bool is_prefix = false;
+    Revision after{};         // Return only the proposals that were made after this revision.
+    std::uint32_t limit = 0;  // At most limits::range_items_max, for which 0 stands.
+    // If set, return only the changes whose values have this size. A deletion has the size 0.
+    std::optional<std::uint32_t> value_bytes{};
+};
+
+// Returns a ShareReport on the journals that limit each party's share. Requires cluster feature version 9.
+struct ShareQuery {};
 
 // Returns the current configuration and pending membership changes, encoded by consensus::encode_governance. Only an
 // operator, an approver or an auditor may do this.
@@ -313,12 +337,14 @@ struct UsageQuery {
     bool guests = false;  // If true, the result includes the usage of guests. Requires cluster feature version 7.
 };
 
-using Operation = std::variant<Put, Delete, CompareAndSet, Range, Txn, LeaseGrant, LeaseRevoke, LeaseKeepAlive,
-                               LockAcquire, LockRelease, Compact, LeaseQuery, LockQuery, ClientAdd, ClientRemove,
-                               RightGrant, RightRevoke, ClientQuery, SnapshotTake, MembersStep, MembersQuery,
-                               UsageQuery, RightSuspend, GuestLimit, ProposalStep, ApprovalQuery>;
+using Operation =
+    std::variant<Put, Delete, CompareAndSet, Range, Txn, LeaseGrant, LeaseRevoke, LeaseKeepAlive, LockAcquire,
+                 LockRelease, Compact, LeaseQuery, LockQuery, ClientAdd, ClientRemove, RightGrant, RightRevoke,
+                 ClientQuery, SnapshotTake, MembersStep, MembersQuery, UsageQuery, RightSuspend, GuestLimit,
+                 ProposalStep, ApprovalQuery, ProposalQuery, ShareQuery>;
 // The read-only operations. A replica can serve them without ordering them through consensus.
-using Query = std::variant<Range, LeaseQuery, LockQuery, ClientQuery, MembersQuery, UsageQuery, ApprovalQuery>;
+using Query = std::variant<Range, LeaseQuery, LockQuery, ClientQuery, MembersQuery, UsageQuery, ApprovalQuery,
+                           ProposalQuery, ShareQuery>;
 [[nodiscard]] bool is_query(const Operation& operation);
 [[nodiscard]] Operation to_operation(Query query);
 // Converts a read-only operation to a Query. Asserts is_query(operation).

@@ -7,6 +7,7 @@
 #include "kvstore/operation/branches.h"
 #include "kvstore/operation/long_keys.h"
 #include "kvstore/operation/operation.h"
+#include "kvstore/operation/prefix_rules.h"
 
 namespace loyal::kvstore {
 
@@ -256,6 +257,16 @@ struct Checker {
     }
     Result<void> operator()(const MembersQuery&) const { return {}; }
     Result<void> operator()(const ApprovalQuery& query) const { return check_key(query.key, "approval's key"); }
+    Result<void> operator()(const ProposalQuery& query) const {
+        if (query.rule_prefix.empty() || query.rule_prefix.size() > rule_prefix_bytes_max ||
+            query.limit > limits::range_items_max) {
+            return fail(Errc::invalid_argument,
+                        "a query of proposals needs the prefix of a rule, and a limit of at most " +
+                            std::to_string(limits::range_items_max));
+        }
+        return check_key(query.key, "proposed key");
+    }
+    Result<void> operator()(const ShareQuery&) const { return {}; }
     Result<void> operator()(const UsageQuery&) const { return {}; }
     Result<void> operator()(const RightSuspend& suspend) const { return check_right(suspend); }
     Result<void> operator()(const GuestLimit& limit) const {

@@ -35,6 +35,8 @@ enum class OperationKind : std::uint8_t {
     guest_limit = 24,
     proposal_step = 25,
     approval_query = 26,
+    proposal_query = 27,
+    share_query = 28,
 };
 
 inline constexpr std::uint8_t put_has_lease = 1;
@@ -63,6 +65,8 @@ inline constexpr std::uint8_t snapshot_for_proof = 1;
 inline constexpr std::uint8_t client_query_suspended = 1;
 inline constexpr std::uint8_t members_query_retractions = 1;
 inline constexpr std::uint8_t usage_query_guests = 1;
+inline constexpr std::uint8_t approval_query_rejections = 1;
+inline constexpr std::uint8_t proposal_query_is_prefix = 1, proposal_query_has_value_bytes = 2;
 inline constexpr std::uint8_t suspend_resumes = 1;
 inline constexpr std::uint8_t guest_limit_has_bytes = 1;
 

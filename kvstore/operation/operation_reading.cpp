@@ -9,6 +9,7 @@
 #include "kvstore/operation/branches.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/operation/operation_codec.h"
+#include "kvstore/operation/prefix_rules.h"
 
 namespace loyal::kvstore {
 
@@ -330,10 +331,23 @@ ProposalStep read_proposal_step(CanonicalReader& in, std::uint8_t flags) {
     ProposalStep step{static_cast<ProposalStep::Kind>(flags), read_key(in, false)};
     if (step.kind == ProposalStep::Kind::propose) {
         step.proposal = read_value(in);
-    } else if (step.kind > ProposalStep::Kind::withdraw) {
+    } else if (step.kind > ProposalStep::Kind::reject) {
         in.reject();
     }
     return step;
+}
+
+ProposalQuery read_proposal_query(CanonicalReader& in, std::uint8_t flags) {
+    allow(in, flags, proposal_query_is_prefix | proposal_query_has_value_bytes);
+    ProposalQuery query{read_key(in, false), read_key(in, false), (flags & proposal_query_is_prefix) != 0,
+                        Revision(in.number<std::uint64_t>()), in.number<std::uint32_t>()};
+    if ((flags & proposal_query_has_value_bytes) != 0) {
+        query.value_bytes = in.number<std::uint32_t>();
+    }
+    if (query.rule_prefix.size() > rule_prefix_bytes_max || query.limit > limits::range_items_max) {
+        in.reject();
+    }
+    return query;
 }
 
 }  // namespace
@@ -361,8 +375,9 @@ Operation read_operation(CanonicalReader& in) {
         case Kind::client_query: allow(in, flags, client_query_suspended); return read_client_query(in, flags);
         case Kind::members_query: allow(in, flags, members_query_retractions); return MembersQuery{flags != 0};
         case Kind::approval_query:
-            allow(in, flags, 0);
-            return ApprovalQuery{read_key(in, false), Revision(in.number<std::uint64_t>())};
+            allow(in, flags, approval_query_rejections);
+            return ApprovalQuery{read_key(in, false), Revision(in.number<std::uint64_t>()), flags != 0};
+        case Kind::proposal_query: return read_proposal_query(in, flags);
         case Kind::usage_query: allow(in, flags, usage_query_guests); return UsageQuery{flags != 0};
         case Kind::right_suspend: allow(in, flags, suspend_resumes); return read_right_suspend(in, flags);
         case Kind::guest_limit: allow(in, flags, guest_limit_has_bytes); return read_guest_limit(in, flags);
@@ -374,6 +389,7 @@ Operation read_operation(CanonicalReader& in) {
         case Kind::lock_acquire: return read_acquire(in);
         case Kind::lock_release: return read_release(in);
         case Kind::lock_query: return LockQuery{read_key(in, false)};
+        case Kind::share_query: return ShareQuery{};
         case Kind::client_add: return read_client_add(in);
         case Kind::client_remove: return ClientRemove{read_name(in)};
         case Kind::right_grant: return read_right<RightGrant>(in);

@@ -90,6 +90,11 @@ struct Needs {
     bool operator()(const MembersStep&) const { return is_operator_or_approver(client); }
     bool operator()(const MembersQuery&) const { return may_inspect(client); }
     bool operator()(const ApprovalQuery& query) const { return (*this)(Range{.begin = query.key, .keys_only = true}); }
+    bool operator()(const ProposalQuery& query) const {
+        const Bytes proposals = changes_prefix_of(query.rule_prefix);
+        return (*this)(Range{proposals, end_of_prefix(proposals)});
+    }
+    bool operator()(const ShareQuery&) const { return true; }
     bool operator()(const UsageQuery&) const { return true; }
     bool operator()(const RightSuspend& suspend) const {
         return client.affiliation && may(client, below(suspend.prefix), right_admin);

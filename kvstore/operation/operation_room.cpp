@@ -41,6 +41,8 @@ struct TakesNoRoom {
     bool operator()(const MembersStep&) const { return true; }
     bool operator()(const MembersQuery&) const { return true; }
     bool operator()(const ApprovalQuery&) const { return true; }
+    bool operator()(const ProposalQuery&) const { return true; }
+    bool operator()(const ShareQuery&) const { return true; }
     bool operator()(const UsageQuery&) const { return true; }
     bool operator()(const RightSuspend&) const { return true; }
     bool operator()(const GuestLimit&) const { return true; }

@@ -4,6 +4,7 @@
 #include "base/limits.h"
 #include "consensus/messages.h"
 #include "kvstore/operation/operation.h"
+#include "kvstore/operation/proposal.h"
 
 namespace loyal::kvstore {
 
@@ -66,7 +67,11 @@ struct LowestVersion {
     std::uint8_t operator()(const MembersQuery& query) const {
         return query.retractions ? consensus::feature_version_shared_records : consensus::feature_version_members;
     }
-    std::uint8_t operator()(const ApprovalQuery&) const { return feature_version_approval_states; }
+    std::uint8_t operator()(const ApprovalQuery& query) const {
+        return query.rejections ? feature_version_final_proposals : feature_version_approval_states;
+    }
+    std::uint8_t operator()(const ProposalQuery&) const { return feature_version_final_proposals; }
+    std::uint8_t operator()(const ShareQuery&) const { return feature_version_journal_shares; }
     std::uint8_t operator()(const UsageQuery& query) const {
         return query.guests ? consensus::feature_version_organization_limits : consensus::feature_version_governed;
     }
@@ -75,7 +80,10 @@ struct LowestVersion {
     }
     std::uint8_t operator()(const RightSuspend&) const { return consensus::feature_version_organization_limits; }
     std::uint8_t operator()(const GuestLimit&) const { return consensus::feature_version_organization_limits; }
-    std::uint8_t operator()(const ProposalStep&) const { return consensus::feature_version_shared_records; }
+    std::uint8_t operator()(const ProposalStep& step) const {
+        return step.kind == ProposalStep::Kind::reject ? feature_version_final_proposals
+                                                       : consensus::feature_version_shared_records;
+    }
     std::uint8_t operator()(const RightGrant& grant) const { return version_for_rights(grant.rights); }
     std::uint8_t operator()(const RightRevoke& revoke) const { return version_for_rights(revoke.rights); }
     std::uint8_t operator()(const auto&) const { return 0; }

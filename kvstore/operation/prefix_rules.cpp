@@ -48,6 +48,9 @@ const char* journal_refusal_text(std::uint8_t flag) {
         case journal_needs_signatures:
             return "its salts need signed requests, which only the Byzantine fault model has; use another prefix, or "
                    "restore the data into a Byzantine cluster";
+        case journal_share_is_used:
+            return "the write would exceed the share of its writer, or of its proposer (`loyal rule list` shows "
+                   "yours). Entries are permanent, so set the rule again with a larger --journal-share";
         default: return nullptr;
     }
 }
@@ -69,6 +72,9 @@ Result<void> check_rule(const PrefixRule& rule) {
     }
     if (rule.deletes > KeysToDelete::all || (rule.kinds == 0 && rule.has_options())) {
         return fail(Errc::invalid_argument, "only a rule that is being set can start a journal or delete keys");
+    }
+    if (rule.journal_share && !rule.journal) {
+        return fail(Errc::invalid_argument, "only a rule with a journal can limit each party's share of it");
     }
     if (rule.journal && std::ranges::any_of(rule.prefix, [](std::uint8_t byte) { return byte == '!' || byte == 0; })) {
         return fail(Errc::invalid_argument, "the prefix of a journal must not contain `!` or a zero byte");

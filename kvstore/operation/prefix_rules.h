@@ -42,6 +42,8 @@ struct PrefixRule {
     // Only a proposal has these options, and write_rule() omits them.
     bool journal = false;  // Starts a journal of the prefix, unless it has one.
     KeysToDelete deletes = KeysToDelete::none;
+    // How many bytes each party may add to the journal, or 0 for any number. Nullopt leaves that unchanged.
+    std::optional<std::uint64_t> journal_share = {};
 
     [[nodiscard]] bool has_options() const { return journal || deletes != KeysToDelete::none; }
     [[nodiscard]] bool has(std::uint8_t kind) const { return (kinds & kind) != 0; }
@@ -64,7 +66,7 @@ struct RuleBook {
 
 // The reasons why a journal refuses a put (protocol rule G25). Release 0.4.0 reports them as a missing permission.
 inline constexpr std::uint8_t journal_refuses_lease = 32, journal_refuses_key = 33, journal_refuses_value = 34;
-inline constexpr std::uint8_t journal_needs_signatures = 35;
+inline constexpr std::uint8_t journal_needs_signatures = 35, journal_share_is_used = 36;
 
 // A prefix that accepts no puts, because an approved proposal is deleting its keys in several steps.
 struct ClosedPrefix {

@@ -19,7 +19,8 @@ enum class ActionKind : std::uint8_t {
     key_change = 5,
     lock_idle_time = 6,
     rule_with_options = 7,
-    erasure_under_any_rule = 8
+    erasure_under_any_rule = 8,
+    rule_with_share = 9,
 };
 
 // A proposal is stored as one value. This leaves space for the longest key and the other fields.
@@ -37,10 +38,15 @@ struct ActionWriter {
         out.number(action.rights);
     }
     void operator()(const PrefixRule& rule) const {
-        begin(rule.has_options() ? ActionKind::rule_with_options : ActionKind::rule);
+        begin(rule.journal_share   ? ActionKind::rule_with_share
+              : rule.has_options() ? ActionKind::rule_with_options
+                                   : ActionKind::rule);
         write_rule(out, rule);
         if (rule.has_options()) {
             out.numbers(static_cast<std::uint8_t>(rule.journal), static_cast<std::uint8_t>(rule.deletes));
+        }
+        if (rule.journal_share) {
+            out.number(*rule.journal_share);
         }
     }
     void operator()(const RecordErasure& erasure) const {
@@ -86,10 +92,11 @@ consensus::ClientAction read_client_action(crypto::CanonicalReader& in) {
     return action;
 }
 
-PrefixRule read_rule_with_options(crypto::CanonicalReader& in) {
+PrefixRule read_rule_with_options(crypto::CanonicalReader& in, bool has_share) {
     PrefixRule rule = read_rule(in);
     rule.journal = read_boolean(in);
     rule.deletes = static_cast<KeysToDelete>(in.number<std::uint8_t>());
+    rule.journal_share = has_share ? std::optional(in.number<std::uint64_t>()) : std::nullopt;
     if (!rule.has_options()) {
         in.reject();
     }
@@ -106,7 +113,8 @@ Action read_action(crypto::CanonicalReader& in) {
             return KeyChange{read_key(in, false), Revision(in.number<std::uint64_t>()),
                              read_boolean(in) ? std::optional(read_value(in)) : std::nullopt};
         case ActionKind::lock_idle_time: return LockIdleTime{in.number<std::uint64_t>()};
-        case ActionKind::rule_with_options: return read_rule_with_options(in);
+        case ActionKind::rule_with_options: return read_rule_with_options(in, false);
+        case ActionKind::rule_with_share: return read_rule_with_options(in, true);
         case ActionKind::erasure_under_any_rule:
             return RecordErasure{read_key(in, false), Revision(in.number<std::uint64_t>()), true, read_boolean(in)};
     }
@@ -152,6 +160,16 @@ bool needs_feature_version_8(const Action& action) {
     const auto* erasure = std::get_if<RecordErasure>(&action);
     return (rule != nullptr && rule->has_options()) || (erasure != nullptr && erasure->any_rule) ||
            std::holds_alternative<LockIdleTime>(action);
+}
+
+std::uint8_t feature_version_of(const std::vector<Action>& actions) {
+    const auto sets_share = [](const Action& each) {
+        const auto* rule = std::get_if<PrefixRule>(&each);
+        return rule != nullptr && rule->journal_share;
+    };
+    return std::ranges::any_of(actions, sets_share)                ? feature_version_journal_shares
+           : std::ranges::any_of(actions, needs_feature_version_8) ? feature_version_rule_options
+                                                                   : std::uint8_t{0};
 }
 
 Result<void> check_proposal(const Proposal& proposal) {
@@ -211,6 +229,13 @@ std::string party_under(const PrefixRule& rule, ByteView key, const consensus::C
         }
     }
     return "";
+}
+
+consensus::ClientId proposal_lease_owner(const std::string& party, bool changes_key) {
+    consensus::ClientId owner;
+    const crypto::Digest hash = crypto::digest_of(changes_key ? "change-party" : "proposal-party", view_of(party));
+    std::copy_n(hash.bytes.begin(), owner.bytes.size(), owner.bytes.begin());
+    return owner;
 }
 
 crypto::Digest approvers_digest(const consensus::Roster& roster) {

@@ -13,6 +13,7 @@
 //   6 lock idle time  ms u64
 //   7 rule with options        rule | journal u8 | keys to delete u8
 //   8 erasure under any rule   key u16+bytes | revision u64 | any revision u8
+//   9 rule with a share        as 7 | share u64
 //
 // A new meaning needs a new kind. An earlier release then cannot decode the proposal, so it never shows its approver
 // less than the proposal does.
@@ -33,6 +34,10 @@ inline constexpr std::size_t proposals_per_approver_max = 64, changes_per_party_
 
 // From this feature version on, the kinds 6 to 8 exist, and refusals name their Obstacle.
 inline constexpr std::uint8_t feature_version_rule_options = 8;
+// From this version on, a write of its key or a change of its rule ends a proposed change, parties can reject
+// proposals, and those of a removed organization end.
+inline constexpr std::uint8_t feature_version_final_proposals = 9;
+inline constexpr std::uint8_t feature_version_journal_shares = 9;  // The kind 9 exists from this version on.
 // One step of a proposal stops deleting keys for its rules once it reaches one of these limits. A key's bytes count
 // several times, because a journal stores them again.
 inline constexpr std::size_t step_deleted_keys_max = 256, step_deleted_bytes_max = 2U << 20U, step_key_byte_weight = 8;
@@ -61,6 +66,8 @@ struct LockIdleTime {
 // Client actions and compactions need a governed cluster. Compact::keep_changes is not encoded.
 using Action = std::variant<consensus::ClientAction, PrefixRule, RecordErasure, Compact, KeyChange, LockIdleTime>;
 [[nodiscard]] bool needs_feature_version_8(const Action& action);
+// Returns the lowest cluster feature version that can decode the actions, or 0 if every one with proposals can.
+[[nodiscard]] std::uint8_t feature_version_of(const std::vector<Action>& actions);
 
 struct Proposal {
     crypto::Digest cluster;
@@ -87,6 +94,17 @@ struct Proposal {
 // Returns the party for which the client may approve a change of `key` under `rule`, or an empty string.
 [[nodiscard]] std::string party_under(const PrefixRule& rule, ByteView key, const consensus::ClientId& id,
                                       const ClientRecord& client);
+
+// Returns the owner of the leases of a party's key changes, or of its other proposals. No client has this ID, so nobody
+// can renew such a lease or attach keys to it.
+[[nodiscard]] consensus::ClientId proposal_lease_owner(const std::string& party, bool changes_key);
+
+// Returns true if so many of the parties have rejected a proposal or withdrawn from it that it cannot get the approvals
+// that it needs. Withdrawals alone never end a proposal, because released clients rely on that.
+[[nodiscard]] inline bool is_rejected(std::size_t rejections, std::size_t withdrawals, std::size_t parties,
+                                      std::size_t needed) {
+    return rejections > 0 && rejections + withdrawals + needed > parties;
+}
 
 [[nodiscard]] crypto::Digest approvers_digest(const consensus::Roster& roster);
 [[nodiscard]] crypto::Digest approvers_digest(const PrefixRule& rule);

@@ -5,7 +5,7 @@
 //   !loyal/closed                  each ClosedPrefix, while there are any
 //   !loyal/proposals/ID            a Proposal that needs the cluster's approvers; ID is its hash in hexadecimal
 //   !loyal/changes/PREFIX!ID       a Proposal to change a key under the `approved` rule of PREFIX
-//   (a proposal's key)/PARTY       "approved" or "withdrawn"
+//   (a proposal's key)/PARTY       "approved", "withdrawn" or "rejected"
 //   !loyal/journals                the JournalList
 //   !loyal/journal/PREFIX!N        a JournalEntry; N is its number in 20 decimal digits
 //   !loyal/kept/KEY 0x00 N         a JournalCopy
@@ -29,6 +29,7 @@ inline constexpr std::string_view changes_prefix = "!loyal/changes/";
 inline constexpr std::string_view journals_key = "!loyal/journals";
 inline constexpr std::string_view journal_prefix = "!loyal/journal/", kept_prefix = "!loyal/kept/";
 inline constexpr std::string_view approval_given = "approved", approval_withdrawn = "withdrawn";
+inline constexpr std::string_view approval_rejected = "rejected";
 
 [[nodiscard]] inline bool is_system_key(ByteView key) {
     return text_of(key).starts_with(system_prefix);

@@ -333,6 +333,16 @@ void Governor::note_departures(const consensus::Policy& next) {
             departed_.push_back(id);
         }
     }
+    if (policy() == nullptr || writer_.feature_version() < feature_version_final_proposals) {
+        return;
+    }
+    for (const consensus::Organization& each : policy()->organizations) {
+        // An organization without an admin has no clients, so it could never withdraw its proposals.
+        if (!each.admin.empty() && (leaves(each.name) || next.named(each.name)->admin.empty())) {
+            departed_proposers_.push_back(proposal_lease_owner(each.name, true));
+            departed_proposers_.push_back(proposal_lease_owner(each.admin, false));
+        }
+    }
 }
 
 void Governor::make_operator(const consensus::Approver& approver) {

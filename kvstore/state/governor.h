@@ -82,6 +82,8 @@ class Governor {
     [[nodiscard]] bool may_approve(const crypto::PublicKey& key) const;
     // Returns the clients of the organizations that left with the start of this block, including removed clients.
     [[nodiscard]] const std::vector<consensus::ClientId>& departed() const { return departed_; }
+    // Returns the owners of the leases of those organizations' proposals, which end with this block (rule G24).
+    [[nodiscard]] const std::vector<consensus::ClientId>& departed_proposers() const { return departed_proposers_; }
 
  private:
     [[nodiscard]] consensus::Governance& changed();
@@ -104,7 +106,7 @@ class Governor {
     // A copy of the membership state with this block's modifications, or null if the block has not modified it.
     std::shared_ptr<consensus::Governance> changed_;
     std::optional<Compact> compaction_;
-    std::vector<consensus::ClientId> departed_;
+    std::vector<consensus::ClientId> departed_, departed_proposers_;
 };
 
 }  // namespace loyal::kvstore

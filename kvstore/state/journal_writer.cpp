@@ -59,17 +59,19 @@ Result<bool> JournalWriter::can_erase(ByteView key) {
     return has_copy;
 }
 
-Result<bool> JournalWriter::ends_with_erasure(ByteView key) {
-    bool is_erasure = false;
+Result<std::optional<Revision>> JournalWriter::last_write(ByteView key) {
+    std::optional<Revision> revision;
     const auto visit = [&](ByteView, ByteView content) -> Result<bool> {
         const Version version = TRY(newest_version(writer_.view(), content));
         const auto copy = TRY(journal_copy_in(version));
-        is_erasure = copy && copy->entry.kind == JournalEntry::Kind::erasure;
+        if (copy) {
+            revision = copy->entry.kind == JournalEntry::Kind::erasure ? Revision() : copy->entry.revision;
+        }
         return !copy;
     };
     const Bytes copies = journal_copies_prefix(key);
     TRY(writer_.view().walk_keys(copies, end_of_prefix(copies), true, visit));
-    return is_erasure;
+    return revision;
 }
 
 // ---- Appending
@@ -158,6 +160,7 @@ Result<void> JournalWriter::record_change(ByteView key, const KeyView& now) {
     entry.version = now.version;
     entry.commitment = journal_commitment(kept);
     writer_.ledger().add_copy(entry, now.value.size());
+    writer_.journal_shares().add_copy(writer_, entry, now.value.size());
     return append(entry, kept, *head);
 }
 
@@ -181,6 +184,9 @@ Result<void> JournalWriter::record_rule(const PrefixRule& rule, bool starts) {
     entry.rules = rule.kinds;
     entry.approvals = rule.approvals;
     entry.parties = rule.parties;
+    if (rule.journal_share) {
+        writer_.journal_shares().set(writer_, entry, *rule.journal_share);
+    }
     return append(entry, std::nullopt, *head);
 }
 
@@ -199,7 +205,12 @@ Result<void> JournalWriter::walk_copies(ByteView key, std::uint64_t after, const
 Result<std::optional<std::uint64_t>> JournalWriter::strip_copies(ByteView key) {
     std::uint64_t through = TRY(erased_through(key));
     bool is_complete = true;
-    std::vector<std::pair<Bytes, Bytes>> stripped;  // A walk must not write.
+    struct Stripped {
+        Bytes key, copy;
+        JournalEntry entry;
+        std::size_t value_bytes = 0;
+    };
+    std::vector<Stripped> stripped;  // A walk must not write.
     const auto visit = [&](ByteView copy_key, ByteView content) -> Result<bool> {
         const Version version = TRY(newest_version(writer_.view(), content));
         const auto copy = TRY(journal_copy_in(version));
@@ -216,14 +227,16 @@ Result<std::optional<std::uint64_t>> JournalWriter::strip_copies(ByteView key) {
         if (copy->kept) {
             writer_.ledger().strip_copy(copy->entry, copy->kept->value.size(), writer_.operation_revision(),
                                         writer_.meta().hlc);
-            stripped.emplace_back(Bytes(copy_key.begin(), copy_key.end()),
-                                  encode_journal_copy(copy->encoded_entry, std::nullopt));
+            stripped.push_back({Bytes(copy_key.begin(), copy_key.end()),
+                                encode_journal_copy(copy->encoded_entry, std::nullopt), copy->entry,
+                                copy->kept->value.size()});
         }
         return true;
     };
     TRY(walk_copies(key, through, visit));
-    for (const auto& [copy_key, copy] : stripped) {
-        TRY(writer_.put_journal_key(copy_key, copy));
+    for (const Stripped& each : stripped) {
+        writer_.journal_shares().strip_copy(writer_, each.entry, each.value_bytes);
+        TRY(writer_.put_journal_key(each.key, each.copy));
     }
     return is_complete ? std::nullopt : std::optional(through);
 }

@@ -51,8 +51,9 @@ class JournalWriter {
     [[nodiscard]] std::uint64_t work_units(ByteView key) const;
     // Returns true if a journaled key has copies that no erasure has covered.
     [[nodiscard]] Result<bool> can_erase(ByteView key);
-    // Returns true if the newest entry of a journaled key is an erasure, which may be partial.
-    [[nodiscard]] Result<bool> ends_with_erasure(ByteView key);
+    // Returns the revision of a journaled key's newest entry, or 0 if that is an erasure, which may be partial. Returns
+    // nullopt if the key has no entry.
+    [[nodiscard]] Result<std::optional<Revision>> last_write(ByteView key);
 
     // ---- Methods that write
     // Attributes the remaining changes of the current operation to a proposal. The next two methods require that.

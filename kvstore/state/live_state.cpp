@@ -148,6 +148,8 @@ Result<LiveState> load_state(StoredRecords& stored, const ClientDirectory::Clien
     live.prefix_rules = TRY(load_system_key(stored, rules_key, decode_rule_book));
     live.closed_prefixes = TRY(load_system_key(stored, closed_key, decode_closed_prefixes));
     live.journals = TRY(load_system_key(stored, journals_key, decode_journal_list));
+    live.journal_shares = TRY(JournalShares::load(stored));
+    live.proposals = TRY(ProposalIndex::load(stored));
     live.free_locks = TRY(FreeLocks::load(stored));
     const auto readings = TRY(stored.find(StateTable::lease_items, upkeep_key(Upkeep::session_times)));
     live.idle_sessions = TRY(IdleSessions::decode(readings.value_or(ByteView())));

@@ -9,7 +9,9 @@
 #include "kvstore/operation/prefix_rules.h"
 #include "kvstore/operation/rights.h"
 #include "kvstore/state/holdings.h"
+#include "kvstore/state/journal_shares.h"
 #include "kvstore/state/locks.h"
+#include "kvstore/state/proposal_index.h"
 #include "kvstore/state/storage_ledger.h"
 #include "kvstore/state/stored_records.h"
 #include "kvstore/tables/idle_sessions.h"
@@ -31,7 +33,9 @@ struct LiveState {
     std::set<consensus::ClientId> genesis_clients = {};
     RuleBook prefix_rules = {};
     std::vector<ClosedPrefix> closed_prefixes = {};
+    ProposalIndex proposals = {};
     JournalList journals = {};
+    JournalShares journal_shares = {};
     FreeLocks free_locks = {};
     IdleSessions idle_sessions = {};
     std::optional<std::uint64_t> timestamp_lead_ms = {};  // See StorageLedger::pass_time().

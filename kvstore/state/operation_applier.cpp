@@ -79,6 +79,8 @@ Result<Applied> OperationApplier::apply(Caller& caller, const Operation& operati
         }
         Result<Applied> operator()(const MembersQuery& each) const { return applier.query(caller, each); }
         Result<Applied> operator()(const ApprovalQuery& each) const { return applier.query(caller, each); }
+        Result<Applied> operator()(const ProposalQuery& each) const { return applier.query(caller, each); }
+        Result<Applied> operator()(const ShareQuery& each) const { return applier.query(caller, each); }
         Result<Applied> operator()(const UsageQuery& each) const { return applier.query(caller, each); }
         Result<Applied> operator()(const RightSuspend& each) const { return applier.suspend(each); }
         Result<Applied> operator()(const GuestLimit& each) const { return applier.limit_guest(caller, each); }
@@ -113,6 +115,14 @@ Applied OperationApplier::violates(const RuleViolation& violation) {
     return {Status::denied, encode_violation(violation), false};
 }
 
+std::optional<Applied> OperationApplier::refusal_for_space(std::span<const Growth> puts) {
+    if (const auto violation = violation_of_shares(writer_, puts)) {
+        return violates(*violation);
+    }
+    const auto quota = writer_.exceeded_quota(puts);
+    return quota ? std::optional(over_quota(*quota)) : std::nullopt;
+}
+
 // ---- Keys
 
 Result<Growth> OperationApplier::growth_of(const Put& put) {
@@ -141,10 +151,10 @@ Result<Applied> OperationApplier::put(Caller& caller, const Put& put) {
     if (const auto violation = TRY(violation_by(writer_, put))) {
         return violates(*violation);
     }
-    if (writer_.ledger().is_active()) {
+    if (writer_.ledger().is_active() || writer_.limits_journals()) {
         const Growth growth = TRY(growth_of(put));
-        if (const auto quota = writer_.exceeded_quota({&growth, 1})) {
-            return over_quota(*quota);
+        if (auto refusal = refusal_for_space({&growth, 1})) {
+            return std::move(*refusal);
         }
     }
     return write(caller, put);
@@ -264,8 +274,8 @@ Result<Applied> OperationApplier::compare_and_set(const CompareAndSet& cas) {
     }
     if (cas.value) {
         const Growth growth = writer_.growth_of(cas.key, cas.value->size());
-        if (const auto quota = writer_.exceeded_quota({&growth, 1})) {
-            return over_quota(*quota);
+        if (auto refusal = refusal_for_space({&growth, 1})) {
+            return std::move(*refusal);
         }
         return writer_.put_key(cas.key, *cas.value, LeaseId()).map([] { return Applied{}; });
     }
@@ -285,9 +295,8 @@ Result<Applied> OperationApplier::query(Caller& caller, const Query& query) {
     }
     writer_.flush_history();
     WorkMeter& meter = writer_.meter();
-    const QuerySource source{
-        writer_.reader(),          writer_.view(),   writer_.meta(),   writer_.clients(),
-        writer_.feature_version(), writer_.leases(), writer_.ledger(), writer_.clients().find(caller.client)};
+    const QuerySource source{writer_.reader(), writer_.view(), writer_.live(), writer_.feature_version(),
+                             writer_.clients().find(caller.client)};
     QueryAnswer answer;
     const auto read = [&] {
         return answer_query(source, query, limits::range_bytes_max).map([&](QueryAnswer&& found) {
@@ -575,6 +584,11 @@ Result<void> OperationApplier::end_block() {
     }
     for (const consensus::ClientId& owner : governor_.departed()) {
         TRY(abandon_leases_of(owner));
+    }
+    for (const consensus::ClientId& owner : governor_.departed_proposers()) {
+        for (const LeaseId id : std::set(writer_.leases().owned_by(owner))) {
+            TRY(put_off(id));
+        }
     }
     std::uint64_t deleted = 0;
     const LeaseDirectory& leases = writer_.leases();

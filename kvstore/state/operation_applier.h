@@ -72,7 +72,7 @@ class OperationApplier {
     // The execution plan of a transaction, computed before the transaction changes anything.
     struct TxnPlan {
         Status status = Status::ok;
-        std::optional<ExceededQuota> exceeded_quota;
+        std::optional<Applied> refusal_for_space;
         std::optional<RuleViolation> violation;
         bool succeeded = false;
         TxnPath path;
@@ -112,6 +112,8 @@ class OperationApplier {
     // Returns the bytes that a put adds to the storage usage of its key's owner.
     [[nodiscard]] Result<Growth> growth_of(const Put& put);
     [[nodiscard]] static Applied over_quota(const ExceededQuota& exceeded);
+    // Returns the refusal of puts that exceed a share of a journal, a quota or a guest limit, or nullopt.
+    [[nodiscard]] std::optional<Applied> refusal_for_space(std::span<const Growth> puts);
     [[nodiscard]] static Applied violates(const RuleViolation& violation);
     // Deletes the keys and returns how many of them existed.
     [[nodiscard]] Result<std::uint64_t> delete_keys(const std::vector<Bytes>& keys);

@@ -16,7 +16,7 @@ std::uint64_t cluster_proposal_ttl_ms_min(std::size_t bytes) {
     return 600'000 * (1 + bytes / 4'096);
 }
 
-// How long a key change that has lost all its approvals keeps its share of the quota, and shows that it was withdrawn.
+// How long a key change that has lost all its approvals, or is rejected, keeps its share of the quota and shows that.
 constexpr std::uint64_t withdrawn_change_ttl_ms = 3'600'000;
 
 template <class Kind>
@@ -40,11 +40,14 @@ Result<Status> ProposalDesk::make_plan() {
     if (const Status status = TRY(load()); status != Status::ok) {
         return status;
     }
-    if (step_.kind == ProposalStep::Kind::withdraw) {
-        return plan_withdrawal();
-    }
     const Status status = check_approvers();
-    return status == Status::ok ? plan_approval() : status;
+    if (step_.kind == ProposalStep::Kind::withdraw) {
+        return plan_withdrawal(status == Status::ok);
+    }
+    if (status != Status::ok) {
+        return status;
+    }
+    return step_.kind == ProposalStep::Kind::reject ? plan_rejection() : plan_approval();
 }
 
 // Proposing what is already pending approves it.
@@ -59,13 +62,19 @@ Result<Status> ProposalDesk::load() {
     writer_.meter().add(price::key_change + proposal_bytes_ / price::result_bytes_per_unit);
     auto decoded = decode_proposal(encoded);
     const bool is_known =  // Earlier releases cannot decode a newer action.
-        decoded && (has_rule_options() || std::ranges::none_of(decoded->actions, needs_feature_version_8));
+        decoded && feature_version_of(decoded->actions) <= writer_.feature_version();
     if (!is_known || !text_of(step_.key).ends_with(proposal_id(encoded).hex()) ||
         (proposes && !std::ranges::equal(encoded, step_.proposal))) {
         return proposes ? Status::invalid : Status::not_found;
     }
     proposal_ = std::move(*decoded);
     lease_ = stored.is_system() ? stored.now.lease : LeaseId();
+    if (lease_.value != 0 && are_proposals_final()) {
+        // Deleting the proposals of a removed organization can take several blocks.
+        if (const auto lease = TRY(writer_.lease(lease_)); !lease || lease->ttl_ms == 0) {
+            return Status::not_found;
+        }
+    }
     const Seal& proposer = stored.is_system() ? stored.seal : writer_.author();
     proposed_at_ = stored.is_system() ? stored.now.id.revision : writer_.meta().revision;
     proposer_ = stored.is_system() ? std::string(stored.author) : writer_.clients().find(proposer.client)->name;
@@ -77,7 +86,8 @@ Result<Status> ProposalDesk::load() {
         if (key.size() > step_.key.size()) {
             SealedVersion approval = TRY(writer_.sealed_version(key));
             approvals_.push_back({string_of(ByteView(key).subspan(step_.key.size() + 1)), std::move(approval.seal),
-                                  text_of(approval.now.value) != approval_given});
+                                  text_of(approval.now.value) != approval_given,
+                                  text_of(approval.now.value) == approval_rejected});
         }
     }
     return Status::ok;
@@ -136,12 +146,13 @@ std::string ProposalDesk::party_of(const consensus::ClientId& id) const {
     return sets_rules || governor_.may_approve(client->key) ? client->name : "";
 }
 
-// No client has this ID, so nobody can renew the lease or attach keys to it.
-consensus::ClientId ProposalDesk::lease_owner() const {
-    consensus::ClientId owner;
-    const crypto::Digest hash = crypto::digest_of(rule_ ? "change-party" : "proposal-party", view_of(party_));
-    std::copy_n(hash.bytes.begin(), owner.bytes.size(), owner.bytes.begin());
-    return owner;
+bool ProposalDesk::is_rejected() const {
+    const auto rejections = static_cast<std::size_t>(std::ranges::count(approvals_, true, &Approval::is_rejection));
+    const auto refusals = static_cast<std::size_t>(std::ranges::count(approvals_, true, &Approval::is_withdrawn));
+    return are_proposals_final() &&
+           kvstore::is_rejected(rejections, refusals - rejections,
+                                rule_ ? rule_->parties.size() : governor_.roster().approvers.size(),
+                                approvals_needed());
 }
 
 Result<Status> ProposalDesk::plan_approval() {
@@ -153,7 +164,7 @@ Result<Status> ProposalDesk::plan_approval() {
     // A proposal does not name its proposer, so another party can copy the request, get it ordered first and withdraw.
     // The original request must then reopen the proposal.
     reopens_ = !is_new && std::ranges::all_of(approvals_, &Approval::is_withdrawn);
-    if (reopens_ && step_.kind != ProposalStep::Kind::propose) {
+    if (is_rejected() || (reopens_ && step_.kind != ProposalStep::Kind::propose)) {
         return Status::not_found;
     }
     for (const Approval& each : approvals_) {
@@ -192,7 +203,7 @@ Result<Status> ProposalDesk::plan_approval() {
 }
 
 // A party can withdraw even if the approvers have changed, in case they change back.
-Status ProposalDesk::plan_withdrawal() {
+Status ProposalDesk::plan_withdrawal(bool has_same_approvers) {
     const Seal& caller = writer_.author();
     const KeyChange* change = proposal_.key_change();
     const bool speaks_for_organization =
@@ -206,7 +217,26 @@ Status ProposalDesk::plan_withdrawal() {
         return Status::not_found;
     }
     party_ = own->party;
-    closes_change_ = change != nullptr && std::ranges::count(approvals_, false, &Approval::is_withdrawn) == 1;
+    own->is_withdrawn = true;
+    closes_change_ = change != nullptr && (std::ranges::all_of(approvals_, &Approval::is_withdrawn) ||
+                                           (has_same_approvers && is_rejected()));
+    return Status::ok;
+}
+
+// A rejection replaces the party's approval. No quota restricts it, because a party can reject each proposal only once.
+Status ProposalDesk::plan_rejection() {
+    party_ = party_of(writer_.author().client);
+    if (party_.empty()) {
+        return Status::denied;
+    }
+    if (const auto own = std::ranges::find(approvals_, party_, &Approval::party);
+        own != approvals_.end() && own->is_rejection) {
+        party_.clear();
+        return Status::ok;
+    }
+    std::erase_if(approvals_, [this](const Approval& each) { return each.party == party_; });
+    approvals_.push_back({party_, writer_.author(), true, true});
+    closes_change_ = rule_ && (std::ranges::all_of(approvals_, &Approval::is_withdrawn) || is_rejected());
     return Status::ok;
 }
 
@@ -266,10 +296,21 @@ Result<Status> ProposalDesk::plan_key_change(const KeyChange& change) {
     if (change.revision != (current.exists() ? current.now.id.revision : Revision())) {
         return Status::mismatch;
     }
+    // Only the key's tombstone shows a write from before feature version 9, until that is compacted.
+    if (lease_.value != 0 && are_proposals_final() &&
+        (writer_.proposals().end_of(lease_) != ProposalEnd::none ||
+         current.now.id.revision > std::max(proposed_at_, writer_.meta().discarded()))) {
+        return Status::mismatch;
+    }
     replaced_bytes_ += executes_ && current.exists() ? replaced_size(change.key, current.now.value) : 0;
     action_units_ += writer_.journal().work_units(change.key);
     const Growth growth = writer_.growth_of(change.key, value_bytes.value_or(0));
-    const auto exceeded = change.value ? writer_.exceeded_quota({&growth, 1}) : std::nullopt;
+    const std::span<const Growth> puts(&growth, change.value ? 1 : 0);
+    if (const auto violation = violation_of_shares(writer_, puts, JournalParty(proposer_, proposer_organization_))) {
+        result_ = encode_violation(*violation);
+        return Status::denied;
+    }
+    const auto exceeded = writer_.exceeded_quota(puts);
     return exceeded ? over_quota(*exceeded) : Status::ok;
 }
 
@@ -288,11 +329,15 @@ Result<std::optional<Compact>> ProposalDesk::apply() {
         lease_ = TRY(writer_.grant_unowned(
             lease_owner(), std::max(ttl_ms(), rule_ ? 0 : cluster_proposal_ttl_ms_min(proposal_bytes_))));
         TRY(writer_.put_key(step_.key, step_.proposal, lease_, system));
+        if (const KeyChange* change = proposal_.key_change()) {
+            writer_.proposals().add(step_.key, *change, lease_, writer_.meta().revision);
+        }
     }
     if (!party_.empty()) {
-        const bool withdraws = step_.kind == ProposalStep::Kind::withdraw;
-        TRY(writer_.put_key(view_of(string_of(step_.key) + "/" + party_),
-                            view_of(withdraws ? approval_withdrawn : approval_given), lease_, system));
+        const std::string_view vote = step_.kind == ProposalStep::Kind::withdraw ? approval_withdrawn
+                                      : step_.kind == ProposalStep::Kind::reject ? approval_rejected
+                                                                                 : approval_given;
+        TRY(writer_.put_key(view_of(string_of(step_.key) + "/" + party_), view_of(vote), lease_, system));
     }
     if (closes_change_ || reopens_) {
         LeaseRecord lease = TRY(writer_.lease(lease_)).value();
@@ -306,6 +351,7 @@ Result<std::optional<Compact>> ProposalDesk::apply() {
     }
     writer_.end_revision();
     writer_.journal().set_proposal({proposer_, proposer_organization_, approvers_, proposal_.nonce});
+    end_rivals();
     const bool is_finished = TRY(delete_and_erase());
     TRY(is_finished ? execute() : Result<void>());
     TRY(update_closed_prefixes(is_finished));
@@ -320,6 +366,16 @@ Result<std::optional<Compact>> ProposalDesk::apply() {
     }
     writer_.remove_lease(lease_);
     return compaction_;
+}
+
+void ProposalDesk::end_rivals() {
+    for (const Action& action : proposal_.actions) {
+        if (const auto* erasure = std::get_if<RecordErasure>(&action)) {
+            writer_.proposals().note_write(writer_, erasure->key);
+        } else if (const auto* change = std::get_if<KeyChange>(&action)) {
+            writer_.proposals().note_write(writer_, change->key);
+        }
+    }
 }
 
 Result<void> ProposalDesk::execute() {

@@ -3,21 +3,22 @@
 //
 // A proposal and its approvals are system keys on one lease, which no client owns and which ends when the proposal
 // expires. The step that completes the approvals creates two revisions: one for its approval, and one for the actions
-// and the deletion of those keys. A withdrawal is final, so a party cannot fill the history by changing its mind.
+// and the deletion of those keys. A withdrawal or rejection is final, so a party cannot fill the history by changing
+// its mind.
 //
 // If the actions delete or erase more than one step may, that step does only a part and returns unfinished_result().
 // The other actions take effect together in the last step.
 //
 // A successful proposal or approval returns the number of approvals that are still missing, and a successful withdrawal
-// has an empty result. Any other step changes nothing, and has one of these statuses:
+// or rejection has an empty result. Any other step changes nothing, and has one of these statuses:
 //   denied      the caller is no party to the proposal, or the key change violates a rule (RuleViolation)
 //   invalid     the proposal is malformed, is for another cluster, has a bad expiry time, or does not suit the cluster
-//   mismatch    the approvers or the rule have changed, the key has another revision or cannot be erased, or a
-//               journal is proposed in a crash fault model
-//   not_found   there is no such proposal, approval or rule; the proposal has expired; or all its approvals are
-//               withdrawn, and the step does not propose it again
-//   exists      the caller's party has withdrawn, or a new rule overlaps another rule or journal, or has keys below
-//               its prefix that the proposal does not delete
+//   mismatch    the approvers or the rule have changed, the key was written since the proposal, has another revision or
+//               cannot be erased, or a journal is proposed in a crash fault model
+//   not_found   there is no such proposal, approval or rule; the proposal has expired or is rejected; or all its
+//               approvals are withdrawn, and the step does not propose it again
+//   exists      the caller's party has withdrawn or rejected, or a new rule overlaps another rule or journal, or has
+//               keys below its prefix that the proposal does not delete
 //   no_client   a client action does not apply, or a rule's party is unknown
 //   exhausted   the party has too many proposals or exceeds its quota (ExceededQuota), or there are too many rules
 //               or journals
@@ -53,28 +54,37 @@ class ProposalDesk {
     struct Approval {
         std::string party;
         Seal author;
-        bool is_withdrawn = false;
+        bool is_withdrawn = false;  // Also true for a rejection.
+        bool is_rejection = false;
     };
 
     [[nodiscard]] Result<Status> make_plan();
     [[nodiscard]] Result<Status> load();
     [[nodiscard]] Status check_approvers();
     [[nodiscard]] Result<Status> plan_approval();
-    [[nodiscard]] Status plan_withdrawal();
+    [[nodiscard]] Status plan_withdrawal(bool has_same_approvers);
+    [[nodiscard]] Status plan_rejection();
+    // Returns true if the parties in `approvals_` have rejected the proposal. Requires a successful check_approvers().
+    [[nodiscard]] bool is_rejected() const;
     // Returns the party for which the client may approve the proposal now, or an empty string.
     [[nodiscard]] std::string party_of(const consensus::ClientId& id) const;
     [[nodiscard]] std::size_t approvals_needed() const;
-    [[nodiscard]] consensus::ClientId lease_owner() const;
+    [[nodiscard]] consensus::ClientId lease_owner() const { return proposal_lease_owner(party_, rule_.has_value()); }
+    [[nodiscard]] bool are_proposals_final() const {
+        return writer_.feature_version() >= feature_version_final_proposals;
+    }
 
     [[nodiscard]] Result<Status> plan_actions();
     [[nodiscard]] Result<Status> plan_key_change(const KeyChange& change);
     [[nodiscard]] Status over_quota(const ExceededQuota& exceeded);
+    void end_rivals();
     [[nodiscard]] Result<void> execute();
 
     // ---- Rules and erasures (proposal_rules.cpp)
     [[nodiscard]] bool has_rule_options() const { return writer_.feature_version() >= feature_version_rule_options; }
     [[nodiscard]] Status refuse(Status status, Obstacle::Cause cause, ByteView name = {});
     [[nodiscard]] bool may_look_at(const Bytes& begin, const std::optional<Bytes>& end) const;
+    [[nodiscard]] bool may_organization_look_at(const Bytes& key);
     [[nodiscard]] Result<Status> plan_rule(const PrefixRule& proposed);
     [[nodiscard]] Status resolve_parties(PrefixRule& rule);
     [[nodiscard]] Status plan_journal(const PrefixRule& rule);
@@ -104,7 +114,7 @@ class ProposalDesk {
     std::vector<std::string> approvers_;  // The parties whose approvals count after this step.
     bool executes_ = false;
     bool resumes_ = false;        // True if the proposal had all its approvals before this step.
-    bool closes_change_ = false;  // True if this step withdraws the last approval of a key change.
+    bool closes_change_ = false;  // True if this step withdraws the last approval of a key change, or rejects one.
     bool reopens_ = false;        // True if this step proposes again what has lost all its approvals.
     std::vector<consensus::ClientAction> client_actions_;
     std::optional<RuleBook> book_;  // The rules after the actions, if they change any.
@@ -116,6 +126,7 @@ class ProposalDesk {
     std::size_t deleted_bytes_ = 0;
     bool leaves_keys_ = false;  // True if a later step has to delete more.
     std::vector<Bytes> journal_erasures_;
+    std::optional<std::vector<const ClientRecord*>> colleagues_;  // The clients of the caller's organization.
 };
 
 }  // namespace loyal::kvstore

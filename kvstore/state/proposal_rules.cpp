@@ -28,6 +28,32 @@ bool ProposalDesk::may_look_at(const Bytes& begin, const std::optional<Bytes>& e
     return executes_ || allows(*writer_.clients().find(writer_.author().client), names);
 }
 
+// An admin usually may not list the shared records that it proposes to erase, but takes their revisions from its
+// organization's applications. A refusal then tells the organization nothing new.
+bool ProposalDesk::may_organization_look_at(const Bytes& key) {
+    const std::string& organization = writer_.author().organization;
+    if (lease_.value != 0 || organization.empty() || !are_proposals_final()) {
+        return false;
+    }
+    if (!colleagues_) {
+        colleagues_.emplace();
+        writer_.meter().add(writer_.clients().all().size() / price::entries_per_unit);
+        for (const auto& [id, client] : writer_.clients().all()) {
+            if (client.affiliation && client.affiliation->organization == organization) {
+                colleagues_->push_back(&client);
+            }
+        }
+    }
+    std::size_t grants = 0;
+    const Query name = Range{.begin = key, .keys_only = true};
+    const bool is_allowed = std::ranges::any_of(*colleagues_, [&](const ClientRecord* client) {
+        grants += 1 + client->grants.size();
+        return allows(*client, name);
+    });
+    writer_.meter().add(grants / price::entries_per_unit);
+    return is_allowed;
+}
+
 // ---- Planning rules
 
 Result<Status> ProposalDesk::plan_rule(const PrefixRule& proposed) {
@@ -52,12 +78,12 @@ Result<Status> ProposalDesk::plan_rule(const PrefixRule& proposed) {
     const auto other = std::ranges::find_if(
         rules, [&](const PrefixRule& each) { return each.kinds != 0 && overlap(each.prefix, rule.prefix); });
     const bool is_new = other == rules.end();
-    if (!is_new &&
-        (other->prefix != rule.prefix || other->kinds != rule.kinds || !(rule.has(seal_approved) || starts_journal))) {
+    const bool may_change = rule.has(seal_approved) || starts_journal || proposed.journal_share;
+    if (!is_new && (other->prefix != rule.prefix || other->kinds != rule.kinds || !may_change)) {
         return refuse(Status::exists, Obstacle::Cause::other_rule, other->prefix);
     }
     Status status = plan_journal(proposed);
-    // If only the parties change, the prefix may have keys.
+    // If only the parties or the share change, the prefix may have keys.
     if (status == Status::ok && (is_new || starts_journal || proposed.deletes != KeysToDelete::none)) {
         status = TRY(plan_empty_prefix(proposed));
     }
@@ -169,15 +195,17 @@ bool ProposalDesk::has_left(const Seal& creator) const {
 }
 
 Result<Status> ProposalDesk::plan_erasure(const RecordErasure& erasure) {
-    if (!may_look_at(erasure.key, std::nullopt)) {
+    if (!may_look_at(erasure.key, std::nullopt) && !may_organization_look_at(erasure.key)) {
         return Status::ok;
     }
     const SealedVersion current = TRY(writer_.sealed_version(erasure.key));
     const bool is_journaled = writer_.journals().covering(erasure.key) != nullptr;
     const bool has_copies = TRY(is_journaled ? writer_.journal().can_erase(erasure.key) : Result<bool>(false));
     bool is_begun = resumes_ && is_journaled && !current.exists();  // The first step deletes the record.
-    if (is_begun && has_copies) {
-        is_begun = TRY(writer_.journal().ends_with_erasure(erasure.key));  // No approval covers a later write.
+    std::optional<Revision> last_write;
+    if (has_copies && !current.exists() && (is_begun || are_proposals_final())) {
+        last_write = TRY(writer_.journal().last_write(erasure.key));
+        is_begun = is_begun && last_write == Revision();  // No approval covers a later write.
     }
     if (!is_begun && !current.exists() && !has_copies) {
         return refuse(Status::mismatch, Obstacle::Cause::no_record);
@@ -191,8 +219,10 @@ Result<Status> ProposalDesk::plan_erasure(const RecordErasure& erasure) {
             return refuse(Status::mismatch, Obstacle::Cause::creator_remains);
         }
     }
+    // A deleted key has the revision 0 again if it was created and deleted since the proposal.
+    const bool is_written_since = are_proposals_final() && last_write > proposed_at_;
     if (!is_begun && !erasure.any_revision &&
-        erasure.revision != (current.exists() ? current.now.id.revision : Revision())) {
+        (is_written_since || erasure.revision != (current.exists() ? current.now.id.revision : Revision()))) {
         return refuse(Status::mismatch, Obstacle::Cause::other_revision);
     }
     if (has_copies && executes_) {

@@ -68,4 +68,13 @@ Result<std::optional<RuleViolation>> violation_by_deleting(StateWriter& writer, 
     return std::nullopt;
 }
 
+std::optional<RuleViolation> violation_of_shares(StateWriter& writer, std::span<const Growth> puts,
+                                                 const std::optional<JournalParty>& party) {
+    if (!writer.limits_journals()) {
+        return std::nullopt;
+    }
+    return writer.journal_shares().violation_by(
+        puts, writer.journals(), party.value_or(JournalParty(writer.client_name(), writer.author().organization)));
+}
+
 }  // namespace loyal::kvstore

@@ -22,5 +22,8 @@ enum class Intent : std::uint8_t {
 [[nodiscard]] Result<std::optional<RuleViolation>> violation_by(StateWriter& writer, const Put& put);
 [[nodiscard]] Result<std::optional<RuleViolation>> violation_by_deleting(StateWriter& writer,
                                                                          std::span<const Bytes> keys);
+// Returns a violation if the puts together exceed a share of a journal. `party` defaults to the operation's author.
+[[nodiscard]] std::optional<RuleViolation> violation_of_shares(StateWriter& writer, std::span<const Growth> puts,
+                                                               const std::optional<JournalParty>& party = {});
 
 }  // namespace loyal::kvstore

@@ -22,7 +22,8 @@ std::size_t page_of(std::uint32_t limit) {
 // The remaining time excludes the whole margin, so the cut is added again.
 LeaseState state_of(LeaseId id, const LeaseRecord& lease, const QuerySource& source) {
     const std::uint64_t cut_ms = margin_cut_ms(lease.ttl_ms, source.feature_version);
-    std::uint64_t left = lease.expires_ms + cut_ms - std::min(lease.expires_ms + cut_ms, source.meta.lease_clock_ms);
+    std::uint64_t left =
+        lease.expires_ms + cut_ms - std::min(lease.expires_ms + cut_ms, source.live.meta.lease_clock_ms);
     if (cut_ms > 0 && left > lease.ttl_ms && left <= lease.ttl_ms + cut_ms) {
         left = lease.ttl_ms;  // The lease is from before the upgrade, and has no cut.
     }
@@ -32,7 +33,7 @@ LeaseState state_of(LeaseId id, const LeaseRecord& lease, const QuerySource& sou
 // Returns the leases that the caller may see, or null if it may see all.
 const std::set<LeaseId>* visible_leases(const QuerySource& source) {
     return source.caller != nullptr && source.caller->affiliation
-               ? &source.leases.owned_by(consensus::client_id_of(source.caller->key))
+               ? &source.live.leases.owned_by(consensus::client_id_of(source.caller->key))
                : nullptr;
 }
 
@@ -150,7 +151,7 @@ void hide_suspended(ClientRecord& client) {
 }
 
 QueryAnswer list_clients(const QuerySource& source, const ClientQuery& query, std::size_t bytes_max) {
-    const ClientDirectory& clients = source.clients;
+    const ClientDirectory& clients = source.live.clients;
     const std::uint8_t feature_version = source.feature_version;
     ClientReport report;
     std::size_t bytes = 0;
@@ -225,7 +226,11 @@ class ApprovalLookup {
             approval = TRY(version_of(query.key, at));
         }
         const std::string_view value = text_of(approval.value);
-        if (!approval.seal.has(seal_system) || (value != approval_given && value != approval_withdrawn)) {
+        // A restored state can have rejections before feature version 9, and release 0.5.0 does not find them.
+        const bool is_rejection =
+            value == approval_rejected && source_.feature_version >= feature_version_final_proposals;
+        if (!approval.seal.has(seal_system) ||
+            (value != approval_given && value != approval_withdrawn && !is_rejection)) {
             return Found();
         }
         const std::size_t slash = text_of(query.key).rfind('/');
@@ -234,8 +239,8 @@ class ApprovalLookup {
             is_own_ = consensus::client_id_of(caller->key) == approval.seal.client ||
                       (caller->affiliation && caller->affiliation->organization == party);
         }
-        if (value == approval_withdrawn) {
-            return Found(ApprovalState::withdrawn);
+        if (value != approval_given) {
+            return Found(query.rejections && is_rejection ? ApprovalState::rejected : ApprovalState::withdrawn);
         }
         const Item stored = TRY(version_of(ByteView(query.key).first(slash), at));
         const Result<Proposal> proposal = decode_proposal(stored.value);
@@ -258,7 +263,7 @@ class ApprovalLookup {
         const RuleBook book = decode_rule_book(stored.value).value_or(RuleBook());
         source_.view.meter().add(book.rules.size());
         const PrefixRule* rule = book.covering(key);
-        const ClientRecord* client = source_.clients.find(id);
+        const ClientRecord* client = source_.live.clients.find(id);
         return rule != nullptr && client != nullptr && party_under(*rule, key, id, *client) == party;
     }
 
@@ -304,7 +309,7 @@ Result<QueryAnswer> answer_query(const QuerySource& source, const Query& query, 
         return list_clients(source, *clients, bytes_max);
     }
     if (const auto* usage = std::get_if<UsageQuery>(&query)) {
-        const UsageReport report = source.ledger.report(source.caller, usage->guests);
+        const UsageReport report = source.live.ledger.report(source.caller, usage->guests);
         source.view.meter().add(report.guests.size());
         return QueryAnswer{Status::ok, encode_usage_report(report)};
     }
@@ -319,7 +324,18 @@ Result<QueryAnswer> answer_query(const QuerySource& source, const Query& query, 
     if (const auto* approval = std::get_if<ApprovalQuery>(&query)) {
         return ApprovalLookup(source).answer(*approval);
     }
-    static_assert(std::variant_size_v<Query> == 7, "a new kind of query needs a branch above");
+    if (const auto* proposals = std::get_if<ProposalQuery>(&query)) {
+        return QueryAnswer{Status::ok,
+                           encode_proposal_report(source.live.proposals.list(*proposals, source.view.meter()))};
+    }
+    if (std::holds_alternative<ShareQuery>(query)) {
+        const ClientRecord nobody, &caller = source.caller != nullptr ? *source.caller : nobody;
+        const ShareReport report = source.live.journal_shares.report(
+            {caller.name, caller.affiliation ? caller.affiliation->organization : ""});
+        source.view.meter().add(report.shares.size());
+        return QueryAnswer{Status::ok, encode_share_report(report)};
+    }
+    static_assert(std::variant_size_v<Query> == 9, "a new kind of query needs a branch above");
     return answer_lock(source.view, std::get<LockQuery>(query));
 }
 

@@ -5,22 +5,18 @@
 #include "kvstore/operation/operation.h"
 #include "kvstore/operation/rights.h"
 #include "kvstore/state/key_reader.h"
+#include "kvstore/state/live_state.h"
 #include "kvstore/state/state_view.h"
-#include "kvstore/state/storage_ledger.h"
-#include "kvstore/tables/leases.h"
 
 namespace loyal::kvstore {
 
 struct QuerySource {
     KeyReader& reader;
     StateView& view;
-    const StateMeta& meta;
-    const ClientDirectory& clients;
+    const LiveState& live;
     // The cluster feature version of the block being executed or, for a read outside consensus, of the last executed
     // block.
     std::uint8_t feature_version;
-    const LeaseDirectory& leases;
-    const StorageLedger& ledger;
     // The client that sent the query, or null to see everything. A governed cluster lists only what concerns it.
     const ClientRecord* caller;
 };

@@ -351,8 +351,7 @@ Result<ReadAnswer> StateMachine::read_as(const ClientRecord* caller, const Query
     view.meter().start({options_.work_limits.operation, true});
     view.meter().poll(cancel);
     KeyReader reader(view, meta, last_feature_version_);
-    const QuerySource source{reader,       view,         meta,  live_.clients, last_feature_version_,
-                             live_.leases, live_.ledger, caller};
+    const QuerySource source{reader, view, live_, last_feature_version_, caller};
     Bytes answer = TRY(unless_converted(encoded_answer_to(source, query, limits::range_bytes_max),
                                         is_conversion_due(meta), store_, options_.formats));
     return ReadAnswer{meta.height, meta.hlc, meta.revision, std::move(answer)};
@@ -377,8 +376,7 @@ Result<ReadAnswer> StateMachine::read_versions(const consensus::ClientId& client
     const KeyReader::Answer found = TRY(reader.versions(*range, limits::range_bytes_max, page.versions));
     ReadAnswer answer{meta.height, meta.hlc, meta.revision, {}};
     if (found.status != Status::ok) {
-        const QuerySource source{reader,       view,         meta,   live_.clients, last_feature_version_,
-                                 live_.leases, live_.ledger, nullptr};
+        const QuerySource source{reader, view, live_, last_feature_version_, nullptr};
         answer.result = encode_query_answer(answer_range(source, *range, found));
         return answer;
     }

@@ -164,6 +164,7 @@ Result<SealedVersion> StateWriter::sealed_version(ByteView key) {
 }
 
 Result<void> StateWriter::set_prefix_rules(RuleBook book) {
+    live_.proposals.note_rules(*this, live_.prefix_rules, book);
     live_.prefix_rules = std::move(book);
     return put_key(view_of(rules_key), encode_rule_book(live_.prefix_rules), LeaseId(), Seal{seal_system});
 }
@@ -360,7 +361,7 @@ void StateWriter::recount(const consensus::ClientId& client) {
 Growth StateWriter::growth_of(ByteView key, std::size_t value_bytes) const {
     const Growth own = Growth::of_key(key, value_bytes);
     const std::uint64_t journaled = journals().covering(key) != nullptr ? journal_charge(key, value_bytes, true) : 0;
-    return {key, own.bytes + journaled, own.guest_bytes + journaled};
+    return {key, own.bytes + journaled, own.guest_bytes + journaled, journaled};
 }
 
 Result<std::string> StateWriter::guest_of(StateTable table, ByteView key) {
@@ -415,6 +416,9 @@ Result<void> StateWriter::record(ChangeView change, std::optional<ByteView> repl
     const std::size_t previous_bytes = change.previous ? change.previous->value.size() : 0;
     if (ledger_.is_active() && extra != nullptr) {
         TRY(has_seals_ && is_change_key(change.key) ? charge_proposed(change, *extra) : charge(change));
+    }
+    if (change.previous && change.previous->lease.value != 0) {
+        live_.proposals.remove(*this, change.key, change.previous->lease);
     }
     const bool may_drop_previous = feature_version_ == 0 && !ledger_.is_active();
     if (may_drop_previous && previous_bytes > 0 && replaced_bytes_ + previous_bytes > limits::history_block_bytes_max) {

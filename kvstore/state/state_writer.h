@@ -62,10 +62,16 @@ class StateWriter {
     [[nodiscard]] Result<void> set_prefix_rules(RuleBook book);
     [[nodiscard]] const std::vector<ClosedPrefix>& closed_prefixes() const { return live_.closed_prefixes; }
     [[nodiscard]] Result<void> set_closed_prefixes(std::vector<ClosedPrefix> closed);
+    [[nodiscard]] ProposalIndex& proposals() { return live_.proposals; }
 
     // ---- Methods for journals (protocol rule G25)
     [[nodiscard]] const JournalList& journals() const { return live_.journals; }
     [[nodiscard]] JournalWriter& journal() { return journal_; }
+    [[nodiscard]] JournalShares& journal_shares() { return live_.journal_shares; }
+    // Returns false if no journal limits the share of a party.
+    [[nodiscard]] bool limits_journals() const {
+        return feature_version_ >= feature_version_journal_shares && !live_.journal_shares.empty();
+    }
     // Returns the name of the current operation's author.
     [[nodiscard]] const std::string& client_name() const { return author_; }
     // Returns the revision that the operation's next change will have.
@@ -180,6 +186,7 @@ class StateWriter {
     [[nodiscard]] KeyReader& reader() { return reader_; }
     [[nodiscard]] StateView& view() { return view_; }
     [[nodiscard]] WorkMeter& meter() { return view_.meter(); }
+    [[nodiscard]] const LiveState& live() const { return live_; }
     [[nodiscard]] const StateMeta& meta() const { return meta_; }
     [[nodiscard]] const LeaseDirectory& leases() const { return leases_; }
     [[nodiscard]] const Holdings& holdings() const { return live_.holdings; }

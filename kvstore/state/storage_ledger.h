@@ -48,7 +48,8 @@ inline constexpr std::uint64_t record_overhead_bytes = 128;
 struct Growth {
     ByteView key;
     std::uint64_t bytes = 0;
-    std::uint64_t guest_bytes = 0;  // What it would add to the writer's usage, if the writer is a guest.
+    std::uint64_t guest_bytes = 0;    // What it would add to the writer's usage, if the writer is a guest.
+    std::uint64_t journal_bytes = 0;  // The part of `bytes` that is for a journal.
     [[nodiscard]] static Growth of_key(ByteView key, std::size_t value_bytes);
 };
 // The size of a record, and the guest that is charged for it in addition to the owner. `guest` may be empty.

@@ -8,7 +8,9 @@
 #include <memory>
 #include <optional>
 
+#include "crypto/canonical.h"
 #include "kvstore/tables/kv_tables.h"
+#include "kvstore/tables/upkeep_records.h"
 
 namespace loyal::kvstore {
 
@@ -41,5 +43,21 @@ class StoredRecords {
         return scan(StateTable::keys, from, reverse);
     }
 };
+
+// Calls `read` with the name and a reader of the content of each upkeep record of one kind.
+template <class Read>
+[[nodiscard]] Result<void> read_upkeep_records(StoredRecords& stored, Upkeep kind, const Read& read) {
+    const Bytes prefix = upkeep_key(kind);
+    for (const auto cursor = TRY(stored.scan(StateTable::lease_items, prefix, false));
+         text_of(cursor->key()).starts_with(text_of(prefix));) {
+        crypto::CanonicalReader in(cursor->content());
+        read(cursor->key().subspan(prefix.size()), in);
+        if (!in.finish()) {
+            return fail(Errc::corrupted, "an upkeep record in the table lease_items is malformed");
+        }
+        TRY(cursor->advance());
+    }
+    return {};
+}
 
 }  // namespace loyal::kvstore

@@ -213,7 +213,7 @@ Result<void> OperationApplier::make_plan(const Caller& caller, const Txn& txn, T
     }
     // The writes read again what the check has read, and once more for previous values.
     plan.write_units = 2 * (writer_.meter().used() - before) + keys * price::key_change + plan.journal_units;
-    if (plan.status == Status::ok && writer_.ledger().is_active()) {
+    if (plan.status == Status::ok && (writer_.ledger().is_active() || writer_.limits_journals())) {
         std::vector<Growth> writes;
         for (const TxnOperation* step : plan.steps) {
             if (const auto* put = std::get_if<Put>(step)) {
@@ -221,7 +221,7 @@ Result<void> OperationApplier::make_plan(const Caller& caller, const Txn& txn, T
                 writes.push_back(growth);
             }
         }
-        plan.exceeded_quota = writer_.exceeded_quota(writes);
+        plan.refusal_for_space = refusal_for_space(writes);
     }
     return {};
 }
@@ -277,8 +277,8 @@ Result<Applied> OperationApplier::txn(Caller& caller, const Txn& txn) {
     if (plan.status != Status::ok) {
         return Applied{plan.status, plan.status == Status::compacted ? oldest_for(plan.steps) : Bytes{}, false};
     }
-    if (plan.exceeded_quota) {
-        return over_quota(*plan.exceeded_quota);
+    if (plan.refusal_for_space) {
+        return std::move(*plan.refusal_for_space);
     }
     // The second term leaves enough for reads of single keys behind the writes.
     if (!meter.can_afford(plan.write_units + plan.steps.size() * 2 * price::seek)) {

@@ -1,7 +1,7 @@
-// The keys of the records by which blocks find unused locks, leases and sessions, and continue the journals
-// (docs/internals/storage.md). Like the guest marks, they are in the table `lease_items` under the lease ID 0. The
-// tools of earlier releases back up and restore such records unchanged, whereas they reject a new table or a new record
-// in `meta`.
+// The keys of the records by which blocks find unused locks, leases and sessions, continue the journals and end
+// proposals (docs/internals/storage.md). Like the guest marks, they are in the table `lease_items` under the lease ID
+// 0. The tools of earlier releases back up and restore such records unchanged, whereas they reject a new table or a new
+// record in `meta`.
 #pragma once
 
 #include "kvstore/tables/leases.h"
@@ -19,6 +19,10 @@ enum class Upkeep : std::uint8_t {
     journal_erased = 9,
     implicit_lease = 10,
     timestamp_lead = 11,
+    proposed_key_write = 12,
+    rule_change = 13,
+    journal_share = 14,
+    journal_use = 15,
 };
 
 [[nodiscard]] inline Bytes upkeep_key(Upkeep kind, ByteView rest = {}) {

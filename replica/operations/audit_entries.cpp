@@ -19,12 +19,34 @@ namespace {
 
 using kvstore::Status;
 
-constexpr std::string_view operation_names[] = {
-    "put",          "delete",           "cas",           "get",          "txn",           "lease_grant",
-    "lease_revoke", "lease_keep_alive", "lock_acquire",  "lock_release", "compact",       "lease_query",
-    "lock_query",   "client_add",       "client_remove", "right_grant",  "right_revoke",  "client_query",
-    "snapshot",     "members",          "members_query", "usage_query",  "right_suspend", "guest_limit",
-    "proposal",     "approval_query"};
+constexpr std::string_view operation_names[] = {"put",
+                                                "delete",
+                                                "cas",
+                                                "get",
+                                                "txn",
+                                                "lease_grant",
+                                                "lease_revoke",
+                                                "lease_keep_alive",
+                                                "lock_acquire",
+                                                "lock_release",
+                                                "compact",
+                                                "lease_query",
+                                                "lock_query",
+                                                "client_add",
+                                                "client_remove",
+                                                "right_grant",
+                                                "right_revoke",
+                                                "client_query",
+                                                "snapshot",
+                                                "members",
+                                                "members_query",
+                                                "usage_query",
+                                                "right_suspend",
+                                                "guest_limit",
+                                                "proposal",
+                                                "approval_query",
+                                                "proposal_query",
+                                                "share_query"};
 static_assert(std::size(operation_names) == std::variant_size_v<kvstore::Operation>);
 
 // `denied` can result from any operation. The other statuses are audited only for administrative operations.
@@ -125,6 +147,7 @@ std::string_view event_of(const kvstore::Operation& operation) {
                                      using Step = kvstore::ProposalStep::Kind;
                                      return step.kind == Step::propose   ? "proposal_made"
                                             : step.kind == Step::approve ? "proposal_approved"
+                                            : step.kind == Step::reject  ? "proposal_rejected"
                                                                          : "proposal_withdrawn";
                                  },
                                  [](const auto&) { return ""; }},
@@ -193,6 +216,9 @@ struct ProposedActionFields {
         }
         if (rule.journal) {
             action["journal"] = true;
+        }
+        if (rule.journal_share) {
+            action["journal_share_bytes"] = *rule.journal_share;
         }
         if (rule.deletes != kvstore::KeysToDelete::none) {
             action["delete_keys"] = rule.deletes == kvstore::KeysToDelete::all ? "all" : "new";
@@ -363,7 +389,7 @@ class BlockEntries {
         }
         const auto missing = kvstore::decode_count(outcome.result);
         if (!missing) {
-            return;  // A withdrawal has no result.
+            return;  // A withdrawal or rejection has no result.
         }
         AuditEntry& entry = entries_.back();
         entry.fields["approvals_missing"] = *missing;

@@ -86,6 +86,7 @@ class ChainChecker {
     [[nodiscard]] std::uint64_t operations() const { return operations_; }
     [[nodiscard]] std::uint64_t evictions() const { return model_.evictions(); }
     [[nodiscard]] std::uint64_t executed_proposals() const { return model_.executed_proposals(); }
+    [[nodiscard]] const StoreModel& store_model() const { return model_; }
     [[nodiscard]] const ReferenceModel& model() const { return model_.data(); }
 
  private:

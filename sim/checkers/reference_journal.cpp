@@ -36,7 +36,58 @@ Bytes key_of_copy(const Bytes& key, std::uint64_t number) {
     return bytes_of(fmt::format("!loyal/kept/{}{}{:020}", string_of(key), '\0', number));
 }
 
+std::pair<std::string, std::string> party_named(const std::string& client, const std::string& organization) {
+    return {organization, organization.empty() ? client : ""};
+}
+
+std::uint64_t share_of_put(const Bytes& key, std::size_t value_bytes, bool creates) {
+    return value_bytes + (creates ? 8 * key.size() + 1'536 : 4 * key.size() + 768);
+}
+
 }  // namespace
+
+std::optional<ReferenceModel::Answer> ReferenceModel::violation_of_shares(
+    const std::vector<std::pair<Bytes, std::size_t>>& puts, const Author& payer) const {
+    std::map<Bytes, std::uint64_t> totals;
+    for (const auto& [key, value_bytes] : puts) {
+        const Bytes* prefix = journal_of(key);
+        if (prefix == nullptr || journals_.at(*prefix).share.value_or(0) == 0) {
+            continue;
+        }
+        const Journal& journal = journals_.at(*prefix);
+        const auto used = journal.used.find(party_named(payer.name, payer.organization));
+        std::uint64_t& total = totals.try_emplace(*prefix, used != journal.used.end() ? used->second : 0).first->second;
+        total += share_of_put(key, value_bytes, true);
+        if (total > *journal.share) {
+            return Answer{kvstore::Status::denied,
+                          kvstore::encode_violation({kvstore::journal_share_is_used, *prefix})};
+        }
+    }
+    return std::nullopt;
+}
+
+std::optional<ReferenceModel::Answer> ReferenceModel::violation_of_shares(
+    const std::vector<kvstore::TxnOperation>& steps) const {
+    std::vector<std::pair<Bytes, std::size_t>> puts;
+    for (const kvstore::TxnOperation& step : steps) {
+        if (const auto* put = std::get_if<kvstore::Put>(&step)) {
+            const kvstore::Item* kept = put->keep_value ? current(put->key) : nullptr;
+            puts.emplace_back(put->key, kept != nullptr ? kept->value.size() : put->value.size());
+        }
+    }
+    return violation_of_shares(puts, author_);
+}
+
+ReferenceModel::Answer ReferenceModel::list_shares(const Author& payer) const {
+    kvstore::ShareReport report;
+    for (const auto& [prefix, journal] : journals_) {
+        if (const auto used = journal.used.find(party_named(payer.name, payer.organization));
+            journal.share.value_or(0) != 0) {
+            report.shares.push_back({prefix, *journal.share, used != journal.used.end() ? used->second : 0});
+        }
+    }
+    return {kvstore::Status::ok, kvstore::encode_share_report(report)};
+}
 
 const Bytes* ReferenceModel::journal_of(const Bytes& key) const {
     const auto found = std::ranges::find_if(
@@ -89,6 +140,12 @@ void ReferenceModel::journal_change(const Bytes& key) {
     if (item == nullptr) {
         return add_entry_and_copy(key, delete_entry, {}, {});
     }
+    if (Journal& journal = journals_.at(*prefix); journal.share) {
+        const Party party = author_.proposer.empty() ? party_named(author_.name, author_.organization)
+                                                     : party_named(author_.proposer, author_.proposer_organization);
+        journal.used[party] += share_of_put(key, item->value.size(), item->version == 1);
+        journal.refunds[journal.entries + 1] = {party, item->value.size()};
+    }
     crypto::Digest& secret = journals_.at(*prefix).secret;
     const Bytes source = CanonicalWriter().digest(secret).signature(author_.signature).take();
     secret = crypto::digest_of("journal-next", source);
@@ -111,6 +168,9 @@ void ReferenceModel::journal_rule(const kvstore::PrefixRule& rule, ByteView nonc
     if (!journals_.contains(rule.prefix)) {
         return;
     }
+    if (auto& share = journals_.at(rule.prefix).share; rule.journal_share && (share || *rule.journal_share != 0)) {
+        share = rule.journal_share;
+    }
     crypto::Digest& secret = journals_.at(rule.prefix).secret;
     secret = crypto::digest_of(
         "journal-seed",
@@ -130,6 +190,10 @@ bool ReferenceModel::erase_copies(const Bytes& key, std::size_t& budget) {
     for (; budget > 0 && !copies.empty(); --budget) {
         const auto oldest = copies.extract(copies.begin());
         through = oldest.key();
+        Journal& journal = journals_.at(*journal_of(key));
+        if (const auto refund = journal.refunds.extract(through)) {
+            journal.used[refund.mapped().first] -= refund.mapped().second;
+        }
         if (const Bytes copy = key_of_copy(key, through); current(copy)->value != oldest.mapped()) {
             set_system_key(copy, oldest.mapped(), {});
         }

@@ -580,8 +580,13 @@ void ReferenceModel::write_approved(const Bytes& key, const std::optional<Bytes>
 
 ReferenceModel::Answer ReferenceModel::apply_one(const Put& put, const consensus::ClientId& client) {
     const Status status = refusal(put, client);
-    if (auto refused = status == Status::ok || status == Status::not_found ? violation(put, client) : std::nullopt) {
-        return *refused;
+    if (status == Status::ok || status == Status::not_found) {
+        if (auto refused = violation(put, client)) {
+            return *refused;
+        }
+        if (auto refused = journals_.empty() ? std::nullopt : violation_of_shares({put})) {
+            return *refused;
+        }
     }
     if (status != Status::ok) {
         return {status, {}};
@@ -619,6 +624,9 @@ ReferenceModel::Answer ReferenceModel::apply_one(const CompareAndSet& cas) {
         return {Status::mismatch, {}};
     }
     if (auto refused = violation(cas.key, cas.value ? Write::put : Write::erase, author_.client)) {
+        return *refused;
+    }
+    if (auto refused = cas.value ? violation_of_shares({{cas.key, cas.value->size()}}, author_) : std::nullopt) {
         return *refused;
     }
     if (cas.value) {
@@ -687,6 +695,9 @@ ReferenceModel::Answer ReferenceModel::apply_one(const Txn& txn, const consensus
     }
     if (!journals_.empty() && deletes_own_entries(branch)) {
         return {Status::denied, encode_violation({seal_system})};
+    }
+    if (auto refused = violation_of_shares(branch)) {
+        return *refused;
     }
     result.parts.emplace();
     for (const TxnOperation& each : branch) {

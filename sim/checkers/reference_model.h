@@ -103,6 +103,9 @@ class ReferenceModel {
     void set_closed(std::vector<kvstore::ClosedPrefix> closed);
     void begin_revision() { stepped_ = false; }
     [[nodiscard]] kvstore::LeaseId grant_for_proposal(const consensus::ClientId& owner, std::uint64_t ttl_ms);
+    void extend_lease(kvstore::LeaseId lease, std::uint64_t ttl_ms) {
+        leases_.at(lease).ends = std::max(leases_.at(lease).ends, clock_ + ttl_ms);
+    }
     void end_proposal(kvstore::LeaseId lease) { (void)end(lease); }
     void set_system_key(const Bytes& key, const Bytes& value, kvstore::LeaseId lease);
     void set_rules(kvstore::RuleBook book);
@@ -119,11 +122,19 @@ class ReferenceModel {
     [[nodiscard]] bool is_written_since_erasure(const Bytes& key) const { return written_since_erasure_.contains(key); }
     // Erases up to `budget` copies, and deducts them from it. Returns true if none is left.
     [[nodiscard]] bool erase_copies(const Bytes& key, std::size_t& budget);
+    // Returns the response that refuses puts, given by key and value size, which exceed `payer`'s share of a journal.
+    [[nodiscard]] std::optional<Answer> violation_of_shares(const std::vector<std::pair<Bytes, std::size_t>>& puts,
+                                                            const Author& payer) const;
+    [[nodiscard]] Answer list_shares(const Author& payer) const;
 
  private:
+    using Party = std::pair<std::string, std::string>;  // An organization, or else a client's name.
     struct Journal {
         std::uint64_t entries = 0;
         crypto::Digest hash, secret;
+        std::optional<std::uint64_t> share = {};  // Nullopt until a share is set.
+        std::map<Party, std::uint64_t> used = {};
+        std::map<std::uint64_t, std::pair<Party, std::size_t>> refunds = {};  // By the number of a put.
     };
     struct Lease {
         consensus::ClientId owner;
@@ -155,6 +166,7 @@ class ReferenceModel {
                                           const consensus::ClientId& client) const;
     [[nodiscard]] std::optional<Answer> violation(const kvstore::TxnOperation& operation,
                                                   const consensus::ClientId& client) const;
+    [[nodiscard]] std::optional<Answer> violation_of_shares(const std::vector<kvstore::TxnOperation>& steps) const;
     void step();
     void add(kvstore::Item item);
     void set(const Bytes& key, const Bytes& value, kvstore::LeaseId lease);

@@ -220,7 +220,15 @@ StoreModel::Answer StoreModel::query(const kvstore::Query& query, const consensu
         return list_clients(*listing, governed);
     }
     if (const auto* approval = std::get_if<kvstore::ApprovalQuery>(&query)) {
-        return approval_state(approval->key, client);
+        return approval_state(*approval, client);
+    }
+    if (const auto* proposals = std::get_if<kvstore::ProposalQuery>(&query)) {
+        return list_proposals(*proposals);
+    }
+    if (std::holds_alternative<kvstore::ShareQuery>(query)) {
+        const kvstore::ClientRecord& caller = clients_.at(client);
+        return data_.list_shares(
+            {client, caller.name, caller.affiliation.value_or(kvstore::Affiliation()).organization});
     }
     Answer answer = data_.query(query);
     const auto* leases = std::get_if<kvstore::LeaseQuery>(&query);

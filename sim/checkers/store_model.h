@@ -50,6 +50,9 @@ class StoreModel {
     // Returns how often a client has removed another client from a lock's queue.
     [[nodiscard]] std::uint64_t evictions() const { return evictions_; }
     [[nodiscard]] std::uint64_t executed_proposals() const { return executed_proposals_; }
+    // These two count the approvals that were refused only because their proposals had ended.
+    [[nodiscard]] std::uint64_t refused_revivals() const { return refused_revivals_; }
+    [[nodiscard]] std::uint64_t refused_after_rejection() const { return refused_after_rejection_; }
     [[nodiscard]] ReferenceModel& data() { return data_; }
     [[nodiscard]] const ReferenceModel& data() const { return data_; }
 
@@ -67,7 +70,8 @@ class StoreModel {
     // ---- Proposals that start no epoch (store_model_proposals.cpp)
     struct Signer {
         consensus::ClientId client;
-        bool has_withdrawn = false;
+        bool has_withdrawn = false;  // Also true after a rejection.
+        bool has_rejected = false;
     };
     struct Pending {
         kvstore::Proposal proposal;
@@ -75,6 +79,7 @@ class StoreModel {
         kvstore::Revision proposed_at;
         kvstore::LeaseId lease = {};
         std::map<std::string, Signer> signers = {};  // By party.
+        bool is_overtaken = false;                   // True once its key was written, from feature version 9 on.
     };
     // What one approval would do.
     struct Plan {
@@ -88,7 +93,12 @@ class StoreModel {
         bool leaves_keys = false;
     };
     using Refusal = std::optional<Answer>;
-    [[nodiscard]] Answer approval_state(const Bytes& key, const consensus::ClientId& caller) const;
+    [[nodiscard]] Answer approval_state(const kvstore::ApprovalQuery& query, const consensus::ClientId& caller) const;
+    [[nodiscard]] Answer list_proposals(const kvstore::ProposalQuery& query) const;
+    [[nodiscard]] kvstore::ProposalEnd end_of(const Pending& pending, const Bytes& rule_prefix) const;
+    [[nodiscard]] std::size_t approvals_needed(const kvstore::Proposal& proposal) const;
+    [[nodiscard]] bool is_rejected(const Pending& pending) const;
+    [[nodiscard]] Answer reject(const Bytes& key, const consensus::ClientId& client);
     [[nodiscard]] Answer take_step(const kvstore::ProposalStep& step, const consensus::ClientId& client);
     [[nodiscard]] Answer withdraw(const Bytes& key, const consensus::ClientId& client);
     [[nodiscard]] Answer approve(const kvstore::ProposalStep& step, Pending pending, const consensus::ClientId& client);
@@ -96,6 +106,8 @@ class StoreModel {
     [[nodiscard]] Answer obstacle(const Plan& plan, kvstore::Status status, kvstore::Obstacle::Cause cause,
                                   ByteView name = {}) const;
     [[nodiscard]] bool may_look(const Plan& plan, kvstore::Range range) const;
+    [[nodiscard]] bool may_organization_look(const Plan& plan, const Bytes& key) const;
+    [[nodiscard]] Refusal check_key_change(const kvstore::KeyChange& change, const Pending& pending);
     [[nodiscard]] bool has_admin(const std::string& organization) const;
     [[nodiscard]] Refusal plan_actions(Plan& plan);
     [[nodiscard]] Refusal plan_rule(const kvstore::PrefixRule& proposed, Plan& plan);
@@ -114,7 +126,8 @@ class StoreModel {
     consensus::Hlc now_;
     std::map<Bytes, Pending> pending_;
     std::map<kvstore::Revision, kvstore::RuleBook> observed_rules_;
-    std::uint64_t executed_proposals_ = 0;
+    std::map<Bytes, kvstore::Revision> rules_set_at_;  // When each `approved` rule last changed.
+    std::uint64_t executed_proposals_ = 0, refused_revivals_ = 0, refused_after_rejection_ = 0;
     ReferenceModel data_;
     std::map<consensus::ClientId, kvstore::ClientRecord> clients_;
     std::uint64_t evictions_ = 0;

@@ -29,13 +29,15 @@ Bytes approval_key(const Bytes& proposal, const std::string& party) {
 
 }  // namespace
 
-StoreModel::Answer StoreModel::approval_state(const Bytes& key, const consensus::ClientId& caller) const {
+StoreModel::Answer StoreModel::approval_state(const kvstore::ApprovalQuery& query,
+                                              const consensus::ClientId& caller) const {
     using kvstore::ApprovalState;
     const std::string organization = clients_.at(caller).affiliation.value_or(kvstore::Affiliation()).organization;
     for (const auto& [proposal_key, pending] : pending_) {
         for (const auto& [party, signer] : pending.signers) {
-            if (pending.proposal.key_change() != nullptr && approval_key(proposal_key, party) == key) {
-                const ApprovalState state = signer.has_withdrawn ? ApprovalState::withdrawn
+            if (pending.proposal.key_change() != nullptr && approval_key(proposal_key, party) == query.key) {
+                const ApprovalState state = signer.has_rejected && query.rejections ? ApprovalState::rejected
+                                            : signer.has_withdrawn                  ? ApprovalState::withdrawn
                                             : party_of(signer.client, pending.proposal) == party
                                                 ? ApprovalState::counted
                                                 : ApprovalState::lapsed;
@@ -45,6 +47,68 @@ StoreModel::Answer StoreModel::approval_state(const Bytes& key, const consensus:
         }
     }
     return {Status::not_found, {}};
+}
+
+StoreModel::Answer StoreModel::list_proposals(const kvstore::ProposalQuery& query) const {
+    kvstore::ProposalReport report;
+    const std::string directory = "!loyal/changes/" + string_of(query.rule_prefix) + "!";
+    for (const auto& [key, pending] : pending_) {
+        const kvstore::KeyChange* change = pending.proposal.key_change();
+        const std::string id = string_of(ByteView(key).last(64));
+        if (change == nullptr || data_.current(key) == nullptr || string_of(key) != directory + id) {
+            continue;
+        }
+        const auto bytes = static_cast<std::uint32_t>(change->value.value_or(Bytes()).size());
+        const bool has_key =
+            query.is_prefix ? string_of(change->key).starts_with(string_of(query.key)) : change->key == query.key;
+        if (has_key && query.key.size() >= query.rule_prefix.size() && pending.proposed_at > query.after &&
+            query.value_bytes.value_or(bytes) == bytes) {
+            report.proposals.push_back({id, pending.proposed_at, bytes, end_of(pending, query.rule_prefix)});
+        }
+    }
+    std::ranges::sort(report.proposals, {}, &kvstore::ProposalSummary::created);
+    report.more = query.limit != 0 && report.proposals.size() > query.limit;
+    report.proposals.resize(report.more ? query.limit : report.proposals.size());
+    return {Status::ok, kvstore::encode_proposal_report(report)};
+}
+
+kvstore::ProposalEnd StoreModel::end_of(const Pending& pending, const Bytes& rule_prefix) const {
+    const bool has_new_rule =
+        rules_set_at_.contains(rule_prefix) && rules_set_at_.at(rule_prefix) > pending.proposed_at;
+    return pending.is_overtaken ? kvstore::ProposalEnd::key_written
+           : has_new_rule       ? kvstore::ProposalEnd::rule_changed
+                                : kvstore::ProposalEnd::none;
+}
+
+std::size_t StoreModel::approvals_needed(const kvstore::Proposal& proposal) const {
+    if (const kvstore::KeyChange* change = proposal.key_change()) {
+        return data_.rule_of(change->key)->approvals;
+    }
+    return !roster_->policy && std::ranges::all_of(proposal.actions, is_rule_action) ? 1 : roster_->approvals_needed();
+}
+
+bool StoreModel::is_rejected(const Pending& pending) const {
+    const kvstore::KeyChange* change = pending.proposal.key_change();
+    std::size_t undecided = change != nullptr ? data_.rule_of(change->key)->parties.size() : roster_->approvers.size();
+    bool has_rejection = false;
+    for (const auto& [party, signer] : pending.signers) {
+        undecided -= signer.has_withdrawn && undecided > 0 ? 1 : 0;
+        has_rejection = has_rejection || signer.has_rejected;
+    }
+    return has_rejection && undecided < approvals_needed(pending.proposal);
+}
+
+StoreModel::Answer StoreModel::reject(const Bytes& key, const consensus::ClientId& client) {
+    Pending& pending = pending_.at(key);
+    const std::string party = party_of(client, pending.proposal);
+    if (party.empty()) {
+        return {Status::denied, {}};
+    }
+    if (!pending.signers[party].has_rejected) {
+        pending.signers[party] = {client, true, true};
+        data_.set_system_key(approval_key(key, party), bytes_of("rejected"), pending.lease);
+    }
+    return {};
 }
 
 StoreModel::Answer StoreModel::take_step(const kvstore::ProposalStep& step, const consensus::ClientId& client) {
@@ -68,8 +132,7 @@ StoreModel::Answer StoreModel::take_step(const kvstore::ProposalStep& step, cons
         return {Status::invalid, {}};
     }
     if (is_new && (!proposal || proposal->cluster != cluster_id_ ||
-                   (feature_version_ < kvstore::feature_version_rule_options &&
-                    std::ranges::any_of(proposal->actions, kvstore::needs_feature_version_8)) ||
+                   feature_version_ < kvstore::feature_version_of(proposal->actions) ||
                    proposal->expires_ms > now_.wall_ms() + limits::proposal_ms_max)) {
         return {Status::invalid, {}};
     }
@@ -87,6 +150,9 @@ StoreModel::Answer StoreModel::take_step(const kvstore::ProposalStep& step, cons
         rule != nullptr ? "!loyal/changes/" + string_of(rule->prefix) + "!" : "!loyal/proposals/";
     if (is_new && string_of(step.key) != directory + id) {
         return {Status::invalid, {}};
+    }
+    if (step.kind == Kind::reject) {
+        return reject(step.key, client);
     }
     return approve(step, is_new ? Pending{*proposal, data_.author(), data_.revision().next()} : known->second, client);
 }
@@ -139,6 +205,10 @@ StoreModel::Answer StoreModel::approve(const kvstore::ProposalStep& step, Pendin
     const bool is_new = pending.signers.empty();
     const bool is_closed =
         !is_new && std::ranges::all_of(pending.signers, [](const auto& each) { return each.second.has_withdrawn; });
+    if (is_rejected(pending)) {
+        ++refused_after_rejection_;
+        return {Status::not_found, {}};
+    }
     if (is_closed && step.kind != kvstore::ProposalStep::Kind::propose) {
         return {Status::not_found, {}};
     }
@@ -152,8 +222,7 @@ StoreModel::Answer StoreModel::approve(const kvstore::ProposalStep& step, Pendin
         }
     }
     const kvstore::KeyChange* change = proposal.key_change();
-    std::size_t needed = change != nullptr ? data_.rule_of(change->key)->approvals : roster_->approvals_needed();
-    needed = !roster_->policy && std::ranges::all_of(proposal.actions, is_rule_action) ? 1 : needed;
+    const std::size_t needed = approvals_needed(proposal);
     Plan plan{pending, data_.rules(), data_.journals()};
     plan.resumes = counted.size() >= needed;
     const bool adds_approval = counted.insert(party).second;
@@ -170,6 +239,9 @@ StoreModel::Answer StoreModel::approve(const kvstore::ProposalStep& step, Pendin
         pending.lease = data_.grant_for_proposal(owner, std::max(proposal.expires_ms - now_.wall_ms(), ttl_ms_min));
         data_.set_system_key(step.key, step.proposal, pending.lease);
     }
+    if (is_closed) {
+        data_.extend_lease(pending.lease, proposal.expires_ms - now_.wall_ms());
+    }
     if (adds_approval) {
         pending.signers[party] = {client};
         data_.set_system_key(approval_key(step.key, party), bytes_of("approved"), pending.lease);
@@ -184,6 +256,16 @@ StoreModel::Answer StoreModel::approve(const kvstore::ProposalStep& step, Pendin
     std::copy_n(counted.begin(), needed, std::back_inserter(author.approvers));
     data_.act_for(std::move(author));
     data_.begin_revision();
+    for (auto& [key, rival] : pending_) {
+        const auto writes_its_key = [wanted = rival.proposal.key_change()](const kvstore::Action& action) {
+            const auto* erasure = std::get_if<kvstore::RecordErasure>(&action);
+            const auto* put = std::get_if<kvstore::KeyChange>(&action);
+            return wanted != nullptr &&
+                   ((erasure != nullptr && erasure->key == wanted->key) || (put != nullptr && put->key == wanted->key));
+        };
+        rival.is_overtaken = rival.is_overtaken || (feature_version_ >= kvstore::feature_version_final_proposals &&
+                                                    std::ranges::any_of(proposal.actions, writes_its_key));
+    }
     if (!clear(plan)) {
         return {Status::ok, kvstore::unfinished_result()};
     }
@@ -204,25 +286,51 @@ bool StoreModel::may_look(const Plan& plan, kvstore::Range range) const {
     return plan.executes || allows(data_.author().client, range);
 }
 
+bool StoreModel::may_organization_look(const Plan& plan, const Bytes& key) const {
+    const std::string& organization = data_.author().organization;
+    return feature_version_ >= kvstore::feature_version_final_proposals && plan.pending.signers.empty() &&
+           !organization.empty() && std::ranges::any_of(clients_, [&](const auto& each) {
+               return each.second.affiliation->organization == organization &&
+                      allows(each.first, kvstore::Range{.begin = key, .keys_only = true});
+           });
+}
+
+StoreModel::Refusal StoreModel::check_key_change(const kvstore::KeyChange& change, const Pending& pending) {
+    using Write = ReferenceModel::Write;
+    if (Refusal refusal = data_.violation(change.key, change.value ? Write::approved_put : Write::approved_erase, {})) {
+        return refusal;
+    }
+    if (revision_or_zero(data_.current(change.key)) != change.revision) {
+        return Answer{Status::mismatch, {}};
+    }
+    const auto versions = data_.changes_of(change.key);
+    const bool is_written_since =
+        !versions.empty() && versions.back().revision > std::max(pending.proposed_at, data_.discarded());
+    if (feature_version_ >= kvstore::feature_version_final_proposals &&
+        (is_written_since || end_of(pending, data_.rule_of(change.key)->prefix) != kvstore::ProposalEnd::none)) {
+        ++refused_revivals_;
+        return Answer{Status::mismatch, {}};
+    }
+    return change.value ? data_.violation_of_shares({{change.key, change.value->size()}}, pending.proposer) : Refusal();
+}
+
 bool StoreModel::has_admin(const std::string& organization) const {
     const consensus::Organization* found = roster_->policy->named(organization);
     return found != nullptr && !found->admin.empty();
 }
 
 StoreModel::Refusal StoreModel::plan_actions(Plan& plan) {
-    using Write = ReferenceModel::Write;
     for (const kvstore::Action& action : plan.pending.proposal.actions) {
         Refusal refusal;
         const auto* compact = std::get_if<kvstore::Compact>(&action);
         if (const auto* rule = std::get_if<kvstore::PrefixRule>(&action)) {
             refusal = rule->kinds == 0 ? plan_removal(rule->prefix, plan) : plan_rule(*rule, plan);
         } else if (const auto* erasure = std::get_if<kvstore::RecordErasure>(&action)) {
-            refusal = may_look(plan, {erasure->key}) ? check_erasure(*erasure, plan) : std::nullopt;
+            refusal = may_look(plan, {erasure->key}) || may_organization_look(plan, erasure->key)
+                          ? check_erasure(*erasure, plan)
+                          : std::nullopt;
         } else if (const auto* change = std::get_if<kvstore::KeyChange>(&action)) {
-            refusal = data_.violation(change->key, change->value ? Write::approved_put : Write::approved_erase, {});
-            if (!refusal && revision_or_zero(data_.current(change->key)) != change->revision) {
-                refusal = Answer{Status::mismatch, {}};
-            }
+            refusal = check_key_change(*change, plan.pending);
         } else if (!roster_->policy && !std::holds_alternative<kvstore::LockIdleTime>(action)) {
             refusal = Answer{Status::invalid, {}};
         } else if (compact != nullptr && compact->revision > data_.revision()) {
@@ -253,7 +361,7 @@ StoreModel::Refusal StoreModel::plan_rule(const kvstore::PrefixRule& proposed, P
     kvstore::PrefixRule* replaced = nullptr;
     for (kvstore::PrefixRule& other : plan.book.rules) {
         if (other.prefix == rule.prefix && other.kinds == rule.kinds &&
-            (rule.has(kvstore::seal_approved) || starts_journal)) {
+            (rule.has(kvstore::seal_approved) || starts_journal || proposed.journal_share)) {
             replaced = &other;
         } else if (other.kinds != 0 && kvstore::overlap(other.prefix, rule.prefix)) {
             return obstacle(plan, Status::exists, Obstacle::Cause::other_rule, other.prefix);
@@ -339,7 +447,11 @@ StoreModel::Refusal StoreModel::check_erasure(const kvstore::RecordErasure& eras
             return obstacle(plan, Status::mismatch, Obstacle::Cause::creator_remains);
         }
     }
-    const bool matches = has_begun || erasure.any_revision || erasure.revision == revision_or_zero(item);
+    const bool is_rewritten = feature_version_ >= kvstore::feature_version_final_proposals &&
+                              data_.is_written_since_erasure(erasure.key) &&
+                              data_.changes_of(erasure.key).back().revision > plan.pending.proposed_at;
+    const bool matches =
+        has_begun || erasure.any_revision || (erasure.revision == revision_or_zero(item) && !is_rewritten);
     return matches ? Refusal() : obstacle(plan, Status::mismatch, Obstacle::Cause::other_revision);
 }
 
@@ -400,7 +512,17 @@ void StoreModel::execute(const Plan& plan) {
         }
     }
     if (std::ranges::any_of(proposal.actions, is_rule_action)) {
+        const kvstore::RuleBook before = data_.rules();
         data_.set_rules(plan.book);
+        std::map<Bytes, kvstore::Revision> set_at;
+        for (const kvstore::PrefixRule& rule : plan.book.rules) {
+            const bool is_new = std::ranges::count(before.rules, rule) == 0 &&
+                                feature_version_ >= kvstore::feature_version_final_proposals;
+            if (rule.has(kvstore::seal_approved)) {
+                set_at[rule.prefix] = is_new ? data_.revision() : rules_set_at_[rule.prefix];
+            }
+        }
+        rules_set_at_ = std::move(set_at);
     }
     apply_client_actions(plan.pending);
     data_.end_proposal(plan.pending.lease);

@@ -83,6 +83,9 @@ kvstore::PrefixRule ProposalSource::rule() {
         made.approvals = random_.pick(std::array<std::uint8_t, 4>{1, 2, 2, 3});
     }
     made.journal = random_.one_in(2);
+    if (made.journal && random_.one_in(4)) {
+        made.journal_share = random_.pick(std::array<std::uint64_t, 4>{0, 4'000, 10'000, 1'000'000});
+    }
     made.deletes =
         random_.pick(std::array{KeysToDelete::none, KeysToDelete::newer, KeysToDelete::all, KeysToDelete::all});
     return made;
@@ -96,12 +99,18 @@ kvstore::RecordErasure ProposalSource::erasure() {
 }
 
 std::vector<kvstore::Action> ProposalSource::actions() {
-    const Bytes target = key();
+    const std::vector<kvstore::Item> pending = below(kvstore::changes_prefix);
+    Bytes target = key();
+    for (const kvstore::Item& item : pending) {  // Rivals compete for the keys of pending changes.
+        const auto rival = kvstore::decode_proposal(item.value);
+        target = rival && rival->key_change() != nullptr && random_.one_in(2) ? rival->key_change()->key : target;
+    }
     const kvstore::PrefixRule* covering = book_.covering(target);
     if (covering != nullptr && covering->has(kvstore::seal_approved) ? !random_.one_in(3) : random_.one_in(24)) {
         const Bytes value = bytes_of(std::to_string(random_.next()));
-        return {
-            kvstore::KeyChange{target, revision_for(target), random_.one_in(4) ? std::nullopt : std::optional(value)}};
+        const kvstore::Revision revision = revision_for(target);
+        const bool deletes = random_.one_in(revision.value != 0 ? 2 : 16);
+        return {kvstore::KeyChange{target, revision, deletes ? std::nullopt : std::optional(value)}};
     }
     std::vector<kvstore::Action> made;
     do {
@@ -163,11 +172,23 @@ kvstore::Operation ProposalSource::step() {
     if (!pending.empty() && random_.one_in(8)) {
         chosen = &pending[random_.below(pending.size())];
     }
+    // An older change whose revision matches its key may have ended, because the key was created and deleted since.
+    for (const kvstore::Item& item : pending) {
+        const auto proposal = kvstore::decode_proposal(item.value);
+        const kvstore::KeyChange* change = proposal ? proposal->key_change() : nullptr;
+        if (change != nullptr && change->revision.value == 0 && proposal->expires_ms > cluster_.present.wall_ms &&
+            random_.one_in(12) && cluster_.read({change->key}).empty()) {
+            chosen = &item;
+        }
+    }
     if (chosen == nullptr || random_.one_in(4)) {
         return propose(actions());
     }
     using Kind = kvstore::ProposalStep::Kind;
-    const Kind kind = random_.one_in(6) ? Kind::withdraw : random_.one_in(4) ? Kind::propose : Kind::approve;
+    const Kind kind = random_.one_in(8)   ? Kind::withdraw
+                      : random_.one_in(8) ? Kind::reject
+                      : random_.one_in(4) ? Kind::propose
+                                          : Kind::approve;
     return kvstore::ProposalStep{kind, chosen->key, kind == Kind::propose ? chosen->value : Bytes()};
 }
 
@@ -218,6 +239,27 @@ std::vector<kvstore::Operation> ProposalSource::bulk_write() {
     return made;
 }
 
+kvstore::Operation ProposalSource::query() {
+    if (random_.one_in(8)) {
+        return kvstore::ShareQuery{};
+    }
+    const kvstore::Revision revision(random_.one_in(4) ? random_.below(cluster_.present.revision.value + 5) : 0);
+    if (random_.one_in(2)) {
+        const std::vector<kvstore::Item> pending = below(kvstore::changes_prefix);
+        return kvstore::ApprovalQuery{pending.empty() ? key() : pending[random_.below(pending.size())].key, revision,
+                                      random_.one_in(2)};
+    }
+    const Bytes target = key();
+    const kvstore::PrefixRule* covering = random_.one_in(8) ? nullptr : book_.covering(target);
+    return kvstore::ProposalQuery{
+        covering != nullptr ? covering->prefix : key(),
+        target,
+        random_.one_in(2),
+        revision,
+        static_cast<std::uint32_t>(random_.below(3)),
+        random_.one_in(4) ? std::optional(random_.pick(std::array<std::uint32_t, 3>{0, 19, 20})) : std::nullopt};
+}
+
 ProposalSource::Request ProposalSource::next() {
     const SimSigner sender =
         random_.one_in(5) ? guest_key(random_.below(2)) : approver_key(random_.below(record_approvers));
@@ -231,12 +273,7 @@ ProposalSource::Request ProposalSource::next() {
                  kvstore::ClientAdd{guest, guest_key(random_.one_in(2) ? 1 : guest_keys - 1).public_key()},
                  kvstore::RightGrant{guest, {}, kvstore::right_read | kvstore::right_write}}};
     }
-    // The step may end the proposal whose approval the query names.
-    const std::vector<kvstore::Item> pending = below(kvstore::changes_prefix);
-    const kvstore::ApprovalQuery query{
-        pending.empty() ? key() : pending[random_.below(pending.size())].key,
-        kvstore::Revision(random_.one_in(4) ? random_.below(cluster_.present.revision.value + 5) : 0)};
-    return {sender, {step(), write(), query}};
+    return {sender, {step(), write(), query()}};  // The step may end the proposal that the query is about.
 }
 
 }  // namespace loyal::sim

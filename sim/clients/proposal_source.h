@@ -1,6 +1,6 @@
 // ProposalSource: generates the requests of several parties that set and remove prefix rules, start journals, and
-// write, approve and erase the records below them. It reads the store, so that most steps are valid. The others are
-// malformed, stale, expired or from the wrong client.
+// write, approve, reject and erase the records below them. It reads the store, so that most steps are valid. The others
+// are malformed, stale, expired or from the wrong client.
 #pragma once
 
 #include <functional>
@@ -45,6 +45,7 @@ class ProposalSource {
     [[nodiscard]] kvstore::ProposalStep propose(std::vector<kvstore::Action> proposed);
     [[nodiscard]] kvstore::Operation step();
     [[nodiscard]] kvstore::Operation write();
+    [[nodiscard]] kvstore::Operation query();
     [[nodiscard]] kvstore::Operation imitation();
     [[nodiscard]] std::vector<kvstore::Operation> bulk_write();
 

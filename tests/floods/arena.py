@@ -26,12 +26,14 @@ RETURNED_MIB = 16  # The wait for memory ends when at most this much of the grow
 RETURN_S = 3
 ALONE_S = 0.25
 OWN_WORK_S = 0.02  # Covers a replica's own work within ALONE_S, and the rounding of its CPU time to clock ticks.
-JOURNAL = "rule set d/journal/ creator-only --journal"
+JOURNAL = "rule set d/journal/ creator-only --journal --journal-share 1TiB"
+APPROVED = "rule set d/approved/ approved --approvals 2 --parties admin,flood"
 SETUP = {  # The admin commands that floods need.
     **{f"submit.journal_{what}": JOURNAL for what in ("batch", "keys", "values")},
     "state_proof_ask.journal": JOURNAL,
     "submit.rules": "auth grant flood admin",
-    "read.approvals": "rule set d/approved/ approved --approvals 2 --parties admin,flood",
+    "read.shares": JOURNAL,
+    **dict.fromkeys(("read.approvals", "read.proposals", "submit.rejections"), APPROVED),
 }
 INVALID_FRAMES = ["loyal_links_expelled_total"] + [  # The prefixes of the metrics that count them.
     f'loyal_rejected_total{{reason="{sender}: {code}'

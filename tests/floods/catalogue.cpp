@@ -308,26 +308,52 @@ wire::Read versions_of(kvstore::Range range, bool want_result) {
     return read;
 }
 
-// Returns a read of two bytes for which a replica decodes a large proposal. arena.py sets the proposal's rule.
-Frames approval_reads(const Sender& sender) {
+// Makes `count` proposals under the rule that arena.py sets, and returns the last one's key.
+Bytes make_proposals(const Sender& sender, std::size_t count, std::size_t value_bytes) {
     const kvstore::Outcome rules = sender.execute(sender.envelope({kvstore::Range{bytes_of(kvstore::rules_key)}}));
     const kvstore::PrefixRule rule =
         must(kvstore::decode_rule_book(must(kvstore::decode_range_result(rules.result)).items.at(0).value)).rules.at(0);
-    const kvstore::KeyChange change{rule.prefix, {}, Bytes(kvstore::journaled_value_bytes_max, 'v')};
-    const Bytes encoded = kvstore::encode_proposal({sender.membership.context.cluster_id,
-                                                    {},
-                                                    rules.hlc.wall_ms() + 600'000,
-                                                    kvstore::approvers_digest(rule),
-                                                    {change}});
-    const Bytes key = kvstore::proposal_key(kvstore::proposal_id(encoded), &rule);
-    wire::Read read = read_of({});
-    read.query = kvstore::ApprovalQuery{bytes_of(string_of(key) + "/flood")};
-    const Operations setup{kvstore::ProposalStep{kvstore::ProposalStep::Kind::propose, key, encoded},
-                           kvstore::to_operation(read.query)};
-    if (sender.execute(sender.envelope(setup)).status != kvstore::Status::ok) {
-        throw std::runtime_error("cannot make the proposal whose approval the flood reads");
+    Bytes key;
+    for (std::size_t number = 0; number < count; ++number) {
+        const kvstore::KeyChange change{
+            bytes_of(string_of(rule.prefix) + std::to_string(number)), {}, Bytes(value_bytes, 'v')};
+        const Bytes encoded = kvstore::encode_proposal({sender.membership.context.cluster_id,
+                                                        {},
+                                                        rules.hlc.wall_ms() + 600'000,
+                                                        kvstore::approvers_digest(rule),
+                                                        {change}});
+        key = kvstore::proposal_key(kvstore::proposal_id(encoded), &rule);
+        if (sender.execute(sender.envelope({kvstore::ProposalStep{kvstore::ProposalStep::Kind::propose, key, encoded}}))
+                .status != kvstore::Status::ok) {
+            throw std::runtime_error("cannot make the proposals that the flood needs");
+        }
     }
+    return key;
+}
+
+Frames reads_of(const kvstore::Query& query) {
+    wire::Read read = read_of({});
+    read.query = query;
     return only(read, any_response);
+}
+
+// Returns a read of two bytes for which a replica decodes a large proposal.
+Frames approval_reads(const Sender& sender) {
+    const Bytes key = make_proposals(sender, 1, kvstore::journaled_value_bytes_max);
+    return reads_of(kvstore::ApprovalQuery{bytes_of(string_of(key) + "/flood")});
+}
+
+// Returns a read of one summary for which a replica visits all of a party's proposals.
+Frames proposal_reads(const Sender& sender) {
+    (void)make_proposals(sender, kvstore::changes_per_party_max, 0);
+    return reads_of(kvstore::ProposalQuery{bytes_of("d/approved/"), bytes_of("d/approved/"), true, {}, 1});
+}
+
+// Returns short steps for which a replica decodes and hashes a large proposal.
+Operations repeated_rejections(const Sender& sender) {
+    const Bytes key = make_proposals(sender, 1, kvstore::journaled_value_bytes_max);
+    Operations operations(16, kvstore::ProposalStep{kvstore::ProposalStep::Kind::reject, key});
+    return operations;
 }
 
 // A receipt contains the operation.
@@ -637,6 +663,7 @@ Variants variants(Of<wire::Submit> /*type*/) {
              {"proposals", [](const Sender& s) { return envelopes<Submit>(s, large_proposal(s), 100); }},
              {"actions", [](const Sender& s) { return envelopes<Submit>(s, many_actions(s), 200); }},
              {"rules", [](const Sender& s) { return envelopes<Submit>(s, refused_rules(s), 1000); }},
+             {"rejections", [](const Sender& s) { return envelopes<Submit>(s, repeated_rejections(s), 200); }},
              {"journal_batch", journal_batch},
              {"journal_keys", journal_keys},
              {"journal_values", journal_values},
@@ -654,6 +681,8 @@ Variants variants(Of<wire::Read> /*type*/) {
              {"keepalive",
               [](const Sender&) { return keepalives(read_of({bytes_of(small_key)}), wire::client_keepalive()); }},
              {"approvals", approval_reads},
+             {"proposals", proposal_reads},
+             {"shares", [](const Sender&) { return reads_of(kvstore::ShareQuery{}); }},
              {"scan", [](const Sender&) { return only(read_of(sorted_range()), any_response); }},
              {"long_scan", [](const Sender& s) { return only(read_of(long_sorted_range(s)), any_response); }}}};
 }

@@ -76,6 +76,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     expect_same(bytes, decode_rule_book(bytes), encode_rule_book);
     expect_same(bytes, decode_violation(bytes), encode_violation);
     expect_same(bytes, decode_approval_report(bytes), encode_approval_report);
+    expect_same(bytes, decode_proposal_report(bytes), encode_proposal_report);
+    expect_same(bytes, decode_share_report(bytes), encode_share_report);
     expect_same(bytes, decode_obstacle(bytes), encode_obstacle);
     expect_same(bytes, decode_closed_prefixes(bytes), encode_closed_prefixes);
     expect_same(bytes, decode_journal_list(bytes), encode_journal_list);

@@ -54,7 +54,7 @@ loyal_test(tree_test
 # Tests of prefix rules and of proposals that start no epoch.
 loyal_test(shared_records_test
     SOURCES operation/proposal_test.cpp state/prefix_rules_test.cpp state/proposal_desk_test.cpp
-            state/proposal_rules_test.cpp state/protection_property_test.cpp
+            state/proposal_ends_test.cpp state/proposal_rules_test.cpp state/protection_property_test.cpp
     LINK loyal_kvstore
     LABELS unit memory)
 

@@ -36,12 +36,16 @@ TEST(GovernanceProposalCodec, governance_proposals_approvals_and_withdrawals_hav
                          RecordErasure{key, Revision(4)}, Compact{Revision(5), false, true}, LockIdleTime{1'000}}),
           proposal_with({PrefixRule{.prefix = key, .kinds = seal_write_once, .journal = true},
                          PrefixRule{.prefix = key, .kinds = seal_write_once, .deletes = KeysToDelete::all},
+                         PrefixRule{.prefix = key, .kinds = seal_write_once, .journal = true, .journal_share = 0},
                          RecordErasure{key, Revision(4), true}, RecordErasure{key, Revision(), true, true}}),
           proposal_with({KeyChange{key, Revision(), Bytes()}}), proposal_with({KeyChange{key, Revision(6)}})}) {
         expect_one_encoding(encode_proposal(proposal), decode_proposal, encode_proposal);
     }
     const ProposalStep propose{ProposalStep::Kind::propose, key, bytes_of("proposal")};
-    for (const ProposalStep& step : {propose, test::approval_of(propose), test::withdrawal_of(propose)}) {
+    for (const Operation& step :
+         std::vector<Operation>{propose, test::approval_of(propose), test::withdrawal_of(propose),
+                                test::rejection_of(propose), ApprovalQuery{key, {}, true}, ProposalQuery{key, key},
+                                ProposalQuery{key, key, true, Revision(1), 2, 0}, ShareQuery{}}) {
         expect_one_encoding(
             encode_operation(step), [](ByteView bytes) { return decode_operations(bytes, 1); },
             [](const std::vector<EncodedOperation>& all) { return encode_operation(all.at(0).operation); });
@@ -61,6 +65,7 @@ TEST(GovernanceProposalCodec, a_governance_proposal_with_invalid_actions_or_an_i
         {PrefixRule{.prefix = change.key, .deletes = KeysToDelete::all}},
         {PrefixRule{.prefix = bytes_of("s!"), .kinds = seal_write_once, .journal = true}},
         {PrefixRule{.prefix = {'s', 0}, .kinds = seal_write_once, .journal = true}},
+        {PrefixRule{.prefix = change.key, .kinds = seal_write_once, .journal_share = 1}},
         {LockIdleTime{LockIdleTime::ms_min - 1}},
         {LockIdleTime{LockIdleTime::ms_max + 1}},
         {KeyChange{change.key, Revision()}},

@@ -311,6 +311,9 @@ std::vector<Action> BlockGenerator::proposed_actions(const StateMachine& state, 
         if (const std::uint64_t turn = state.executed().value; feature_version_ >= feature_version_rule_options) {
             made.journal = turn % 2 == 0;
             made.deletes = static_cast<KeysToDelete>(turn % 3);
+            if (feature_version_ >= feature_version_journal_shares && turn % 4 == 0) {
+                made.journal_share = 4'000;
+            }
         }
     }
     if (made.has(seal_approved)) {
@@ -324,7 +327,10 @@ std::vector<Action> BlockGenerator::proposed_actions(const StateMachine& state, 
 consensus::Envelope BlockGenerator::proposal_envelope(const StateMachine& state) {
     const crypto::PublicKey key = dice_.one_in(10) ? client_key() : key_of(dice_.any_of<char>({'x', 'y'}));
     if (last_proposal_ && dice_.one_in(2)) {
-        const auto kind = dice_.one_in(4) ? ProposalStep::Kind::withdraw : ProposalStep::Kind::approve;
+        const bool rejects = feature_version_ >= feature_version_final_proposals && sent_.size() % 2 == 0;
+        const auto kind = !dice_.one_in(4) ? ProposalStep::Kind::approve
+                          : rejects        ? ProposalStep::Kind::reject
+                                           : ProposalStep::Kind::withdraw;
         return wrap(key, {dice_.one_in(4) ? *last_proposal_ : ProposalStep{kind, last_proposal_->key}});
     }
     const RuleBook book = decode_rule_book(current_item(state, rules_key).value).value_or(RuleBook());
@@ -348,6 +354,10 @@ consensus::Envelope BlockGenerator::proposal_envelope(const StateMachine& state)
         for (const char* party : {"/x", "/one"}) {
             operations.emplace_back(ApprovalQuery{bytes_of(string_of(last_proposal_->key) + party)});
         }
+    }
+    if (feature_version_ >= feature_version_final_proposals) {
+        const Bytes prefix = rule != nullptr ? rule->prefix : bytes_of("k");
+        operations.insert(operations.end(), {ProposalQuery{prefix, prefix, true}, ShareQuery{}});
     }
     return wrap(key, std::move(operations));
 }

@@ -24,6 +24,9 @@ inline ProposalStep approval_of(const ProposalStep& step) {
 inline ProposalStep withdrawal_of(const ProposalStep& step) {
     return {ProposalStep::Kind::withdraw, step.key};
 }
+inline ProposalStep rejection_of(const ProposalStep& step) {
+    return {ProposalStep::Kind::reject, step.key};
+}
 
 class SharedRecords : public Consortium {
  public:

@@ -69,6 +69,8 @@ class JournalRun {
         }
     }
 
+    [[nodiscard]] const sim::StoreModel& model() const { return checker_.store_model(); }
+
     void execute(const std::vector<sim::ProposalSource::Request>& requests) {
         now_ms_ += 50;
         const bool is_signed = options_.charter.fault_model == consensus::FaultModel::byzantine;
@@ -362,6 +364,21 @@ TEST(AuditJournalProperty, replaying_the_change_journal_reproduces_the_stored_re
                                                              obstacle(Cause::other_journal),
                                                              obstacle(Cause::other_revision),
                                                              obstacle(Cause::creator_remains)}) {
+        EXPECT_GT(reached[event], 0) << event;
+    }
+}
+
+// The model predicts every result, so an approval that counted for an ended proposal would differ from it.
+TEST(AuditJournalProperty, no_approval_counts_for_a_proposal_that_a_rival_or_a_rejection_has_ended) {
+    Reached reached;
+    for (std::uint64_t seed = 101; seed <= 112 && !HasFailure(); ++seed) {
+        SCOPED_TRACE("seed " + std::to_string(seed));
+        JournalRun run(seed, reached);
+        run.run(600);
+        reached["revival"] += static_cast<int>(run.model().refused_revivals());
+        reached["approval after rejection"] += static_cast<int>(run.model().refused_after_rejection());
+    }
+    for (const char* event : {"revival", "approval after rejection", "violation 36"}) {
         EXPECT_GT(reached[event], 0) << event;
     }
 }
