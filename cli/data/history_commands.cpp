@@ -67,7 +67,7 @@ class VersionPrinter {
         const char* name = change == nullptr                   ? (item.version == 0 ? "del" : "put")
                            : change->is_erased                 ? "put-erased"
                            : is_partial_erasure(change->entry) ? "erase-partial"
-                                                               : change_name(change->entry);
+                                                               : kvstore::journal_change_name(change->entry);
         if (format_ == OutputFormat::json) {
             add_json(item, change);
         } else if (format_ == OutputFormat::table) {
@@ -108,7 +108,7 @@ class VersionPrinter {
         Json document = version_json(item, options_);
         if (change != nullptr) {
             document["entry"] = change->entry.number;
-            document["change"] = change_name(change->entry);
+            document["change"] = kvstore::journal_change_name(change->entry);
             if (change->entry.kind == kvstore::JournalEntry::Kind::erasure) {
                 document["erased_through"] = change->entry.erased_through;
             }
@@ -212,7 +212,8 @@ Answer<bool> print_journaled(const Globals& globals, const crypto::Keyring& keyr
     const kvstore::JournalEntry& entry = change.entry;
     if (change.value && !globals.raw_values && printer.left() != 0) {
         if (const Result<void> decrypted = crypto::decrypt_value(keyring, entry.key, *change.value); !decrypted) {
-            return refuse(Exit::integrity, "cannot_decrypt", decrypted.error().message);
+            // Any writer can cause this, so it must not look like a forged journal.
+            return refuse(Exit::negative, "cannot_decrypt", decrypted.error().message);
         }
     }
     const bool is_erasure = entry.kind == kvstore::JournalEntry::Kind::erasure;

@@ -34,7 +34,7 @@ struct JournalOptions {
     std::string prefix, position_file, proof, full_proof;
     std::optional<std::string> after;
     std::uint64_t limit = 0;
-    bool follow = false, keys_only = false, compare = false, no_compare = false;
+    bool follow = false, keys_only = false, compare = false, no_compare = false, verifiable = false;
     TextForm form = TextForm::plain;
 
     [[nodiscard]] const std::string& proof_file() const { return proof.empty() ? full_proof : proof; }
@@ -47,11 +47,11 @@ void note_journal(const Globals& globals, const std::string& text) {
     }
 }
 
-// Only the reader of a pipe knows which lines it has stored.
-void warn_of_position_with_pipe(const JournalOptions& options) {
+// Only the reader of a pipe knows which lines it has stored. The warning precedes the first save, so that an earlier
+// error is still alone on standard error with -w json.
+void warn_of_position_with_pipe() {
     struct stat output {};
-    if (!options.position_file.empty() && ::fstat(STDOUT_FILENO, &output) == 0 &&
-        (S_ISFIFO(output.st_mode) || S_ISSOCK(output.st_mode))) {
+    if (::fstat(STDOUT_FILENO, &output) == 0 && (S_ISFIFO(output.st_mode) || S_ISSOCK(output.st_mode))) {
         print_error(
             "warning: the output is a pipe, so --position skips the lines that its reader has not stored when it "
             "fails. Append the output to a file, or have the reader store each line's \"position\" and pass the last "
@@ -126,9 +126,10 @@ class JournalFeed {
                                            newest_ > at_.entry.number ? fmt::format(" of {}", newest_) : "",
                                            after_ == 0 ? "" : "; the journal still contains the earlier copy",
                                            compares ? compared : ""));
-        if (undecryptable_ != 0) {
-            return refuse(Exit::integrity, "cannot_decrypt",
-                          fmt::format("{} of the values cannot be decrypted, and are printed as \"stored_value\"; use "
+        if (undecryptable_ != 0) {  // Any writer can cause this, so it must not look like a forged journal.
+            return refuse(Exit::negative, "cannot_decrypt",
+                          fmt::format("the journal is intact, but {} of the values cannot be decrypted, and are "
+                                      "printed as \"stored_value\"; use "
                                       "their keyring (--keyring), or read the stored bytes (--raw-values)",
                                       undecryptable_));
         }
@@ -137,12 +138,19 @@ class JournalFeed {
 
  private:
     void print_change(proof::JournalChange& change) {
+        const std::optional<Bytes> stored = options_.verifiable ? change.value : std::nullopt;
         const bool is_readable = decrypt_change(globals_, keyring_, change);
         Json line = journal_change_json(change);
         if (!is_readable) {  // One writer's bad value must not stop the feed.
             ++undecryptable_;
-            Json stored = std::exchange(line["value"], nullptr);
-            line["stored_value"] = std::move(stored);
+            Json value = std::exchange(line["value"], nullptr);
+            line["stored_value"] = std::move(value);
+        }
+        if (stored) {
+            line["salt"] = change.salt.hex();
+        }
+        if (stored && stored != change.value) {
+            line["ciphertext"] = json_of(*stored);
         }
         erasures_.add(change.entry);
         line["position"] = at_.text(prefix_);
@@ -158,6 +166,9 @@ class JournalFeed {
         }
         if (::fdatasync(STDOUT_FILENO) != 0 && errno != EINVAL && errno != EROFS) {
             return tl::unexpected(failure_of(fail_sync("standard output", errno).value()));
+        }
+        if (!std::exchange(has_saved_, true)) {
+            warn_of_position_with_pipe();
         }
         stored_ = text;
         return replace_file(options_.position_file, view_of(text + "\n"), 0644).map_error(input_failure_of);
@@ -235,6 +246,7 @@ class JournalFeed {
     std::string stored_;          // The text in the position file.
     std::uint64_t after_, last_;  // The entries to print are (after_, last_].
     std::uint64_t newest_ = 0, undecryptable_ = 0;
+    bool has_saved_ = false;
     ErasureCount erasures_;
     const std::atomic<bool>* interrupted_ = nullptr;
 };
@@ -247,8 +259,7 @@ Answer<Exit> print_journal(const Globals& globals, const JournalOptions& options
     SavedPosition saved = TRY(options.after ? position_argument(*options.after, prefix, connection.cluster)
                               : options.position_file.empty() ? Answer<SavedPosition>()
                                                               : read_position_file(options.position_file, prefix));
-    if (saved.compared != SavedPosition().compared &&
-        saved.compared != SavedPosition::cluster_tag(connection.cluster.cluster_id)) {
+    if (saved.is_from_other_cluster(connection.cluster.cluster_id)) {
         if (connection.cluster.genesis_cluster.is_zero()) {
             return refuse(Exit::integrity, "journal_diverged",
                           "the position is from another cluster, and this one was not restored from it; select the "
@@ -257,15 +268,7 @@ Answer<Exit> print_journal(const Globals& globals, const JournalOptions& options
         note_journal(globals, "this cluster was restored, and the position is from another cluster ID");
     }
     const proof::JournalReader reader = TRY(open_journal(globals, options, *connection.client, prefix, saved));
-    const bool is_json = globals.format == OutputFormat::json;  // An error must then be alone on standard error.
-    if (!is_json) {
-        warn_of_position_with_pipe(options);
-    }
-    const Exit exit = TRY(JournalFeed(globals, options, connection, keyring, reader, prefix, std::move(saved)).run());
-    if (is_json) {
-        warn_of_position_with_pipe(options);
-    }
-    return exit;
+    return JournalFeed(globals, options, connection, keyring, reader, prefix, std::move(saved)).run();
 }
 
 }  // namespace
@@ -292,6 +295,9 @@ void add_journal_command(CLI::App& app, CommandContext& context) {
     auto* follow = command->add_flag("--follow", options->follow, "Keep printing new entries until interrupted");
     command->add_option("--limit", options->limit, "Maximum number of entries to print (default: 0, no limit)");
     command->add_flag("--keys-only", options->keys_only, "Omit the values, which the auditor role may not read");
+    command->add_flag("--verifiable", options->verifiable,
+                      "Add each value's salt and ciphertext, with which `loyal verify --journal` checks the value. "
+                      "Delete them from your copy when the value is erased");
     auto* newest = command->add_option(
         "--proof", options->proof, "Save a proof of the last entry, whose hash covers all others, to this new file");
     newest->type_name("FILE")->excludes(follow);

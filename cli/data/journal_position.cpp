@@ -1,14 +1,12 @@
 #include "cli/data/journal_position.h"
 
 #include <array>
-#include <charconv>
 #include <filesystem>
 
 #include <fmt/format.h>
 
 #include "base/files.h"
 #include "base/safe_text.h"
-#include "cli/terminal/bytes_argument.h"
 #include "kvstore/tree/tree_entries.h"
 
 namespace loyal::cli {
@@ -18,24 +16,14 @@ namespace {
 constexpr std::size_t position_bytes_max = 160;  // Every proof is longer.
 
 Answer<SavedPosition> parse_position(std::string_view text, const Bytes& prefix, const std::string& source) {
-    constexpr std::size_t hash_at = 1, hash_digits = 64, cluster_at = 75, cluster_digits = 32;
-    text = text.substr(0, text.find_last_not_of("\r\n ") + 1);
-    SavedPosition saved;
-    const char* end = text.data() + text.size();
-    const std::string rest(std::from_chars(text.data(), end, saved.entry.number).ptr, end);
-    const bool has_form = saved.entry.number != 0 && rest.size() == cluster_at + cluster_digits &&
-                          rest.find_first_not_of("0123456789abcdef-") == std::string::npos;
-    const auto hash = decode_text(has_form ? rest.substr(hash_at, hash_digits) : "", TextForm::hex, "a position");
-    if (!has_form || !hash) {
-        return refuse_input(source + "; use the field \"position\" of the last line that `loyal journal` printed");
+    const auto saved = SavedPosition::parse(text.substr(0, text.find_last_not_of("\r\n ") + 1), prefix);
+    if (!saved) {
+        return refuse_input(saved.error().code == Errc::not_found
+                                ? saved.error().message
+                                : source +
+                                      "; use the field \"position\" of the last line that `loyal journal` printed");
     }
-    std::ranges::copy(*hash, saved.entry.hash.bytes.begin());
-    saved.compared = rest.substr(cluster_at);
-    if (saved.text(prefix) != text) {
-        return refuse_input(fmt::format("the position is not from the journal of {}; keep one position per prefix",
-                                        shown_key(text_of(prefix))));
-    }
-    return saved;
+    return *saved;
 }
 
 // Verifies nothing.
@@ -56,11 +44,6 @@ Answer<proof::JournalPosition> newest_entry_in(const proof::Proof& proof, const 
 }
 
 }  // namespace
-
-std::string SavedPosition::text(ByteView prefix) const {
-    return fmt::format("{}-{}-{}-{}", entry.number, entry.hash.hex(),
-                       crypto::digest_of("journal-prefix", prefix).short_hex(), compared);
-}
 
 Answer<proof::JournalPosition> newest_proven_entry(const proof::Proof& proof, const Bytes& prefix,
                                                    const config::Cluster& cluster) {

@@ -1,22 +1,14 @@
-// The saved position of `loyal journal`. Its text is NUMBER-HASH-PREFIX-CLUSTER, where the last two parts are the first
-// digits of the prefix's hash and of a cluster ID.
+// Reads the position at which `loyal journal` starts, from an argument, a file or a proof.
 #pragma once
 
 #include <string>
 
 #include "cli/terminal/failure.h"
-#include "client/proof/journal_reader.h"
+#include "client/proof/saved_position.h"
 
 namespace loyal::cli {
 
-struct SavedPosition {
-    proof::JournalPosition entry = {};
-    // The cluster_tag() of the cluster whose state was last compared with the journal.
-    std::string compared = cluster_tag({});
-
-    [[nodiscard]] static std::string cluster_tag(const crypto::Digest& id) { return to_hex(id.view().first(16)); }
-    [[nodiscard]] std::string text(ByteView prefix) const;
-};
+using proof::SavedPosition;
 
 // Parses the text of a position, or reads a file that holds such a text or a proof of the journal's entries.
 [[nodiscard]] Answer<SavedPosition> position_argument(const std::string& argument, const Bytes& prefix,

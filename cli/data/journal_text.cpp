@@ -70,17 +70,12 @@ std::string ErasureCount::text() const {
            (partial_ == 0 ? "" : fmt::format(", {} partial erasure{}", partial_, partial_ == 1 ? "" : "s"));
 }
 
-const char* change_name(const kvstore::JournalEntry& entry) {
-    constexpr const char* names[] = {"put", "del", "erase", "rule"};
-    return names[static_cast<std::size_t>(entry.kind) - 1];
-}
-
 Json journal_change_json(const proof::JournalChange& change) {
     const kvstore::JournalEntry& entry = change.entry;
     Json document = Json::object();
     document.get_ref<Json::object_t&>().reserve(22);  // An ordered object copies its fields when it grows.
     document["number"] = entry.number;
-    document["change"] = change_name(entry);
+    document["change"] = kvstore::journal_change_name(entry);
     document["key"] = entry.kind == EntryKind::rule ? Json() : json_of(entry.key);
     if (change.value || change.is_erased) {
         document["value"] = change.value ? json_of(*change.value) : Json();

@@ -24,8 +24,6 @@ class ErasureCount {
     std::uint64_t complete_ = 0, partial_ = 0;
 };
 
-// Returns "put", "del", "erase" or "rule".
-[[nodiscard]] const char* change_name(const kvstore::JournalEntry& entry);
 // Returns the fields that docs/develop/journal.md lists, except for "position".
 [[nodiscard]] Json journal_change_json(const proof::JournalChange& change);
 // Returns one line, such as "written by app (org-a) at TIME, revision 7; rules at that time: write-once".

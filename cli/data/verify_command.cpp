@@ -10,9 +10,12 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/arguments/path_arguments.h"
+#include "base/overloaded.h"
 #include "base/safe_text.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
+#include "cli/data/journal_copy.h"
 #include "cli/data/journal_text.h"
 #include "cli/data/proof_commands.h"
 #include "cli/data/restore_note.h"
@@ -28,15 +31,10 @@ namespace {
 
 struct VerifyOptions {
     std::vector<std::string> files;
+    std::optional<std::string> copy;  // --journal
+    std::uint64_t from = 1;
     TextForm form = TextForm::plain;
 };
-
-template <class... Handlers>
-struct OneOf : Handlers... {
-    using Handlers::operator()...;
-};
-template <class... Handlers>
-OneOf(Handlers...) -> OneOf<Handlers...>;
 
 // Returns true if the result of the read is the value or the absence of one key, and not a list.
 bool proves_one_key(const kvstore::Range& range) {
@@ -88,25 +86,25 @@ std::optional<std::uint64_t> deleted_by(const proof::ProvenOperation& proven) {
 
 Json json_of_operation(const kvstore::Operation& operation) {
     Json document;
-    std::visit(OneOf{[&](const kvstore::Put& put) {
-                         document = {{"op", "put"}, {"key", json_of(put.key)}, {"value", json_of(put.value)}};
-                     },
-                     [&](const kvstore::Delete& erase) {
-                         document = {{"op", "del"}, {"key", json_of(erase.key)}};
-                         if (erase.end) {
-                             document["to"] = json_of(*erase.end);
-                         }
-                     },
-                     [&](const kvstore::CompareAndSet& cas) {
-                         document = {{"op", "cas"},
-                                     {"key", json_of(cas.key)},
-                                     {"expect", cas.expect ? json_of(*cas.expect) : Json()},
-                                     {"value", cas.value ? json_of(*cas.value) : Json()}};
-                     },
-                     [&](const kvstore::Range& range) { document = json_of_read(range); },
-                     [&](const auto&) {
-                         document = {{"op", "other"}, {"operation", to_hex(kvstore::encode_operation(operation))}};
-                     }},
+    std::visit(Overloaded{[&](const kvstore::Put& put) {
+                              document = {{"op", "put"}, {"key", json_of(put.key)}, {"value", json_of(put.value)}};
+                          },
+                          [&](const kvstore::Delete& erase) {
+                              document = {{"op", "del"}, {"key", json_of(erase.key)}};
+                              if (erase.end) {
+                                  document["to"] = json_of(*erase.end);
+                              }
+                          },
+                          [&](const kvstore::CompareAndSet& cas) {
+                              document = {{"op", "cas"},
+                                          {"key", json_of(cas.key)},
+                                          {"expect", cas.expect ? json_of(*cas.expect) : Json()},
+                                          {"value", cas.value ? json_of(*cas.value) : Json()}};
+                          },
+                          [&](const kvstore::Range& range) { document = json_of_read(range); },
+                          [&](const auto&) {
+                              document = {{"op", "other"}, {"operation", to_hex(kvstore::encode_operation(operation))}};
+                          }},
                operation);
     if (const auto* put = std::get_if<kvstore::Put>(&operation); put != nullptr) {
         if (put->lease.value != 0) {
@@ -356,23 +354,24 @@ std::string text_of_page(const kvstore::Range& range, const kvstore::RangeResult
 std::string text_of_operation(const config::Cluster& cluster, const proof::ProvenOperation& proven,
                               const std::string& organization, const ProvenText& shown) {
     std::string text;
-    std::visit(OneOf{[&](const kvstore::Put& put) {
-                         text = fmt::format("  put        {}\n  value      {}\n", shown.key(put.key),
-                                            put.keep_value ? "(unchanged)" : shown.value(put.value));
-                     },
-                     [&](const kvstore::Delete& erase) {
-                         text = fmt::format("  del        {}{}\n", shown.key(erase.key), text_of_end(erase.end, shown));
-                     },
-                     [&](const kvstore::CompareAndSet& cas) {
-                         text = fmt::format("  cas        {}\n  expected   {}\n  value      {}\n", shown.key(cas.key),
-                                            cas.expect ? shown.value(*cas.expect) : "none",
-                                            cas.value ? shown.value(*cas.value) : "none");
-                     },
-                     [&](const kvstore::Range& range) { text = text_of_read(range, proven.outcome.hlc, shown); },
-                     [&](const auto&) {
-                         text = fmt::format("  operation  {}\n", to_hex(kvstore::encode_operation(proven.operation)));
-                     }},
-               proven.operation);
+    std::visit(
+        Overloaded{[&](const kvstore::Put& put) {
+                       text = fmt::format("  put        {}\n  value      {}\n", shown.key(put.key),
+                                          put.keep_value ? "(unchanged)" : shown.value(put.value));
+                   },
+                   [&](const kvstore::Delete& erase) {
+                       text = fmt::format("  del        {}{}\n", shown.key(erase.key), text_of_end(erase.end, shown));
+                   },
+                   [&](const kvstore::CompareAndSet& cas) {
+                       text = fmt::format("  cas        {}\n  expected   {}\n  value      {}\n", shown.key(cas.key),
+                                          cas.expect ? shown.value(*cas.expect) : "none",
+                                          cas.value ? shown.value(*cas.value) : "none");
+                   },
+                   [&](const kvstore::Range& range) { text = text_of_read(range, proven.outcome.hlc, shown); },
+                   [&](const auto&) {
+                       text = fmt::format("  operation  {}\n", to_hex(kvstore::encode_operation(proven.operation)));
+                   }},
+        proven.operation);
     if (const auto* range = std::get_if<kvstore::Range>(&proven.operation); range != nullptr && proven.range) {
         text += text_of_page(*range, *proven.range, shown);
     }
@@ -413,7 +412,7 @@ std::string text_of_journal(const proof::ProvenJournal& journal, const ProvenTex
     std::string text = fmt::format("  {}    {}\n", journal.key ? "history" : "journal", journal_extent_text(journal));
     for (const proof::JournalChange& change : journal.changes) {
         const kvstore::JournalEntry& entry = change.entry;
-        text += fmt::format("    entry {}: {} {}{}\n      {}{}\n", entry.number, change_name(entry),
+        text += fmt::format("    entry {}: {} {}{}\n      {}{}\n", entry.number, kvstore::journal_change_name(entry),
                             shown.key(entry.key.empty() ? entry.prefix : entry.key),
                             change.value       ? "\t" + shown.value(*change.value)
                             : change.is_erased ? "\t(erased)"
@@ -568,7 +567,8 @@ Answer<void> print_verified(const Globals& globals, const VerifyOptions& options
                           proven.signers.size(), proven.signers.size() == 1 ? "" : "s", cluster.cluster_id.hex()));
     }
     if (verified.is_decrypted && verified.unreadable != 0) {
-        return refuse(Exit::integrity, "cannot_decrypt",
+        // Any writer can put such a value into a journal, which must not make it look forged.
+        return refuse(verified.journals.empty() ? Exit::integrity : Exit::negative, "cannot_decrypt",
                       fmt::format("the proof is valid, but {} of its values cannot be decrypted; use their keyring, or "
                                   "read the stored bytes (--raw-values)",
                                   verified.unreadable));
@@ -576,8 +576,53 @@ Answer<void> print_verified(const Globals& globals, const VerifyOptions& options
     return {};
 }
 
+Answer<Exit> verify_copy(const Globals& globals, const VerifyOptions& options, const config::Cluster& cluster) {
+    if (options.files.size() != 1) {
+        return refuse_input("--journal takes exactly one proof, that of the copy's last entry");
+    }
+    const VerifiedFile verified = TRY(verify_file(globals, proof::ProofVerifier(cluster), options.files.front()));
+    if (verified.journals.size() != 1 || verified.journals.front().key) {
+        return refuse_input(
+            "the proof does not hold the entries of one journal; save one with `loyal journal --proof`");
+    }
+    const proof::ProvenJournal& journal = verified.journals.front();
+    const crypto::Keyring keyring = TRY(keyring_of(globals));
+    const CheckedCopy copy = TRY(check_journal_copy(*options.copy, journal, options.from, keyring));
+    const auto& record = std::get<proof::ProvenRecord>(verified.proven.what);
+    const Bytes& prefix = journal.changes.back().entry.prefix;
+    const RestoreNote restore(cluster, &record);
+    if (globals.format == OutputFormat::json) {
+        print_json({{"proven", true},
+                    {"kind", "journal_copy"},
+                    {"prefix", json_of(prefix)},
+                    {"first", copy.first},
+                    {"last", copy.last},
+                    {"to_end", journal.to_end},
+                    {"values_checked", copy.values},
+                    {"values_undecrypted", copy.undecrypted},
+                    {"values_erased", copy.erased},
+                    {"values_omitted", copy.omitted},
+                    {"timestamp", json_of(record.facts.hlc)},
+                    {"cluster_id", cluster.cluster_id.hex()},
+                    {"restore", restore.json()}});
+        return Exit::done;
+    }
+    print(fmt::format(
+        "proven: entries {} to {} of the journal of {}\n  values     {} checked{}, {} erased, {} not in the copy\n"
+        "  time       {} ({})\n{}  cluster    {}\n",
+        copy.first, copy.last, shown_key(text_of(prefix)), copy.values,
+        copy.undecrypted == 0 ? "" : fmt::format(" ({} of them not decrypted)", copy.undecrypted), copy.erased,
+        copy.omitted, rfc3339(record.facts.hlc.wall_ms()),
+        journal.to_end ? "the journal had no later entry" : "the journal may have had later entries",
+        restore.text().empty() ? "" : "  restore    " + restore.text() + "\n", cluster.cluster_id.hex()));
+    return Exit::done;
+}
+
 Answer<Exit> verify(const Globals& globals, const VerifyOptions& options) {
     const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
+    if (options.copy) {
+        return verify_copy(globals, options, cluster);
+    }
     const proof::ProofVerifier verifier(cluster);
     const bool is_json = globals.format == OutputFormat::json;
     Exit worst = Exit::done;
@@ -614,12 +659,23 @@ void add_verify_command(CLI::App& app, CommandContext& context) {
         app, "verify",
         "Verify a receipt or state proof offline\n"
         "It needs only the cluster file",
-        "loyal put greeting hello --proof greeting.proof\n  loyal verify greeting.proof --cluster cluster.toml\n\n"
-        "Exit codes: 0 if the proof is valid, 6 if it is invalid, 2 if the file is not a readable proof file.");
+        "loyal put greeting hello --proof greeting.proof\n  loyal verify greeting.proof --cluster cluster.toml\n"
+        "  loyal verify june.proof --journal payments.jsonl\n\n"
+        "Exit codes: 0 if the proof is valid, 6 if it is invalid, 2 if the file is not a readable proof file. With "
+        "--journal: 6 if a line was altered, 1 if the copy is incomplete.");
     command
         ->add_option("file", options->files,
                      "Proof files written by --proof or --proof-state; the highest exit code counts")
         ->required();
+    auto* copy = command
+                     ->add_option("--journal", options->copy,
+                                  "Check the lines of `loyal journal --verifiable` in this file, or - for standard "
+                                  "input, against the proof of the last one")
+                     ->type_name("FILE")
+                     ->check(standard_stream());
+    command->add_option("--from", options->from, "Accept a copy that begins with this entry (default: 1)")
+        ->type_name("NUMBER")
+        ->needs(copy);
     add_text_form(command, options->form);
     when_chosen(command, context, [&context, options] { return verify(context.globals, *options); });
 }

@@ -199,6 +199,14 @@ JournalAnswer<std::vector<JournalChange>> JournalReader::entries_after(JournalPo
 
 JournalAnswer<void> JournalReader::read_page(JournalPosition& position, std::uint64_t last,
                                              const std::function<void(JournalChange&)>& visit) const {
+    return read_while(position, last, [&visit](JournalChange& change) {
+        visit(change);
+        return true;
+    });
+}
+
+JournalAnswer<void> JournalReader::read_while(JournalPosition& position, std::uint64_t last,
+                                              const std::function<bool(JournalChange&)>& visit) const {
     std::vector<JournalChange> changes = TRY(entries_after(position, last));
     const auto needs_copy = [this](const JournalChange& change) {
         return values_ == JournalValues::included && change.entry.kind == kvstore::JournalEntry::Kind::put;
@@ -238,7 +246,9 @@ JournalAnswer<void> JournalReader::read_page(JournalPosition& position, std::uin
             window = std::min({window + 1, values_ahead_max, 1 + value_bytes_ahead / largest});
         }
         position = {change.entry.number, change.hash};
-        visit(change);
+        if (!visit(change)) {
+            break;
+        }
     }
     return {};
 }

@@ -52,6 +52,9 @@ class JournalReader {
     // `last`, and advances `position` before each visit. `last` must not exceed a result of head().
     [[nodiscard]] JournalAnswer<void> read_page(JournalPosition& position, std::uint64_t last,
                                                 const std::function<void(JournalChange&)>& visit) const;
+    // Works like read_page(), but stops early if `visit` returns false.
+    [[nodiscard]] JournalAnswer<void> read_while(JournalPosition& position, std::uint64_t last,
+                                                 const std::function<bool(JournalChange&)>& visit) const;
     // Checks the whole chain, that each change has its copy, and that the current keys are the result of those changes.
     // Execution preserves all that, so one call per cluster ID is enough: only a restore can break it. Keys may change
     // meanwhile. It needs two pages of memory, and two bits per entry.

@@ -22,6 +22,7 @@ Result<JournalChange> decode_change(const kvstore::Item& item) {
     JournalChange change{std::move(copy.entry), kvstore::journal_entry_hash(copy.encoded_entry)};
     if (copy.kept) {
         change.value.emplace(copy.kept->value.begin(), copy.kept->value.end());
+        change.salt = copy.kept->salt;
     }
     change.is_erased = !copy.kept && change.entry.kind == kvstore::JournalEntry::Kind::put;
     return change;

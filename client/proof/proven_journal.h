@@ -14,7 +14,8 @@ struct JournalChange {
     crypto::Digest hash;  // The entry's hash, which covers all earlier entries.
     // The stored value of a put, which may be encrypted. It is absent if it is erased, or if only the entry was read.
     std::optional<Bytes> value = {};
-    bool is_erased = false;  // True if the put's copy was read, and has no value.
+    bool is_erased = false;    // True if the put's copy was read, and has no value.
+    crypto::Digest salt = {};  // With `value`, it gives the entry's commitment.
 };
 // Decodes an entry or a copy. Fails with Errc::unauthentic if it is malformed or stored under the wrong key.
 [[nodiscard]] Result<JournalChange> decode_journal_record(const kvstore::Item& item);

@@ -2,10 +2,11 @@
 import json
 import re
 import sqlite3
+import subprocess
 import sys
 
 import pytest
-from rig import ROOT, Cluster, Running, run, soon
+from rig import ROOT, Cluster, Running, environment, run, soon
 
 
 @pytest.fixture
@@ -125,6 +126,17 @@ def test_journal_warns_of_a_position_file_only_if_its_output_is_a_pipe(journaled
     assert "warning" not in errors("--position saved >> lines") + errors("| cat")
 
 
+def test_a_follower_with_json_output_warns_of_a_pipe_before_it_is_killed(journaled, tmp_path):
+    line = f"{journaled.command} -w json journal j/ --position saved --follow"
+    with subprocess.Popen(line.split(), stdout=subprocess.PIPE, stderr=subprocess.PIPE, cwd=tmp_path,
+                          env=environment()) as follower:
+        try:
+            soon((tmp_path / "saved").exists)
+        finally:
+            follower.kill()
+        assert b"pipe" in follower.stderr.read()
+
+
 def sqlite_copy(tmp_path, options=""):
     script = re.search(r"```python\n(.*?)```", (ROOT / "docs/develop/journal.md").read_text(), re.S)[1]
     (tmp_path / "copy_journal.py").write_text(script)
@@ -137,10 +149,20 @@ def test_the_sqlite_example_mirrors_journaled_keys_and_removes_erased_values_fro
         return dict(sqlite_copy(tmp_path).execute("SELECT * FROM records"))
     for line in "put j/1 personal", "put j/2 a", "put j/2 b", "put --hex 6a2fff 00ff":
         journaled.loyal(line)
-    assert records() == records() == {"j/1": "personal", "j/2": "b", b"j/\xff": b"\0\xff"}
+    binary = {'{"base64":"ai//"}': '{"base64":"AP8="}'}
+    assert records() == records() == {"j/1": "personal", "j/2": "b", **binary}
+    salt = entries(journaled, "--verifiable")[1]["salt"]
     journaled.loyal("del j/2")
     erase(journaled, "j/1")
-    assert records() == {b"j/\xff": b"\0\xff"} and b"personal" not in (tmp_path / "j.db").read_bytes()
+    assert records() == binary and not re.search(f"personal|{salt}".encode(), (tmp_path / "j.db").read_bytes())
+
+    with sqlite_copy(tmp_path, "--proof now.proof") as db:
+        def verify(code):
+            lines = "\n".join(line for line, in db.execute("SELECT line FROM changes ORDER BY number"))
+            return journaled.loyal("verify now.proof --journal -", code, lines)
+        assert "3 checked, 1 erased" in verify(0)
+        db.execute("UPDATE changes SET line = json_set(line, '$.value', 'c') WHERE value = 'b'")
+        assert "line 4 of the copy was altered" in verify(6)
 
 
 def test_the_sqlite_example_copies_an_auditors_entries_without_values(journaled, tmp_path):
@@ -168,10 +190,75 @@ def test_journal_values_are_decrypted_with_a_keyring_and_otherwise_stay_encrypte
     journaled.loyal("keyring new j/ --keyring ring")
     journaled.loyal("put j/1 secret --keyring ring")
     assert entries(journaled, "--keyring ring")[1]["value"] == "secret"
-    assert '"stored_value":{"base64"' in journaled.loyal("journal j/", 6)
+    assert '"stored_value":{"base64"' in journaled.loyal("journal j/", 1)
     assert "secret" in journaled.loyal("history j/1 --keyring ring --proof-state a.proof")
     assert "6 bytes encrypted" in journaled.loyal("verify a.proof")
     assert "secret" in journaled.loyal("verify a.proof --keyring ring")
+
+
+def test_a_value_that_only_looks_encrypted_is_not_reported_as_a_forged_journal(journaled):
+    journaled.loyal("keyring new j/ --keyring ring")
+    journaled.loyal("put --hex 6a2f31 894c4b56454e43 --raw-values")
+    journaled.loyal("history j/1 --raw-values -w json --proof-state a.proof")
+    for line in "journal j/", "history j/1", "verify a.proof --keyring ring":
+        assert '"cannot_decrypt"' in journaled.loyal(f"-w json {line}", 1)
+
+
+def test_exported_lines_verify_offline_unless_any_field_or_line_was_changed(journaled):
+    journaled.loyal("keyring new j/secret/ --keyring ring")
+    for line in "put j/1 personal", "put j/2 100", "put j/secret/3 200 --keyring ring", "put j/4 x", "del j/4":
+        journaled.loyal(line)
+    journaled.loyal("journal j/ --keys-only --proof early.proof")
+    journaled.loyal("propose erase j/1")
+    lines = entries(journaled, "--verifiable --keyring ring --proof a.proof")
+    without_salts, audited = entries(journaled, "--keyring ring"), entries(journaled, "--as audit")
+    journaled.loyal("cluster down")
+
+    def verify(copy, code, options="a.proof --keyring ring"):
+        text = "".join(f"{each if isinstance(each, str) else json.dumps(each)}\n" for each in copy)
+        return journaled.loyal(f"verify {options} --journal -", code, text)
+
+    def changed(index, *dropped, **fields):
+        kept = {name: value for name, value in lines[index].items() if name not in dropped}
+        return [*lines[:index], {**kept, **fields}, *lines[index + 1:]]
+
+    shown = json.loads(verify(lines, 0, "a.proof --keyring ring -w json"))
+    assert shown == {**shown, "first": 1, "last": 7, "to_end": True, "values_checked": 3, "values_erased": 1}
+    assert "4 not in the copy" in verify(audited, 0) and verify(lines[:4] + lines[2:], 0)  # A crash repeats lines.
+    assert verify(lines[3:], 1) and verify(lines[3:], 0, "a.proof --keyring ring --from 4")
+
+    for index in 0, 2, 3, 6:
+        for name, value in lines[index].items():
+            other = (not value if isinstance(value, bool) else value + 1 if isinstance(value, int)
+                     else [*value, "x"] if isinstance(value, list) else "1" * 64)
+            assert "altered" in verify(changed(index, **{name: other}), 6), name
+    for copy in (lines[:2] + lines[3:], changed(2, paid=True), changed(5, value="1"), changed(2, value=None),
+                 changed(2, stored_value="100", value="1"), changed(3, "ciphertext"), changed(1, value="1", salt="")):
+        verify(copy, 6)
+    for copy in [], lines[:-1], lines + lines[2:3], changed(2, value=None, erased=True), changed(2, "value", "erased"):
+        verify(copy, 1)
+    verify(changed(2, "value", "erased")[:3] + lines[2:], 1)
+    assert "readable value" in verify(changed(2, value=None, stored_value="100"), 2)
+    assert "ends with entry 7" in verify(lines, 1, "early.proof --keyring ring")
+    assert "--verifiable" in verify(without_salts, 2) and "--keyring" in verify(lines, 2, "a.proof")
+    for text in "[]", "{", '{"value": "1", ' + json.dumps(lines[2])[1:], '{"hash":' + "[" * 100_000:
+        assert "line 3" in verify([*lines[:2], text, *lines[3:]], 2)
+    assert "cannot read" in journaled.loyal("verify a.proof --journal missing", 2)
+
+
+def test_a_party_that_has_used_its_share_of_a_journal_does_not_stop_the_others(journaled):
+    for share in "0B", "1", "''", "1GB":
+        journaled.loyal(f"rule set j/ creator-only --journal --journal-share {share}", 2)
+    journaled.loyal("rule set j/ creator-only --journal-share 2KiB", 2)
+    assert "each party may add 2KiB" in journaled.loyal("rule set j/ creator-only --journal --journal-share 2KiB")
+    journaled.loyal("put j/1 x")
+    assert re.search('"j/" has a journal: .* larger --journal-share', journaled.loyal("put j/2 x", 5))
+    journaled.loyal("put j/2 x --as admin")
+    assert journaled.json("rule list --as default")["journal_shares"] == [
+        {"prefix": "j/", "limit_bytes": 2048, "used_bytes": 1561}]
+    assert "2KiB per party" in journaled.loyal("rule list")
+    journaled.loyal("rule set j/ creator-only --journal --journal-share unlimited")
+    journaled.loyal("put j/3 x")
 
 
 def test_a_range_proof_is_printed_with_one_summary_that_counts_existing_and_erased_records(cluster, tmp_path):

@@ -1,0 +1,36 @@
+#include "client/proof/saved_position.h"
+
+#include <charconv>
+
+#include "base/safe_text.h"
+
+namespace loyal::proof {
+
+Result<SavedPosition> SavedPosition::parse(std::string_view text, ByteView prefix) {
+    constexpr std::size_t hash_at = 1, hash_digits = 64, cluster_at = 75, cluster_digits = 32;
+    SavedPosition saved;
+    const char* end = text.data() + text.size();
+    const std::string rest(std::from_chars(text.data(), end, saved.entry.number).ptr, end);
+    if (saved.entry.number == 0 || rest.size() != cluster_at + cluster_digits ||
+        rest.find_first_not_of("0123456789abcdef-") != std::string::npos ||
+        rest.find('-', hash_at) != hash_at + hash_digits) {
+        return fail(Errc::invalid_argument, "the text is not a position in a journal");
+    }
+    const char* digits = rest.data() + hash_at;
+    for (std::uint8_t& byte : saved.entry.hash.bytes) {
+        digits = std::from_chars(digits, digits + 2, byte, 16).ptr;
+    }
+    saved.compared = rest.substr(cluster_at);
+    if (saved.text(prefix) != text) {
+        return fail(Errc::not_found, "the position is not from the journal of " + shown_key(text_of(prefix)) +
+                                         "; keep one position per prefix");
+    }
+    return saved;
+}
+
+std::string SavedPosition::text(ByteView prefix) const {
+    return std::to_string(entry.number) + "-" + entry.hash.hex() + "-" +
+           crypto::digest_of("journal-prefix", prefix).short_hex() + "-" + compared;
+}
+
+}  // namespace loyal::proof
