@@ -52,6 +52,7 @@ void KeyHolder::stop() {
     client->close();
     backend->proof_thread.stop();
     backend->proposal_thread.stop();
+    backend->record_thread.stop();
 }
 
 }  // namespace loyal::gateway

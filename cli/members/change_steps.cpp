@@ -284,10 +284,7 @@ Answer<ChosenChange> choose_change(ApproverClient& approver, const std::string& 
     const Answer<void> asked = approver.ask_proposals(chosen.outlook);
     TRY(!asked && asked.error().exit == Exit::not_allowed ? Answer<void>() : asked);
     // A very short ID also needs the withdrawn proposals, which the chosen one may have replaced.
-    const auto is_needed = [&id](const ProposalRecord& each) {
-        return each.full_id().starts_with(id) || !each.parties(kvstore::ApprovalState::withdrawn).empty();
-    };
-    const client::ProposalFilter filter{id.size() < client::short_id_digits ? "" : id, is_needed};
+    const client::ProposalFilter filter{.id = id, .adds_withdrawn = id.size() < client::short_id_digits};
     chosen.list = TRY(list_proposals(approver.client(), filter).map_error(failure_of_read));
     TRY(chosen.list.reads_changes ? Answer<void>() : asked);
     std::vector<std::string> ids;
@@ -339,6 +336,16 @@ tl::unexpected<Failure> refuse_unknown_change(const std::string& id) {
             : fmt::format("change {} is not pending: it was withdrawn, has expired, or never existed, or it ended "
                           "before the retained history. Check whether it took effect before you propose it again",
                           id));
+}
+
+// Explains why no pending change has this ID.
+Answer<Exit> refuse_ended_change(const Globals& globals, ApproverClient& approver, const ChosenChange& chosen,
+                                 const std::string& id) {
+    if (epoch_made_by(chosen.outlook.cluster.membership(), id)) {
+        return refuse_decided_change();
+    }
+    const std::optional<ProposalRecord> past = TRY(find_past_proposal(globals, approver.client(), id));
+    return past && past->state == ProposalState::done ? refuse_decided_change() : refuse_unknown_change(id);
 }
 
 }  // namespace
@@ -402,8 +409,9 @@ Exit report_withdrawal(const Globals& globals, const std::string& id, const std:
 }
 
 tl::unexpected<Failure> refuse_decided_change() {
-    return refuse(Exit::negative, "too_late",
-                  "that change is already decided and cannot be withdrawn; propose another change to undo it");
+    return refuse(
+        Exit::negative, "too_late",
+        "that change is already decided and cannot be withdrawn or rejected; propose another change to undo it");
 }
 
 Answer<std::uint64_t> lifetime_ms_of(const ProposeArguments& arguments) {
@@ -530,6 +538,21 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
     return follow_change(approver, outlook.roster, next, waiting, proposer, outlook.faulty);
 }
 
+Answer<Exit> reject_change(const Globals& globals, const ChangeChoice& choice) {
+    TRY(check_change_id(choice.id));
+    ApproverClient approver = TRY(ApproverClient::open(globals));
+    const ChosenChange chosen = TRY(choose_change(approver, choice.id));
+    if (chosen.record) {
+        return reject_proposal(globals, approver, chosen.list, *chosen.record);
+    }
+    if (chosen.change) {
+        return refuse_input(
+            "a membership change cannot be rejected; it expires unless it gets its approvals, and `loyal members "
+            "withdraw` removes yours");
+    }
+    return refuse_ended_change(globals, approver, chosen, choice.id);
+}
+
 Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice) {
     TRY(check_change_id(choice.id));
     ApproverClient approver = TRY(ApproverClient::open(globals));
@@ -539,11 +562,7 @@ Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice)
     }
     const std::optional<consensus::Proposal>& proposal = chosen.change;
     if (!proposal) {
-        if (epoch_made_by(chosen.outlook.cluster.membership(), choice.id)) {
-            return refuse_decided_change();
-        }
-        const std::optional<ProposalRecord> past = TRY(find_past_proposal(globals, approver.client(), choice.id));
-        return past && past->state == ProposalState::done ? refuse_decided_change() : refuse_unknown_change(choice.id);
+        return refuse_ended_change(globals, approver, chosen, choice.id);
     }
     const std::string id = change_id(proposal->roster);
     const kvstore::Status status = TRY(approver.withdraw(proposal->roster));

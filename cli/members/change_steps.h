@@ -24,7 +24,7 @@ struct ProposeArguments {
 // Parses --within.
 [[nodiscard]] Answer<std::uint64_t> lifetime_ms_of(const ProposeArguments& arguments);
 
-// The arguments of `loyal members approve`, `wait` and `withdraw`.
+// The arguments of `loyal members approve`, `wait` and `withdraw`, and of the subcommands of `loyal proposals`.
 struct ChangeChoice {
     // The ID of the change, or a prefix of it. It may be empty if only one change is pending.
     std::string id;
@@ -36,6 +36,8 @@ struct ChangeChoice {
 
 [[nodiscard]] Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice);
 [[nodiscard]] Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice);
+// Only a proposal that starts no epoch can be rejected.
+[[nodiscard]] Answer<Exit> reject_change(const Globals& globals, const ChangeChoice& choice);
 
 // ---- The parts that both kinds of proposal share
 

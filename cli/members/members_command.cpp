@@ -345,10 +345,7 @@ void add_members_commands(CLI::App& app, CommandContext& context) {
                                     "It shows the change, and asks for confirmation",
                                     "loyal members approve 5d1f07be9c2a4410e3b86f02d97c51a8 --as org-b-admin");
     command->add_option("id", choice->id, which);
-    command->add_flag(
-        "--yes", choice->yes,
-        "Approve without asking for confirmation; required if standard input is not a terminal. With fewer "
-        "than 16 digits of the ID, it refuses a proposal that has replaced another one");
+    add_yes(command, choice->yes);
     add_skip_client_ports(command, choice->skips_client_ports);
     add_no_wait(command, choice->no_wait);
     when_chosen(command, context, [&context, choice] { return approve_change(context.globals, *choice); });

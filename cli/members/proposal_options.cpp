@@ -10,6 +10,13 @@ void add_within(CLI::App* command, std::string& within) {
         ->capture_default_str();
 }
 
+void add_yes(CLI::App* command, bool& yes) {
+    command->add_flag(
+        "--yes", yes,
+        "Approve without asking for confirmation; required if standard input is not a terminal. With fewer "
+        "than 16 digits of the ID, it refuses a proposal that has replaced another one");
+}
+
 void add_no_wait(CLI::App* command, bool& no_wait) {
     command->add_flag("--no-wait", no_wait,
                       "Return without waiting for the change to take effect; exits with 4 if it is still pending");
@@ -17,7 +24,8 @@ void add_no_wait(CLI::App* command, bool& no_wait) {
         command->get_footer() +
         "\n\nThe command waits until the change has taken effect, and a quorum has confirmed any new epoch (exit code "
         "0), or until the change is rejected, withdrawn or expires (exit code 1). After --timeout (default: none) or "
-        "Ctrl-C it exits with 4. The change then stays pending, and `loyal members wait ID` resumes waiting.");
+        "Ctrl-C it exits with 4. The change then stays pending, and `loyal " +
+        (command->get_parent()->get_name() == "members" ? "members" : "proposals") + " wait ID` resumes waiting.");
 }
 
 }  // namespace loyal::cli

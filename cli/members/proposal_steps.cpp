@@ -124,32 +124,36 @@ Answer<void> judge_proposal_step(const client::WriteResult& result, const kvstor
     };
     const kvstore::Status status = result.outcome.status;
     if (status == kvstore::Status::invalid) {
-        return refuse_input(
-            fmt::format("the replicas rejected the proposal as invalid; {}check that this machine's clock is correct. "
-                        "Operations on "
-                        "clients and compactions can be proposed only in a governed cluster",
-                        std::ranges::any_of(proposal.actions, kvstore::needs_feature_version_8)
-                            ? "it needs feature version 8, so finish upgrading the replicas; or else "
-                            : ""));
+        const std::uint8_t version = kvstore::feature_version_of(proposal.actions);
+        return refuse_input(fmt::format(
+            "the replicas rejected the proposal as invalid; {}check that this machine's clock is correct. "
+            "Operations on "
+            "clients and compactions can be proposed only in a governed cluster",
+            version != 0
+                ? fmt::format("it needs feature version {}, so finish upgrading the replicas; or else ", version)
+                : ""));
     }
     if (status == kvstore::Status::mismatch) {
-        return refused("comparison_failed",
-                       proposal.key_change() != nullptr
-                           ? "the key has another revision, or its rule has changed; read the key and propose again"
-                       : has_action<kvstore::RecordErasure>(proposal)
-                           ? "the key to erase is not a write-once record of that revision, or the approvers have "
-                             "changed"
-                           : "the approvers have changed; propose the change again");
+        return refused(
+            "comparison_failed",
+            proposal.key_change() != nullptr
+                ? std::string("the key has another revision, or its rule has changed; read the key and propose again") +
+                      (is_new ? revision_numberings : "")
+            : has_action<kvstore::RecordErasure>(proposal)
+                ? "the key to erase is not a write-once record of that revision, or the approvers have "
+                  "changed"
+                : "the approvers have changed; propose the change again");
     }
     if (status == kvstore::Status::not_found) {
         return refused("not_found", causes("the change is no longer pending (see `loyal proposals --past`)",
                                            "no rule has exactly the prefix to remove (see `loyal rule list`)"));
     }
     if (status == kvstore::Status::exists) {
-        return refused("exists",
-                       causes("your party has withdrawn from this change, which is final, so propose it again",
-                              "a new rule needs a prefix that has no keys and overlaps no other rule (see "
-                              "`loyal rule list`), and a key !loyal/rules that a client wrote must be deleted"));
+        return refused(
+            "exists",
+            causes("your party has withdrawn from this change or rejected it, which is final, so propose it again",
+                   "a new rule needs a prefix that has no keys and overlaps no other rule (see "
+                   "`loyal rule list`), and a key !loyal/rules that a client wrote must be deleted"));
     }
     if (status == kvstore::Status::too_large) {
         return refused("too_large", "the proposal exceeds the work limit; split it into smaller proposals");
@@ -227,7 +231,8 @@ Answer<Exit> follow_proposal(ApproverClient& approver, const ProposalFormatter& 
             Exit::negative, "change_over",
             fmt::format(
                 "change {} was not applied: it {}", record.id(),
-                record.state == ProposalState::expired ? "expired"
+                record.state == ProposalState::expired    ? "expired"
+                : record.state == ProposalState::rejected ? "was rejected"
                 : record.state == ProposalState::withdrawn
                     ? "was withdrawn"
                     : "is stale; check that no other change has had the same effect, and then propose it again"));
@@ -389,7 +394,19 @@ Answer<Exit> propose_without_epoch(const Globals& globals, ApproverClient& appro
     warn_of_unowned_prefixes(formatter.roster, proposal);
     warn_of_same_value(client, proposal, formatter.keyring);
 
-    const auto step = submit_proposal(client, formatter.rules, proposal, formatter.keyring);
+    const auto identical = list_identical(client, formatter.rules, proposal, formatter.keyring);
+    if (!identical) {
+        return refuse_unlisted(formatter, rule, identical.error());
+    }
+    if (const ProposalRecord* ended = once ? find_ended_approval(*identical) : nullptr) {
+        return refuse(
+            Exit::negative, "change_over",
+            fmt::format("nothing was proposed: your party has already voted on this as change {}, and {}; omit --once "
+                        "to propose it again",
+                        ended->id(), ended->is_overtaken ? "another change of the key came first" : "it was rejected"));
+    }
+    const auto step =
+        submit_proposal(client, formatter.rules, proposal, formatter.keyring, client::KnownProposals{*identical});
     if (!step) {
         return refuse_unlisted(formatter, rule, step.error());
     }
@@ -530,6 +547,35 @@ Answer<Exit> withdraw_proposal(const Globals& globals, ApproverClient& approver,
         left.push_back(party + " (void)");
     }
     return report_withdrawal(globals, record.id(), left);
+}
+
+Answer<Exit> reject_proposal(const Globals& globals, ApproverClient& approver, const ProposalList& list,
+                             const ProposalRecord& record) {
+    if (record.executed_before.value != 0) {
+        return refuse_decided_change();
+    }
+    const client::StepOutcome step = client::reject_proposal(approver.client(), record);
+    if (step.failed && step.failed->malformed) {
+        return refuse(Exit::negative, "upgrade_needed",
+                      "rejecting a proposal needs feature version 9; finish upgrading the replicas");
+    }
+    TRY(check_step_executed(approver.client(), step));
+    if (step.failed && step.record.state == ProposalState::done) {
+        return refuse_decided_change();
+    }
+    if (step.failed && (step.failed->outcome.status == kvstore::Status::not_found ||
+                        step.failed->outcome.status == kvstore::Status::mismatch)) {
+        return refuse(Exit::negative, "change_over",
+                      fmt::format("nothing was rejected: change {} has expired or is stale", record.id()));
+    }
+    TRY(step.failed ? judge(*step.failed) : Answer<void>());
+    const ProposalFormatter formatter = formatter_for(globals, approver.client(), list.rules);
+    if (globals.format == OutputFormat::json) {
+        print_json(formatter.json(step.record));
+    } else {
+        print(formatter.text(step.record) + formatter.progress(step.record) + "\n");
+    }
+    return Exit::done;
 }
 
 Answer<std::optional<ProposalRecord>> find_past_proposal(const Globals& globals, client::Client& client,

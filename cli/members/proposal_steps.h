@@ -1,4 +1,4 @@
-// Proposes, approves and withdraws the proposals that start no epoch (protocol rule G24), and waits for their outcome.
+// Proposes, approves, withdraws and rejects the proposals that start no epoch (protocol rule G24), and waits for them.
 #pragma once
 
 #include "cli/members/change_steps.h"
@@ -28,6 +28,8 @@ struct ProposedOperations : ProposeArguments {
                                           const ProposalList& list, const ProposalRecord& record);
 [[nodiscard]] Answer<Exit> withdraw_proposal(const Globals& globals, ApproverClient& approver,
                                              const ProposalRecord& record);
+[[nodiscard]] Answer<Exit> reject_proposal(const Globals& globals, ApproverClient& approver, const ProposalList& list,
+                                           const ProposalRecord& record);
 
 // Returns the latest proposal whose ID starts with `id`, if the retained history has one that the client may read.
 [[nodiscard]] Answer<std::optional<ProposalRecord>> find_past_proposal(const Globals& globals, client::Client& client,

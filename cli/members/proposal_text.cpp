@@ -81,18 +81,6 @@ struct ActionDescriber {
     }
 };
 
-// Returns 0 if the proposal's rule has been removed.
-std::size_t approvals_needed_for(const ProposalFormatter& formatter, const ProposalRecord& record) {
-    if (const Bytes prefix = record.rule_prefix(); !prefix.empty()) {
-        const kvstore::PrefixRule* rule = formatter.rules.covering(prefix);
-        return rule != nullptr ? rule->approvals : 0;
-    }
-    const auto is_rule = [](const kvstore::Action& each) { return std::holds_alternative<kvstore::PrefixRule>(each); };
-    const bool is_up_to_operator =
-        !formatter.roster.policy && record.content && std::ranges::all_of(record.content->actions, is_rule);
-    return is_up_to_operator ? 1 : formatter.roster.approvals_needed();
-}
-
 }  // namespace
 
 std::string rule_text(const kvstore::PrefixRule& rule) {
@@ -127,8 +115,10 @@ std::string ProposalFormatter::text(const ProposalRecord& record) const {
 std::string ProposalFormatter::progress(const ProposalRecord& record) const {
     const std::vector<std::string> approvers = record.parties(),
                                    withdrawn = record.parties(kvstore::ApprovalState::withdrawn);
+    const std::vector<std::string> rejected = record.parties(kvstore::ApprovalState::rejected);
     const std::string withdrawals =
-        withdrawn.empty() ? "" : fmt::format("; withdrawn by {}", fmt::join(withdrawn, ", "));
+        (withdrawn.empty() ? "" : fmt::format("; withdrawn by {}", fmt::join(withdrawn, ", "))) +
+        (rejected.empty() ? "" : fmt::format("; rejected by {}", fmt::join(rejected, ", ")));
     if (record.state == ProposalState::proposed && record.executed_before.value != 0) {
         return fmt::format("a copy of the change that was done at revision {}; do not approve it again",
                            record.executed_before.value);
@@ -138,7 +128,7 @@ std::string ProposalFormatter::progress(const ProposalRecord& record) const {
         const std::string voids = lapsed.empty() ? ""
                                                  : fmt::format("; void, because the client may no longer approve: {}",
                                                                fmt::join(lapsed, ", "));
-        const std::size_t needed = approvals_needed_for(*this, record);
+        const std::size_t needed = approvals_needed(record, roster, rules);
         const char* who = approvers.size() >= needed     ? "to continue it, any of them"
                           : record.rule_prefix().empty() ? "other approvers"
                                                          : "other parties";
@@ -160,7 +150,7 @@ Json ProposalFormatter::json(const ProposalRecord& record) const {
                      {"state", state_name(record.state)},
                      {"expires", record.content ? Json(rfc3339(record.content->expires_ms)) : Json()},
                      {"differences", differences(record, Audience::program)},
-                     {"approvals_needed", approvals_needed_for(*this, record)},
+                     {"approvals_needed", approvals_needed(record, roster, rules)},
                      {"approved_by", record.parties()},
                      {"withdrawals", record.parties(kvstore::ApprovalState::withdrawn).size()},
                      {"ready", Json::array()},
@@ -169,7 +159,8 @@ Json ProposalFormatter::json(const ProposalRecord& record) const {
                      {"new_epoch", false},
                      {"revision", record.state == ProposalState::done ? Json(record.ended.value) : Json()},
                      {"id", record.full_id()},
-                     {"void_approvals", record.parties(kvstore::ApprovalState::lapsed)}};
+                     {"void_approvals", record.parties(kvstore::ApprovalState::lapsed)},
+                     {"rejected_by", record.parties(kvstore::ApprovalState::rejected)}};
     document.update(proposer_json({record.proposer, record.organization}));
     if (const Bytes prefix = record.rule_prefix(); !prefix.empty()) {
         document["prefix"] = json_of(prefix);

@@ -1,4 +1,4 @@
-// `loyal proposals`: lists and watches the proposals that start no epoch.
+// `loyal proposals` (approve, reject, withdraw, wait): lists, watches and decides the proposals that start no epoch.
 #include <cstdio>
 #include <thread>
 
@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/command.h"
+#include "cli/members/proposal_options.h"
 #include "cli/members/proposal_steps.h"
 #include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/interrupt.h"
@@ -15,6 +16,7 @@ namespace {
 
 struct ProposalsOptions {
     bool past = false, watch = false;
+    std::optional<std::string> prefix;
 };
 
 // With --watch, JSON output has one proposal per line.
@@ -45,10 +47,19 @@ Answer<Exit> show_proposals(const Globals& globals, const ProposalsOptions& opti
     ApproverClient approver = TRY(ApproverClient::open(globals));
     TRY(require_shared_records(approver.client()));
     client::ProposalFeed feed(approver.client());
-    ProposalList list =
-        TRY(feed.start(options.past, globals.timeout_or(default_timeout_ms)).map_error(failure_of_read));
+    const client::ProposalFilter below{
+        .only_key_changes = true, .key = bytes_of(options.prefix.value_or("")), .is_prefix = true};
+    ProposalList list = TRY((options.prefix ? list_proposals(approver.client(), below)
+                                            : feed.start(options.past, globals.timeout_or(default_timeout_ms)))
+                                .map_error(failure_of_read));
+    if (options.prefix && !list.reads_changes) {
+        return refuse(Exit::not_allowed, "not_allowed",
+                      "listing the changes of keys needs the auditor role, or the read permission on the whole prefix "
+                      "of an `approved` rule (see `loyal rule list`)");
+    }
     std::erase_if(list.records, [&](const ProposalRecord& each) {
-        return !options.past && each.state != ProposalState::proposed && each.state != ProposalState::stale;
+        return !options.past && each.state != ProposalState::proposed && each.state != ProposalState::stale &&
+               (each.state != ProposalState::rejected || each.ended.value != 0);
     });
     TRY(print_proposals(globals, options, approver.client(), list));
     if (!options.watch) {
@@ -66,20 +77,64 @@ Answer<Exit> show_proposals(const Globals& globals, const ProposalsOptions& opti
     return Exit::done;
 }
 
+void add_decisions(CLI::App& group, CommandContext& context) {
+    auto choice = std::make_shared<ChangeChoice>();
+    const auto add = [&](const std::string& name, const std::string& what) {
+        CLI::App* command =
+            add_command(group, name, what, "loyal proposals " + name + " 5d1f07be9c2a4410e3b86f02d97c51a8 --as b-app");
+        command
+            ->add_option("id", choice->id,
+                         "ID of the proposal, or at least its first 4 digits. Approving with fewer than 32 warns")
+            ->required()
+            ->check([](const std::string& id) {
+                return id.empty() ? "the ID is empty; pass the one that `loyal proposals` shows" : "";
+            });
+        return command;
+    };
+    CLI::App* command = add("approve", "Approve a proposal\nIt shows the proposal, and asks for confirmation");
+    add_yes(command, choice->yes);
+    add_no_wait(command, choice->no_wait);
+    when_chosen(command, context, [&context, choice] { return approve_change(context.globals, *choice); });
+
+    command = add("reject",
+                  "Reject a proposal\nThis is final for your party, and replaces its approval. The proposal ends once "
+                  "it can no longer get its approvals");
+    when_chosen(command, context, [&context, choice] { return reject_change(context.globals, *choice); });
+
+    command = add("withdraw",
+                  "Retract your party's approval of a proposal\nThis is final for your party. The proposal is canceled "
+                  "once it has no approvals left");
+    when_chosen(command, context, [&context, choice] { return withdraw_change(context.globals, *choice); });
+
+    command = add("wait",
+                  "Wait for the outcome of a proposal\nIf the proposal has ended, it shows the outcome. It never "
+                  "proposes or approves");
+    add_no_wait(command, choice->no_wait);
+    when_chosen(command, context, [&context, choice] {
+        return approve_change(context.globals, {.id = choice->id, .no_wait = choice->no_wait, .only_waits = true});
+    });
+}
+
 }  // namespace
 
 void add_proposals_command(CLI::App& app, CommandContext& context) {
     auto options = std::make_shared<ProposalsOptions>();
-    CLI::App* command = add_command(app, "proposals",
-                                    "List the pending proposals\n"
-                                    "It lists those of `loyal propose` that this client may read. Only `loyal members` "
-                                    "shows those that start an epoch",
-                                    "loyal proposals --as a-app --watch\n  loyal proposals --as audit --past");
-    command->add_flag(
+    CLI::App* command = add_command(
+        app, "proposals",
+        "List, approve or reject the pending proposals\n"
+        "Without a subcommand, it lists those of `loyal propose` that this client may read. Only `loyal members` "
+        "shows those that start an epoch",
+        "loyal proposals --as a-app --watch\n  loyal proposals --as audit --past");
+    command->require_subcommand(0, 1);
+    auto* past = command->add_flag(
         "--past", options->past,
         "Also list the proposals that have ended, with their outcome, as far back as the history is kept");
-    command->add_flag("--watch", options->watch,
-                      "Keep running, and print a proposal whenever it is made, approved or withdrawn, or ends");
+    auto* watch =
+        command->add_flag("--watch", options->watch,
+                          "Keep running, and print a proposal whenever it is made, gets a party's decision, or ends");
+    command->add_option("--prefix", options->prefix, "List only the changes of keys that start with this prefix")
+        ->excludes(past, watch);
+    add_decisions(*command, context);
     when_chosen(command, context, [&context, options] { return show_proposals(context.globals, *options); });
 }
 

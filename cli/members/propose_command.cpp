@@ -138,7 +138,8 @@ struct ActionParser {
         command->add_option("key", typed->subject, "The key")->required();
         command
             ->add_option("--revision", typed->revision,
-                         "The revision of the key's last change, or 0 if the key must not exist (default: read it now)")
+                         "The revision of the key's last change, or 0 if the key must not exist. It is one less than "
+                         "the gateway's mod_revision (default: read it now)")
             ->type_name("REV");
         add_text_form(command, typed->form);
     }
@@ -300,7 +301,7 @@ void add_propose_commands(CLI::App& app, CommandContext& context) {
     CLI::App* group = add_command(app, "propose",
                                   "Propose an operation that needs the approval of others\n"
                                   "Such an operation reaches beyond your organization, or a prefix rule restricts it. "
-                                  "It takes effect once enough parties have run `loyal members approve`",
+                                  "It takes effect once enough parties have run `loyal proposals approve`",
                                   "loyal propose grant a-app read --prefix b/prices/ --as org-a-admin");
     group->require_subcommand(1);
     for (const auto add_operations : {add_epoch_operations, add_rule_operations, add_key_operations}) {

@@ -12,6 +12,7 @@ struct RuleArguments {
     std::size_t approvals = 0;
     std::vector<std::string> parties;
     bool journal = false;
+    std::optional<std::string> journal_share;
     std::string deletes;  // "new", "all", or empty.
     TextForm form = TextForm::plain;
 

@@ -7,6 +7,9 @@
 #include <nlohmann/json.hpp>
 
 #include "base/safe_text.h"
+#include "cli/cluster/policy_settings.h"
+#include "cli/cluster/policy_text.h"
+#include "cli/data/transfer_progress.h"
 #include "cli/members/proposal_options.h"
 #include "cli/members/proposal_steps.h"
 #include "cli/members/rule_arguments.h"
@@ -30,16 +33,33 @@ Json prefix_rule_json(const kvstore::PrefixRule& rule) {
         {"prefix", json_of(rule.prefix)}, {"rules", names}, {"approvals", rule.approvals}, {"parties", rule.parties}};
 }
 
+// Returns an empty report before feature version 9.
+Answer<kvstore::ShareReport> read_shares(client::Client& client) {
+    const client::ReadResult read = client.read_sync(kvstore::ShareQuery{});
+    TRY(read.status == kvstore::Status::invalid ? Answer<void>() : judge(read));
+    return kvstore::decode_share_report(read.result).map_error(failure_of);
+}
+
 Answer<Exit> list_prefix_rules(const Globals& globals, TextForm form) {
     const Connection connection = TRY(connect(globals, {.fallback_key = "admin"}));
     TRY(require_shared_records(*connection.client));
     kvstore::RuleBook book = TRY(read_prefix_rules(*connection.client).map_error(failure_of_read));
     std::ranges::stable_sort(book.rules, {}, &kvstore::PrefixRule::prefix);
     const kvstore::JournalList journals = TRY(read_journaled_prefixes(*connection.client));
-    Json document = {{"rules", Json::array()}, {"journals", Json::array()}};
+    Json document = {{"rules", Json::array()}, {"journals", Json::array()}, {"journal_shares", Json::array()}};
+    const kvstore::ShareReport report =
+        TRY(journals.prefixes.empty() ? kvstore::ShareReport() : read_shares(*connection.client));
+    std::map<Bytes, std::string> shares;
+    for (const kvstore::JournalShare& each : report.shares) {
+        document["journal_shares"].push_back(
+            {{"prefix", json_of(each.prefix)}, {"limit_bytes", each.limit_bytes}, {"used_bytes", each.used_bytes}});
+        shares[each.prefix] = fmt::format(", {} per party, of which yours has used {}", quota_text(each.limit_bytes),
+                                          bytes_text(static_cast<double>(each.used_bytes)));
+    }
     std::vector<std::vector<std::string>> rows{{"PREFIX", "RULE"}};
     const auto add_row = [&](const Bytes& prefix, const std::string& text) {
-        rows.push_back({listed_key(prefix, form), text + (journals.covering(prefix) != nullptr ? "; journal" : "")});
+        rows.push_back({listed_key(prefix, form),
+                        text + (journals.covering(prefix) != nullptr ? "; journal" + shares[prefix] : "")});
     };
     for (const kvstore::PrefixRule& rule : book.rules) {
         document["rules"].push_back(prefix_rule_json(rule));
@@ -96,8 +116,14 @@ void RuleArguments::offer_kinds(CLI::App* command) {
         ->delimiter(',')
         ->allow_extra_args(false)
         ->type_name("NAMES");
-    command->add_flag("--journal", journal,
-                      "Keep a provable journal of every change below the prefix. It cannot be turned off");
+    auto* journals = command->add_flag(
+        "--journal", journal, "Keep a provable journal of every change below the prefix. It cannot be turned off");
+    command
+        ->add_option("--journal-share", journal_share,
+                     "How much each organization, or client without one, may add to the journal, such as 1GiB, or "
+                     "`unlimited` (default: unchanged, and unlimited at first)")
+        ->type_name("SIZE")
+        ->needs(journals);
     command
         ->add_option("--delete-keys", deletes,
                      "Delete the keys below the prefix once the rule is approved: `new` for those created after the "
@@ -122,6 +148,14 @@ Answer<kvstore::PrefixRule> RuleArguments::rule() const {
     }
     result.approvals = static_cast<std::uint8_t>(approvals);
     result.journal = journal;
+    if (journal_share) {
+        result.journal_share = *journal_share == "unlimited" ? 0 : read_quota(*journal_share).value_or(0);
+        if (result.journal_share == 0 && *journal_share != "unlimited") {
+            return refuse_input(fmt::format(
+                "--journal-share \"{}\": expected `unlimited`, or a positive whole number and B, KiB, MiB, GiB or TiB",
+                *journal_share));
+        }
+    }
     if (!deletes.empty()) {
         result.deletes = deletes == "all" ? kvstore::KeysToDelete::all : kvstore::KeysToDelete::newer;
     }
@@ -140,8 +174,8 @@ void add_rule_commands(CLI::App& app, CommandContext& context) {
     group->require_subcommand(1);
     add_rule_change(add_command(*group, "set",
                                 "Set a rule on an empty prefix\n"
-                                "It can also change the parties of an `approved` rule",
-                                "loyal rule set shared/invoices/ write-once --journal --delete-keys new\n"
+                                "It can also change the parties of an `approved` rule, or the share of a journal",
+                                "loyal rule set shared/invoices/ write-once --journal --journal-share 1GiB\n"
                                 "  loyal rule set shared/payments/ approved --approvals 2 --parties org-a,org-b,org-c"),
                     context, true);
     add_rule_change(add_command(*group, "remove",

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/safe_text.h"
+#include "cli/cluster/policy_text.h"
 #include "client/proposals/proposal_records.h"
 #include "kvstore/operation/system_keys.h"
 
@@ -61,8 +62,8 @@ std::string obstacle_text(const kvstore::Obstacle& obstacle, const std::string& 
         case ObstacleCause::other_revision:
             return fmt::format(
                 "the key {} has another revision; propose the erasure again, with --any-revision if a "
-                "writer keeps changing the key",
-                shown);
+                "writer keeps changing the key{}",
+                shown, revision_numberings);
         case ObstacleCause::not_erasable:
             return fmt::format(
                 "the key {} is not a write-once record, and this proposal cannot erase it; delete it "
@@ -119,7 +120,11 @@ std::string rule_options_text(const kvstore::PrefixRule& rule) {
                                   : rule.deletes == kvstore::KeysToDelete::newer
                                       ? "; keys that are created there after this proposal are DELETED first"
                                       : "";
-    return deletions + (rule.journal ? "; a journal keeps every change there, and cannot be turned off" : "");
+    const std::string share = !rule.journal_share ? ""
+                              : *rule.journal_share == 0
+                                  ? "; a party may add any amount to it"
+                                  : "; each party may add " + quota_text(*rule.journal_share) + " to it";
+    return deletions + (rule.journal ? "; a journal keeps every change there, and cannot be turned off" : "") + share;
 }
 
 std::string erasure_text(const kvstore::RecordErasure& erasure, const std::string& key) {

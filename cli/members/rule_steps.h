@@ -8,6 +8,11 @@
 
 namespace loyal::cli {
 
+// Ends the message on a revision that does not match.
+inline constexpr const char* revision_numberings =
+    ". Note that --revision takes the revision that `loyal get` shows, which is one less than the mod_revision of the "
+    "gateway";
+
 // Returns an empty list if the cluster does not support journals, or if their key holds an imitation.
 [[nodiscard]] Answer<kvstore::JournalList> read_journaled_prefixes(client::Client& client);
 

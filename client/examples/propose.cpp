@@ -44,7 +44,7 @@ int main() {
         return 2;
     }
 
-    // Another party approves with a step of the kind `approve` for the same key, or with `loyal members approve ID`.
+    // Another party approves with a step of the kind `approve` for the same key, or with `loyal proposals approve`.
     const loyal::Bytes encoded = kv::encode_proposal(proposal);
     const loyal::crypto::Digest id = kv::proposal_id(encoded);
     const WriteResult result =

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <deque>
 
 #include <fmt/format.h>
 
@@ -15,7 +16,7 @@ namespace {
 
 using ProposalScope = ProposalAssembler::Scope;
 
-constexpr std::size_t approval_reads_max = 64;  // How many are in flight.
+constexpr std::size_t approval_reads_max = 64, proposal_reads_max = 16;  // How many are in flight.
 constexpr std::uint64_t replay_progress_ms = 100;
 
 bool has_tree_state(const Client& client) {
@@ -49,6 +50,13 @@ kvstore::RuleBook rules_in(ByteView value) {
     return kvstore::decode_rule_book(value).value_or(kvstore::RuleBook());
 }
 
+void assemble_page(const ProposalScope& scope, std::vector<kvstore::Item>& items, ProposalAssembler& assembler) {
+    for (kvstore::Item& item : items) {
+        const kvstore::KeyVersion version{{item.revision}, item.created, item.version, item.timestamp, item.lease};
+        assembler.take_version(scope, item.key, {version, std::move(item.value)});
+    }
+}
+
 // Reads the keys of `scope` that start with `prefix`.
 Answer<void> assemble_proposals(Client& client, const ProposalScope& scope, const Bytes& prefix,
                                 ProposalAssembler& assembler, std::optional<kvstore::Revision> at = {}) {
@@ -61,10 +69,7 @@ Answer<void> assemble_proposals(Client& client, const ProposalScope& scope, cons
         if (!has_page) {
             return {};
         }
-        for (kvstore::Item& item : page.range.items) {
-            const kvstore::KeyVersion version{{item.revision}, item.created, item.version, item.timestamp, item.lease};
-            assembler.take_version(scope, item.key, {version, std::move(item.value)});
-        }
+        assemble_page(scope, page.range.items, assembler);
     }
 }
 
@@ -144,6 +149,19 @@ ProposalState outcome_of_deletion(const std::string& author) {
     return author.empty() ? ProposalState::expired : ProposalState::done;
 }
 
+bool is_rejected(const ProposalRecord& record, const consensus::Roster& roster, const kvstore::RuleBook& rules) {
+    const bool changes_key = kvstore::is_change_key(record.key);
+    const kvstore::PrefixRule* rule = changes_key ? rules.covering(record.rule_prefix()) : nullptr;
+    const bool has_same_approvers =
+        !record.content || record.content->approvers ==
+                               (rule != nullptr ? kvstore::approvers_digest(*rule) : kvstore::approvers_digest(roster));
+    return has_same_approvers && changes_key == (rule != nullptr) &&
+           kvstore::is_rejected(record.parties(kvstore::ApprovalState::rejected).size(),
+                                record.parties(kvstore::ApprovalState::withdrawn).size(),
+                                rule != nullptr ? rule->parties.size() : roster.approvers.size(),
+                                approvals_needed(record, roster, rules));
+}
+
 void settle_proposal(ProposalRecord& record, const consensus::Roster& roster, const kvstore::RuleBook& rules,
                      std::uint64_t now_ms) {
     const bool changes_key = kvstore::is_change_key(record.key);
@@ -158,8 +176,10 @@ void settle_proposal(ProposalRecord& record, const consensus::Roster& roster, co
     if (record.state == ProposalState::done) {
         return;
     }
-    if (!record.approvals.empty() &&
-        record.parties(kvstore::ApprovalState::withdrawn).size() == record.approvals.size()) {
+    if (is_rejected(record, roster, rules)) {
+        record.state = ProposalState::rejected;
+    } else if (!record.approvals.empty() && record.parties().empty() &&
+               record.parties(kvstore::ApprovalState::lapsed).empty()) {
         record.state = ProposalState::withdrawn;
     } else if (record.ended.value != 0 || (record.content && record.content->expires_ms <= now_ms)) {
         record.state = ProposalState::expired;
@@ -173,8 +193,9 @@ void settle_proposal(ProposalRecord& record, const consensus::Roster& roster, co
 }
 
 // Asks the replicas which approvals of key changes count. A client cannot tell, because it may not list the clients of
-// other organizations, and an auditor may not read the approvals either.
-Answer<void> settle_approvals(Client& client, std::vector<ProposalRecord>& records, bool are_events) {
+// other organizations, and an auditor may not read the approvals either. Returns false if the cluster's feature version
+// is too old for the query.
+Answer<bool> settle_approvals(Client& client, std::vector<ProposalRecord>& records, bool are_events, bool rejections) {
     std::vector<std::pair<ProposalRecord::Approval*, std::shared_future<ReadResult>>> reads;
     for (ProposalRecord& record : records) {
         if (!kvstore::is_change_key(record.key)) {
@@ -182,13 +203,13 @@ Answer<void> settle_approvals(Client& client, std::vector<ProposalRecord>& recor
         }
         for (auto& [party, approval] : record.approvals) {
             const kvstore::Revision at = are_events && record.ended.value == 0 ? approval.revision : record.ended;
-            reads.emplace_back(&approval,
-                               client.read(kvstore::ApprovalQuery{bytes_of(string_of(record.key) + "/" + party), at}));
+            reads.emplace_back(&approval, client.read(kvstore::ApprovalQuery{
+                                              bytes_of(string_of(record.key) + "/" + party), at, rejections}));
             if (reads.size() > approval_reads_max) {
                 reads[reads.size() - approval_reads_max].second.wait();
             }
             if (reads.front().second.get().status == kvstore::Status::invalid) {
-                return {};  // The cluster has an older feature version.
+                return false;
             }
         }
     }
@@ -200,6 +221,45 @@ Answer<void> settle_approvals(Client& client, std::vector<ProposalRecord>& recor
         }
         TRY(read.verdict() == Verdict::refused ? Answer<void>() : answer_to(read));  // The history may be compacted.
     }
+    return true;
+}
+
+// Marks the pending key changes as stale if their keys were written or their rules changed. The history shows a key's
+// deletion only until a compaction, so the replicas are asked too, from feature version 9 on.
+Answer<void> settle_key_changes(Client& client, std::vector<ProposalRecord>& records) {
+    struct Reads {
+        ProposalRecord& record;
+        std::shared_future<ReadResult> key, summary = {};
+    };
+    std::vector<Reads> all;
+    for (ProposalRecord& record : records) {
+        const kvstore::KeyChange* change = record.content ? record.content->key_change() : nullptr;
+        if ((record.state != ProposalState::proposed && record.state != ProposalState::stale) || change == nullptr) {
+            continue;
+        }
+        const bool has_index = all.empty() || all.front().summary.get().status != kvstore::Status::invalid;
+        all.push_back({record, client.read(kvstore::Range{
+                                   .begin = change->key, .limit = 1, .keys_only = true, .history = true})});
+        const kvstore::ProposalQuery query{record.rule_prefix(), change->key, false, record.created.minus(1), 1};
+        all.back().summary = has_index ? client.read(query).share() : all.front().summary;
+    }
+    for (const auto& [record, key, summary] : all) {
+        TRY(summary.get().verdict() == Verdict::refused || summary.get().status == kvstore::Status::invalid
+                ? Answer<void>()
+                : answer_to(summary.get()));
+        const auto report = kvstore::decode_proposal_report(summary.get().result).value_or(kvstore::ProposalReport());
+        const bool is_listed = !report.proposals.empty() && report.proposals.front().created == record.created;
+        const kvstore::ProposalEnd end = is_listed ? report.proposals.front().end : kvstore::ProposalEnd::none;
+        const std::vector<kvstore::Item>& newest = key.get().range.items;
+        const bool exists = !newest.empty() && newest.front().version != 0;
+        const bool has_its_revision = !key.get().ok || record.content->key_change()->revision ==
+                                                           (exists ? newest.front().revision : kvstore::Revision());
+        record.is_overtaken =
+            has_its_revision && (end == kvstore::ProposalEnd::key_written || revision_in(key.get()) > record.created);
+        if (!has_its_revision || record.is_overtaken || end != kvstore::ProposalEnd::none) {
+            record.state = ProposalState::stale;
+        }
+    }
     return {};
 }
 
@@ -208,42 +268,172 @@ Answer<void> settle_approvals(Client& client, std::vector<ProposalRecord>& recor
 Answer<std::vector<ProposalRecord>> settled_proposals(Client& client, const kvstore::RuleBook& rules,
                                                       std::vector<ProposalRecord> records, bool are_events = false,
                                                       std::uint64_t now_ms = local_time_ms()) {
-    TRY(settle_approvals(client, records, are_events));
+    if (const bool knows_rejections = TRY(settle_approvals(client, records, are_events, true)); !knows_rejections) {
+        TRY(settle_approvals(client, records, are_events, false));
+    }
     const config::Cluster cluster = client.cluster();
     const consensus::Roster roster = cluster.membership().roster();
-    std::vector<std::future<ReadResult>> targets(records.size());
-    for (std::size_t i = 0; i < records.size(); ++i) {
-        ProposalRecord& record = records[i];
+    for (ProposalRecord& record : records) {
         settle_proposal(record, roster, rules, now_ms);
         if (record.state == ProposalState::proposed && record.content &&
             record.content->cluster != cluster.cluster_id) {
             record.state = ProposalState::stale;  // A restore keeps the proposals of the old cluster.
         }
-        if (record.state == ProposalState::proposed && record.content && record.content->key_change() != nullptr) {
-            targets[i] = client.read(kvstore::Range{.begin = record.content->key_change()->key, .keys_only = true});
-        }
     }
-    for (std::size_t i = 0; i < records.size(); ++i) {
-        ProposalRecord& record = records[i];
-        const ReadResult target = targets[i].valid() ? targets[i].get() : ReadResult();
-        if (target.ok && revision_in(target) != record.content->key_change()->revision) {
-            record.state = ProposalState::stale;
-        }
-    }
+    TRY(settle_key_changes(client, records));
     return records;
 }
 
 Answer<std::vector<ProposalRecord>> selected_proposals(Client& client, const kvstore::RuleBook& rules,
-                                                       ProposalAssembler assembler, const ProposalFilter& filter) {
-    std::vector<ProposalRecord> records;
-    for (ProposalRecord& each : std::move(assembler).records()) {
-        if (each.full_id().starts_with(filter.id) && (!filter.selects || filter.selects(each))) {
-            records.push_back(std::move(each));
-        }
-    }
+                                                       std::vector<ProposalRecord> records,
+                                                       const ProposalFilter& filter) {
+    std::erase_if(records, [&](const ProposalRecord& each) { return filter.selects && !filter.selects(each); });
     records = TRY(sealed_proposals(client, std::move(records)));
     return settled_proposals(client, rules, std::move(records));
 }
+
+// Collects the proposals that a filter selects. It asks the replicas' index for key changes, and then reads only those
+// on the page. Otherwise it reads a whole scope.
+class ProposalSearch {
+ public:
+    ProposalSearch(Client& client, const ProposalFilter& filter) : client_(client), filter_(filter) {}
+
+    Answer<void> add(const ProposalScope& scope) {
+        const bool is_narrow = !filter_.key.empty() || filter_.count_max != SIZE_MAX;
+        const bool is_indexed =
+            TRY(is_narrow && filter_.id.empty() && scope.has_values && kvstore::is_change_key(scope.prefix)
+                    ? add_summaries(scope)
+                    : false);
+        if (is_indexed) {
+            return {};
+        }
+        ProposalAssembler assembler(filter_.is_prefix ? Bytes() : filter_.key);
+        TRY(assemble_proposals(client_, scope, key_in(scope, filter_.id), assembler));
+        add_records(std::move(assembler), [this](const ProposalRecord& each) { return matches(each); });
+        if (!filter_.adds_withdrawn || filter_.id.empty()) {
+            return {};
+        }
+        ProposalAssembler others;
+        TRY(assemble_proposals(client_, {scope.prefix, !kvstore::is_change_key(scope.prefix)}, scope.prefix, others));
+        add_records(std::move(others), [this](const ProposalRecord& each) {
+            return !each.full_id().starts_with(filter_.id) && each.parties().size() < each.approvals.size();
+        });
+        return {};
+    }
+
+    // Sets the list's records and `next_after`.
+    Answer<void> finish(ProposalList& list) {
+        std::ranges::sort(found_, {}, [](const Found& each) { return each.record.created.value; });
+        std::size_t count = 0;
+        for (std::size_t bytes = 0; count < std::min(found_.size(), filter_.count_max) && bytes < filter_.bytes_max;) {
+            bytes += found_[count++].value_bytes;
+        }
+        list.next_after = count > 0 && count < found_.size() ? found_[count - 1].record.created : kvstore::Revision();
+        found_.resize(count);
+        std::vector<ProposalRecord> records = TRY(read_page());
+        list.records = TRY(selected_proposals(client_, list.rules, std::move(records), filter_));
+        return {};
+    }
+
+ private:
+    struct Found {
+        ProposalRecord record;
+        std::size_t value_bytes = 0;
+        bool is_read = true;  // If false, the record has only its key and the revision that created it.
+    };
+
+    // An auditor sees only the prefix of a change's rule.
+    [[nodiscard]] bool matches(const ProposalRecord& record) const {
+        const kvstore::KeyChange* change = record.content ? record.content->key_change() : nullptr;
+        return record.created > filter_.after &&
+               (filter_.key.empty() || (change == nullptr ? kvstore::is_change_key(record.key) &&
+                                                                kvstore::overlap(record.rule_prefix(), filter_.key)
+                                        : filter_.is_prefix ? text_of(change->key).starts_with(text_of(filter_.key))
+                                                            : change->key == filter_.key));
+    }
+
+    template <class Wanted>
+    void add_records(ProposalAssembler assembler, const Wanted& is_wanted) {
+        for (ProposalRecord& record : std::move(assembler).records()) {
+            const kvstore::KeyChange* change = record.content ? record.content->key_change() : nullptr;
+            const std::size_t value_bytes = change != nullptr && change->value ? change->value->size() : 0;
+            if (is_wanted(record)) {
+                found_.push_back({std::move(record), value_bytes});
+            }
+        }
+    }
+
+    // Returns false if the cluster's feature version has no index.
+    Answer<bool> add_summaries(const ProposalScope& scope) {
+        const Bytes prefix(scope.prefix.begin() + kvstore::changes_prefix.size(), scope.prefix.end() - 1);
+        if (!kvstore::overlap(prefix, filter_.key) || filter_.key.size() > limits::tree_key_bytes_max) {
+            return true;
+        }
+        kvstore::ProposalQuery query{prefix,
+                                     filter_.key.size() > prefix.size() ? filter_.key : prefix,
+                                     filter_.is_prefix || filter_.key.empty(),
+                                     filter_.after,
+                                     0,
+                                     filter_.value_bytes};
+        // One more than a page shows whether there is a next one.
+        for (std::size_t count = 0; count <= filter_.count_max;) {
+            query.limit =
+                static_cast<std::uint32_t>(std::min(filter_.count_max - count, limits::range_items_max - 1) + 1);
+            const ReadResult read = client_.read_sync(query);
+            if (read.status == kvstore::Status::invalid) {
+                return false;
+            }
+            TRY(answer_to(read));
+            const auto report = kvstore::decode_proposal_report(read.result).value_or(kvstore::ProposalReport());
+            for (const kvstore::ProposalSummary& each : report.proposals) {
+                found_.push_back({{.key = key_in(scope, each.id), .created = each.created}, each.value_bytes, false});
+                query.after = each.created;
+            }
+            if (!report.more || report.proposals.empty()) {
+                break;
+            }
+            count += report.proposals.size();
+        }
+        return true;
+    }
+
+    // Omits the proposals that have ended since the index listed them.
+    Answer<std::vector<ProposalRecord>> read_page() {
+        std::vector<ProposalRecord> records;
+        std::deque<std::future<ReadResult>> reads;
+        auto ahead = found_.begin();
+        for (Found& each : found_) {
+            for (; ahead != found_.end() && reads.size() < proposal_reads_max; ++ahead) {
+                if (!ahead->is_read) {
+                    reads.push_back(
+                        client_.read(with_prefix(text_of(ahead->record.key)), CallOptions{.raw_values = true}));
+                }
+            }
+            if (each.is_read) {
+                records.push_back(std::move(each.record));
+                continue;
+            }
+            ReadResult read = reads.front().get();
+            reads.pop_front();
+            TRY(answer_to(read));
+            const Bytes& key = each.record.key;
+            const ProposalScope scope{Bytes(key.begin(), key.end() - proposal_id_digits)};
+            ProposalAssembler assembler;
+            assemble_page(scope, read.range.items, assembler);
+            TRY(read.range.more ? assemble_proposals(client_, scope, key, assembler) : Answer<void>());
+            for (ProposalRecord& record : std::move(assembler).records()) {
+                if (record.created == each.record.created && matches(record)) {
+                    records.push_back(std::move(record));
+                }
+            }
+        }
+        return records;
+    }
+
+    Client& client_;
+    const ProposalFilter& filter_;
+    std::vector<Found> found_;
+};
 
 // Updates `record` from the history of its key. Returns nullopt if that has no proposal.
 Answer<std::optional<ProposalRecord>> read_proposal_at(Client& client, const kvstore::RuleBook& rules,
@@ -305,8 +495,14 @@ std::string_view state_name(ProposalState state) {
         case ProposalState::done: return "done";
         case ProposalState::withdrawn: return "withdrawn";
         case ProposalState::expired: return "expired";
+        case ProposalState::rejected: return "rejected";
     }
     return "proposed";
+}
+
+const ProposalRecord::Approval* ProposalRecord::own_vote() const {
+    const auto own = std::ranges::find_if(approvals, [](const auto& each) { return each.second.is_own; });
+    return own != approvals.end() ? &own->second : nullptr;
 }
 
 std::string ProposalRecord::full_id() const {
@@ -329,6 +525,18 @@ std::vector<std::string> ProposalRecord::parties(kvstore::ApprovalState with) co
     return names;
 }
 
+std::size_t approvals_needed(const ProposalRecord& record, const consensus::Roster& roster,
+                             const kvstore::RuleBook& rules) {
+    if (const Bytes prefix = record.rule_prefix(); !prefix.empty()) {
+        const kvstore::PrefixRule* rule = rules.covering(prefix);
+        return rule != nullptr ? rule->approvals : 0;
+    }
+    const auto is_rule = [](const kvstore::Action& each) { return std::holds_alternative<kvstore::PrefixRule>(each); };
+    const bool is_up_to_operator =
+        !roster.policy && record.content && std::ranges::all_of(record.content->actions, is_rule);
+    return is_up_to_operator ? 1 : roster.approvals_needed();
+}
+
 bool ProposalList::has_retracted(const std::string& party, const std::string& organization, const Bytes& key) const {
     return std::ranges::any_of(records, [&](const ProposalRecord& each) {
         if (kvstore::is_change_key(each.key) && !kvstore::is_change_key(key)) {
@@ -336,7 +544,8 @@ bool ProposalList::has_retracted(const std::string& party, const std::string& or
         }
         const auto own = each.approvals.find(each.party);
         return each.key != key && own != each.approvals.end() &&
-               own->second.state == kvstore::ApprovalState::withdrawn &&
+               (own->second.state == kvstore::ApprovalState::withdrawn ||
+                own->second.state == kvstore::ApprovalState::rejected) &&
                (each.party == party || (!organization.empty() && each.organization == organization));
     });
 }
@@ -380,25 +589,26 @@ Answer<ProposalList> list_proposals(Client& client, const ProposalFilter& filter
         return list;
     }
     list.rules = TRY(read_prefix_rules(client));
-    ProposalAssembler assembler(filter.key);
+    ProposalSearch search(client, filter);
     for (const ProposalScope& each : proposal_scopes(list.rules, filter.only_key_changes)) {
         const std::optional<ProposalScope> scope = TRY(readable_scope(client, each));
         if (scope) {
-            TRY(assemble_proposals(client, *scope, key_in(*scope, filter.id), assembler));
+            TRY(search.add(*scope));
             list.reads_changes = list.reads_changes || kvstore::is_change_key(scope->prefix);
         }
     }
-    list.records = TRY(selected_proposals(client, list.rules, std::move(assembler), filter));
+    TRY(search.finish(list));
     return list;
 }
 
 Answer<std::vector<ProposalRecord>> list_proposals_under(Client& client, const kvstore::RuleBook& rules,
                                                          const kvstore::PrefixRule* rule,
                                                          const ProposalFilter& filter) {
-    const ProposalScope scope = scope_under(rule);
-    ProposalAssembler assembler(filter.key);
-    TRY(assemble_proposals(client, scope, key_in(scope, filter.id), assembler));
-    return selected_proposals(client, rules, std::move(assembler), filter);
+    ProposalList list{rules, {}};
+    ProposalSearch search(client, filter);
+    TRY(search.add(scope_under(rule)));
+    TRY(search.finish(list));
+    return std::move(list.records);
 }
 
 Answer<std::optional<ProposalRecord>> find_proposal(Client& client, const kvstore::RuleBook& rules,
@@ -467,11 +677,13 @@ ProposalRecord* ProposalAssembler::take_version(const Scope& scope, const Bytes&
         record.party = party;
     }
     // An auditor cannot read an approval, whose second version is normally its withdrawal. See settle_approvals().
-    const bool is_withdrawn =
-        scope.has_values ? text_of(version.value) != kvstore::approval_given : version.version > 1;
+    const bool is_given = scope.has_values ? text_of(version.value) == kvstore::approval_given : version.version == 1;
+    const kvstore::ApprovalState state = is_given ? kvstore::ApprovalState::counted
+                                         : text_of(version.value) == kvstore::approval_rejected
+                                             ? kvstore::ApprovalState::rejected
+                                             : kvstore::ApprovalState::withdrawn;
     if (ProposalRecord::Approval& approval = record.approvals[party]; approval.revision <= version.id.revision) {
-        approval = {version.id.revision,
-                    is_withdrawn ? kvstore::ApprovalState::withdrawn : kvstore::ApprovalState::counted};
+        approval = {version.id.revision, state};
     }
     return &record;
 }
@@ -510,6 +722,7 @@ void ProposalAssembler::drop_ended() {
 // ---- ProposalFeed
 
 Answer<ProposalList> ProposalFeed::start(bool past, std::uint64_t stall_ms, const ProposalFilter& filter) {
+    id_ = filter.id;
     WatchOptions watched;
     watched.begin = bytes_of(kvstore::rules_key);
     rules_watcher_.emplace(TRY(Watcher::open(client_, watched)));
@@ -518,7 +731,7 @@ Answer<ProposalList> ProposalFeed::start(bool past, std::uint64_t stall_ms, cons
     TRY(open_streams(rules_, past ? kvstore::Revision(1) : now.next()));
     TRY(past ? open_past_streams() : Answer<void>());
     for (Stream& stream : streams_) {
-        TRY(assemble_proposals(client_, stream.scope, stream.scope.prefix, assembler_));
+        TRY(assemble_proposals(client_, stream.scope, key_in(stream.scope, id_), assembler_));
         TRY(replay(stream, now, stall_ms));
     }
     if (streams_.empty()) {
@@ -526,7 +739,8 @@ Answer<ProposalList> ProposalFeed::start(bool past, std::uint64_t stall_ms, cons
                                       "this client may not read any proposals; that needs an approver, an auditor, or "
                                       "the read permission on the whole prefix of an `approved` rule"});
     }
-    std::vector<ProposalRecord> records = TRY(selected_proposals(client_, rules_, assembler_, filter));
+    std::vector<ProposalRecord> records =
+        TRY(selected_proposals(client_, rules_, ProposalAssembler(assembler_).records(), filter));
     return ProposalList{rules_, std::move(records)};
 }
 
@@ -578,8 +792,8 @@ Answer<void> ProposalFeed::open_past_streams() {
 // A deletion's previous version describes a proposal that was made before the oldest retained revision.
 Answer<void> ProposalFeed::watch(Stream& stream, kvstore::Revision from) {
     WatchOptions watched;
-    watched.begin = stream.scope.prefix;
-    watched.end = kvstore::end_of_prefix(stream.scope.prefix);
+    watched.begin = key_in(stream.scope, id_);
+    watched.end = kvstore::end_of_prefix(watched.begin);
     watched.from = from;
     watched.want_previous = watched.want_authors = true;
     watched.progress_ms = replay_progress_ms;

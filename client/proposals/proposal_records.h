@@ -20,6 +20,7 @@ enum class ProposalState : std::uint8_t {
     done,
     withdrawn,
     expired,
+    rejected,  // So many parties have rejected the proposal that it cannot get its approvals.
 };
 [[nodiscard]] std::string_view state_name(ProposalState state);
 
@@ -42,7 +43,11 @@ struct ProposalRecord {
     std::map<std::string, Approval> approvals = {};  // By party.
     // Any party can send an executed proposal again. This is then the revision that executed it, and otherwise 0.
     kvstore::Revision executed_before = {};
+    // True if the proposal is stale although its key is absent again, because the key was created and deleted since.
+    bool is_overtaken = false;
 
+    // Returns the approval, withdrawal or rejection of the client's party, or null if Approval::is_own shows none.
+    [[nodiscard]] const Approval* own_vote() const;
     [[nodiscard]] std::string full_id() const;
     [[nodiscard]] std::string id() const { return full_id().substr(0, short_id_digits); }
     // Returns the prefix of the rule under which the proposal changes a key, or nothing for any other proposal.
@@ -51,10 +56,15 @@ struct ProposalRecord {
     [[nodiscard]] std::vector<std::string> parties(kvstore::ApprovalState with = kvstore::ApprovalState::counted) const;
 };
 
+// Returns 0 if the proposal's rule has been removed.
+[[nodiscard]] std::size_t approvals_needed(const ProposalRecord& record, const consensus::Roster& roster,
+                                           const kvstore::RuleBook& rules);
+
 struct ProposalList {
     kvstore::RuleBook rules;
     std::vector<ProposalRecord> records;  // Oldest first. Withdrawn proposals stay for a while (G24).
     bool reads_changes = false;           // True if the client may list the key changes of at least one rule.
+    kvstore::Revision next_after = {};    // The ProposalFilter::after of the next page, or 0 if this is the last one.
 
     // Returns true if the party, or its organization, has withdrawn from a listed proposal of its own other than `key`.
     // Key changes, which applications withdraw routinely, count only if `key` is that of a key change too.
@@ -68,7 +78,21 @@ struct ProposalFilter {
     // Gets the records oldest first, before their seals, states and proposers are read. Null selects all.
     std::function<bool(const ProposalRecord&)> selects = {};
     bool only_key_changes = false;
-    Bytes key = {};  // If set, a list drops the changes of other keys while it reads them, which saves their memory.
+    bool adds_withdrawn = false;  // Adds the proposals with other IDs that have a withdrawal, without their content.
+
+    // The remaining fields select key changes. From feature version 9 on, the values of the others are not read.
+    Bytes key = {};
+    bool is_prefix = false;
+    std::optional<std::uint32_t> value_bytes = {};  // A hint that only changes with values of this size are wanted.
+    kvstore::Revision after = {};
+    // A page ends at this count, or with the value that reaches this size.
+    std::size_t count_max = SIZE_MAX, bytes_max = SIZE_MAX;
+
+    // Selects the candidates for being identical to this change.
+    void narrow_to(const kvstore::KeyChange& change) {
+        key = change.key;
+        value_bytes = change.value ? static_cast<std::uint32_t>(change.value->size()) : 0;
+    }
 };
 
 // Returns the Unix time in ms by the local clock.
@@ -103,7 +127,7 @@ class ProposalAssembler {
     };
 
     ProposalAssembler() = default;
-    explicit ProposalAssembler(Bytes only_key) : only_key_(std::move(only_key)) {}  // See ProposalFilter::key.
+    explicit ProposalAssembler(Bytes only_key) : only_key_(std::move(only_key)) {}  // Drops the changes of other keys.
 
     // These two return the affected proposal, or null if the key is not part of one.
     ProposalRecord* take_version(const Scope& scope, const Bytes& key, const kvstore::KeyRecord& version);
@@ -141,6 +165,7 @@ class ProposalFeed {
     [[nodiscard]] std::vector<ProposalRecord> take(const Stream& stream, std::vector<kvstore::Change> changes);
 
     Client& client_;
+    std::string id_;  // Only the proposals whose IDs start with this are followed.
     kvstore::RuleBook rules_;
     std::optional<Watcher> rules_watcher_;
     std::list<Stream> streams_;

@@ -70,35 +70,12 @@ bool is_identical(const kvstore::Proposal& own, const kvstore::Proposal& other, 
     return kvstore::encode_proposal(renamed) == kvstore::encode_proposal(own);
 }
 
-kvstore::Range proposal_keys_under(const kvstore::PrefixRule* rule) {
-    return with_prefix(rule != nullptr ? string_of(kvstore::changes_prefix_of(rule->prefix))
-                                       : std::string(kvstore::proposals_prefix));
+const kvstore::PrefixRule* rule_of(const kvstore::Proposal& proposal, const kvstore::RuleBook& rules) {
+    return proposal.key_change() != nullptr ? rules.covering(proposal.key_change()->key) : nullptr;
 }
 
-// Returns false if no other proposal that is identical to `own` was made after `since`. It reads only the newer ones.
-bool may_have_twin(Client& client, const kvstore::PrefixRule* rule, const ProposalRecord& own, kvstore::Revision since,
-                   const crypto::Keyring& keyring) {
-    kvstore::Range newer = proposal_keys_under(rule);
-    newer.selection = kvstore::Selection{.modified = {kvstore::Revision(since.value + 1)}};
-    const ReadResult read = client.read_sync(newer, {.raw_values = true});
-    return !answer_to(read) || read.range.more || std::ranges::any_of(read.range.items, [&](const kvstore::Item& item) {
-        const auto other = kvstore::decode_proposal(item.value);
-        return item.key != own.key && other && is_identical(*own.content, *other, keyring);
-    });
-}
-
-// Returns the proposals that are identical to `own` and older.
-Answer<std::vector<ProposalRecord>> list_identical(Client& client, const kvstore::RuleBook& rules,
-                                                   const kvstore::PrefixRule* rule, const ProposalRecord& own,
-                                                   const crypto::Keyring& keyring) {
-    bool is_older = true;
-    const auto selects = [&](const ProposalRecord& each) {
-        is_older = is_older && each.key != own.key;
-        return is_older && is_identical(*own.content, *each.content, keyring);
-    };
-    const kvstore::KeyChange* change = own.content->key_change();
-    const ProposalFilter filter{.selects = selects, .key = change != nullptr ? change->key : Bytes()};
-    return list_proposals_under(client, rules, rule, filter);
+Bytes key_of(const kvstore::Proposal& proposal, const kvstore::RuleBook& rules) {
+    return kvstore::proposal_key(kvstore::proposal_id(kvstore::encode_proposal(proposal)), rule_of(proposal, rules));
 }
 
 // Approves the first of these proposals that is pending. Returns nullopt if the caller's party can approve none.
@@ -106,6 +83,13 @@ std::optional<StepOutcome> join_oldest(Client& client, const std::vector<Proposa
     for (const ProposalRecord& record : records) {
         if (record.state == ProposalState::proposed && record.executed_before.value == 0) {
             StepOutcome step = give_approval(client, record);
+            // A proposal counts toward its proposer's share of a journal, so the caller's own may still fit.
+            const auto violation = step.failed && step.failed->violates_rule
+                                       ? kvstore::decode_violation(step.failed->outcome.result)
+                                       : std::nullopt;
+            if (violation && violation->flag == kvstore::journal_share_is_used) {
+                continue;
+            }
             if (!step.failed || !was_evaluated(step) || kvstore::decode_obstacle(step.failed->outcome.result)) {
                 return step;
             }
@@ -236,24 +220,42 @@ bool rewrites_same_value(Client& client, const kvstore::KeyChange& change, const
            is_same_value(keyring, change.key, change.value, read.range.items.front().value);
 }
 
-kvstore::Revision newest_proposal_revision(Client& client, const kvstore::PrefixRule* rule) {
-    kvstore::Range newest = proposal_keys_under(rule);
-    newest.limit = 1;
-    newest.reverse = newest.keys_only = true;
-    newest.selection = kvstore::Selection{kvstore::SortBy::modified};
-    const ReadResult read = client.read_sync(newest);
-    return read.range.items.empty() ? kvstore::Revision() : read.range.items.front().revision;
+Answer<std::vector<ProposalRecord>> list_identical(Client& client, const kvstore::RuleBook& rules,
+                                                   const kvstore::Proposal& proposal, const crypto::Keyring& keyring) {
+    const Bytes own_key = key_of(proposal, rules);
+    bool is_older = true;
+    ProposalFilter filter{.selects = [&](const ProposalRecord& each) {
+        is_older = is_older && each.key != own_key;
+        return is_older && is_identical(proposal, *each.content, keyring);
+    }};
+    if (const kvstore::KeyChange* change = proposal.key_change()) {
+        filter.narrow_to(*change);
+    }
+    return list_proposals_under(client, rules, rule_of(proposal, rules), filter);
+}
+
+const ProposalRecord* find_ended_approval(const std::vector<ProposalRecord>& identical) {
+    const ProposalRecord* found = nullptr;
+    for (const ProposalRecord& record : identical) {
+        const ProposalRecord::Approval* own = record.own_vote();
+        if (own != nullptr && own->state == kvstore::ApprovalState::counted &&
+            record.state == ProposalState::proposed) {
+            return nullptr;
+        }
+        const bool has_ended = own != nullptr && (own->state == kvstore::ApprovalState::rejected ||
+                                                  record.is_overtaken || record.state == ProposalState::rejected);
+        if (has_ended && (found == nullptr || own->revision > found->own_vote()->revision)) {
+            found = &record;
+        }
+    }
+    return found;
 }
 
 Answer<StepOutcome> submit_proposal(Client& client, const kvstore::RuleBook& rules, const kvstore::Proposal& proposal,
                                     const crypto::Keyring& keyring, std::optional<KnownProposals> known) {
-    const kvstore::KeyChange* change = proposal.key_change();
-    const kvstore::PrefixRule* rule = change != nullptr ? rules.covering(change->key) : nullptr;
-    const ProposalRecord own{kvstore::proposal_key(kvstore::proposal_id(kvstore::encode_proposal(proposal)), rule),
-                             proposal};
+    const ProposalRecord own{key_of(proposal, rules), proposal};
     if (!known) {
-        known = KnownProposals{newest_proposal_revision(client, rule)};
-        known->records = TRY(list_identical(client, rules, rule, own, keyring));
+        known.emplace().records = TRY(list_identical(client, rules, proposal, keyring));
     }
     const std::optional<StepOutcome> joined = known->may_join ? join_oldest(client, known->records) : std::nullopt;
     if (joined) {
@@ -263,11 +265,10 @@ Answer<StepOutcome> submit_proposal(Client& client, const kvstore::RuleBook& rul
     if (step.failed) {
         return step;
     }
-    if (step.record.state != ProposalState::done && known->may_join &&
-        may_have_twin(client, rule, own, known->newest, keyring)) {
+    if (step.record.state != ProposalState::done && known->may_join) {
         // If another party proposed the same at the same time, all parties converge on the older proposal.
         const auto older = join_oldest(
-            client, list_identical(client, rules, rule, own, keyring).value_or(std::vector<ProposalRecord>()));
+            client, list_identical(client, rules, proposal, keyring).value_or(std::vector<ProposalRecord>()));
         if (older && !older->failed) {
             step = send_step(client, StepKind::withdraw, own);
             if (!step.failed) {
@@ -299,6 +300,10 @@ StepOutcome give_approval(Client& client, ProposalRecord record) {
 
 StepOutcome withdraw_approval(Client& client, const ProposalRecord& record) {
     return with_latest_record(client, send_step(client, StepKind::withdraw, record));
+}
+
+StepOutcome reject_proposal(Client& client, const ProposalRecord& record) {
+    return with_latest_record(client, send_step(client, StepKind::reject, record));
 }
 
 }  // namespace loyal::client

@@ -1,5 +1,5 @@
-// Proposes, approves and withdraws the proposals that start no epoch (protocol rule G24), for `loyal` and the gateway.
-// The functions block. They return a Failure only if a read fails before they have changed anything.
+// Proposes, approves, withdraws and rejects the proposals that start no epoch (protocol rule G24), for `loyal` and the
+// gateway. The functions block. They return a Failure only if a read fails before they have changed anything.
 #pragma once
 
 #include "base/limits.h"
@@ -36,12 +36,17 @@ struct StepOutcome {
 [[nodiscard]] bool rewrites_same_value(Client& client, const kvstore::KeyChange& change,
                                        const crypto::Keyring& keyring);
 
-// Returns the last revision that wrote a listed proposal or approval under `rule`, or 0 if none is known.
-[[nodiscard]] kvstore::Revision newest_proposal_revision(Client& client, const kvstore::PrefixRule* rule);
+// Returns the listed proposals that differ from `proposal` only in their nonces, expiry times and ciphertexts. If it is
+// listed itself, only older ones are returned.
+[[nodiscard]] Answer<std::vector<ProposalRecord>> list_identical(Client& client, const kvstore::RuleBook& rules,
+                                                                 const kvstore::Proposal& proposal,
+                                                                 const crypto::Keyring& keyring);
+// Returns the newest of these identical proposals that the caller's party approved, and that was then rejected or
+// overtaken. A repeated request must not renew that approval. Returns null if the party has approved a pending one.
+[[nodiscard]] const ProposalRecord* find_ended_approval(const std::vector<ProposalRecord>& identical);
 
-// The result of a caller's own search for identical proposals, which saves reading all pending ones again.
+// The result of a caller's own search for identical proposals, which saves reading them again.
 struct KnownProposals {
-    kvstore::Revision newest;  // The result of newest_proposal_revision() before the search.
     std::vector<ProposalRecord> records = {};
     bool may_join = true;  // If false, no other proposal gets the caller's approval.
 };
@@ -56,5 +61,7 @@ struct KnownProposals {
 [[nodiscard]] StepOutcome give_approval(Client& client, ProposalRecord record);
 // Fails with Status::not_found if the caller's party has no approval to withdraw, as in a repeated call.
 [[nodiscard]] StepOutcome withdraw_approval(Client& client, const ProposalRecord& record);
+// Replaces any approval of the caller's party. A repeated call succeeds. It needs cluster feature version 9.
+[[nodiscard]] StepOutcome reject_proposal(Client& client, const ProposalRecord& record);
 
 }  // namespace loyal::client

@@ -58,7 +58,7 @@ struct SharedState {
     // The member IDs of the NOSPACE alarms that clients have activated on this gateway.
     std::set<std::uint64_t> manual_alarms;
     std::size_t watches = 0;
-    std::size_t pending_proofs = 0, proposal_calls = 0;
+    std::size_t pending_proofs = 0, proposal_calls = 0, record_calls = 0;
     std::size_t watch_requests = 0;       // Number of requests that wait in all watch streams.
     std::size_t batched_event_bytes = 0;  // Size of the events that all watches have collected while catching up.
     std::size_t feed_bytes = 0;           // Size of the events in the feeds of all users.
@@ -208,11 +208,11 @@ class Backend {
     const std::optional<EtcdUser> user;  // Absent for the gateway's own key.
     // The last database sizes that the replicas reported. They are never 0, because etcdctl divides by the first.
     std::int64_t db_bytes = 4096, db_used_bytes = 4096;
-    std::size_t pending_proofs = 0, proposal_calls = 0, pending_snapshots = 0;
+    std::size_t pending_proofs = 0, proposal_calls = 0, record_calls = 0, pending_snapshots = 0;
     // The client's keyring, for the values inside proposals. It is null if the client passes raw values.
     std::shared_ptr<const crypto::Keyring> keyring;
     // These serve this user's calls that block. Stop them after closing the client, while the server still exists.
-    JobThread proof_thread{"proofs"}, proposal_thread{"proposals"};
+    JobThread proof_thread{"proofs"}, proposal_thread{"proposals"}, record_thread{"records"};
 
  private:
     struct JointReader {

@@ -85,6 +85,7 @@ tl::unexpected<Ending> refuse_closed_proposal(ProposalState state) {
                               state == ProposalState::stale ? "is stale, because its key, rule or cluster has changed"
                               : state == ProposalState::withdrawn ? "was withdrawn"
                               : state == ProposalState::expired   ? "has expired"
+                              : state == ProposalState::rejected  ? "was rejected"
                                                                   : "is no longer pending"));
 }
 
@@ -109,9 +110,9 @@ tl::unexpected<ProposalError> refuse_proposal_step(const client::StepOutcome& st
                            "the key has another mod_revision, or its rule has just changed; read the key, and unless "
                            "it already has this change, propose with its mod_revision");
         case kvstore::Status::exists:
-            return refused(
-                Code::failed_precondition,
-                "the user's party has withdrawn from this proposal, which is final; propose the change again");
+            return refused(Code::failed_precondition,
+                           "the user's party has withdrawn from this proposal or rejected it, which is final; propose "
+                           "the change again");
         case kvstore::Status::invalid:
             return refused(Code::failed_precondition,
                            "the replicas rejected the proposal's expiry time; check expires and the gateway's clock");
@@ -173,6 +174,21 @@ bool is_full_proposal_id(std::string_view id) {
 
 }  // namespace
 
+tl::expected<std::string, std::string> plain_value(const crypto::Keyring* keyring, ByteView key, Bytes value) {
+    const Result<void> decrypted = keyring != nullptr ? crypto::decrypt_value(*keyring, key, value) : Result<void>();
+    if (decrypted) {
+        return string_of(value);
+    }
+    if (decrypted.error().code == Errc::not_found) {
+        return tl::unexpected<std::string>(
+            "the value is encrypted, and the user lacks its keyring or key; give the user the writer's keyring");
+    }
+    return tl::unexpected(fmt::format("the value {}; it must be written or proposed again with the keyring",
+                                      crypto::has_encrypted_value_marker(value)
+                                          ? "is not a valid ciphertext for this key"
+                                          : "is plaintext under an encrypted prefix"));
+}
+
 // ---- Requests
 
 ProposalReply<etcd::Proposal> KeyProposals::propose(const etcd::ProposeRequest& request) {
@@ -204,33 +220,21 @@ ProposalReply<etcd::ProposalListResponse> KeyProposals::list(const etcd::Proposa
         return refuse(Code::invalid_argument,
                       fmt::format("limit must be 1 to {}, and after_revision must not be negative", proposal_page_max));
     }
-    etcd::ProposalListResponse response;
-    std::int64_t left = request.limit() != 0 ? request.limit() : proposal_page_default;
-    std::size_t bytes = 0;
-    kvstore::Revision last;
-    const auto is_on_page = [&](const ProposalRecord& record) {
-        const kvstore::KeyChange* change = change_in(record);
-        const bool matches = change != nullptr ? text_of(change->key).starts_with(request.prefix())
-                                               : kvstore::overlap(record.rule_prefix(), view_of(request.prefix()));
-        if (!matches || record.created <= inner(request.after_revision())) {
-            return false;
-        }
-        if (left == 0 || bytes >= proposal_page_bytes) {
-            response.set_next_after_revision(outer(last));
-            return false;
-        }
-        --left;
-        bytes += change != nullptr && change->value ? change->value->size() : 0;
-        last = record.created;
-        return true;
-    };
-    client::ProposalList listed =
-        TRY(client::list_proposals(client_, {.selects = is_on_page, .only_key_changes = true}));
+    const client::ProposalFilter filter{
+        .only_key_changes = true,
+        .key = bytes_of(request.prefix()),
+        .is_prefix = true,
+        .after = inner(request.after_revision()),
+        .count_max = static_cast<std::size_t>(request.limit() != 0 ? request.limit() : proposal_page_default),
+        .bytes_max = proposal_page_bytes};
+    client::ProposalList listed = TRY(client::list_proposals(client_, filter));
     rules_ = std::move(listed.rules);
     const auto needs_approvals = [](const kvstore::PrefixRule& rule) { return rule.has(kvstore::seal_approved); };
     if (!listed.reads_changes && std::ranges::any_of(rules_.rules, needs_approvals)) {
         return refuse_unreadable_proposals();
     }
+    etcd::ProposalListResponse response;
+    response.set_next_after_revision(outer_or_none(listed.next_after));
     for (const ProposalRecord& record : listed.records) {
         *response.add_proposals() = describe(record);
     }
@@ -289,6 +293,28 @@ ProposalReply<etcd::Proposal> KeyProposals::withdraw(const etcd::ProposalRequest
     return describe(record);
 }
 
+ProposalReply<etcd::Proposal> KeyProposals::reject(const etcd::ProposalRequest& request) {
+    ProposalRecord record = TRY(find(request.id()));
+    if (record.ended.value == 0 && record.executed_before.value == 0 && record.state != ProposalState::expired) {
+        TRY(check_not_canceled());
+        const client::StepOutcome step = client::reject_proposal(client_, record);
+        // These two statuses mean that the proposal has ended, or that its rule has changed.
+        if (step.failed && step.failed->outcome.status != kvstore::Status::not_found &&
+            step.failed->outcome.status != kvstore::Status::mismatch) {
+            return refuse_proposal_step(step);
+        }
+        record = TRY(find(request.id()));
+    }
+    if (record.state == ProposalState::done || record.executed_before.value != 0) {
+        return refuse_applied_change();
+    }
+    const std::string party = TRY(own_party(record, ApprovalState::rejected));
+    if (!party.empty() && change_in(record) != nullptr) {
+        TRY(withdraw_duplicates(record, party));
+    }
+    return describe(record);
+}
+
 // ---- Their parts
 
 const crypto::Keyring& KeyProposals::keyring() const {
@@ -310,7 +336,7 @@ ProposalReply<ProposalRecord> KeyProposals::find(const std::string& id) {
     if (!record) {
         return refuse(Code::not_found,
                       "no change of a key that the user may read has this ID. If the proposal is compacted or its rule "
-                      "removed, read the key instead. Other kinds of proposals need `loyal members`");
+                      "removed, read the key instead. Other kinds of proposals need `loyal proposals`");
     }
     return std::move(*record);
 }
@@ -353,9 +379,17 @@ ProposalReply<etcd::Proposal> KeyProposals::submit(const kvstore::KeyChange& cha
                       fmt::format("the key {} is not under the rule `approved`; write it directly",
                                   shown_key(text_of(change.key))));
     }
-    const kvstore::Revision newest = client::newest_proposal_revision(client_, rule);
     const std::vector<ProposalRecord> records = TRY(proposals_of(change));
     TRY(check_not_withdrawn(records, after));
+    if (const ProposalRecord* ended = client::find_ended_approval(records);
+        ended != nullptr && ended->own_vote()->revision > after) {
+        return refuse(
+            Code::failed_precondition,
+            fmt::format(
+                R"(the user's party has already voted on this change, and {}; to propose it again, add "after_revision": {})",
+                ended->is_overtaken ? "another change of the key came first" : "it was rejected",
+                outer(ended->own_vote()->revision)));
+    }
     Reply<std::uint64_t> lifetime_ms = lifetime_ms_until(expires_s);
     // Without after_revision, a new request looks like a late retry. It may then open a proposal, which takes effect
     // only if another party approves its new ID.
@@ -380,7 +414,7 @@ ProposalReply<etcd::Proposal> KeyProposals::submit(const kvstore::KeyChange& cha
     }
     const kvstore::Proposal proposal = client::draft_proposal(client_, rule, {change}, *lifetime_ms);
     TRY(check_not_canceled());
-    const client::KnownProposals known{newest, records, !may_repeat};
+    const client::KnownProposals known{records, !may_repeat};
     const client::StepOutcome step = TRY(client::submit_proposal(client_, rules_, proposal, keyring(), known));
     if (step.failed) {
         return refuse_proposal_step(step);
@@ -399,8 +433,9 @@ ProposalReply<std::vector<ProposalRecord>> KeyProposals::proposals_of(const kvst
         return other->value == change.value ||
                (found.has_value() && wanted.has_value() && found.value() == wanted.value());
     };
-    return client::list_proposals_under(client_, rules_, rules_.covering(change.key),
-                                        {.selects = is_same, .key = change.key})
+    client::ProposalFilter filter{.selects = is_same};
+    filter.narrow_to(change);
+    return client::list_proposals_under(client_, rules_, rules_.covering(change.key), filter)
         .map_error(error_of_proposal_read);
 }
 
@@ -409,6 +444,7 @@ ProposalReply<void> KeyProposals::withdraw_duplicates(const ProposalRecord& reco
     for (const ProposalRecord& other : records) {
         const auto own = other.approvals.find(party);
         if (own != other.approvals.end() && own->second.state != ApprovalState::withdrawn &&
+            own->second.state != ApprovalState::rejected &&
             own->second.revision < record.approvals.at(party).revision) {
             const client::StepOutcome step = client::withdraw_approval(client_, other);
             if (step.record.state == ProposalState::done) {
@@ -477,19 +513,8 @@ etcd::Proposal KeyProposals::describe(const kvstore::KeyChange& change) const {
     if (!change.value) {
         return described;
     }
-    Bytes value = *change.value;
-    const Result<void> decrypted = keyring_ ? crypto::decrypt_value(*keyring_, change.key, value) : Result<void>();
-    if (decrypted) {
-        described.set_value(string_of(value));
-    } else if (decrypted.error().code == Errc::not_found) {
-        described.set_value_error(
-            "the value is encrypted, and the user lacks its keyring or key; give the user the proposer's keyring");
-    } else {
-        described.set_value_error(fmt::format("the value {}; it must be proposed again with the keyring",
-                                              crypto::has_encrypted_value_marker(value)
-                                                  ? "is not a valid ciphertext for this key"
-                                                  : "is plaintext under an encrypted prefix"));
-    }
+    const auto value = plain_value(keyring_.get(), change.key, *change.value);
+    value ? described.set_value(*value) : described.set_value_error(value.error());
     return described;
 }
 
@@ -517,6 +542,8 @@ etcd::Proposal KeyProposals::describe(const ProposalRecord& record) const {
             described.add_approved_by(party);
         } else if (approval.state == ApprovalState::lapsed) {
             described.add_void_approvals(party);
+        } else if (approval.state == ApprovalState::rejected) {
+            described.add_rejected_by(party);
         } else {
             described.add_withdrawn_by(party);
             described.set_withdrawn_revision(std::max(described.withdrawn_revision(), outer(approval.revision)));

@@ -12,6 +12,10 @@ using ProposalError = std::variant<Ending, client::Failure>;
 template <class T>
 using ProposalReply = tl::expected<T, ProposalError>;
 
+// Decrypts a value, unless `keyring` is null. Returns the text of the field `value_error` if that fails.
+[[nodiscard]] tl::expected<std::string, std::string> plain_value(const crypto::Keyring* keyring, ByteView key,
+                                                                 Bytes value);
+
 class KeyProposals {
  public:
     // A null `keyring` passes values as they are stored. No step begins after `canceled` is signaled.
@@ -24,6 +28,7 @@ class KeyProposals {
     [[nodiscard]] ProposalReply<etcd::Proposal> get(const etcd::ProposalRequest& request);
     [[nodiscard]] ProposalReply<etcd::Proposal> approve(const etcd::ProposalRequest& request);
     [[nodiscard]] ProposalReply<etcd::Proposal> withdraw(const etcd::ProposalRequest& request);
+    [[nodiscard]] ProposalReply<etcd::Proposal> reject(const etcd::ProposalRequest& request);
 
  private:
     [[nodiscard]] const crypto::Keyring& keyring() const;
@@ -39,7 +44,7 @@ class KeyProposals {
     // Fails if the caller's party has withdrawn from these proposals of one change after the revision `after`.
     [[nodiscard]] ProposalReply<void> check_not_withdrawn(const std::vector<client::ProposalRecord>& records,
                                                           kvstore::Revision after);
-    // Withdraws the approvals that `party` gave to other proposals of the same change before it withdrew from `record`.
+    // Withdraws the approvals that `party` gave to other proposals of the same change before its vote on `record`.
     [[nodiscard]] ProposalReply<void> withdraw_duplicates(const client::ProposalRecord& record,
                                                           const std::string& party);
     // Returns the caller's party if its approval has this state, and otherwise an empty string.

@@ -115,7 +115,8 @@ constexpr Elsewhere elsewhere[] = {
      "the primary rotates automatically; see `loyal status`"},
     {"/etcdserverpb.Maintenance/Downgrade", "maintenance/downgrade", "use --etcd-version to report another version"},
     {"/loyalkv.Proposals/", "loyal/proposals",
-     "the routes below /v3/loyal/proposals/ are propose, list, get, approve and withdraw"},
+     "the routes below /v3/loyal/proposals/ are propose, list, get, approve, reject and withdraw"},
+    {"/loyalkv.Records/", "loyal/records", "the routes below /v3/loyal/records/ are range and journal"},
 };
 
 }  // namespace
@@ -159,6 +160,9 @@ EtcdRoutes::EtcdRoutes(Backend& backend) : backend_(backend) {
     add("loyalkv.Proposals/ProposalGet", {"loyal/proposals/get"}, strict(unary(serve_proposal)));
     add("loyalkv.Proposals/ProposalApprove", {"loyal/proposals/approve"}, strict(unary(serve_approve)));
     add("loyalkv.Proposals/ProposalWithdraw", {"loyal/proposals/withdraw"}, strict(unary(serve_withdraw)));
+    add("loyalkv.Proposals/ProposalReject", {"loyal/proposals/reject"}, strict(unary(serve_reject)));
+    add("loyalkv.Records/RecordRange", {"loyal/records/range"}, strict(unary(serve_records)));
+    add("loyalkv.Records/Journal", {"loyal/records/journal"}, strict(unary(serve_journal)));
     add("grpc.health.v1.Health/Check", {}, for_anyone(unary(serve_health)));
 }
 

@@ -49,13 +49,16 @@ namespace loyal::gateway {
 // ---- Handler of LoyalKV's own method for state proofs (proof_service.cpp)
 [[nodiscard]] std::shared_ptr<Handler> serve_proof(Backend& backend, CallPtr call);
 
-// ---- Handlers of LoyalKV's own methods for proposed changes of keys (proposal_service.cpp)
+// ---- Handlers of LoyalKV's own methods for proposed changes of keys, records and journals (proposal_service.cpp)
 [[nodiscard]] Reply<void> serve_propose(Backend& backend, const CallPtr& call, const etcd::ProposeRequest& request);
 [[nodiscard]] Reply<void> serve_proposals(Backend& backend, const CallPtr& call,
                                           const etcd::ProposalListRequest& request);
 [[nodiscard]] Reply<void> serve_proposal(Backend& backend, const CallPtr& call, const etcd::ProposalRequest& request);
 [[nodiscard]] Reply<void> serve_approve(Backend& backend, const CallPtr& call, const etcd::ProposalRequest& request);
 [[nodiscard]] Reply<void> serve_withdraw(Backend& backend, const CallPtr& call, const etcd::ProposalRequest& request);
+[[nodiscard]] Reply<void> serve_reject(Backend& backend, const CallPtr& call, const etcd::ProposalRequest& request);
+[[nodiscard]] Reply<void> serve_records(Backend& backend, const CallPtr& call, const etcd::RecordRangeRequest& request);
+[[nodiscard]] Reply<void> serve_journal(Backend& backend, const CallPtr& call, const etcd::JournalRequest& request);
 
 // ---- Handlers of etcd's streaming methods: lease keep-alive and watch
 [[nodiscard]] std::shared_ptr<Handler> serve_keep_alive(Backend& backend, CallPtr call);

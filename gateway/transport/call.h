@@ -41,6 +41,7 @@ enum class Code : std::uint8_t {
     unimplemented = 12,
     internal = 13,
     unavailable = 14,
+    data_loss = 15,
     unauthenticated = 16,
 };
 // The gRPC status code and error message with which a remote call ends.

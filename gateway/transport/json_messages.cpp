@@ -158,6 +158,7 @@ unsigned http_status_of(Code code) {
         case Code::failed_precondition: return 412;
         case Code::resource_exhausted: return 429;
         case Code::unknown:
+        case Code::data_loss:
         case Code::internal: return 500;
         case Code::unimplemented: return 501;
         case Code::deadline_exceeded: return 504;

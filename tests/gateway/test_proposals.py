@@ -3,6 +3,7 @@ import itertools
 import json
 import re
 import time
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
@@ -12,7 +13,7 @@ from rig import PATIENCE_S, ROOT, b64, prefix, run, soon
 from test_tls import SERVER, Client, issue
 from test_users import Session, entry, write_users
 
-ROUTES = "propose", "list", "get", "approve", "withdraw"
+ROUTES = "propose", "list", "get", "approve", "reject", "withdraw"
 PATH, JSON, ON = "/v3/loyal/proposals/", {"Content-Type": "application/json"}, "proposals = true\n"
 PAYMENT = {"key": b64("pay/1"), "value": b64("500 EUR")}
 
@@ -97,6 +98,84 @@ def test_retrying_an_already_applied_write_proposal_does_not_undo_later_writes_t
 
     again = {**PAYMENT, "after_revision": created}
     assert agree(again) == alice("propose", **again)["revision"] == alice.stored()["mod_revision"]
+
+
+def test_a_proposal_that_lost_to_a_rival_stays_stale_after_its_key_is_deleted_and_compacted(cluster, users):
+    alice, bob = users(alice=ON, bob=ON)
+    stale = alice("propose", **PAYMENT)["id"]
+    settled = alice("approve", id=bob("propose", key=PAYMENT["key"], value=b64("400 EUR"))["id"])
+    alice("approve", id=bob("propose", key=PAYMENT["key"], delete=True, mod_revision=settled["revision"])["id"])
+    for _ in "retained", "compacted":
+        assert bob("get", id=stale)["state"] == "stale" and "stale" in bob("approve", 412, id=stale)
+        refusal = alice("propose", 412, **PAYMENT)
+        assert "came first" in refusal and bob.pending() == [] and bob.stored() is None
+        assert "omit --once" in cluster.loyal("propose put {key} {value} --base64 --once --as alice".format(**PAYMENT),
+                                              code=1)
+        compact(cluster)
+    cluster.loyal("rule set pay/ approved --approvals 2 --parties alice,bob")
+    assert "came first" in alice("propose", 412, **PAYMENT)
+
+    again = bob("propose", **PAYMENT, after_revision=bob.revision())
+    assert again["approved_by"] == ["bob"] and again["id"] != stale
+    assert alice("propose", **PAYMENT, after_revision=alice.revision())["state"] == "done"
+
+
+def test_a_rejection_is_shown_to_all_parties_and_a_retry_does_not_undo_it(cluster, users):
+    cluster.loyal("auth add-client audit --rights auditor")
+    alice, bob, carol, audit = users(alice=ON, bob=ON, carol=ON, audit=ON)
+    made = alice("propose", **PAYMENT)
+    once = bob("reject", id=made["id"])
+    assert once == bob("reject", id=made["id"]) == {**made, "rejected_by": ["bob"]}
+    assert "final" in bob("approve", 412, id=made["id"]) and "rejected" in bob("propose", 412, **PAYMENT)
+    audit("reject", 403, id=made["id"])
+
+    ended = carol("reject", id=made["id"])
+    assert ended == alice("get", id=made["id"]) == {**made, "state": "rejected", "rejected_by": ["bob", "carol"]}
+    seen, = audit("list")["proposals"]
+    assert (seen["state"], seen["rejected_by"]) == ("rejected", ["bob", "carol"])
+    assert "rejected" in alice("approve", 412, id=made["id"])
+    after = re.search(r'"after_revision": (\d+)', alice("propose", 412, **PAYMENT))[1]
+    again = alice("propose", **PAYMENT, after_revision=after)["id"]
+    assert alice.pending() == [again] and bob("approve", id=again)["state"] == "done"
+    assert "already been applied" in carol("reject", 412, id=again)
+
+
+def test_a_proposer_that_has_used_its_share_of_a_journal_does_not_block_the_same_change_by_others(cluster, users):
+    cluster.loyal("rule set pay/ approved --approvals 2 --parties alice,bob,carol --journal --journal-share 2KiB")
+    alice, bob, carol = users(alice=ON, bob=ON, carol=ON)
+    blocked = carol("propose", **PAYMENT)["id"]
+    bob("approve", id=carol("propose", key=b64("pay/2"), value="")["id"])
+    assert "its proposer" in alice("approve", 412, id=blocked)
+    assert alice("propose", **PAYMENT)["id"] != blocked and bob("propose", **PAYMENT)["state"] == "done"
+
+
+def bytes_sent_to_clients(cluster):
+    ports = re.findall(r"^http_port = (\d+)", (cluster.folder / "cluster.toml").read_text(), re.M)
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    pages = [opener.open(f"http://127.0.0.1:{port}/metrics", timeout=PATIENCE_S).read().decode() for port in ports]
+    return sum(float(re.search(r"^loyal_client_bytes_out_total\S* (\S+)", page, re.M)[1]) for page in pages)
+
+
+def test_a_payment_does_not_read_the_values_of_another_partys_proposals(cluster, users):
+    alice, bob, carol = users(alice=ON, bob=ON, carol=ON)
+    junk_bytes = 1_000_000
+    for key in "pay/1", "pay/1", "pay/10", "pay/junk":  # Some are rivals for the payment's own key.
+        carol("propose", key=b64(key), value=b64("j" * (junk_bytes := junk_bytes + 1)))
+    newest = carol.revision()
+
+    def settled_count():  # The metrics are a snapshot, so a marker of known size shows when they are current.
+        before = bytes_sent_to_clients(cluster)
+        cluster.loyal("get marker")
+        return soon(lambda: (now := bytes_sent_to_clients(cluster)) >= before + 50_000 and now)
+
+    cluster.loyal(f"put marker {'m' * 50_000}")
+    soon(lambda: bytes_sent_to_clients(cluster) > 4 * junk_bytes)
+    before = settled_count()
+    made = alice("propose", **PAYMENT)
+    assert bob("list", limit=1, after_revision=newest) == {"proposals": [made]}
+    assert bob("list", prefix=b64("pay/2")) == {} and "no proposal" in cluster.loyal("proposals --prefix pay/2 --as bob")
+    assert "done" in cluster.loyal(f"proposals approve {made['id'][:8]} --yes --as bob")
+    assert settled_count() - before < junk_bytes
 
 
 def test_a_retried_proposal_for_a_journaled_key_is_not_applied_again_after_compaction_or_erasure(cluster, users):
@@ -227,8 +306,8 @@ def test_a_gateway_user_can_approve_only_with_proposals_enabled_and_an_authorize
 def test_rule_change_proposals_are_not_accessible_through_the_gateway(cluster, users):
     admin, = users(admin=ON)
     change = json.loads(cluster.loyal("rule set once/ write-once -w json"))["id"]
-    for route in ("get", "approve", "withdraw"):
-        assert "need `loyal members`" in admin(route, 404, id=change)
+    for route in ("get", "approve", "reject", "withdraw"):
+        assert "need `loyal proposals`" in admin(route, 404, id=change)
     assert "not under the rule" in admin("propose", 412, key=b64("once/a"), value="")
 
 
@@ -313,5 +392,5 @@ def test_a_proposal_made_by_the_documented_http_example_can_be_watched_and_appro
     script = re.search(r"```\nURL=\S+\n(.*?)```", (ROOT / "docs/develop/http-approvals.md").read_text(), re.S)[1]
     made = json.loads(run("env", f"URL={alice.gateway.url}/v3", "sh", "-ec", script))
     assert json.loads(watch.readline())["result"]["events"]
-    cluster.loyal(f"members approve {made['id']} --yes --as default")
+    cluster.loyal(f"proposals approve {made['id']} --yes --as default")
     assert alice.stored("shared/payments/17")["value"] == b64("500 EUR")

@@ -145,13 +145,15 @@ NOT_TESTED = {
     r"loyal (put|get|cas|history|verify|status|usage|version|complete|inspect|traitor|clock|disk|pause)"
     r"|loyal (auth|net|fault|evidence|key) \S+|loyal lease (grant|revoke|ttl|list)|loyal lab (list|rules|site|report)"
     r"|loyal keyring (new|show|add-prefix|rotate|activate|share|accept|adopt)|loyal rule list"
+    r"|loyal proposals (reject|withdraw)"
     r"|loyal members( export| withdraw)?|loyal cluster (init|assemble|check|status|down|reset|wipe|logs)":
         "It ends within its timeout, and leaves the signals as it has inherited them.",
     r"loyal (export|backup|backup verify|restore|cluster check-restore)|loyal-sim (run|shrink|rules)":
         "It runs for as long as its data or its run is large, and never waits idly.",
     r"loyal (del|compact|defragment|step-clocks|cluster up|keyring (reencrypt|retire))":
         "test_interrupted_work.py interrupts these loops, which need large data or a stalled replica.",
-    r"loyal (propose \S+|rule (set|remove)|members (replace|add|remove|move|set|change|approve))":
+    r"loyal proposals (approve|wait)"
+    r"|loyal (propose \S+|rule (set|remove)|members (replace|add|remove|move|set|change|approve))":
         "It waits in the same loops as `loyal members wait`.",
     r"loyal demo": "It passes its signals to `loyal shell`; see test_demo.py.",
     r"loyald": "SIGHUP reloads its settings, and it prints nothing to standard output; see test_logs.py.",

@@ -71,6 +71,39 @@ def test_prefix_rules_apply_without_approvals_in_an_ungoverned_cluster(cluster):
     assert cluster.json("members")["epoch"] == 0
 
 
+def test_parties_approve_reject_withdraw_and_wait_with_loyal_proposals(cluster, at_end):
+    cluster.loyal("rule set p/ approved --approvals 2 --parties default,admin")
+
+    def proposed(key):
+        return re.search(r"loyal members approve (\w{64})", cluster.loyal(f"propose put {key} x --no-wait --as default", 4))[1]
+
+    approved, rejected, withdrawn = map(proposed, ("p/1", "p/2", "p/3"))
+    waiting = Running(f"{cluster.command} proposals wait {rejected}", cluster.folder.parent / "terminal", at_end)
+    waiting.says("approvals 1 of 2")
+    for command in "approve", "reject", "withdraw", "wait":
+        cluster.loyal(f"proposals {command} ''", 2)
+    assert list(outcomes(cluster.loyal("-w json proposals --prefix p/2"))) == [rejected[:16]]
+
+    assert "rejected; approved by default; rejected by admin" in cluster.loyal(f"proposals reject {rejected}")
+    assert waiting.wait() == 1 and cluster.json(f"proposals reject {rejected}")["rejected_by"] == ["admin"]
+    assert "was rejected" in cluster.loyal(f"proposals approve {rejected} --yes", 1)
+    assert "was rejected" in cluster.loyal("propose put p/2 x --once --as default", 1)
+    assert "is withdrawn" in cluster.loyal(f"proposals withdraw {withdrawn} --as default")
+    assert "done" in cluster.loyal(f"proposals approve {approved} --yes") and cluster.loyal(f"proposals wait {approved}")
+    assert '"too_late"' in cluster.loyal(f"-w json proposals reject {approved}", 1)
+    assert outcomes(cluster.loyal("-w json proposals")) == {rejected[:16]: "rejected"}
+
+
+def test_an_erasure_with_the_gateways_revision_fails_when_it_is_proposed_and_a_full_quota_names_journals(orgs):
+    a = orgs[0]
+    share(orgs, "rule shared/invoices/ write-once --journal")
+    revision = json.loads(as_client(a, "a-app", "-w json put shared/invoices/1 x"))["revision"]
+    assert "one less than the mod_revision" in a.loyal(f"propose erase shared/invoices/1 --revision {revision + 1}", 1)
+    agree(orgs, "members set quota.shared=2KiB")
+    assert re.search("quota.ORG=SIZE.* journal .* stay charged", as_client(a, "a-app", "put shared/invoices/2 x", 1))
+    a.loyal(f"propose erase shared/invoices/1 --revision {revision} --no-wait", 4)
+
+
 def test_organizations_approve_proposed_writes_and_an_auditor_sees_the_outcomes(orgs, at_end):
     a, b, c, _ = orgs
     auditor = Running("loyal --as audit proposals --watch --past", a.folder / "audit.log", at_end)

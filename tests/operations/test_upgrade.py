@@ -362,6 +362,39 @@ def test_new_clients_keep_working_without_version_7_features_until_the_cluster_a
     as_client(new, "org-a-admin", rule, 4)
 
 
+def test_proposals_of_release_0_5_complete_after_the_upgrade_and_its_clients_see_a_rejection(tmp_path, at_end):
+    machines = Machines(tmp_path / "cluster", at_end, programs_of("0.5.0"))
+    old, new = machines.old, machines.new
+    for number in range(4):
+        machines.start(number, old)
+    machines.await_health()
+    old.loyal("rule set p/ approved --approvals 2 --parties default,admin --journal")
+
+    def proposed(cluster, key):
+        return re.search(r"\w{64}", cluster.loyal(f"propose put {key} x --no-wait --as default", 4))[0]
+
+    joined, stale, rejected = (proposed(old, key) for key in ("p/1", "p/2", "p/3"))
+    assert proposed(new, "p/1") == joined and len(new.json("proposals --prefix p/")["proposals"]) == 3
+    assert '"upgrade_needed"' in new.loyal(f"-w json proposals reject {rejected}", 1)
+    assert new.json("rule list")["journal_shares"] == []
+    for number in range(4):
+        machines.stop(number)
+        machines.start(number, new)
+        machines.await_health()
+    machines.await_switch()
+
+    assert new.json("propose put p/1 x --timeout 90s")["id"] == joined
+    for line in "put p/2 y", "del p/2":
+        new.loyal(f"propose {line} --no-wait --as default", 4)
+        new.loyal(f"propose {line}")
+    old.loyal(f"members approve {stale} --yes", 1)
+    new.loyal("get p/2", 1)
+    new.loyal(f"proposals reject {rejected}")
+    assert "withdrawn by admin" in old.loyal("proposals")
+    new.loyal("rule set p/ approved --approvals 2 --parties default,admin --journal --journal-share 1MiB")
+    assert len(old.loyal("journal p/").splitlines()) == 5 and "approved by 2" in old.loyal("rule list")
+
+
 @pytest.mark.parametrize("old_version", RECENT)
 def test_a_cluster_that_is_upgraded_before_its_first_write_keeps_its_feature_version(tmp_path, at_end, old_version):
     """Replica 3 is down and reports no version. Version 0 would be too old for state format 3."""
