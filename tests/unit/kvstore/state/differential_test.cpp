@@ -306,8 +306,8 @@ TEST(DifferentialExecution, restarts_and_state_transfers_do_not_change_execution
     if (HasFailure()) {
         return;
     }
-    EXPECT_EQ(coverage.succeeded.size(), std::variant_size_v<Operation> - (tests_format_2() ? 4U : 0U))
-        << "BlockGenerator lacks an operation; only format 2 has no proposals and journals";
+    EXPECT_EQ(coverage.succeeded.size(), std::variant_size_v<Operation> - (tests_format_2() ? 2U : 0U))
+        << "BlockGenerator lacks an operation; only format 2 has no proposals and approvals";
     EXPECT_EQ(coverage.events["violation"] > 0, !tests_format_2());
     for (const Operation& added : std::vector<Operation>{Put{}, Txn{}, LeaseGrant{}, Compact{}}) {
         EXPECT_TRUE(coverage.succeeded_since_6.contains(added.index())) << added.index();
