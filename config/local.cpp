@@ -12,6 +12,7 @@ namespace {
 constexpr std::size_t local_bytes_max = 64U << 10U;
 constexpr std::size_t audit_prefixes_max = 64;
 constexpr std::size_t map_bytes_min = 512U << 20U;
+constexpr std::size_t verifier_threads_max = 64;
 constexpr std::uint64_t key_age_ms_max = std::uint64_t{36'500} * 86'400'000;
 
 class LocalParser {
@@ -20,13 +21,15 @@ class LocalParser {
 
     [[nodiscard]] ExaminedLocal parse(std::string_view text) {
         if (const auto root = problems_.parse(text)) {
-            const Fields known(*root, "the file", problems_, {"log", "audit", "http", "key", "peers", "storage"});
+            const Fields known(*root, "the file", problems_,
+                               {"log", "audit", "http", "key", "peers", "storage", "cpu"});
             read_log(problems_.section(*root, "log"));
             read_audit(problems_.section(*root, "audit"));
             read_http(problems_.section(*root, "http"));
             read_key(problems_.section(*root, "key"));
             read_peers(problems_.section(*root, "peers"));
             read_storage(problems_.section(*root, "storage"));
+            read_cpu(problems_.section(*root, "cpu"));
         }
         return {problems_.by_line(), std::move(settings_)};
     }
@@ -101,6 +104,13 @@ class LocalParser {
         Fields fields(table, "[storage]", problems_, {"map_bytes"});
         if (table.contains("map_bytes")) {
             settings_.map_bytes = fields.number<std::size_t>("map_bytes", map_bytes_min, limits::lmdb_map_bytes);
+        }
+    }
+
+    void read_cpu(const toml::table& table) {
+        Fields fields(table, "[cpu]", problems_, {"verifier_threads"});
+        if (table.contains("verifier_threads")) {
+            settings_.verifier_threads = fields.number<std::size_t>("verifier_threads", 1, verifier_threads_max);
         }
     }
 

@@ -27,7 +27,8 @@ struct LocalSettings {
     NamedFile certificate_file, key_file, client_ca_file, token_file;
     std::optional<std::uint64_t> key_max_age_ms;
     AddressOverrides connect_to;
-    std::size_t map_bytes = 0;  // 0 if the setting is absent.
+    std::size_t map_bytes = 0;         // 0 if the setting is absent.
+    std::size_t verifier_threads = 0;  // 0 if the setting is absent.
 };
 
 struct ExaminedLocal {

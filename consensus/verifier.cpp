@@ -49,19 +49,28 @@ bool MessageVerifier::signature_ok(ReplicaIndex signer, SignDomain domain, ByteV
 
 Result<crypto::Verified<PeerMessage>> MessageVerifier::verify(PeerMessage message, ReplicaIndex from) const {
     Checking checking = TRY(begin(std::move(message), from));
-    TRY(go_on(checking, checking.left()));
+    const Checking::Checked checked = TRY(check(checking.take(checking.left())));
+    accept(checking, checked);
     return finish(std::move(checking));
 }
 
-Result<void> MessageVerifier::go_on(Checking& checking, std::size_t most) const {
-    for (; most > 0 && checking.left() > 0; --most) {
-        TRY(check_authentic(*checking.envelopes_[checking.next_++]));
+Result<MessageVerifier::Checking::Checked> MessageVerifier::check(Checking::Part part) const {
+    for (const Envelope* envelope : part) {
+        TRY(check_authentic(*envelope));
     }
-    return {};
+    return Checking::Checked(part);
+}
+
+void MessageVerifier::accept(Checking& checking, const Checking::Checked& checked) {
+    const auto first = static_cast<std::size_t>(checked.part_.data() - checking.envelopes_.data());
+    LOYAL_ASSERT(first <= checking.taken_ && checked.part_.size() <= checking.taken_ - first,
+                 "a part must be returned to the Checking that it was taken from");
+    std::ranges::fill(std::span(checking.envelopes_).subspan(first, checked.part_.size()), nullptr);
 }
 
 crypto::Verified<PeerMessage> MessageVerifier::finish(Checking checking) const {
-    LOYAL_ASSERT(checking.left() == 0, "all signatures must be checked before finish()");
+    LOYAL_ASSERT(std::ranges::all_of(checking.envelopes_, [](const Envelope* each) { return each == nullptr; }),
+                 "all signatures must be checked before finish()");
     return {std::move(checking.message_), {}};
 }
 

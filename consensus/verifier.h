@@ -7,7 +7,9 @@
 // replaces signatures (protocol.md rule 8d).
 #pragma once
 
+#include <algorithm>
 #include <map>
+#include <span>
 #include <vector>
 
 #include "base/result.h"
@@ -37,23 +39,39 @@ class MessageVerifier {
     [[nodiscard]] Result<crypto::Verified<PeerMessage>> verify(PeerMessage message, ReplicaIndex from) const;
     // The progress of a message verification that is done in steps. One message can contain thousands of client
     // signatures, and other messages should not have to wait for all of them. begin() checks everything except the
-    // client signatures, each call to go_on() checks some of those, and finish() returns the verified message.
+    // client signatures. The caller takes those in parts, passes each part to check(), and returns the results to the
+    // Checking. Only check() may run on several threads at once.
     class Checking {
      public:
-        // Returns the number of client signatures in the message that have not been verified yet.
-        [[nodiscard]] std::size_t left() const { return envelopes_.size() - next_; }
+        using Part = std::span<const Envelope* const>;
+        // Shows that check() has accepted a part.
+        class Checked {
+            friend class MessageVerifier;
+            explicit Checked(Part part) : part_(part) {}
+            Part part_;
+        };
+
+        // Returns the number of client signatures that no part has taken yet.
+        [[nodiscard]] std::size_t left() const { return envelopes_.size() - taken_; }
+        // The part is valid until finish(), even if this object is moved.
+        [[nodiscard]] Part take(std::size_t most) {
+            const Part part = Part(envelopes_).subspan(taken_, std::min(most, left()));
+            taken_ += part.size();
+            return part;
+        }
 
      private:
         friend class MessageVerifier;
         PeerMessage message_;
-        // The signed client request batches (envelopes) in the message's blocks.
+        // The signed client request batches (envelopes) in the message's blocks. An entry is null once it is verified.
         std::vector<const Envelope*> envelopes_;
-        std::size_t next_ = 0;
+        std::size_t taken_ = 0;
     };
     [[nodiscard]] Result<Checking> begin(PeerMessage message, ReplicaIndex from) const;
-    // Continues a verification that begin() started, by checking up to `most` of the remaining client signatures.
-    [[nodiscard]] Result<void> go_on(Checking& checking, std::size_t most) const;
-    // Returns the verified message. Asserts that no signatures remain to be checked.
+    [[nodiscard]] Result<Checking::Checked> check(Checking::Part part) const;
+    // Records a verified part, which must have been taken from `checking`.
+    static void accept(Checking& checking, const Checking::Checked& checked);
+    // Returns the verified message. Asserts that every signature has been accepted.
     [[nodiscard]] crypto::Verified<PeerMessage> finish(Checking checking) const;
     // Verifies a client's signed request batch (envelope). If it came directly from a client, `link_client` is the
     // client that authenticated on that connection, and must be the envelope's author.

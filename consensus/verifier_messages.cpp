@@ -89,7 +89,7 @@ Result<void> check_new_view_content(const Membership& membership, const NewView&
 
 class MessageVerifier::Builder {
  public:
-    // `later` receives the envelopes of blocks, whose signatures MessageVerifier::go_on checks.
+    // `later` receives the envelopes of blocks, whose signatures MessageVerifier::check verifies.
     Builder(const MessageVerifier& verifier, ReplicaIndex from, std::vector<const Envelope*>& later)
         : verifier_(verifier),
           membership_(verifier.membership_),

@@ -9,6 +9,7 @@
 #include <csignal>
 
 #include "base/files.h"
+#include "base/usable_cores.h"
 #include "consensus/envelope.h"
 #include "crypto/token_key.h"
 #include "gateway/etcd/read_cache.h"
@@ -122,7 +123,7 @@ Setup<Users::UserPtr> Users::user_for(const config::GatewayUser& entry, std::siz
 
 // The event loops leave half of the cores to the server's thread and the kernel.
 Result<std::shared_ptr<client::EventLoop>> Users::next_loop() {
-    if (loops_.size() < std::min<std::size_t>(std::thread::hardware_concurrency() / 2, config::gateway_users_max)) {
+    if (loops_.size() < std::min<std::size_t>(usable_cores() / 2, config::gateway_users_max)) {
         auto loop = TRY(client::EventLoop::start());
         loops_.push_back(std::move(loop));
     }

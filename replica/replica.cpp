@@ -133,7 +133,8 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
                               }}),
       peer_log_(node_, transition_, services_.audit()),
       ticker_(loop_, node_, [this] { on_tick(); }),
-      workers_([this] { asio::post(loop_, [this] { on_bell(); }); }, verifier_, *data_.log, keeper_options()),
+      workers_([this] { asio::post(loop_, [this] { on_bell(); }); }, verifier_, *data_.log, keeper_options(),
+               services_.verifier_threads()),
       storage_(cluster_, data_, node_, workers_, clients_, evidence_, alarms_,
                StorageHooks{[this] { begin_input(); }, [this] { hand_over_writes(); },
                             [this](consensus::ReplicaIndex peer) {

@@ -80,7 +80,8 @@ void Replica::on_peer_state(consensus::ReplicaIndex peer, bool up, const std::st
 
 // Votes and clients' requests without a signature are decoded inline; a vote's signature is verified later. Another
 // short message is verified inline if the pool is idle, because waking a worker takes longer than verifying a
-// signature. It must not overtake the earlier messages of its party.
+// signature. It must not overtake the earlier messages of its party. While other writes are pending, client signatures
+// go to the pool, because the event loop then limits the throughput.
 bool Replica::check_here(const VerifyTask& task, const Payer& payer) {
     if (!takes(FastPath::work_on_loop)) {
         return false;
@@ -91,6 +92,9 @@ bool Replica::check_here(const VerifyTask& task, const Payer& payer) {
     }
     if (!is_from_client && wire::kind_of(task.frame) == wire::PeerFrameKind::vote) {
         return task.frame.size() <= check_here_bytes_max;
+    }
+    if (!pending_writes_.empty() && (is_from_client || wire::kind_of(task.frame) == wire::PeerFrameKind::relay)) {
+        return false;
     }
     return workers_.pool.waiting() == 0 && payer.account->own.inputs == 0 &&
            is_quick_to_verify(task.frame, is_from_client) && take_one(batch_.checks_left);

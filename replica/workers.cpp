@@ -1,7 +1,5 @@
 #include "replica/workers.h"
 
-#include <algorithm>
-#include <thread>
 #include <utility>
 
 namespace loyal::replica {
@@ -15,18 +13,14 @@ bool over(std::size_t value, std::size_t limit, bool already) {
     return value > (already ? limit / 2 : limit);
 }
 
-std::size_t verify_threads() {
-    return std::clamp<std::size_t>(std::thread::hardware_concurrency() / 2, 1, 2);
-}
-
 }  // namespace
 
 Workers::Workers(std::function<void()> wake, const consensus::MessageVerifier& verifier, kvstore::ConsensusLog& log,
-                 const KeeperOptions& keeper)
+                 const KeeperOptions& keeper, std::size_t verifier_threads)
     : bell(std::move(wake)),
       executor_options(ExecutorOptions::for_disk(total_bytes(keeper.setup.data))),
       log_writer(log, durable, room),
-      pool(verifier, verified, verify_threads()),
+      pool(verifier, verified, verifier_threads),
       background(log, keeper, served, keeper_events, disk, room) {
     executor_options.checkpoints = keeper.setup.checkpoints.grid;
     executor_options.keeper_works = &background.keeper_works();

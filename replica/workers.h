@@ -25,7 +25,7 @@ struct Overload {
 struct Workers {
     // `wake` is called, from any thread, when results are available. All references must outlive this object.
     Workers(std::function<void()> wake, const consensus::MessageVerifier& verifier, kvstore::ConsensusLog& log,
-            const KeeperOptions& keeper);
+            const KeeperOptions& keeper, std::size_t verifier_threads);
 
     // Starts the executor on `state`. No blocks are executed until this is called.
     void open_state(OpenState& state);

@@ -12,6 +12,7 @@
 
 #include "base/daemon.h"
 #include "base/thread_name.h"
+#include "base/usable_cores.h"
 #include "kvstore/store/map_size.h"
 #include "replica/operations/audit_entries.h"
 #include "replica/operations/log.h"
@@ -85,10 +86,18 @@ std::vector<std::string> fields_that_differ(const config::Cluster& a, const conf
 HostServices::HostServices(LocalOptions options, Whose whose, LocalSetup setup)
     : options_(std::move(options)),
       whose_(std::move(whose)),
-      http_listen_(setup.settings.http_listen),
-      map_bytes_(setup.settings.map_bytes),
+      at_start_(setup.settings),
       audit_(whose_.key.stem().string(), whose_.cluster.membership().founders),
       setup_(std::make_shared<const LocalSetup>(std::move(setup))) {}
+
+// Two cores stay for the event loop, and for the executor and the log. A write takes the loop about as long as its
+// signature takes a verifier, so more threads only shorten the wait for a large block.
+std::size_t HostServices::verifier_threads() const {
+    constexpr std::size_t other_cores = 2, default_threads_max = 8;
+    return at_start_.verifier_threads != 0
+               ? at_start_.verifier_threads
+               : std::clamp(usable_cores(), other_cores + 1, other_cores + default_threads_max) - other_cores;
+}
 
 StartResult<std::unique_ptr<HostServices>> HostServices::start(LocalOptions options, Whose whose) {
     LocalSetup setup = read_local_setup(options, config::local_file_of(whose.cluster, whose.key));
@@ -108,7 +117,7 @@ StartResult<std::unique_ptr<HostServices>> HostServices::start(LocalOptions opti
     if (errors.empty()) {
         made->audit_.carry_losses_in(made->whose_.data / "audit.lost");
         made->note_settings("started");
-        choose_map_size(made->map_bytes_);
+        choose_map_size(made->at_start_.map_bytes);
         made->hangups_ = std::thread(&HostServices::wait_for_hangups, made.get());
     }
     ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
@@ -219,7 +228,7 @@ void HostServices::reload() {
         options.file = old->file;  // Makes a deleted file an error, so that it cannot silently disable authentication.
     }
     auto next = std::make_shared<LocalSetup>(read_local_setup(options, old->file));
-    judge_http(*next, whose_.own, http_listen_);
+    judge_http(*next, whose_.own, at_start_.http_listen);
     judge_key(*next, whose_.key);
     std::vector<StartError> errors = next->errors;
     const bool is_taken = errors.empty();
@@ -258,11 +267,14 @@ void HostServices::name_what_needs_restart(const LocalSetup& next) const {
             "event=timers_ignored text=\"the agreed timers override [timers] in cluster.toml, even after a restart; "
             "change them with `loyal members set`\"");
     }
-    if (next.settings.http_listen != http_listen_) {
+    if (next.settings.http_listen != at_start_.http_listen) {
         fields.emplace_back("[http] listen");
     }
-    if (next.settings.map_bytes != map_bytes_) {
+    if (next.settings.map_bytes != at_start_.map_bytes) {
         fields.emplace_back("[storage] map_bytes");
+    }
+    if (next.settings.verifier_threads != at_start_.verifier_threads) {
+        fields.emplace_back("[cpu] verifier_threads");
     }
     if (!fields.empty()) {
         spdlog::warn("event=restart_needed fields=\"{}\"", fmt::join(fields, ", "));

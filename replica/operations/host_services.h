@@ -44,7 +44,7 @@ class HostServices {
     // ---- Accessors that may be called from any thread
     [[nodiscard]] AuditLog& audit() { return audit_; }
     [[nodiscard]] std::string http_host(const config::ReplicaEntry& own) const {
-        return http_host_of(own, http_listen_);
+        return http_host_of(own, at_start_.http_listen);
     }
     [[nodiscard]] std::shared_ptr<const HttpAccess> http_access() const { return setup()->http; }
     [[nodiscard]] std::shared_ptr<const config::AddressOverrides> address_overrides() const {
@@ -53,6 +53,8 @@ class HostServices {
     }
     [[nodiscard]] OperationsReport report() const;
     [[nodiscard]] const DiskWatchdog& disk_watchdog() const { return disk_watchdog_; }
+    // Returns the setting `[cpu] verifier_threads` at the start, or its default for this machine.
+    [[nodiscard]] std::size_t verifier_threads() const;
 
  private:
     HostServices(LocalOptions options, Whose whose, LocalSetup setup);
@@ -67,9 +69,7 @@ class HostServices {
 
     const LocalOptions options_;
     const Whose whose_;
-    // The HTTP listening address from the per-host settings file, as read at startup. Changing it requires a restart.
-    const std::string http_listen_;
-    const std::size_t map_bytes_;
+    const config::LocalSettings at_start_;  // Changing some of the settings requires a restart.
     DiskWatchdog disk_watchdog_;
     AuditLog audit_;
     mutable std::mutex mutex_;

@@ -17,12 +17,14 @@ namespace {
 constexpr std::size_t bytes_per_work = std::size_t{16} << 10U;
 // A turn takes no further frame after this long, because the certificates in a frame count as one signature only.
 constexpr std::chrono::milliseconds verify_turn_length{1};
+// Fewer signatures are not worth waking another worker.
+constexpr std::size_t shared_signatures_min = 4;
 
 }  // namespace
 
 VerifyPool::VerifyPool(const consensus::MessageVerifier& verifier, Inbox<VerifyResult>& results, std::size_t threads,
                        std::size_t work)
-    : verifier_(verifier), results_(results), work_(work) {
+    : verifier_(verifier), results_(results), work_(work), thread_count_(threads) {
     threads_.reserve(threads);
     for (std::size_t i = 0; i < threads; ++i) {
         threads_.emplace_back([this] { run(); });
@@ -75,13 +77,18 @@ VerifyPool::Kind VerifyPool::kind_of(const VerifyTask& task) {
 bool VerifyPool::enqueue(Kind kind, VerifyTask task) {
     const LaneId id{task.link, kind};
     Lane& lane = lanes_[id];
-    const bool is_idle = !lane.taken && !lane.begun && lane.tasks.empty();
+    const bool is_idle = lane.workers == 0 && !lane.is_queued;
     lane.principal = principal_of(task.charge);
     lane.tasks.push_back(std::move(task));
     if (is_idle) {
-        turns_.push({lane.principal, static_cast<std::uint8_t>(kind)}, id);
+        queue(id, lane);
     }
     return is_idle;
+}
+
+void VerifyPool::queue(const LaneId& id, Lane& lane) {
+    lane.is_queued = true;
+    turns_.push({lane.principal, static_cast<std::uint8_t>(id.second)}, id);
 }
 
 void VerifyPool::run() {
@@ -100,22 +107,27 @@ void VerifyPool::run() {
             continue;
         }
         const auto [flow, id] = turns_.pop();
-        Lane& lane = lanes_[id];
-        lane.taken = true;
-        const std::shared_ptr<Account> account = take_turn(id.second, lane, lock);
-        lane.taken = false;  // references into a std::map stay valid, and a taken lane is never erased by others
+        Lane& lane = lanes_.at(id);  // References into a std::map stay valid, and only a lane's last worker erases it.
+        lane.is_queued = false;
+        ++lane.workers;
+        const std::shared_ptr<Account> account = take_turn(id, lane, lock);
+        --lane.workers;
         const CpuTime before = std::exchange(cpu, thread_cpu_time());
         turns_.charge(flow, cpu - before);
         if (account) {
             account->spend(cpu - before);
         }
+        if (lane.workers > 0 || lane.is_queued) {
+            continue;
+        }
         if (const double pace = account && lane.begun ? account->worker_pace.load() : 1; pace < 1) {
             const auto rest = std::chrono::duration_cast<CpuTime>((cpu - before) * (1 / pace - 1));
+            lane.is_queued = true;
             resting_.emplace(std::chrono::steady_clock::now() + rest, id);
         } else if (lane.tasks.empty() && !lane.begun) {
             lanes_.erase(id);
         } else {
-            turns_.push({lane.principal, flow.lane}, id);
+            queue(id, lane);
         }
     }
 }
@@ -124,72 +136,94 @@ void VerifyPool::run() {
 void VerifyPool::end_rests() {
     while (!resting_.empty() && resting_.begin()->first <= std::chrono::steady_clock::now()) {
         const LaneId id = resting_.extract(resting_.begin()).mapped();
-        turns_.push({lanes_.at(id).principal, static_cast<std::uint8_t>(id.second)}, id);
+        queue(id, lanes_.at(id));
     }
 }
 
-std::shared_ptr<Account> VerifyPool::take_turn(Kind kind, Lane& lane, std::unique_lock<std::mutex>& lock) {
+std::shared_ptr<Account> VerifyPool::take_turn(const LaneId& id, Lane& lane, Lock& lock) {
     std::shared_ptr<Account> account;
+    const auto note_payer = [&account](const VerifyTask& task) {
+        account = task.charge ? task.charge->payer().account : account;
+    };
     const auto turn_ends = std::chrono::steady_clock::now() + verify_turn_length;
     for (std::size_t work = work_; work > 0 && !stopped_;) {
-        std::optional<VerifyTask> next;
-        if (!lane.begun) {
-            if (lane.tasks.empty() || (work < work_ && std::chrono::steady_clock::now() >= turn_ends)) {
-                break;
-            }
-            next = std::move(lane.tasks.front());
+        if (lane.begun && lane.begun->has_parts()) {
+            note_payer(lane.begun->task);
+            work -= verify_part(id, lane, work, lock);
+        } else if (lane.begun || lane.workers > 1 || lane.tasks.empty() ||
+                   (work < work_ && std::chrono::steady_clock::now() >= turn_ends)) {
+            break;
+        } else {
+            VerifyTask next = std::move(lane.tasks.front());
             lane.tasks.pop_front();
-            if (kind == Kind::control && kind_of(*next) == Kind::peer) {
-                if (enqueue(Kind::peer, std::move(*next))) {
+            if (id.second == Kind::control && kind_of(next) == Kind::peer) {
+                if (enqueue(Kind::peer, std::move(next))) {
                     ready_.notify_one();
                 }
                 continue;
             }
+            note_payer(next);
+            work -= std::min(work, 1 + next.frame.size() / bytes_per_work);
+            lock.unlock();
+            std::optional<Begun> begun = begin(std::move(next));
+            lock.lock();
+            lane.begun = std::move(begun);
         }
-        if (const ChargePtr& charge = next ? next->charge : lane.begun->task.charge) {
-            account = charge->payer().account;
+        if (lane.begun && !lane.begun->has_parts() && lane.workers == 1) {
+            finish(lane, lock);
         }
-        lock.unlock();
-        const std::size_t done = next ? begin(lane, std::move(*next)) : go_on(lane, work);
-        work -= std::min(work, done);
-        lock.lock();
     }
     return account;
 }
 
-// begin() and go_on() return the amount of work that they did.
-std::size_t VerifyPool::begin(Lane& lane, VerifyTask task) {
-    const std::size_t work = 1 + task.frame.size() / bytes_per_work;
+std::optional<VerifyPool::Begun> VerifyPool::begin(VerifyTask task) {
     const auto* peer = std::get_if<PeerFrame>(&task.author);
     if (peer == nullptr || wire::kind_of(task.frame) == wire::PeerFrameKind::relay) {
         hand_over(verify(std::move(task)));
-        return work;
+        return std::nullopt;
     }
     auto begun =
         wire::decode_peer(verifier_.membership().context, task.frame).and_then([&](consensus::PeerMessage&& message) {
             return verifier_.begin(std::move(message), peer->from);
         });
-    if (begun) {
-        lane.begun = Begun{std::move(task), std::move(*begun)};
-        return work + go_on(lane, work_ - std::min(work_, work));
+    if (begun && begun->left() > 0) {
+        return Begun{std::move(task), std::move(*begun)};
     }
-    hand_over(result_of(std::move(task), tl::unexpected(std::move(begun.error()))));
-    return work;
+    hand_over(begun ? result_of(std::move(task), VerifyOutcome(verifier_.finish(std::move(*begun))))
+                    : result_of(std::move(task), tl::unexpected(std::move(begun.error()))));
+    return std::nullopt;
 }
 
-std::size_t VerifyPool::go_on(Lane& lane, std::size_t work) {
-    consensus::MessageVerifier::Checking& checking = lane.begun->checking;
-    const std::size_t before = checking.left();
-    const Result<void> authentic = verifier_.go_on(checking, work);
-    const std::size_t checked = before - checking.left();
-    if (authentic && checking.left() > 0) {
-        return checked;
+// A sender under a CPU limit gets only one worker, which rests between the parts of its message.
+std::size_t VerifyPool::verify_part(const LaneId& id, Lane& lane, std::size_t most, Lock& lock) {
+    Begun& begun = *lane.begun;  // It stays until its last worker finishes it.
+    const bool is_paced = begun.task.charge && begun.task.charge->payer().account->worker_pace.load() < 1;
+    const std::size_t threads = is_paced ? 1 : thread_count_;
+    const auto part =
+        begun.checking.take(std::min(most, std::max(begun.checking.left() / threads, shared_signatures_min)));
+    if (lane.workers < threads && !lane.is_queued && begun.checking.left() >= shared_signatures_min) {
+        queue(id, lane);
+        ready_.notify_one();
     }
-    Begun begun = std::move(*lane.begun);
-    lane.begun.reset();
-    hand_over(authentic ? result_of(std::move(begun.task), VerifyOutcome(verifier_.finish(std::move(begun.checking))))
-                        : result_of(std::move(begun.task), tl::unexpected(authentic.error())));
-    return checked;
+    lock.unlock();
+    const auto checked = verifier_.check(part);
+    lock.lock();
+    if (checked) {
+        consensus::MessageVerifier::accept(begun.checking, *checked);
+    } else {
+        begun.error = checked.error();
+    }
+    return part.size();
+}
+
+void VerifyPool::finish(Lane& lane, Lock& lock) {
+    std::optional<Begun> begun = std::exchange(lane.begun, std::nullopt);
+    lock.unlock();
+    hand_over(begun->error
+                  ? result_of(std::move(begun->task), tl::unexpected(std::move(*begun->error)))
+                  : result_of(std::move(begun->task), VerifyOutcome(verifier_.finish(std::move(begun->checking)))));
+    begun.reset();
+    lock.lock();
 }
 
 void VerifyPool::hand_over(VerifyResult result) {

@@ -8,6 +8,9 @@
 // amount of work and may end in the middle of a message, so a message with thousands of signatures is verified over
 // several turns, with rests between them while its sender has a CPU limit. The Scheduler limits how much each party
 // submits.
+//
+// Several workers can verify parts of one message at once. Each of them takes a turn of the lane like any other, so the
+// sender gets no larger share, and pays for all of them.
 #pragma once
 
 #include <atomic>
@@ -92,23 +95,31 @@ class VerifyPool {
     struct Begun {
         VerifyTask task;
         consensus::MessageVerifier::Checking checking;
+        std::optional<Error> error = {};  // Set once a part has failed.
+        [[nodiscard]] bool has_parts() const { return !error && checking.left() > 0; }
     };
     struct Lane {
         consensus::Principal principal;
         std::deque<VerifyTask> tasks;
-        // The partly verified message of this queue, if any, which must be finished before the queued frames. Only the
-        // worker that is serving the queue may use it.
+        // The partly verified message of this queue, if any, which must be finished before the queued frames.
         std::optional<Begun> begun;
-        // True while a worker is serving this queue. Only one worker may do so at a time, so that results stay in
-        // order.
-        bool taken = false;
+        // The workers that are serving this queue. Only a worker that is alone begins or finishes a message, so that
+        // results stay in order.
+        std::size_t workers = 0;
+        bool is_queued = false;  // True while the lane is in `turns_` or `resting_`.
     };
+    using Lock = std::unique_lock<std::mutex>;
+
     void run();
     void end_rests();
+    void queue(const LaneId& id, Lane& lane);
     // Returns the account of the frames that it verified, or null if no party pays for them.
-    std::shared_ptr<Account> take_turn(Kind kind, Lane& lane, std::unique_lock<std::mutex>& lock);
-    [[nodiscard]] std::size_t begin(Lane& lane, VerifyTask task);
-    [[nodiscard]] std::size_t go_on(Lane& lane, std::size_t work);
+    std::shared_ptr<Account> take_turn(const LaneId& id, Lane& lane, Lock& lock);
+    // Returns the message if it has client signatures left to verify, and otherwise delivers its result.
+    [[nodiscard]] std::optional<Begun> begin(VerifyTask task);
+    // Returns the number of signatures in the part. These two release the lock while they work.
+    [[nodiscard]] std::size_t verify_part(const LaneId& id, Lane& lane, std::size_t most, Lock& lock);
+    void finish(Lane& lane, Lock& lock);
     void hand_over(VerifyResult result);
     [[nodiscard]] VerifyResult result_of(VerifyTask task, Result<VerifyOutcome> outcome) const;
     [[nodiscard]] Result<VerifyOutcome> check(const VerifyTask& task) const;
@@ -119,7 +130,7 @@ class VerifyPool {
 
     const consensus::MessageVerifier& verifier_;
     Inbox<VerifyResult>& results_;
-    const std::size_t work_;
+    const std::size_t work_, thread_count_;
     mutable VerifiedEnvelopes envelopes_;
     std::mutex mutex_;
     std::condition_variable ready_;

@@ -137,10 +137,15 @@ class Arena:
     """A cluster of four replicas. For floods by a replica, the first primary is stopped and loyal-flood takes its
     place. The others have then signed a view change that it can replay, and its own next turn is the furthest away."""
 
-    def __init__(self, folder: Path, at_end: contextlib.ExitStack, kind: str, programs: Path, tool: Path) -> None:
+    def __init__(
+        self, folder: Path, at_end: contextlib.ExitStack, kind: str, programs: Path, tool: Path, pools: Sequence[int]
+    ) -> None:
+        """`pools` has each replica's number of verifier threads, or is empty for the default."""
         self.kind, self.tool, self.began = kind, tool, time.monotonic()
         at_end.callback(shutil.rmtree, folder, ignore_errors=True)
         self.cluster = rig.Cluster(folder, at_end, "--client flood=read,write,auditor,backup", False, programs)
+        for number, threads in enumerate(pools):
+            (folder / f"replica-{number}.local.toml").write_text(f"[cpu]\nverifier_threads = {threads}\n")
         self.pids = [int(replica["pid"]) for replica in self.cluster.json("cluster up")["replicas"]]
         self.ports = [int(self.cluster.founder(number)["http_port"]) for number in range(4)]
         self.keys = [folder / "keys/client-flood.key"]
@@ -245,8 +250,9 @@ class Arena:
 class Arenas:
     """Reuses a cluster for the next flood, unless it was harmed or its first planned rotation is near."""
 
-    def __init__(self, scratch: Path, programs: Path, tool: Path) -> None:
+    def __init__(self, scratch: Path, programs: Path, tool: Path, pools: Sequence[int]) -> None:
         self.folder, self.programs, self.tool, self.kinds = scratch / "flooded", programs, tool, floods(tool)
+        self.pools = pools
         self.at_end = contextlib.ExitStack()
         self.arena: Arena | None = None
 
@@ -255,7 +261,7 @@ class Arenas:
         arena, self.arena = None if name in ("fetch.large", "blocks.large") else self.arena, None
         if arena is None or arena.kind != self.kinds[name] or arena.age_s() + 2 * seconds + 3 > TENURE_S:
             self.at_end.close()
-            arena = Arena(self.folder, self.at_end, self.kinds[name], self.programs, self.tool)
+            arena = Arena(self.folder, self.at_end, self.kinds[name], self.programs, self.tool, self.pools)
         outcome = arena.measure(name, mode, seconds, with_times)
         # A claim to recover, a spent fetch budget, pending scans, a ban and a rule would distort the next flood.
         has_aftermath = name in ("recover.amnesiac", "fetch.large", "submit.scans") or name.endswith(".invalid")
@@ -264,7 +270,9 @@ class Arenas:
 
 
 @contextlib.contextmanager
-def arenas(scratch: Path, programs: Path = rig.PROGRAMS, tool: Path = TOOL) -> Iterator[Arenas]:
-    made = Arenas(scratch, programs, tool)
+def arenas(
+    scratch: Path, programs: Path = rig.PROGRAMS, tool: Path = TOOL, pools: Sequence[int] = ()
+) -> Iterator[Arenas]:
+    made = Arenas(scratch, programs, tool, pools)
     with made.at_end:
         yield made

@@ -22,11 +22,12 @@ from test_members import Party, assemble
 FLOODS = floods()
 MIB = 1 << 20
 CHARGED_SHARE_MIN = 0.1  # Accepting connections and writing the log are not charged to any sender.
+POOLS = [int(threads) for threads in os.environ.get("LOYAL_POOLS", "1,6,1,6" if rig.SEED % 2 else "6,1,6,1").split(",")]
 
 
 @pytest.fixture(scope="module")
 def clusters(tmp_path_factory):
-    with arenas(tmp_path_factory.mktemp("floods")) as made:
+    with arenas(tmp_path_factory.mktemp("floods"), pools=POOLS) as made:
         yield made
 
 
@@ -69,7 +70,7 @@ def test_a_client_that_floods_only_the_primary_cannot_force_a_view_change(cluste
 @pytest.mark.parametrize("name", ["submit.copies", "submit.rivals"])
 def test_a_flooding_client_cannot_force_a_view_change_even_when_its_cpu_use_is_not_throttled(tmp_path, at_end, name):
     """The flood runs alone, because a client has a CPU limit only beside another one."""
-    arena = Arena(tmp_path / "cluster", at_end, "client", rig.PROGRAMS, TOOL)
+    arena = Arena(tmp_path / "cluster", at_end, "client", rig.PROGRAMS, TOOL, POOLS)
     flood = Flood([TOOL, name, arena.cluster.folder, "one", 5, *arena.keys], "client", arena.ports, at_end)
     rig.soon(lambda: min(flood.growth("loyal_envelopes_admitted_total")) >= 5000, "the flood")
     assert max(flood.growth("loyal_view_changes_total")) <= arena.age_s() // TENURE_S
@@ -78,7 +79,7 @@ def test_a_flooding_client_cannot_force_a_view_change_even_when_its_cpu_use_is_n
 @pytest.mark.parametrize("name", ["heartbeat.small", "relay.batch"])
 def test_a_primary_that_floods_the_other_replicas_is_replaced(tmp_path, at_end, name):
     """The primary has no CPU limit. The flood takes over its connections, and then the real one is stopped."""
-    arena = Arena(tmp_path / "cluster", at_end, "client", rig.PROGRAMS, TOOL)
+    arena = Arena(tmp_path / "cluster", at_end, "client", rig.PROGRAMS, TOOL, POOLS)
     del arena.pids[0], arena.ports[0]
     words = [TOOL, name, arena.cluster.folder, "one", 3, *arena.keys, arena.cluster.folder / "keys/replica-0.key"]
     flood = Flood(words, "replica", arena.ports, at_end)
@@ -123,7 +124,7 @@ def call_until(stopped, port, requests, responses):
 
 
 def test_unauthenticated_floods_of_every_port_do_not_harm_an_honest_client(tmp_path, at_end):
-    arena = Arena(tmp_path / "cluster", at_end, "client", rig.PROGRAMS, TOOL)
+    arena = Arena(tmp_path / "cluster", at_end, "client", rig.PROGRAMS, TOOL, POOLS)
     file = tomllib.loads((arena.cluster.folder / "cluster.toml").read_text())
     garbage = random.Random(rig.SEED).randbytes(512)
     # The first bytes of a response to a HELLO are its length, its two kinds and the magic.

@@ -1,4 +1,6 @@
-"""Replicas with a small address space, or with an LMDB library that bypasses their hooks."""
+"""Replicas with a small address space or few cores, or with an LMDB library that bypasses their hooks."""
+import json
+import os
 import re
 import subprocess
 from pathlib import Path
@@ -57,6 +59,19 @@ def test_a_map_that_does_not_fit_names_the_setting(tmp_path, at_end):
     (cluster.folder / "replica-0.local.toml").write_text(f"[storage]\nmap_bytes = {1 << 40}\n")
     said = run(f"{LIMITED} loyald --config {cluster.folder} --id 0", 71)
     assert "ulimit -v unlimited" in said and "[storage] map_bytes" in said
+
+
+def test_the_verifier_pool_follows_the_usable_cores_unless_the_local_file_sets_it(tmp_path, at_end):
+    cluster = Cluster(tmp_path / "cluster", at_end, up=False)
+    (cluster.folder / "replica-0.local.toml").write_text("[cpu]\nverifier_threads = 6\n")
+    up = run(f"taskset -c {min(os.sched_getaffinity(0))} {cluster.command} -w json cluster up")
+    cluster.loyal("put key value")
+    names = [[each.read_text() for each in Path(f"/proc/{replica['pid']}/task").glob("*/comm")]
+             for replica in json.loads(up)["replicas"]]
+    assert [threads.count("verifier\n") for threads in names] == [6, 1, 1, 1]
+
+    (cluster.folder / "replica-1.local.toml").write_text("[cpu]\nverifier_threads = 0\n")
+    assert "verifier_threads" in run(f"loyald --config {cluster.folder} --id 1 --check", None)
 
 
 def test_an_lmdb_library_that_bypasses_a_hook_raises_an_alarm_and_completes_no_erasure(cluster, tmp_path, at_end):

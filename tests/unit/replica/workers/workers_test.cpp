@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <latch>
 #include <thread>
 
 #include "crypto/identity.h"
@@ -273,9 +274,10 @@ crypto::Identity key_pair_of(std::uint8_t number) {
     return crypto::Identity::from_seed(seed);
 }
 
-// A frame within all limits with so many signatures, all of them valid.
-Bytes long_proposal(const consensus::ClusterContext& context, ReplicaIndex primary, std::uint16_t signatures) {
-    const crypto::Identity client = key_pair_of(99);
+// Returns a proposal with this many envelopes. The one at the position `forged`, counted from 1, has a bad signature.
+Bytes long_proposal(const consensus::ClusterContext& context, ReplicaIndex primary, std::uint16_t signatures,
+                    std::uint16_t forged = 0) {
+    const crypto::Identity client = key_pair_of(99), forger = key_pair_of(98);
     consensus::EnvelopeContent content;
     content.key = client.public_key();
     content.count = 1;
@@ -284,7 +286,7 @@ Bytes long_proposal(const consensus::ClusterContext& context, ReplicaIndex prima
     for (std::uint16_t i = 1; i <= signatures; ++i) {
         content.seq0 = consensus::Seq(i);
         envelopes.push_back(*consensus::parse_envelope(std::make_shared<const Bytes>(
-            consensus::make_envelope(content, context.cluster_id, context.epoch, &client))));
+            consensus::make_envelope(content, context.cluster_id, context.epoch, i == forged ? &forger : &client))));
     }
     const auto body = std::make_shared<const Bytes>(consensus::make_body(envelopes));
     consensus::Header header;
@@ -373,23 +375,60 @@ TEST_F(SignatureVerifierPoolTest, a_proposal_never_overtakes_the_control_frames_
     EXPECT_EQ(proposals_seen, rounds);
 }
 
-TEST_F(SignatureVerifierPoolTest, a_bad_signature_at_the_end_of_a_long_proposal_is_detected) {
-    Bytes proposal = long_proposal(membership_.context, ReplicaIndex(3), 200);
-    auto decoded = wire::decode_peer(membership_.context, proposal);
-    auto block = std::make_shared<consensus::Block>(*std::get<consensus::Propose>(*decoded).block);
-    Bytes body(*block->body);
-    body.back() ^= 1U;  // of the last envelope's signature
-    block->body = std::make_shared<const Bytes>(std::move(body));
-    block->header.body_root = consensus::body_root_of(*block->body);
-    block->signature =
-        key_pair_of(4).sign(consensus::signed_bytes(membership_.context, consensus::SignDomain::propose,
-                                                    consensus::header_id(membership_.context, block->header).view()));
-    VerifyPool pool(*verifier_, results_, 1);
-    pool.submit({3, PeerFrame{ReplicaIndex(3)}, wire::encode(consensus::Propose{block, Height()})});
-    const auto results = waiter_.collect(results_, 1);
-    ASSERT_EQ(results.size(), 1U);
-    ASSERT_TRUE(std::holds_alternative<Error>(results[0].outcome));
-    EXPECT_EQ(std::get<Error>(results[0].outcome).message, "bad signature on an envelope");
+class SignatureVerifierPoolSize : public SignatureVerifierPoolTest, public testing::WithParamInterface<std::size_t> {};
+INSTANTIATE_TEST_SUITE_P(Threads, SignatureVerifierPoolSize, testing::Values(1, 6));
+
+TEST_P(SignatureVerifierPoolSize, a_block_is_rejected_for_one_bad_signature_at_any_position_and_keeps_its_order) {
+    constexpr std::uint16_t signatures = 50;
+    const Bytes valid = long_proposal(membership_.context, ReplicaIndex(3), signatures);
+    VerifyPool pool(*verifier_, results_, GetParam());
+    for (std::uint16_t forged = 1; forged <= signatures; ++forged) {
+        pool.submit(
+            {3, PeerFrame{ReplicaIndex(3)}, long_proposal(membership_.context, ReplicaIndex(3), signatures, forged)});
+        pool.submit({3, PeerFrame{ReplicaIndex(3)}, valid});
+    }
+    const auto results = waiter_.collect(results_, std::size_t{2} * signatures);
+    ASSERT_EQ(results.size(), 2U * signatures);
+    for (std::size_t i = 0; i < results.size(); i += 2) {
+        ASSERT_TRUE(std::holds_alternative<Error>(results[i].outcome)) << "envelope " << i / 2;
+        EXPECT_EQ(std::get<Error>(results[i].outcome).message, "bad signature on an envelope");
+        EXPECT_TRUE(std::holds_alternative<PeerVerified>(results[i + 1].outcome));
+    }
+}
+
+TEST_P(SignatureVerifierPoolSize, all_threads_verify_one_block_at_once_and_its_sender_pays_for_all_of_them) {
+    // Each thread waits at its first client signature until all have arrived.
+    struct MeetingVerifier final : crypto::SignatureVerifier {
+        explicit MeetingVerifier(std::size_t threads) : met(static_cast<std::ptrdiff_t>(threads)) {}
+        bool verify(const crypto::PublicKey& key, ByteView content, const crypto::Signature& signature) const override {
+            if (thread_local bool has_met = false; key == client && !std::exchange(has_met, true)) {
+                met.arrive_and_wait();
+            }
+            const CpuTime before = thread_cpu_time();
+            const bool is_valid = real.verify(key, content, signature);
+            spent_ns += (thread_cpu_time() - before).count();
+            ++count;
+            return is_valid;
+        }
+        mutable std::latch met;
+        mutable std::atomic<std::int64_t> spent_ns{0}, count{0};
+        crypto::PublicKey client = key_pair_of(99).public_key();
+        crypto::Ed25519Verifier real;
+    } meeting(GetParam());
+    const consensus::MessageVerifier verifier(membership_, meeting);
+    const Payer sender{consensus::Principal::member(ReplicaIndex(3)),
+                       std::make_shared<Account>(std::make_shared<Usage>())};
+    VerifyPool pool(verifier, results_, GetParam());
+    pool.submit({3,
+                 PeerFrame{ReplicaIndex(3)},
+                 long_proposal(membership_.context, ReplicaIndex(3), 300),
+                 {},
+                 {},
+                 std::make_shared<Charge>(sender, 1, CpuTime())});
+    EXPECT_TRUE(std::holds_alternative<PeerVerified>(waiter_.collect(results_, 1).at(0).outcome));
+    pool.stop();
+    EXPECT_EQ(meeting.count, 301) << "each signature, and that of the proposal, exactly once";
+    EXPECT_GE(sender.account->own.spent_ns, meeting.spent_ns);
 }
 
 TEST_F(SignatureVerifierPoolTest, a_peer_gets_no_larger_share_of_verification_by_opening_more_connections) {
