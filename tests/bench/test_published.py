@@ -54,8 +54,12 @@ def sample(name):
             figures.add(independent.SIGNATURES, independent.label(256), "", build, 4)
             return dict.fromkeys(steps, 100)
 
+        def threads(place, build, *_):
+            figures.add(independent.BUSIEST_THREAD, independent.label(256), "", build, 50)
+
         figures = compared(independent.etcd_points(4, 3, Effort(1, 1)))
-        with patch.multiple(independent, climb=climb, first_line=lambda *_: "loyal 0.4.0"):
+        stubs = {"climb": climb, "measure_busiest_thread": threads, "first_line": lambda *_: "loyal 0.4.0"}
+        with patch.multiple(independent, **stubs):
             independent.scaling_round(Place(TREE, TREE, release=TREE), 1, figures)
     if name == "keys":
         for count, value in (("20 keys", 2), ("10 keys", 1)):

@@ -115,8 +115,14 @@ def has_warm_up(programs: Path) -> bool:
 
 @contextmanager
 def loyal_cluster(
-    place: Place, replicas: int = 4, model: str = "byzantine", experiments: bool = False, clients: int = 64
+    place: Place,
+    replicas: int = 4,
+    model: str = "byzantine",
+    experiments: bool = False,
+    clients: int = 64,
+    local_file: str = "",
 ) -> Iterator[LoyalCluster]:
+    """`local_file` is the text of every replica's local settings."""
     folder = Path(tempfile.mkdtemp(prefix="loyal-", dir=place.scratch))
     program = place.program("loyal")
     data = folder / "cluster"
@@ -133,8 +139,13 @@ def loyal_cluster(
     ]
     pids: list[int] = []
     try:
+        subprocess.run(
+            [program, "cluster", "init", str(data), *options], stdout=subprocess.DEVNULL, timeout=START_S, check=True
+        )
+        for number in range(replicas if local_file else 0):
+            (data / f"replica-{number}.local.toml").write_text(local_file, encoding="utf-8")
         done = subprocess.run(
-            [program, "-w", "json", "cluster", "up", str(data), *options],
+            [program, "-w", "json", "cluster", "up", str(data)],
             stdout=subprocess.PIPE,
             text=True,
             timeout=START_S,

@@ -25,6 +25,12 @@ def cpu_seconds(pids: Iterable[int]) -> float:
     return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
 
 
+def cpu_seconds_by_thread(pids: Iterable[int]) -> dict[Path, float]:
+    """Returns the CPU time of each thread of these processes, by its directory in /proc."""
+    threads = [thread for pid in pids for thread in Path(f"/proc/{pid}/task").iterdir()]
+    return {thread: int((thread / "schedstat").read_text().split()[0]) / 1e9 for thread in threads}
+
+
 def children_cpu_seconds() -> float:
     """Returns the CPU time of all child processes that have exited and been waited for."""
     usage = resource.getrusage(resource.RUSAGE_CHILDREN)

@@ -97,7 +97,7 @@ def independent_clients(figures: Figures) -> str:
     compared = {each.point: each for each in groups.get(independent.VERSUS, [])}
     names = list(groups[independent.SIGNATURES][0].values)
     rows = []
-    for group in (independent.SCALING, independent.OVERLOAD, independent.SIGNATURES):
+    for group in (independent.SCALING, independent.OVERLOAD, independent.SIGNATURES, independent.BUSIEST_THREAD):
         for each in groups.get(group, []):
             figure = compared.get(each.point, each) if group == independent.SCALING else each
             cells = [cell(figure, name) if name in figure.values else "" for name in names]

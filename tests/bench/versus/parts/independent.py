@@ -2,6 +2,7 @@
 import json
 import os
 import subprocess
+import time
 from collections.abc import Mapping
 from dataclasses import replace
 
@@ -11,6 +12,7 @@ from versus.figures import Figures
 from versus.history import answered, per_second
 from versus.load import CLIENTS_MAX, MORE_TIME_S, Load, settle
 from versus.loyal_cluster import LoyalCluster, loyal, loyal_cluster
+from versus.machine import cpu_seconds_by_thread
 from versus.metrics import scrape
 from versus.parts.effort import Effort
 from versus.progress import say
@@ -25,6 +27,8 @@ SATURATED = 0.9  # of the peak throughput
 SCALING, VERSUS = "writes per second", "writes per second, compared"
 SIGNATURES, OVERLOAD = "signatures verified per write", "share of the peak throughput"
 OVERLOAD_POINT = "four times the saturating number of clients"
+BUSIEST_THREAD = "CPU time of the busiest thread per write, in µs"
+POOL_OF_SIX = "[cpu]\nverifier_threads = 6\n"  # the default on eight cores
 
 
 def label(clients: int) -> str:
@@ -83,6 +87,25 @@ def climb(place: Place, name: str, steps: list[int], seconds: float, figures: Fi
         return {clients: measure_writes(cluster, name, clients, seconds, figures) for clients in steps}
 
 
+def measure_busiest_thread(place: Place, name: str, local_file: str, seconds: float, figures: Figures) -> None:
+    """The cluster is new, so that one replica is the primary throughout a run of less than its tenure."""
+    clients = max(COMPARED)
+    load = Load(clients, clients, seconds=seconds, timeout="30s")
+    with loyal_cluster(place, clients=clients + 1, local_file=local_file) as cluster, cluster.writing(load) as writes:
+        samples = []
+        for wait_s in (load.warm_up_s, seconds):
+            time.sleep(wait_s)
+            samples.append((time.monotonic_ns(), cpu_seconds_by_thread(cluster.pids)))
+    (begin_ns, before), (end_ns, after) = samples
+    count = per_second(writes.operations, begin_ns, end_ns) * (end_ns - begin_ns) / 1e9
+    if count == 0:
+        figures.notes.append(f"{name}: no write completed while its threads were measured.")
+        return
+    each_us = max(after[thread] - before.get(thread, 0) for thread in after) / count * 1e6
+    figures.add(BUSIEST_THREAD, label(clients), "", name, each_us, more_is_better=False)
+    say(f"  {name:16} {label(clients):14} {each_us:9,.0f} µs per write on the busiest thread")
+
+
 def scaling_round(place: Place, seconds: float, figures: Figures) -> None:
     # The compared steps come first, so that both builds run them on an equally old cluster.
     rates = climb(place, LOYAL, sorted(LADDER, key=lambda clients: clients not in COMPARED), seconds, figures)
@@ -92,12 +115,14 @@ def scaling_round(place: Place, seconds: float, figures: Figures) -> None:
         figures.add(OVERLOAD, OVERLOAD_POINT, "", LOYAL, share)
     else:
         figures.notes.append(f"In one round, {label(LADDER[-2])} did not saturate the cluster.")
+    measure_busiest_thread(place, LOYAL, POOL_OF_SIX, seconds, figures)
     if place.release:
         released = replace(place, programs=place.release)
         name = "release " + first_line([released.program("loyal"), "--version"], place.scratch).split()[-1]
         for clients, rate in climb(released, name, list(COMPARED), seconds, figures).items():
             figures.add(VERSUS, label(clients), "/s", LOYAL, rates[clients])
             figures.add(VERSUS, label(clients), "/s", name, rate)
+        measure_busiest_thread(released, name, "", seconds, figures)  # Up to 0.5.0, the pool has no setting.
 
 
 def independent(place: Place, effort: Effort) -> Figures:
