@@ -97,12 +97,14 @@ const OTHERS: Record<number, [string, number, ((r: Reader, flags: number) => unk
   22: ['query storage usage', 1],
   23: ['suspend or resume permissions', 1, checkGrant],
   24: ['limit a guest', 1, (r, flags) => [checkName(r, true), flags && r.u64()]],
-  25: [
-    'make, approve or withdraw a proposal',
+  25: ['make, approve, withdraw or reject a proposal', 3, (r, step) => [readKey(r), step === 0 && readValue(r)]],
+  26: ['query an approval', 1, (r) => [readKey(r), r.u64()]],
+  27: [
+    'query proposals',
     3,
-    (r, step) => [valid(step <= 2), readKey(r), step === 0 && readValue(r)],
+    (r, flags) => [valid(readKey(r).length <= 128), readKey(r), r.u64(), r.uint(4, 1000), flags & 2 && r.uint(4)],
   ],
-  26: ['query an approval', 0, (r) => [readKey(r), r.u64()]],
+  28: ['query the shares of journals', 0],
 };
 
 function readRead(r: Reader, flags: number): Read {
