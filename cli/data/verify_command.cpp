@@ -11,6 +11,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/arguments/path_arguments.h"
+#include "base/one_of.h"
 #include "base/overloaded.h"
 #include "base/safe_text.h"
 #include "cli/command.h"
@@ -84,6 +85,16 @@ std::optional<std::uint64_t> deleted_by(const proof::ProvenOperation& proven) {
     return has_count ? std::optional(*count) : std::nullopt;
 }
 
+// The operations that are shown only in their encoding.
+template <class Operation>
+concept ShownEncoded =
+    OneOf<Operation, kvstore::Txn, kvstore::LeaseGrant, kvstore::LeaseRevoke, kvstore::LeaseKeepAlive,
+          kvstore::LockAcquire, kvstore::LockRelease, kvstore::Compact, kvstore::LeaseQuery, kvstore::LockQuery,
+          kvstore::ClientAdd, kvstore::ClientRemove, kvstore::RightGrant, kvstore::RightRevoke, kvstore::ClientQuery,
+          kvstore::SnapshotTake, kvstore::MembersStep, kvstore::MembersQuery, kvstore::UsageQuery,
+          kvstore::RightSuspend, kvstore::GuestLimit, kvstore::ProposalStep, kvstore::ApprovalQuery,
+          kvstore::ProposalQuery, kvstore::ShareQuery>;
+
 Json json_of_operation(const kvstore::Operation& operation) {
     Json document;
     std::visit(Overloaded{[&](const kvstore::Put& put) {
@@ -102,7 +113,7 @@ Json json_of_operation(const kvstore::Operation& operation) {
                                           {"value", cas.value ? json_of(*cas.value) : Json()}};
                           },
                           [&](const kvstore::Range& range) { document = json_of_read(range); },
-                          [&](const auto&) {
+                          [&](const ShownEncoded auto&) {
                               document = {{"op", "other"}, {"operation", to_hex(kvstore::encode_operation(operation))}};
                           }},
                operation);
@@ -368,7 +379,7 @@ std::string text_of_operation(const config::Cluster& cluster, const proof::Prove
                                           cas.value ? shown.value(*cas.value) : "none");
                    },
                    [&](const kvstore::Range& range) { text = text_of_read(range, proven.outcome.hlc, shown); },
-                   [&](const auto&) {
+                   [&](const ShownEncoded auto&) {
                        text = fmt::format("  operation  {}\n", to_hex(kvstore::encode_operation(proven.operation)));
                    }},
         proven.operation);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/one_of.h"
 #include "kvstore/operation/branches.h"
 #include "kvstore/operation/proposal.h"
 
@@ -43,8 +44,12 @@ struct WriteEncrypter {
         }
         return {};
     }
-    template <class Other>
-    Result<void> operator()(Other& /*other*/) const {
+    Result<void> operator()(
+        OneOf<kvstore::Delete, kvstore::LeaseGrant, kvstore::LeaseRevoke, kvstore::LeaseKeepAlive, kvstore::LockRelease,
+              kvstore::Compact, kvstore::LeaseQuery, kvstore::LockQuery, kvstore::ClientAdd, kvstore::ClientRemove,
+              kvstore::RightGrant, kvstore::RightRevoke, kvstore::ClientQuery, kvstore::SnapshotTake,
+              kvstore::MembersStep, kvstore::MembersQuery, kvstore::UsageQuery, kvstore::RightSuspend,
+              kvstore::GuestLimit, kvstore::ApprovalQuery, kvstore::ProposalQuery, kvstore::ShareQuery> auto&) const {
         return {};
     }
 };
@@ -57,8 +62,13 @@ struct RangeFinder {
         return std::any_of(txn.then.begin(), txn.then.end(), has_range) ||
                std::any_of(txn.otherwise.begin(), txn.otherwise.end(), has_range);
     }
-    template <class Other>
-    bool operator()(const Other& /*other*/) const {
+    bool operator()(const OneOf<kvstore::Put, kvstore::CompareAndSet, kvstore::LeaseGrant, kvstore::LeaseRevoke,
+                                kvstore::LeaseKeepAlive, kvstore::LockAcquire, kvstore::LockRelease, kvstore::Compact,
+                                kvstore::LeaseQuery, kvstore::LockQuery, kvstore::ClientAdd, kvstore::ClientRemove,
+                                kvstore::RightGrant, kvstore::RightRevoke, kvstore::ClientQuery, kvstore::SnapshotTake,
+                                kvstore::MembersStep, kvstore::MembersQuery, kvstore::UsageQuery, kvstore::RightSuspend,
+                                kvstore::GuestLimit, kvstore::ProposalStep, kvstore::ApprovalQuery,
+                                kvstore::ProposalQuery, kvstore::ShareQuery> auto&) const {
         return false;
     }
 };

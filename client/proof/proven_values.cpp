@@ -1,5 +1,6 @@
 #include "client/proof/proven_values.h"
 
+#include "base/one_of.h"
 #include "client/encryption/system_values.h"
 #include "crypto/encrypted_value.h"
 
@@ -16,26 +17,37 @@ Result<void> visit_proven_items(std::vector<kvstore::Item>& items, const ValueVi
     return {};
 }
 
-Result<void> visit_proven_operation(ProvenOperation& proven, const ValueVisitor& visit) {
-    if (auto* put = std::get_if<kvstore::Put>(&proven.operation); put != nullptr && !put->keep_value) {
-        return visit(put->key, put->value);
+struct ProvenValues {
+    ProvenOperation& proven;
+    const ValueVisitor& visit;
+
+    Result<void> operator()(kvstore::Put& put) const {
+        return put.keep_value ? Result<void>() : visit(put.key, put.value);
     }
-    if (auto* cas = std::get_if<kvstore::CompareAndSet>(&proven.operation)) {
-        TRY(cas->expect ? visit(cas->key, *cas->expect) : Result<void>());
-        return cas->value ? visit(cas->key, *cas->value) : Result<void>();
+    Result<void> operator()(kvstore::CompareAndSet& cas) const {
+        TRY(cas.expect ? visit(cas.key, *cas.expect) : Result<void>());
+        return cas.value ? visit(cas.key, *cas.value) : Result<void>();
     }
-    const auto* range = std::get_if<kvstore::Range>(&proven.operation);
-    if (range != nullptr && proven.range && !range->keys_only && !range->count_only) {
-        return visit_proven_items(proven.range->items, visit);
+    Result<void> operator()(kvstore::Range& range) const {
+        const bool has_values = proven.range && !range.keys_only && !range.count_only;
+        return has_values ? visit_proven_items(proven.range->items, visit) : Result<void>();
     }
-    return {};
-}
+    Result<void> operator()(
+        OneOf<kvstore::Delete, kvstore::Txn, kvstore::LeaseGrant, kvstore::LeaseRevoke, kvstore::LeaseKeepAlive,
+              kvstore::LockAcquire, kvstore::LockRelease, kvstore::Compact, kvstore::LeaseQuery, kvstore::LockQuery,
+              kvstore::ClientAdd, kvstore::ClientRemove, kvstore::RightGrant, kvstore::RightRevoke,
+              kvstore::ClientQuery, kvstore::SnapshotTake, kvstore::MembersStep, kvstore::MembersQuery,
+              kvstore::UsageQuery, kvstore::RightSuspend, kvstore::GuestLimit, kvstore::ProposalStep,
+              kvstore::ApprovalQuery, kvstore::ProposalQuery, kvstore::ShareQuery> auto&) const {
+        return {};
+    }
+};
 
 }  // namespace
 
 Result<void> for_each_value(Proven& proven, const ValueVisitor& visit) {
     if (auto* operation = std::get_if<ProvenOperation>(&proven.what)) {
-        return visit_proven_operation(*operation, visit);
+        return std::visit(ProvenValues{*operation, visit}, operation->operation);
     }
     auto& record = std::get<ProvenRecord>(proven.what);
     TRY(record.item ? visit(record.item->key, record.item->value) : Result<void>());

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "base/limits.h"
+#include "base/one_of.h"
 #include "base/safe_text.h"
 #include "kvstore/operation/proposal.h"
 #include "kvstore/operation/system_keys.h"
@@ -42,8 +43,10 @@ struct LimitExposure {
             }
         }
     }
-    template <class Other>
-    void operator()(const Other& /*other*/) {}
+    void operator()(const OneOf<CompareAndSet, Range, LeaseRevoke, LeaseKeepAlive, LockAcquire, LockRelease, Compact,
+                                LeaseQuery, LockQuery, ClientAdd, ClientRemove, RightGrant, RightRevoke, ClientQuery,
+                                SnapshotTake, MembersStep, MembersQuery, UsageQuery, RightSuspend, GuestLimit,
+                                ProposalStep, ApprovalQuery, ProposalQuery, ShareQuery> auto&) {}
 };
 
 LimitExposure exposure_of(const Operation& operation) {
@@ -191,7 +194,10 @@ class SuspectKeys {
             }
         }
     }
-    void operator()(const auto& /*other*/) {}
+    void operator()(const OneOf<Range, LeaseGrant, LeaseRevoke, LeaseKeepAlive, LockAcquire, LockRelease, Compact,
+                                LeaseQuery, LockQuery, ClientAdd, ClientRemove, RightGrant, RightRevoke, ClientQuery,
+                                SnapshotTake, MembersStep, MembersQuery, UsageQuery, RightSuspend, GuestLimit,
+                                ProposalStep, ApprovalQuery, ProposalQuery, ShareQuery> auto&) {}
 
  private:
     static constexpr std::size_t names_max = 4, shown_bytes_max = 128;  // A gRPC error must fit into a header.

@@ -1,5 +1,7 @@
 #include "kvstore/operation/long_keys.h"
 
+#include "base/one_of.h"
+
 namespace loyal::kvstore {
 
 namespace {
@@ -35,7 +37,11 @@ struct LongestKey {
     std::size_t operator()(const RightGrant& grant) const { return grant.prefix.size(); }
     std::size_t operator()(const RightRevoke& revoke) const { return revoke.prefix.size(); }
     std::size_t operator()(const RightSuspend& suspend) const { return suspend.prefix.size(); }
-    std::size_t operator()(const auto& /*without_keys*/) const { return 0; }
+    std::size_t operator()(const OneOf<LeaseGrant, LeaseRevoke, LeaseKeepAlive, Compact, ClientAdd, ClientRemove,
+                                       ClientQuery, SnapshotTake, MembersStep, MembersQuery, UsageQuery, GuestLimit,
+                                       ProposalStep, ShareQuery> auto&) const {
+        return 0;
+    }
 };
 
 struct BoundShortener {
@@ -60,7 +66,10 @@ struct BoundShortener {
     void operator()(LeaseQuery& query) const {
         query.after_key.resize(std::min(query.after_key.size(), limits::key_bytes_max));
     }
-    void operator()(auto& /*without_bounds*/) const {}
+    void operator()(OneOf<Put, CompareAndSet, LeaseGrant, LeaseRevoke, LeaseKeepAlive, LockAcquire, LockRelease,
+                          Compact, LockQuery, ClientAdd, ClientRemove, RightGrant, RightRevoke, ClientQuery,
+                          SnapshotTake, MembersStep, MembersQuery, UsageQuery, RightSuspend, GuestLimit, ProposalStep,
+                          ApprovalQuery, ProposalQuery, ShareQuery> auto&) const {}
 };
 
 }  // namespace

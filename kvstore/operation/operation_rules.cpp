@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "base/one_of.h"
 #include "consensus/messages.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/operation/proposal.h"
@@ -86,7 +87,10 @@ struct LowestVersion {
     }
     std::uint8_t operator()(const RightGrant& grant) const { return version_for_rights(grant.rights); }
     std::uint8_t operator()(const RightRevoke& revoke) const { return version_for_rights(revoke.rights); }
-    std::uint8_t operator()(const auto&) const { return 0; }
+    std::uint8_t operator()(const OneOf<LeaseRevoke, LeaseKeepAlive, LockAcquire, LockRelease, LockQuery, ClientAdd,
+                                        ClientRemove> auto&) const {
+        return 0;
+    }
 };
 
 }  // namespace

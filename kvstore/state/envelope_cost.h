@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <variant>
 
+#include "base/one_of.h"
 #include "kvstore/operation/operation.h"
 
 namespace loyal::kvstore {
@@ -33,7 +34,10 @@ struct EnvelopeCost {
             }
         }
     }
-    void operator()(const auto& /*operation*/) {}
+    void operator()(const OneOf<Put, CompareAndSet, LeaseGrant, LeaseRevoke, LeaseKeepAlive, LockAcquire, LockRelease,
+                                Compact, LeaseQuery, LockQuery, ClientAdd, ClientRemove, RightGrant, RightRevoke,
+                                ClientQuery, SnapshotTake, MembersStep, MembersQuery, UsageQuery, RightSuspend,
+                                GuestLimit, ProposalStep, ApprovalQuery, ProposalQuery, ShareQuery> auto&) {}
 };
 
 }  // namespace loyal::kvstore

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "base/one_of.h"
 #include "consensus/elapsed_time.h"
 #include "kvstore/operation/governed_clients.h"
 #include "kvstore/operation/long_keys.h"
@@ -40,7 +41,12 @@ struct DeletesJournaledKey {
         const auto deletes = [this](const TxnOperation& each) { return std::visit(*this, each); };
         return std::ranges::any_of(txn.then, deletes) || std::ranges::any_of(txn.otherwise, deletes);
     }
-    bool operator()(const auto& /*other*/) const { return false; }
+    bool operator()(const OneOf<Put, Range, LeaseGrant, LeaseRevoke, LeaseKeepAlive, LockAcquire, LockRelease, Compact,
+                                LeaseQuery, LockQuery, ClientAdd, ClientRemove, RightGrant, RightRevoke, ClientQuery,
+                                SnapshotTake, MembersStep, MembersQuery, UsageQuery, RightSuspend, GuestLimit,
+                                ProposalStep, ApprovalQuery, ProposalQuery, ShareQuery> auto&) const {
+        return false;
+    }
 };
 
 // Returns true if the first block of the next epoch changes clients. New approvers cannot trigger that block with a

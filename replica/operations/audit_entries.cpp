@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 
+#include "base/one_of.h"
 #include "base/overloaded.h"
 #include "config/cluster.h"
 #include "crypto/identity.h"
@@ -130,28 +131,32 @@ void add_object(AuditFields& fields, const Operation& operation) {
 // Returns the audit event name of an administrative operation, or an empty string for other operations.
 std::string_view event_of(const kvstore::Operation& operation) {
     using Kind = kvstore::MembersStep::Kind;
-    return std::visit(Overloaded{[](const kvstore::ClientAdd&) { return "client_added"; },
-                                 [](const kvstore::ClientRemove&) { return "client_removed"; },
-                                 [](const kvstore::RightGrant&) { return "right_granted"; },
-                                 [](const kvstore::RightRevoke&) { return "right_revoked"; },
-                                 [](const kvstore::RightSuspend& suspend) {
-                                     return suspend.resume ? "right_resumed" : "right_suspended";
-                                 },
-                                 [](const kvstore::GuestLimit&) { return "guest_limit_set"; },
-                                 [](const kvstore::MembersStep& step) {
-                                     return step.kind == Kind::propose   ? "change_proposed"
-                                            : step.kind == Kind::approve ? "change_approved"
-                                                                         : "change_withdrawn";
-                                 },
-                                 [](const kvstore::ProposalStep& step) {
-                                     using Step = kvstore::ProposalStep::Kind;
-                                     return step.kind == Step::propose   ? "proposal_made"
-                                            : step.kind == Step::approve ? "proposal_approved"
-                                            : step.kind == Step::reject  ? "proposal_rejected"
-                                                                         : "proposal_withdrawn";
-                                 },
-                                 [](const auto&) { return ""; }},
-                      operation);
+    return std::visit(
+        Overloaded{
+            [](const kvstore::ClientAdd&) { return "client_added"; },
+            [](const kvstore::ClientRemove&) { return "client_removed"; },
+            [](const kvstore::RightGrant&) { return "right_granted"; },
+            [](const kvstore::RightRevoke&) { return "right_revoked"; },
+            [](const kvstore::RightSuspend& suspend) { return suspend.resume ? "right_resumed" : "right_suspended"; },
+            [](const kvstore::GuestLimit&) { return "guest_limit_set"; },
+            [](const kvstore::MembersStep& step) {
+                return step.kind == Kind::propose   ? "change_proposed"
+                       : step.kind == Kind::approve ? "change_approved"
+                                                    : "change_withdrawn";
+            },
+            [](const kvstore::ProposalStep& step) {
+                using Step = kvstore::ProposalStep::Kind;
+                return step.kind == Step::propose   ? "proposal_made"
+                       : step.kind == Step::approve ? "proposal_approved"
+                       : step.kind == Step::reject  ? "proposal_rejected"
+                                                    : "proposal_withdrawn";
+            },
+            [](const OneOf<kvstore::Put, kvstore::Delete, kvstore::CompareAndSet, kvstore::Range, kvstore::Txn,
+                           kvstore::LeaseGrant, kvstore::LeaseRevoke, kvstore::LeaseKeepAlive, kvstore::LockAcquire,
+                           kvstore::LockRelease, kvstore::Compact, kvstore::LeaseQuery, kvstore::LockQuery,
+                           kvstore::ClientQuery, kvstore::SnapshotTake, kvstore::MembersQuery, kvstore::UsageQuery,
+                           kvstore::ApprovalQuery, kvstore::ProposalQuery, kvstore::ShareQuery> auto&) { return ""; }},
+        operation);
 }
 
 AuditFields member_fields(const consensus::Member& member) {
