@@ -131,9 +131,8 @@ bool HistoryGroup::add(consensus::Hlc timestamp, const HistoryEntry& entry, std:
         out.number(timestamp.packed);
         first_ = entry.id;
     }
-    out.number(
-        static_cast<std::uint8_t>(static_cast<unsigned>(entry.kind) | (entry.previous ? has_previous_flag : 0U)));
-    out.numbers(entry.id.revision.value, entry.id.part);
+    const unsigned kind_and_flag = static_cast<unsigned>(entry.kind) | (entry.previous ? has_previous_flag : 0U);
+    out.numbers(static_cast<std::uint8_t>(kind_and_flag), entry.id.revision.value, entry.id.part);
     if (entry.previous) {
         write_ref(out, *entry.previous);
         out.number(entry.previous_bytes);
