@@ -40,7 +40,8 @@ def test_a_range_names_the_author_and_approvers_of_each_record_even_after_a_comp
 
     read(carol, "range", 403, **prefix("inv/"))
     read(audit, "range", 403, **prefix("inv/"))
-    assert [each["author"] for each in read(audit, "range", keys_only=True, **prefix("inv/"))["records"]] == ["alice", "bob"]
+    without_values = read(audit, "range", keys_only=True, **prefix("inv/"))["records"]
+    assert [each["author"] for each in without_values] == ["alice", "bob"]
     for bad in {"key": ""}, {"limit": 1001}, {"limit": -1}, {"revision": -1}, {"revision": 2**40}, {"sort_order": 1}:
         read(alice, "range", 400, **{**prefix("inv/"), **bad})
 
@@ -54,7 +55,8 @@ def test_the_pages_of_a_range_are_bounded_and_show_one_revision(parties):
     bob.post("kv/put", key=b64("inv/3"), value="")
     rest = read(bob, "range", **{**prefix("inv/"), "key": first["next_key"]}, revision=first["revision"])
     assert [len(page["records"]) for page in (first, rest)] == [2, 2] and "next_key" not in rest
-    assert rest["records"][1]["author"] == "alice" and read(bob, "range", key=b64("inv/3"))["records"][0]["author"] == "bob"
+    assert rest["records"][1]["author"] == "alice"
+    assert read(bob, "range", key=b64("inv/3"))["records"][0]["author"] == "bob"
     assert len(read(bob, "range", limit=1, **prefix("inv/"))["records"]) == 1
 
 
@@ -100,6 +102,7 @@ def test_the_documented_requests_read_a_record_and_its_journal(cluster, users): 
     cluster.loyal("rule set shared/invoices/ write-once --journal")
     cluster.loyal("put shared/invoices/1 100")
     alice, = users(alice="")
-    script = re.search(r"```\n(curl -s \$URL/loyal/records.*?)```", (ROOT / "docs/develop/http-approvals.md").read_text(), re.S)[1]
+    page = (ROOT / "docs/develop/http-approvals.md").read_text()
+    script = re.search(r"```\n(curl -s \$URL/loyal/records.*?)```", page, re.S)[1]
     shown = run("env", f"URL={alice.gateway.url}/v3", f"TOKEN={alice.token}", "sh", "-ec", script)
     assert len(re.findall(r'"author": ?"default"', shown)) == 2

@@ -75,7 +75,8 @@ def test_parties_approve_reject_withdraw_and_wait_with_loyal_proposals(cluster, 
     cluster.loyal("rule set p/ approved --approvals 2 --parties default,admin")
 
     def proposed(key):
-        return re.search(r"loyal members approve (\w{64})", cluster.loyal(f"propose put {key} x --no-wait --as default", 4))[1]
+        printed = cluster.loyal(f"propose put {key} x --no-wait --as default", 4)
+        return re.search(r"loyal members approve (\w{64})", printed)[1]
 
     approved, rejected, withdrawn = map(proposed, ("p/1", "p/2", "p/3"))
     waiting = Running(f"{cluster.command} proposals wait {rejected}", cluster.folder.parent / "terminal", at_end)
@@ -89,7 +90,8 @@ def test_parties_approve_reject_withdraw_and_wait_with_loyal_proposals(cluster, 
     assert "was rejected" in cluster.loyal(f"proposals approve {rejected} --yes", 1)
     assert "was rejected" in cluster.loyal("propose put p/2 x --once --as default", 1)
     assert "is withdrawn" in cluster.loyal(f"proposals withdraw {withdrawn} --as default")
-    assert "done" in cluster.loyal(f"proposals approve {approved} --yes") and cluster.loyal(f"proposals wait {approved}")
+    assert "done" in cluster.loyal(f"proposals approve {approved} --yes")
+    assert cluster.loyal(f"proposals wait {approved}")
     assert '"too_late"' in cluster.loyal(f"-w json proposals reject {approved}", 1)
     assert outcomes(cluster.loyal("-w json proposals")) == {rejected[:16]: "rejected"}
 
