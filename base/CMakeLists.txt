@@ -7,7 +7,8 @@ if(LOYAL_PROGRAMS)
         SOURCES arguments/empty_arguments.cpp arguments/help_format.cpp arguments/path_arguments.cpp
         PRIVATE loyal_base CLI11::CLI11)
     # loyal_daemon: the process setup, log and connection limits that loyald and loyal-gateway share.
-    loyal_library(loyal_daemon SOURCES connection_slots.cpp daemon.cpp log_queue.cpp usable_cores.cpp
+    loyal_library(loyal_daemon SOURCES connection_slots.cpp daemon.cpp log_queue.cpp
+        daemon/usable_cores.cpp
         PUBLIC loyal_base Threads::Threads PRIVATE spdlog::spdlog ${CMAKE_DL_LIBS})
     if(LOYAL_SANITIZE)
         target_compile_definitions(loyal_daemon PRIVATE LOYAL_SANITIZE)

@@ -8,8 +8,8 @@
 #include <algorithm>
 #include <csignal>
 
+#include "base/daemon/usable_cores.h"
 #include "base/files.h"
-#include "base/usable_cores.h"
 #include "consensus/envelope.h"
 #include "crypto/token_key.h"
 #include "gateway/etcd/read_cache.h"

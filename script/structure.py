@@ -39,6 +39,7 @@ kvstore/state       : kvstore/operation kvstore/store kvstore/tables kvstore/che
 kvstore/log         : kvstore/store
 kvstore/transfer    : kvstore/operation kvstore/store kvstore/tables kvstore/checkpoint kvstore/tree
 kvstore/format2     : kvstore/operation kvstore/store kvstore/tables kvstore/checkpoint kvstore/state kvstore/transfer
+kvstore/format3     : kvstore/operation kvstore/store kvstore/tables kvstore/checkpoint kvstore/state kvstore/tree
 wire                : base crypto consensus kvstore
 faults              : base crypto consensus kvstore wire
 faults/traitors     : faults

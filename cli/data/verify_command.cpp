@@ -11,7 +11,6 @@
 #include <nlohmann/json.hpp>
 
 #include "base/arguments/path_arguments.h"
-#include "base/one_of.h"
 #include "base/overloaded.h"
 #include "base/safe_text.h"
 #include "cli/command.h"
@@ -25,6 +24,7 @@
 #include "client/proof/proven_values.h"
 #include "client/proof/verify_proof.h"
 #include "crypto/encrypted_value.h"
+#include "kvstore/operation/one_of.h"
 
 namespace loyal::cli {
 
@@ -88,12 +88,12 @@ std::optional<std::uint64_t> deleted_by(const proof::ProvenOperation& proven) {
 // The operations that are shown only in their encoding.
 template <class Operation>
 concept ShownEncoded =
-    OneOf<Operation, kvstore::Txn, kvstore::LeaseGrant, kvstore::LeaseRevoke, kvstore::LeaseKeepAlive,
-          kvstore::LockAcquire, kvstore::LockRelease, kvstore::Compact, kvstore::LeaseQuery, kvstore::LockQuery,
-          kvstore::ClientAdd, kvstore::ClientRemove, kvstore::RightGrant, kvstore::RightRevoke, kvstore::ClientQuery,
-          kvstore::SnapshotTake, kvstore::MembersStep, kvstore::MembersQuery, kvstore::UsageQuery,
-          kvstore::RightSuspend, kvstore::GuestLimit, kvstore::ProposalStep, kvstore::ApprovalQuery,
-          kvstore::ProposalQuery, kvstore::ShareQuery>;
+    kvstore::OneOf<Operation, kvstore::Txn, kvstore::LeaseGrant, kvstore::LeaseRevoke, kvstore::LeaseKeepAlive,
+                   kvstore::LockAcquire, kvstore::LockRelease, kvstore::Compact, kvstore::LeaseQuery,
+                   kvstore::LockQuery, kvstore::ClientAdd, kvstore::ClientRemove, kvstore::RightGrant,
+                   kvstore::RightRevoke, kvstore::ClientQuery, kvstore::SnapshotTake, kvstore::MembersStep,
+                   kvstore::MembersQuery, kvstore::UsageQuery, kvstore::RightSuspend, kvstore::GuestLimit,
+                   kvstore::ProposalStep, kvstore::ApprovalQuery, kvstore::ProposalQuery, kvstore::ShareQuery>;
 
 Json json_of_operation(const kvstore::Operation& operation) {
     Json document;

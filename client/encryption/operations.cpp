@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/one_of.h"
 #include "kvstore/operation/branches.h"
+#include "kvstore/operation/one_of.h"
 #include "kvstore/operation/proposal.h"
 
 namespace loyal::client {
@@ -45,11 +45,12 @@ struct WriteEncrypter {
         return {};
     }
     Result<void> operator()(
-        OneOf<kvstore::Delete, kvstore::LeaseGrant, kvstore::LeaseRevoke, kvstore::LeaseKeepAlive, kvstore::LockRelease,
-              kvstore::Compact, kvstore::LeaseQuery, kvstore::LockQuery, kvstore::ClientAdd, kvstore::ClientRemove,
-              kvstore::RightGrant, kvstore::RightRevoke, kvstore::ClientQuery, kvstore::SnapshotTake,
-              kvstore::MembersStep, kvstore::MembersQuery, kvstore::UsageQuery, kvstore::RightSuspend,
-              kvstore::GuestLimit, kvstore::ApprovalQuery, kvstore::ProposalQuery, kvstore::ShareQuery> auto&) const {
+        kvstore::OneOf<kvstore::Delete, kvstore::LeaseGrant, kvstore::LeaseRevoke, kvstore::LeaseKeepAlive,
+                       kvstore::LockRelease, kvstore::Compact, kvstore::LeaseQuery, kvstore::LockQuery,
+                       kvstore::ClientAdd, kvstore::ClientRemove, kvstore::RightGrant, kvstore::RightRevoke,
+                       kvstore::ClientQuery, kvstore::SnapshotTake, kvstore::MembersStep, kvstore::MembersQuery,
+                       kvstore::UsageQuery, kvstore::RightSuspend, kvstore::GuestLimit, kvstore::ApprovalQuery,
+                       kvstore::ProposalQuery, kvstore::ShareQuery> auto&) const {
         return {};
     }
 };
@@ -62,13 +63,14 @@ struct RangeFinder {
         return std::any_of(txn.then.begin(), txn.then.end(), has_range) ||
                std::any_of(txn.otherwise.begin(), txn.otherwise.end(), has_range);
     }
-    bool operator()(const OneOf<kvstore::Put, kvstore::CompareAndSet, kvstore::LeaseGrant, kvstore::LeaseRevoke,
-                                kvstore::LeaseKeepAlive, kvstore::LockAcquire, kvstore::LockRelease, kvstore::Compact,
-                                kvstore::LeaseQuery, kvstore::LockQuery, kvstore::ClientAdd, kvstore::ClientRemove,
-                                kvstore::RightGrant, kvstore::RightRevoke, kvstore::ClientQuery, kvstore::SnapshotTake,
-                                kvstore::MembersStep, kvstore::MembersQuery, kvstore::UsageQuery, kvstore::RightSuspend,
-                                kvstore::GuestLimit, kvstore::ProposalStep, kvstore::ApprovalQuery,
-                                kvstore::ProposalQuery, kvstore::ShareQuery> auto&) const {
+    bool operator()(
+        const kvstore::OneOf<kvstore::Put, kvstore::CompareAndSet, kvstore::LeaseGrant, kvstore::LeaseRevoke,
+                             kvstore::LeaseKeepAlive, kvstore::LockAcquire, kvstore::LockRelease, kvstore::Compact,
+                             kvstore::LeaseQuery, kvstore::LockQuery, kvstore::ClientAdd, kvstore::ClientRemove,
+                             kvstore::RightGrant, kvstore::RightRevoke, kvstore::ClientQuery, kvstore::SnapshotTake,
+                             kvstore::MembersStep, kvstore::MembersQuery, kvstore::UsageQuery, kvstore::RightSuspend,
+                             kvstore::GuestLimit, kvstore::ProposalStep, kvstore::ApprovalQuery, kvstore::ProposalQuery,
+                             kvstore::ShareQuery> auto&) const {
         return false;
     }
 };

@@ -1,8 +1,8 @@
 #include "client/proof/proven_values.h"
 
-#include "base/one_of.h"
 #include "client/encryption/system_values.h"
 #include "crypto/encrypted_value.h"
+#include "kvstore/operation/one_of.h"
 
 namespace loyal::proof {
 
@@ -33,12 +33,13 @@ struct ProvenValues {
         return has_values ? visit_proven_items(proven.range->items, visit) : Result<void>();
     }
     Result<void> operator()(
-        OneOf<kvstore::Delete, kvstore::Txn, kvstore::LeaseGrant, kvstore::LeaseRevoke, kvstore::LeaseKeepAlive,
-              kvstore::LockAcquire, kvstore::LockRelease, kvstore::Compact, kvstore::LeaseQuery, kvstore::LockQuery,
-              kvstore::ClientAdd, kvstore::ClientRemove, kvstore::RightGrant, kvstore::RightRevoke,
-              kvstore::ClientQuery, kvstore::SnapshotTake, kvstore::MembersStep, kvstore::MembersQuery,
-              kvstore::UsageQuery, kvstore::RightSuspend, kvstore::GuestLimit, kvstore::ProposalStep,
-              kvstore::ApprovalQuery, kvstore::ProposalQuery, kvstore::ShareQuery> auto&) const {
+        kvstore::OneOf<kvstore::Delete, kvstore::Txn, kvstore::LeaseGrant, kvstore::LeaseRevoke,
+                       kvstore::LeaseKeepAlive, kvstore::LockAcquire, kvstore::LockRelease, kvstore::Compact,
+                       kvstore::LeaseQuery, kvstore::LockQuery, kvstore::ClientAdd, kvstore::ClientRemove,
+                       kvstore::RightGrant, kvstore::RightRevoke, kvstore::ClientQuery, kvstore::SnapshotTake,
+                       kvstore::MembersStep, kvstore::MembersQuery, kvstore::UsageQuery, kvstore::RightSuspend,
+                       kvstore::GuestLimit, kvstore::ProposalStep, kvstore::ApprovalQuery, kvstore::ProposalQuery,
+                       kvstore::ShareQuery> auto&) const {
         return {};
     }
 };

@@ -4,9 +4,9 @@
 // client (client:NAME or client:HEX) or all keys with a given prefix (key:PREFIX, or just PREFIX).
 #include <algorithm>
 
-#include "base/one_of.h"
 #include "faults/traitors/arguments.h"
 #include "faults/traitors/behaviours.h"
+#include "kvstore/operation/one_of.h"
 #include "kvstore/operation/operation.h"
 
 namespace loyal::faults {
@@ -41,12 +41,13 @@ struct KeysOf {
     void operator()(const kvstore::LockAcquire& acquire) const { keys.push_back(acquire.name); }
     void operator()(const kvstore::LockRelease& release) const { keys.push_back(release.name); }
     void operator()(const kvstore::LockQuery& query) const { keys.push_back(query.name); }
-    void operator()(const OneOf<kvstore::LeaseGrant, kvstore::LeaseRevoke, kvstore::LeaseKeepAlive, kvstore::Compact,
-                                kvstore::LeaseQuery, kvstore::ClientAdd, kvstore::ClientRemove, kvstore::RightGrant,
-                                kvstore::RightRevoke, kvstore::ClientQuery, kvstore::SnapshotTake, kvstore::MembersStep,
-                                kvstore::MembersQuery, kvstore::UsageQuery, kvstore::RightSuspend, kvstore::GuestLimit,
-                                kvstore::ProposalStep, kvstore::ApprovalQuery, kvstore::ProposalQuery,
-                                kvstore::ShareQuery> auto&) const {}
+    void operator()(
+        const kvstore::OneOf<kvstore::LeaseGrant, kvstore::LeaseRevoke, kvstore::LeaseKeepAlive, kvstore::Compact,
+                             kvstore::LeaseQuery, kvstore::ClientAdd, kvstore::ClientRemove, kvstore::RightGrant,
+                             kvstore::RightRevoke, kvstore::ClientQuery, kvstore::SnapshotTake, kvstore::MembersStep,
+                             kvstore::MembersQuery, kvstore::UsageQuery, kvstore::RightSuspend, kvstore::GuestLimit,
+                             kvstore::ProposalStep, kvstore::ApprovalQuery, kvstore::ProposalQuery,
+                             kvstore::ShareQuery> auto&) const {}
 };
 
 std::vector<Bytes> keys_of(const kvstore::Operation& operation) {

@@ -4,8 +4,8 @@
 #include <set>
 
 #include "base/limits.h"
-#include "base/one_of.h"
 #include "base/safe_text.h"
+#include "kvstore/operation/one_of.h"
 #include "kvstore/operation/proposal.h"
 #include "kvstore/operation/system_keys.h"
 

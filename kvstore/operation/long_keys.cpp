@@ -1,6 +1,6 @@
 #include "kvstore/operation/long_keys.h"
 
-#include "base/one_of.h"
+#include "kvstore/operation/one_of.h"
 
 namespace loyal::kvstore {
 

@@ -2,8 +2,8 @@
 #include <algorithm>
 
 #include "base/limits.h"
-#include "base/one_of.h"
 #include "consensus/messages.h"
+#include "kvstore/operation/one_of.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/operation/proposal.h"
 

@@ -8,8 +8,8 @@
 #include "base/limits.h"
 #include "consensus/elapsed_time.h"
 #include "crypto/canonical.h"
+#include "kvstore/operation/envelope_cost.h"
 #include "kvstore/operation/long_keys.h"
-#include "kvstore/state/envelope_cost.h"
 #include "kvstore/tables/upkeep_records.h"
 
 namespace loyal::kvstore {

@@ -3,14 +3,14 @@
 #include <algorithm>
 
 #include "base/assert.h"
-#include "base/one_of.h"
 #include "consensus/elapsed_time.h"
+#include "kvstore/operation/envelope_cost.h"
 #include "kvstore/operation/governed_clients.h"
 #include "kvstore/operation/long_keys.h"
+#include "kvstore/operation/one_of.h"
 #include "kvstore/operation/operation_codec.h"
 #include "kvstore/state/block_executor.h"
 #include "kvstore/state/conversion.h"
-#include "kvstore/state/envelope_cost.h"
 #include "kvstore/state/erasure.h"
 #include "kvstore/state/key_reader.h"
 #include "kvstore/state/queries.h"

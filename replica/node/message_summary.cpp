@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "base/one_of.h"
 #include "kvstore/operation/answers.h"
+#include "kvstore/operation/one_of.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/tree/read_result.h"
 
@@ -28,12 +28,12 @@ struct ContentOf {
     Content operator()(const kvstore::LeaseRevoke&) const { return {"unlock"}; }
     Content operator()(const kvstore::LockAcquire&) const { return {"lock"}; }
     Content operator()(
-        const OneOf<kvstore::Txn, kvstore::LeaseKeepAlive, kvstore::LockRelease, kvstore::Compact, kvstore::LeaseQuery,
-                    kvstore::LockQuery, kvstore::ClientAdd, kvstore::ClientRemove, kvstore::RightGrant,
-                    kvstore::RightRevoke, kvstore::ClientQuery, kvstore::SnapshotTake, kvstore::MembersStep,
-                    kvstore::MembersQuery, kvstore::UsageQuery, kvstore::RightSuspend, kvstore::GuestLimit,
-                    kvstore::ProposalStep, kvstore::ApprovalQuery, kvstore::ProposalQuery, kvstore::ShareQuery> auto&)
-        const {
+        const kvstore::OneOf<kvstore::Txn, kvstore::LeaseKeepAlive, kvstore::LockRelease, kvstore::Compact,
+                             kvstore::LeaseQuery, kvstore::LockQuery, kvstore::ClientAdd, kvstore::ClientRemove,
+                             kvstore::RightGrant, kvstore::RightRevoke, kvstore::ClientQuery, kvstore::SnapshotTake,
+                             kvstore::MembersStep, kvstore::MembersQuery, kvstore::UsageQuery, kvstore::RightSuspend,
+                             kvstore::GuestLimit, kvstore::ProposalStep, kvstore::ApprovalQuery, kvstore::ProposalQuery,
+                             kvstore::ShareQuery> auto&) const {
         return {"other"};
     }
 };

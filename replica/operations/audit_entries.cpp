@@ -7,10 +7,10 @@
 #include <map>
 #include <set>
 
-#include "base/one_of.h"
 #include "base/overloaded.h"
 #include "config/cluster.h"
 #include "crypto/identity.h"
+#include "kvstore/operation/one_of.h"
 #include "kvstore/operation/operation_codec.h"
 #include "kvstore/operation/proposal.h"
 #include "kvstore/operation/system_keys.h"
@@ -151,11 +151,12 @@ std::string_view event_of(const kvstore::Operation& operation) {
                        : step.kind == Step::reject  ? "proposal_rejected"
                                                     : "proposal_withdrawn";
             },
-            [](const OneOf<kvstore::Put, kvstore::Delete, kvstore::CompareAndSet, kvstore::Range, kvstore::Txn,
-                           kvstore::LeaseGrant, kvstore::LeaseRevoke, kvstore::LeaseKeepAlive, kvstore::LockAcquire,
-                           kvstore::LockRelease, kvstore::Compact, kvstore::LeaseQuery, kvstore::LockQuery,
-                           kvstore::ClientQuery, kvstore::SnapshotTake, kvstore::MembersQuery, kvstore::UsageQuery,
-                           kvstore::ApprovalQuery, kvstore::ProposalQuery, kvstore::ShareQuery> auto&) { return ""; }},
+            [](const kvstore::OneOf<kvstore::Put, kvstore::Delete, kvstore::CompareAndSet, kvstore::Range, kvstore::Txn,
+                                    kvstore::LeaseGrant, kvstore::LeaseRevoke, kvstore::LeaseKeepAlive,
+                                    kvstore::LockAcquire, kvstore::LockRelease, kvstore::Compact, kvstore::LeaseQuery,
+                                    kvstore::LockQuery, kvstore::ClientQuery, kvstore::SnapshotTake,
+                                    kvstore::MembersQuery, kvstore::UsageQuery, kvstore::ApprovalQuery,
+                                    kvstore::ProposalQuery, kvstore::ShareQuery> auto&) { return ""; }},
         operation);
 }
 

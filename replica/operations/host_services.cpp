@@ -11,8 +11,8 @@
 #include <utility>
 
 #include "base/daemon.h"
+#include "base/daemon/usable_cores.h"
 #include "base/thread_name.h"
-#include "base/usable_cores.h"
 #include "kvstore/store/map_size.h"
 #include "replica/operations/audit_entries.h"
 #include "replica/operations/log.h"

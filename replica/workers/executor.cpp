@@ -7,8 +7,8 @@
 
 #include "base/fast_paths.h"
 #include "base/limits.h"
-#include "base/one_of.h"
 #include "base/thread_name.h"
+#include "kvstore/operation/one_of.h"
 #include "kvstore/store/disk_calls.h"
 #include "replica/disk/fatal_of.h"
 #include "replica/workers/write_pace.h"
@@ -61,12 +61,12 @@ struct KeysTouched {
         return is_metered ? keys : any;
     }
     std::size_t operator()(
-        const OneOf<kvstore::LeaseGrant, kvstore::LeaseRevoke, kvstore::LeaseKeepAlive, kvstore::LockAcquire,
-                    kvstore::LockRelease, kvstore::Compact, kvstore::LeaseQuery, kvstore::LockQuery, kvstore::ClientAdd,
-                    kvstore::ClientRemove, kvstore::RightGrant, kvstore::RightRevoke, kvstore::ClientQuery,
-                    kvstore::SnapshotTake, kvstore::MembersStep, kvstore::MembersQuery, kvstore::UsageQuery,
-                    kvstore::RightSuspend, kvstore::GuestLimit, kvstore::ProposalStep, kvstore::ApprovalQuery,
-                    kvstore::ProposalQuery, kvstore::ShareQuery> auto&) const {
+        const kvstore::OneOf<kvstore::LeaseGrant, kvstore::LeaseRevoke, kvstore::LeaseKeepAlive, kvstore::LockAcquire,
+                             kvstore::LockRelease, kvstore::Compact, kvstore::LeaseQuery, kvstore::LockQuery,
+                             kvstore::ClientAdd, kvstore::ClientRemove, kvstore::RightGrant, kvstore::RightRevoke,
+                             kvstore::ClientQuery, kvstore::SnapshotTake, kvstore::MembersStep, kvstore::MembersQuery,
+                             kvstore::UsageQuery, kvstore::RightSuspend, kvstore::GuestLimit, kvstore::ProposalStep,
+                             kvstore::ApprovalQuery, kvstore::ProposalQuery, kvstore::ShareQuery> auto&) const {
         return any;
     }
 

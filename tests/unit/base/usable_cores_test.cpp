@@ -1,4 +1,4 @@
-#include "base/usable_cores.h"
+#include "base/daemon/usable_cores.h"
 
 #include <gtest/gtest.h>
 

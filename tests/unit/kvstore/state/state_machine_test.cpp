@@ -6,7 +6,7 @@
 #include <thread>
 
 #include "base/limits.h"
-#include "kvstore/state/envelope_cost.h"
+#include "kvstore/operation/envelope_cost.h"
 #include "tests/unit/kvstore/state/due_time.h"
 #include "tests/unit/kvstore/support.h"
 

@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <variant>
 
-#include "base/one_of.h"
+#include "kvstore/operation/one_of.h"
 #include "kvstore/operation/operation.h"
 
 namespace loyal::kvstore {
