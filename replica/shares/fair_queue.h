@@ -34,6 +34,7 @@ class FairQueue {
 
     // Returns false if the queue is empty, or if all its values are in blocked lanes.
     [[nodiscard]] bool has_ready() const { return root_.ready > 0; }
+    [[nodiscard]] std::size_t ready() const { return static_cast<std::size_t>(root_.ready); }
     void push(const Flow& flow, Value value) {
         const Path path = path_to(flow);
         path.back()->items.push_back({flow, std::move(value)});

@@ -51,15 +51,24 @@ void VerifyPool::stop() {
 void VerifyPool::submit(VerifyTask task) {
     waiting_.fetch_add(1, std::memory_order_relaxed);
     const Kind kind = kind_of(task);
-    {
-        const std::lock_guard lock(mutex_);
-        // To stay behind earlier control frames, a frame first waits in their lane, from which take_turn() moves it.
-        const bool follows_control = kind == Kind::peer && lanes_.contains({task.link, Kind::control});
-        if (!enqueue(follows_control ? Kind::control : kind, std::move(task))) {
-            return;
-        }
+    Lock lock(mutex_);
+    const std::size_t queued = turns_.ready();
+    // To stay behind earlier control frames, a frame first waits in their lane, from which take_turn() moves it.
+    const bool follows_control = kind == Kind::peer && lanes_.contains({task.link, Kind::control});
+    if (!enqueue(follows_control ? Kind::control : kind, std::move(task))) {
+        return;
     }
-    ready_.notify_one();
+    // Waking a worker costs the event loop a system call. A client's lane is therefore left to a worker that has been
+    // woken or is in a short turn, and only every few lanes of a backlog wake another one.
+    if (kind == Kind::client && (queued > 0 || short_turns_ > 0) && (queued + 1) % shared_signatures_min != 0) {
+        return;
+    }
+    lock.unlock();
+    if (kind != Kind::client && queued > 0) {
+        ready_.notify_all();  // A single worker might take one of those lanes instead of the peer's.
+    } else {
+        ready_.notify_one();
+    }
 }
 
 VerifyPool::Kind VerifyPool::kind_of(const VerifyTask& task) {
@@ -73,7 +82,7 @@ VerifyPool::Kind VerifyPool::kind_of(const VerifyTask& task) {
     return wire::send_class_of(kind, task.frame.size()) == wire::SendClass::control ? Kind::control : Kind::peer;
 }
 
-// Returns true if the lane was idle, so that a worker must be woken. Precondition: the mutex is held.
+// Returns true if the lane was idle, so that it needs a worker. Precondition: the mutex is held.
 bool VerifyPool::enqueue(Kind kind, VerifyTask task) {
     const LaneId id{task.link, kind};
     Lane& lane = lanes_[id];
@@ -109,9 +118,12 @@ void VerifyPool::run() {
         const auto [flow, id] = turns_.pop();
         Lane& lane = lanes_.at(id);  // References into a std::map stay valid, and only a lane's last worker erases it.
         lane.is_queued = false;
+        const bool is_short = id.second == Kind::client && lane.tasks.front().frame.size() < bytes_per_work;
+        short_turns_ += is_short ? 1U : 0U;
         ++lane.workers;
         const std::shared_ptr<Account> account = take_turn(id, lane, lock);
         --lane.workers;
+        short_turns_ -= is_short ? 1U : 0U;
         const CpuTime before = std::exchange(cpu, thread_cpu_time());
         turns_.charge(flow, cpu - before);
         if (account) {

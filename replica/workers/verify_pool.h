@@ -16,7 +16,7 @@
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
-#include <deque>
+#include <list>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -100,7 +100,7 @@ class VerifyPool {
     };
     struct Lane {
         consensus::Principal principal;
-        std::deque<VerifyTask> tasks;
+        std::list<VerifyTask> tasks;
         // The partly verified message of this queue, if any, which must be finished before the queued frames.
         std::optional<Begun> begun;
         // The workers that are serving this queue. Only a worker that is alone begins or finishes a message, so that
@@ -138,6 +138,7 @@ class VerifyPool {
     std::map<LaneId, Lane> lanes_;
     FairQueue<LaneId> turns_;
     std::multimap<std::chrono::steady_clock::time_point, LaneId> resting_;  // By the end of the rest.
+    std::size_t short_turns_ = 0;  // The workers that have begun a turn with a small frame of a client.
     bool stopped_ = false;
     std::atomic<std::size_t> waiting_{0};
     std::vector<std::thread> threads_;

@@ -396,25 +396,54 @@ TEST_P(SignatureVerifierPoolSize, a_block_is_rejected_for_one_bad_signature_at_a
     }
 }
 
-TEST_P(SignatureVerifierPoolSize, all_threads_verify_one_block_at_once_and_its_sender_pays_for_all_of_them) {
-    // Each thread waits at its first client signature until all have arrived.
-    struct MeetingVerifier final : crypto::SignatureVerifier {
-        explicit MeetingVerifier(std::size_t threads) : met(static_cast<std::ptrdiff_t>(threads)) {}
-        bool verify(const crypto::PublicKey& key, ByteView content, const crypto::Signature& signature) const override {
-            if (thread_local bool has_met = false; key == client && !std::exchange(has_met, true)) {
-                met.arrive_and_wait();
-            }
-            const CpuTime before = thread_cpu_time();
-            const bool is_valid = real.verify(key, content, signature);
-            spent_ns += (thread_cpu_time() - before).count();
-            ++count;
-            return is_valid;
+// Each thread waits at its first client signature until all have arrived.
+struct MeetingVerifier final : crypto::SignatureVerifier {
+    explicit MeetingVerifier(std::size_t threads) : met(static_cast<std::ptrdiff_t>(threads)) {}
+    bool verify(const crypto::PublicKey& key, ByteView content, const crypto::Signature& signature) const override {
+        if (thread_local bool has_met = false; key == client && !std::exchange(has_met, true)) {
+            met.arrive_and_wait();
         }
-        mutable std::latch met;
-        mutable std::atomic<std::int64_t> spent_ns{0}, count{0};
-        crypto::PublicKey client = key_pair_of(99).public_key();
-        crypto::Ed25519Verifier real;
-    } meeting(GetParam());
+        const CpuTime before = thread_cpu_time();
+        const bool is_valid = real.verify(key, content, signature);
+        spent_ns += (thread_cpu_time() - before).count();
+        ++count;
+        return is_valid;
+    }
+    mutable std::latch met;
+    mutable std::atomic<std::int64_t> spent_ns{0}, count{0};
+    crypto::PublicKey client = key_pair_of(99).public_key();
+    crypto::Ed25519Verifier real;
+};
+
+TEST_P(SignatureVerifierPoolSize, a_backlog_of_client_requests_wakes_all_threads_and_a_lone_request_wakes_one) {
+    MeetingVerifier meeting(GetParam());
+    const consensus::MessageVerifier verifier(membership_, meeting);
+    const crypto::Identity client = key_pair_of(99);
+    VerifyPool pool(verifier, results_, GetParam());
+    std::uint64_t link = 0;
+    const auto verify_at_once = [&](std::size_t count) {
+        for (std::size_t i = 0; i < count; ++i) {
+            const consensus::EnvelopeContent content{client.public_key(), {}, consensus::Seq(++link), 1, {}, {}, {}};
+            const auto envelope = *consensus::make_parsed_envelope(content, membership_.context.cluster_id,
+                                                                   membership_.context.epoch, &client);
+            pool.submit(
+                {link, ClientFrame{envelope.client}, wire::encode(wire::ClientMessage(wire::Submit{envelope}))});
+        }
+        return std::ranges::count_if(waiter_.collect(results_, count), [](const VerifyResult& result) {
+            return std::holds_alternative<EnvelopeVerified>(result.outcome);
+        });
+    };
+    // An invalid frame gives the threads time to fall asleep, without a signature to verify.
+    pool.submit({0, ClientFrame{}, bytes_of("\xff\xff garbage")});
+    ASSERT_EQ(waiter_.collect(results_, 1).size(), 1U);
+    ASSERT_EQ(verify_at_once(40), 40);
+    for (int round = 0; round < 100; ++round) {
+        ASSERT_EQ(verify_at_once(1), 1);
+    }
+}
+
+TEST_P(SignatureVerifierPoolSize, all_threads_verify_one_block_at_once_and_its_sender_pays_for_all_of_them) {
+    MeetingVerifier meeting(GetParam());
     const consensus::MessageVerifier verifier(membership_, meeting);
     const Payer sender{consensus::Principal::member(ReplicaIndex(3)),
                        std::make_shared<Account>(std::make_shared<Usage>())};
