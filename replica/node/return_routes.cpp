@@ -51,6 +51,9 @@ void ReturnRoutes::used(std::uint64_t link, const consensus::ClientId& client, c
         return;
     }
     std::list<consensus::SessionId>& sessions = known->second.sessions;
+    if (!sessions.empty() && sessions.back() == session) {
+        return;  // The route is current, as it is for most requests.
+    }
     Client& sender = clients_.at(client);
     sender.unused.erase(link);
     const Key key{client, session};
