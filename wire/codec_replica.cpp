@@ -204,6 +204,21 @@ Result<ReplicaMessage> read_reply_from(const v1::ReadReply& in) {
     return reply;
 }
 
+// Decodes a frame with the layout of encode_with_large_result(), and copies its result once instead of twice. Returns
+// nullopt for any other frame, even a valid one.
+std::optional<Result<ReplicaMessage>> decode_with_large_result(ByteView frame) {
+    const auto whole = split_last_field(frame, read_reply_tag);
+    const auto parts = whole && whole->before.empty() ? split_last_field(whole->value, result_tag) : std::nullopt;
+    v1::ReadReply head;
+    if (!parts || !parse(head, parts->before, "replica frame") || !head.has_result()) {
+        return std::nullopt;
+    }
+    return read_reply_from(head).map([&](ReplicaMessage&& message) {
+        std::get<ReadReply>(message).result.emplace(parts->value.begin(), parts->value.end());
+        return std::move(message);
+    });
+}
+
 Result<ReplicaMessage> status_reply_from(const v1::StatusReply& in) {
     if (in.json().size() > status_bytes_max) {
         return malformed("STATUS-REPLY", std::to_string(in.json().size()) + " bytes exceed the limit");
@@ -325,6 +340,9 @@ std::vector<Bytes> encode_frames(const ReplicaMessage& message, std::size_t fram
 }
 
 Result<ReplicaMessage> decode_replica(ByteView bytes) {
+    if (auto read = bytes.size() >= large_result_bytes ? decode_with_large_result(bytes) : std::nullopt) {
+        return std::move(*read);
+    }
     if (count_elements(bytes, v1::ReplicaFrame::kReplyFieldNumber, v1::Reply::kOutcomesFieldNumber,
                        limits::envelope_ops_max) > limits::envelope_ops_max) {
         return malformed("replica frame", "malformed, or too many outcomes");

@@ -66,6 +66,25 @@ Result<void> check_field_count(ByteView frame, const char* what) {
     return malformed(what, "malformed, or too many fields");
 }
 
+std::optional<LastField> split_last_field(ByteView message, std::uint32_t tag) {
+    if (message.size() > limits::frame_bytes_max) {
+        return std::nullopt;
+    }
+    CodedInputStream in(message.data(), static_cast<int>(message.size()));
+    const auto position = [&in] { return static_cast<std::size_t>(in.CurrentPosition()); };
+    for (std::size_t begin = 0; const std::uint32_t found = in.ReadTag(); begin = position()) {
+        if (found == tag) {
+            std::uint64_t size = 0;
+            const bool is_last = in.ReadVarint64(&size) && size == message.size() - position();
+            return is_last ? std::optional(LastField{message.first(begin), message.subspan(position())}) : std::nullopt;
+        }
+        if (!skip_value(in, found)) {
+            break;
+        }
+    }
+    return std::nullopt;
+}
+
 std::size_t count_elements(ByteView frame, int outer, int inner, std::size_t limit) {
     std::size_t count = 0;
     if (frame.size() > limits::frame_bytes_max) {

@@ -5,6 +5,7 @@
 #include <array>
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/assert.h"
@@ -61,6 +62,13 @@ template <class Message>
 // Rejects a frame with many fields before it is parsed. Protobuf would allocate a message for each repetition of a
 // oneof.
 [[nodiscard]] Result<void> check_field_count(ByteView frame, const char* what);
+
+struct LastField {
+    ByteView before, value;
+};
+// Splits a message in front of its first field with `tag`, which must be the tag of a length-delimited field. Returns
+// nullopt unless that field ends the message.
+[[nodiscard]] std::optional<LastField> split_last_field(ByteView message, std::uint32_t tag);
 
 template <class Message>
 [[nodiscard]] Result<void> parse(Message& message, ByteView frame, const char* what) {

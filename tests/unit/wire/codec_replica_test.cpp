@@ -95,6 +95,41 @@ TEST(ReplicaResponseCodec, a_large_read_result_is_encoded_as_protobuf_expects) {
     }
 }
 
+// The decoder copies a large result itself if it is the last field. Its output must not depend on that.
+TEST(ReplicaResponseCodec, a_large_read_result_is_decoded_as_protobuf_would_in_any_layout) {
+    const auto field = [](char tag, const std::string& value) {
+        v1::ReadReply only_result;
+        only_result.set_result(value);
+        return tag + only_result.SerializeAsString().substr(1);
+    };
+    v1::ReadReply reply;
+    reply.set_digest(std::string(32, 'd'));
+    const std::string without_flag = reply.SerializeAsString();
+    reply.set_has_result(true);
+    const std::string head = reply.SerializeAsString(), large(3'000, 'r'), revision = "\x30\x07";
+    const auto result = [&](const std::string& value) {
+        return field(v1::ReadReply::kResultFieldNumber << 3 | 2, value);
+    };
+    const auto frame = [&](const std::string& value) {
+        return field(v1::ReplicaFrame::kReadReplyFieldNumber << 3 | 2, value);
+    };
+    const std::string usual = frame(head + revision + result(large));
+    for (const std::string& layout :
+         {usual, frame(head + result(large) + revision), frame(head + revision + result("first") + result(large)),
+          frame(head + revision + result(large + "first") + result(large)),
+          frame(revision) + frame(head + result(large)), frame(head + result(large)) + frame(revision)}) {
+        const auto decoded = decode_replica(view_of(layout));
+        ASSERT_TRUE(decoded);
+        EXPECT_EQ(std::get<ReadReply>(*decoded).revision.value, 7U);
+        EXPECT_TRUE(std::get<ReadReply>(*decoded).result == bytes_of(large));
+    }
+    for (const std::string& invalid :
+         {usual.substr(0, usual.size() - 1), usual + "x", frame(without_flag + result(large)), frame(result(large)),
+          frame("\x20\x01" + result(large)), frame(head + result(large).substr(0, 2'500))}) {
+        EXPECT_FALSE(decode_replica(view_of(invalid)));
+    }
+}
+
 TEST(ReplicaResponseCodec, a_read_result_too_large_for_a_frame_is_replaced_by_its_digest) {
     ReadReply reply;
     reply.digest = crypto::digest_of("read", view_of("x"));
