@@ -351,7 +351,7 @@ bool Core::Conductor::lock_is_due() const {
     const std::uint64_t behind = voter_.prepared().value - lock.block.height.value;
     const bool idle = voter_.prepared() <= chain_.committed().height && pacemaker_.is_idle(tick_);
     return idle || voter_.others_locked_more() || behind >= setup_.window ||
-           (2 * behind >= setup_.window && journal_.has_to_write());
+           (behind >= 3 * setup_.window / 4 && journal_.has_to_write());
 }
 
 void Core::Conductor::learn_lock() {

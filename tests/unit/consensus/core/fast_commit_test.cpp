@@ -70,6 +70,20 @@ TEST(ConsensusFastCommit, prepare_votes_from_all_replicas_commit_a_block_without
         }));
 }
 
+TEST(ConsensusFastCommit, a_busy_replica_locks_every_sixth_block_of_a_window_of_eight_and_commits_each_in_one_round) {
+    Settled cluster({});
+    for (std::uint64_t more = 1; more <= 20; ++more) {
+        const std::size_t sent = cluster.history.size();
+        cluster.submit(0, "more" + std::to_string(more), settled + more);
+        cluster.deliver();
+        EXPECT_EQ(cluster.status(1).committed.height, Height(settled + more));
+        EXPECT_EQ(cluster.status(1).lock.block.height, Height(settled + (more - 1) / 6 * 6)) << more;
+        EXPECT_EQ(std::count_if(cluster.history.begin() + static_cast<std::ptrdiff_t>(sent), cluster.history.end(),
+                                [](const Packet& packet) { return is<Vote>(packet); }),
+                  12);
+    }
+}
+
 TEST(ConsensusFastCommit, a_silent_replica_delays_only_one_commit) {
     Settled cluster({});
     const Members others{0, 1, 2};
