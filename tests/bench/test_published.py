@@ -356,6 +356,10 @@ def test_a_failing_benchmark_does_not_discard_the_results_of_the_other_benchmark
     assert sorted(path.name for path in tmp_path.glob("*.md")) == ["README-gateway.md", "performance-gateway.md"]
 
 
+def test_the_benchmark_script_accepts_parts_after_an_option():
+    assert command_line.arguments("published --write-docs keys wan".split()).part == ["published", "keys", "wan"]
+
+
 @pytest.mark.parametrize(
     "words", ["published --state-format 2", "published --no-etcd", "published --only 1m", "clients --write-docs"]
 )

@@ -94,7 +94,7 @@ def arguments(words: list[str]) -> argparse.Namespace:
     # Only checks the prerequisites, and prints the CMake targets that script/bench must build.
     parser.add_argument("--check", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("--scratch", type=directory, help="directory for cluster data; use a real disk, not a tmpfs")
-    chosen = parser.parse_args(words)
+    chosen = parser.parse_intermixed_args(words)
     listed_only = [name for word in chosen.only for name in word.split(",") if name]
     chosen.part = [*chosen.part, *(name for name in listed_only if name in WORDS)]  # may follow --only
     chosen.only = [name for name in listed_only if name not in chosen.part]
