@@ -10,7 +10,7 @@ from versus.parts.against_etcd import native_points
 from versus.parts.effort import Effort
 from versus.parts.gateway import gateway_points
 from versus.parts.gateway_floods import KEEP_ALIVE_TAIL
-from versus.parts.independent import OVERLOAD, OVERLOAD_POINT, SIGNATURES, VERSUS, etcd_points, label
+from versus.parts.independent import BUSIEST_THREAD, OVERLOAD, OVERLOAD_POINT, SIGNATURES, etcd_points, label
 from versus.parts.state import SHAPES, point_of
 from versus.report import PartReport
 from versus.systems import ETCD
@@ -41,7 +41,7 @@ ROW_GOALS = {
         "write-16k": 1.1,
     },
     "gateway": {
-        "list-cold": 0.5,
+        "list-cold": 0.75,
         "list-repeated": 1.3,
         "read-4k-cold": 1.2,
         "read-4k-repeated": 1.5,
@@ -75,8 +75,7 @@ HEADLINES = (
     *row_headlines("gateway", gateway_points(1)),
     Headline(f"{KEEP_ALIVE_TAIL}, worst flood of the gateway", "gateway-floods", KEEP_ALIVE_TAIL, (), "ms", 100, False),
     Headline(f"{SIGNATURES}, including votes, 256 clients", "independent", SIGNATURES, (label(256),), "", 4.1, False),
-    ratio("writes of 64 independent clients: LoyalKV / release 0.4.0", "independent", VERSUS, [label(64)], 1.25),
-    ratio("writes of 256 independent clients: LoyalKV / release 0.4.0", "independent", VERSUS, [label(256)], 1.5),
+    ratio("busiest thread per write: LoyalKV / release 0.5.0", "independent", BUSIEST_THREAD, [], 0.35, more=False),
     ratio("reads of 64 independent clients: LoyalKV / etcd", "independent", "reads" + RATE, [INDEPENDENT_READS], 1),
     Headline(f"{OVERLOAD} at {OVERLOAD_POINT}", "independent", OVERLOAD, (), "", 0.85),
     ratio(f"write throughput, {MANY}: crash fault model / etcd", "crash", WRITES, [MANY], 4),
@@ -130,7 +129,7 @@ def reached(headline: Headline, parts: list[PartReport]) -> Spread | None:
         for figure in figures
         if figure.group.startswith(headline.group)
         and (not headline.points or figure.point in headline.points)
-        and all(name in figure.values for name in (ETCD, "release 0.4.0") if headline.what.endswith(f"/ {name}"))
+        and all(name in figure.values for name in (ETCD, "release 0.5.0") if headline.what.endswith(f"/ {name}"))
     ]
     spreads = [spread for figure in meant if (spread := spread_of_figure(figure, headline.unit)) is not None]
     return worst(spreads, headline.more_is_better) if spreads else None
