@@ -1,5 +1,6 @@
 """Measures the keep-alives of one connection while others flood the same gateway (tests/floods)."""
 import itertools
+import os
 import subprocess
 from statistics import median
 
@@ -38,6 +39,7 @@ def gateway_floods(place: Place, effort: Effort) -> Figures:
     figures, chosen = Figures(), effort.chosen(FLOOD_ROWS)
     names = [name for name in FLOODS if name in chosen or name.split(".")[0] in chosen]
     for _, name in itertools.product(range(effort.rounds), names):
+        os.sync()  # The deletion of the previous cluster would otherwise stall this one's syncs.
         try:
             outcome = gateway_arena.measure(name, effort.seconds, place.scratch, place.programs)
         except (AssertionError, EOFError, OSError, subprocess.SubprocessError) as error:

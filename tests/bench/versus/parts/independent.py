@@ -83,7 +83,7 @@ def measure_writes(cluster: LoyalCluster, name: str, clients: int, seconds: floa
 
 def climb(place: Place, name: str, steps: list[int], seconds: float, figures: Figures) -> dict[int, float]:
     os.sync()
-    with loyal_cluster(place, clients=max(steps)) as cluster:
+    with loyal_cluster(place, clients=max(LADDER)) as cluster:  # Both builds get the same number of client keys.
         return {clients: measure_writes(cluster, name, clients, seconds, figures) for clients in steps}
 
 
