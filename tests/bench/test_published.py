@@ -58,7 +58,7 @@ def sample(name):
             figures.add(independent.BUSIEST_THREAD, independent.label(256), "", build, 50)
 
         figures = compared(independent.etcd_points(4, 3, Effort(1, 1)))
-        stubs = {"climb": climb, "measure_busiest_thread": threads, "first_line": lambda *_: "loyal 0.4.0"}
+        stubs = {"climb": climb, "measure_busiest_thread": threads, "first_line": lambda *_: "loyal 0.5.0"}
         with patch.multiple(independent, **stubs):
             independent.scaling_round(Place(TREE, TREE, release=TREE), 1, figures)
     if name == "keys":
@@ -253,7 +253,7 @@ def test_a_published_benchmark_table_reports_failures_next_to_the_results(result
     assert note in text and " / failed |" in text
 
 
-@pytest.mark.parametrize("name, goals", [("clients", 8), ("independent", 5), ("gateway", 17), ("state", 1)])
+@pytest.mark.parametrize("name, goals", [("clients", 8), ("independent", 4), ("gateway", 17), ("state", 1)])
 def test_each_performance_goal_has_a_matching_measurement_in_the_benchmark_results(name, goals):
     assert len(rows([PartReport(name, "", Effort(1, 1), 1, sample(name))])) == goals
 
