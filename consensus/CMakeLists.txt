@@ -14,3 +14,5 @@ loyal_library(loyal_consensus
         core/fetch_budget.cpp core/leases/lease_timer.cpp core/leases/gap_witness.cpp
         any_epoch.cpp policy.cpp
     PUBLIC loyal_base loyal_crypto)
+# In an object file of its own, this file is not linked into a test program that defines its only function itself.
+set_source_files_properties(safety_check.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -2,7 +2,7 @@
 
 namespace loyal::consensus {
 
-[[gnu::weak]] bool is_safety_check_skipped(const char* /*name*/) {
+bool is_safety_check_skipped(const char* /*name*/) {
     return false;
 }
 

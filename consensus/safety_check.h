@@ -4,14 +4,15 @@
 
 namespace loyal::consensus {
 
-// Returns true if a test has disabled the safety check with this name. It always returns false in production; only the
-// unit tests link a different definition (tests/unit/consensus/skipped_safety_check.cpp).
+// Returns true if a test has disabled the safety check with this name. The programs link the definition in
+// safety_check.cpp, which always returns false. Only the unit tests link a different one
+// (tests/unit/consensus/skipped_safety_check.cpp).
 [[nodiscard]] bool is_safety_check_skipped(const char* name);
 
-// Wraps the condition of a safety check so that a test can disable the check. Returns `applies`, or false if the check
-// is disabled. `name` must be a string literal that no other check uses.
-[[nodiscard]] inline bool safety_check(const char* name, bool applies) {
-    return applies && !is_safety_check_skipped(name);
+// Returns true if the safety check `name` is violated, which is when `condition` holds and no test has disabled the
+// check. `name` must be a string literal that no other check uses.
+[[nodiscard]] inline bool violates(const char* name, bool condition) {
+    return condition && !is_safety_check_skipped(name);
 }
 
 }  // namespace loyal::consensus

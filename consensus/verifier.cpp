@@ -20,8 +20,8 @@ Result<void> reject(std::string why) {
 Result<std::vector<crypto::Digest>> ids_on_path(const ClusterContext& context, const Certificate& certificate) {
     std::vector<crypto::Digest> ids{header_id(context, certificate.target)};
     for (const Header& header : certificate.path) {
-        if (safety_check("path-height", header.height != certificate.target.height.plus(ids.size())) ||
-            safety_check("path-parent", header.parent != ids.back())) {
+        if (violates("path-height", header.height != certificate.target.height.plus(ids.size())) ||
+            violates("path-parent", header.parent != ids.back())) {
             return fail(Errc::unauthentic, "certificate path is not hash-linked");
         }
         ids.push_back(header_id(context, header));
@@ -40,7 +40,7 @@ MessageVerifier::MessageVerifier(const Membership& membership, const crypto::Sig
 
 bool MessageVerifier::signature_ok(ReplicaIndex signer, SignDomain domain, ByteView content,
                                    const crypto::Signature& signature) const {
-    if (safety_check("signer-known", signer.value >= membership_.replicas.size())) {
+    if (violates("signer-known", signer.value >= membership_.replicas.size())) {
         return false;
     }
     return signatures_.verify(membership_.replicas.at(signer.value), signed_bytes(membership_.context, domain, content),
@@ -85,7 +85,7 @@ crypto::Verified<PeerMessage> MessageVerifier::own(PeerMessage message) const {
 
 Result<crypto::Verified<Envelope>> MessageVerifier::verify_envelope(Envelope envelope,
                                                                     std::optional<ClientId> link_client) const {
-    if (safety_check("envelope-client", link_client && *link_client != envelope.client)) {
+    if (violates("envelope-client", link_client && *link_client != envelope.client)) {
         return fail(Errc::unauthentic, "envelope belongs to a different client than the connection");
     }
     TRY(check_authentic(envelope));
@@ -95,10 +95,10 @@ Result<crypto::Verified<Envelope>> MessageVerifier::verify_envelope(Envelope env
 // Verifies the client's signature. parse_envelope has already checked that the key matches the client ID.
 Result<void> MessageVerifier::check_authentic(const Envelope& envelope) const {
     if (membership_.fault_model == FaultModel::byzantine &&
-        safety_check("envelope-signature",
-                     !signatures_.verify(envelope.key,
-                                         signed_bytes(membership_.context, SignDomain::submit, envelope.digest.view()),
-                                         envelope.signature))) {
+        violates("envelope-signature",
+                 !signatures_.verify(envelope.key,
+                                     signed_bytes(membership_.context, SignDomain::submit, envelope.digest.view()),
+                                     envelope.signature))) {
         return fail(Errc::unauthentic, "bad signature on an envelope");
     }
     return {};
@@ -106,15 +106,15 @@ Result<void> MessageVerifier::check_authentic(const Envelope& envelope) const {
 
 Result<void> MessageVerifier::check_vote(const Vote& vote, bool with_signature) const {
     const auto& [view, prep, com, voter, signature] = vote;
-    if (safety_check("vote-voter", voter.value >= quorum_.n)) {
+    if (violates("vote-voter", voter.value >= quorum_.n)) {
         return reject("vote from an unknown replica");
     }
-    if (safety_check("vote-commit-above-prepare", com.height > prep.height) ||
-        safety_check("vote-commit-beside-prepare", com.height == prep.height && com.id != prep.id)) {
+    if (violates("vote-commit-above-prepare", com.height > prep.height) ||
+        violates("vote-commit-beside-prepare", com.height == prep.height && com.id != prep.id)) {
         return reject("vote commits a block that it does not prepare");
     }
     if (membership_.fault_model == FaultModel::byzantine && with_signature &&
-        safety_check("vote-signature", !signature_ok(voter, SignDomain::vote, vote_content(vote), signature))) {
+        violates("vote-signature", !signature_ok(voter, SignDomain::vote, vote_content(vote), signature))) {
         return reject("bad signature on a vote");
     }
     return {};
@@ -133,37 +133,37 @@ Result<void> MessageVerifier::check_own_certificate(const Certificate& certifica
 // 16).
 Result<void> MessageVerifier::check_certificate(const Certificate& certificate, bool with_signatures) const {
     const auto& [kind, view, target, path, votes] = certificate;
-    if (safety_check("certificate-in-crash-model", membership_.fault_model == FaultModel::crash)) {
+    if (violates("certificate-in-crash-model", membership_.fault_model == FaultModel::crash)) {
         return reject("certificates do not exist in the crash fault model");
     }
     if (is_past(view)) {
         return check_past_commit(certificate);
     }
-    if (safety_check("certificate-path-length", path.size() > membership_.window)) {
+    if (violates("certificate-path-length", path.size() > membership_.window)) {
         return reject("certificate path is longer than the window");
     }
     const Height genesis = membership_.handovers.empty() ? Height() : membership_.handovers.back()->last.height;
-    if (safety_check("certificate-size", votes.size() > quorum_.n)) {
+    if (violates("certificate-size", votes.size() > quorum_.n)) {
         return reject("certificate has more votes than the cluster has replicas");
     }
-    if (safety_check("certificate-target-view", target.view > view)) {
+    if (violates("certificate-target-view", target.view > view)) {
         return reject("certificate is for a block from a later view");
     }
-    if (safety_check("certificate-target-height", target.height <= genesis)) {
+    if (violates("certificate-target-height", target.height <= genesis)) {
         return reject("certificate is for a block from before the start of this epoch");
     }
     const std::vector<crypto::Digest> ids = TRY(ids_on_path(membership_.context, certificate));
     std::set<ReplicaIndex> voters;
     for (const Vote& vote : votes) {
-        if (safety_check("certificate-vote-view", vote.view != view) ||
-            safety_check("certificate-voter-twice", !voters.insert(vote.voter).second)) {
+        if (violates("certificate-vote-view", vote.view != view) ||
+            violates("certificate-voter-twice", !voters.insert(vote.voter).second)) {
             return reject("certificate has a vote from another view, or a duplicate voter");
         }
         TRY(check_certified_vote(certificate, ids, vote));
         TRY(check_vote(vote, with_signatures));
     }
-    return safety_check("certificate-quorum", voters.size() < quorum_.q) ? reject("certificate without a quorum")
-                                                                         : Result<void>();
+    return violates("certificate-quorum", voters.size() < quorum_.q) ? reject("certificate without a quorum")
+                                                                     : Result<void>();
 }
 
 // A prepare vote for a descendant of the target counts only if all blocks in between were proposed in the certificate's
@@ -173,19 +173,18 @@ Result<void> MessageVerifier::check_certified_vote(const Certificate& certificat
                                                    const Vote& vote) const {
     const BlockRef& head = certificate.kind == CertKind::prepare ? vote.prep : vote.com;
     const Height target = certificate.target.height;
-    if (safety_check("certificate-vote-below", head.height < target) ||
-        safety_check("certificate-vote-above", head.height > target.plus(certificate.path.size()))) {
+    if (violates("certificate-vote-below", head.height < target) ||
+        violates("certificate-vote-above", head.height > target.plus(certificate.path.size()))) {
         return reject("certificate has a vote for a height outside its path");
     }
     const std::size_t above = head.height.value - target.value;
-    if (safety_check("certificate-vote-chain", head.id != path_ids.at(above)) && rules_.has("cert-path")) {
+    if (violates("certificate-vote-chain", head.id != path_ids.at(above)) && rules_.has("cert-path")) {
         return reject("certificate has a vote for another chain");
     }
     const auto is_older = [&](const Header& header) { return header.view != certificate.view; };
     const auto path = certificate.path.begin();
     if (certificate.kind == CertKind::prepare &&
-        safety_check("certificate-below-base",
-                     std::any_of(path, path + static_cast<std::ptrdiff_t>(above), is_older)) &&
+        violates("certificate-below-base", std::any_of(path, path + static_cast<std::ptrdiff_t>(above), is_older)) &&
         rules_.has("cert-base")) {
         return reject("prepare certificate is for a block below its view's base block");
     }
@@ -197,8 +196,8 @@ Result<void> MessageVerifier::check_certified_vote(const Certificate& certificat
 Result<void> MessageVerifier::check_past_commit(const Certificate& certificate) const {
     const Epoch epoch = epoch_of(certificate.view);
     const Header& last = membership_.handovers[epoch.value]->last;
-    if ((safety_check("past-certificate-kind", certificate.kind != CertKind::commit) && rules_.has("G2")) ||
-        safety_check("past-certificate-end", certificate.target.height >= last.height && certificate.target != last)) {
+    if ((violates("past-certificate-kind", certificate.kind != CertKind::commit) && rules_.has("G2")) ||
+        violates("past-certificate-end", certificate.target.height >= last.height && certificate.target != last)) {
         return reject("certificate from an earlier epoch is not a commit within that epoch");
     }
     const Membership then = membership_.in(epoch);
@@ -217,34 +216,33 @@ bool MessageVerifier::has_primary_signature(const Block& block) const {
 Result<void> MessageVerifier::check_checkpoint(const CheckpointProof& proof) const {
     const auto& [block, headers, commit] = proof;
     const CheckpointGrid grid = membership_.grid();
-    if (safety_check("checkpoint-without-headers", headers.empty()) ||
-        safety_check("checkpoint-size", headers.size() > limits::fetch_blocks_max)) {
+    if (violates("checkpoint-without-headers", headers.empty()) ||
+        violates("checkpoint-size", headers.size() > limits::fetch_blocks_max)) {
         return reject("checkpoint proof has no headers or too many");
     }
     const Header& carrier = headers.front();
     const bool may_be_extra =
         carrier.execution_rules >= feature_version_extra_checkpoints && grid.fits_extra(block.height);
-    if (safety_check("checkpoint-at-genesis", block.height.value == 0) ||
-        safety_check("checkpoint-off-grid", !grid.has(block.height) && !may_be_extra) ||
-        safety_check("checkpoint-not-named", carrier.checkpoint != block.height) ||
-        safety_check("checkpoint-carrier-height", carrier.height != grid.carrier_of(block.height))) {
+    if (violates("checkpoint-at-genesis", block.height.value == 0) ||
+        violates("checkpoint-off-grid", !grid.has(block.height) && !may_be_extra) ||
+        violates("checkpoint-not-named", carrier.checkpoint != block.height) ||
+        violates("checkpoint-carrier-height", carrier.height != grid.carrier_of(block.height))) {
         return reject("checkpoint height is invalid or does not match the proof's first header");
     }
     for (std::size_t i = 1; i < headers.size(); ++i) {
-        if (safety_check("checkpoint-header-height", headers[i].height != headers[i - 1].height.next()) ||
-            safety_check("checkpoint-header-parent",
-                         headers[i].parent != header_id(membership_.context, headers[i - 1]))) {
+        if (violates("checkpoint-header-height", headers[i].height != headers[i - 1].height.next()) ||
+            violates("checkpoint-header-parent", headers[i].parent != header_id(membership_.context, headers[i - 1]))) {
             return reject("checkpoint proof's headers are not hash-linked");
         }
     }
     if (membership_.fault_model == FaultModel::crash) {
-        return safety_check("checkpoint-certificate-in-crash-model", commit.has_value())
+        return violates("checkpoint-certificate-in-crash-model", commit.has_value())
                    ? reject("checkpoint with a certificate in the crash fault model")
                    : Result<void>();
     }
-    if (safety_check("checkpoint-without-certificate", !commit) ||
-        safety_check("checkpoint-certificate-kind", commit.value().kind != CertKind::commit) ||
-        safety_check("checkpoint-certificate-target", commit->target != headers.back())) {
+    if (violates("checkpoint-without-certificate", !commit) ||
+        violates("checkpoint-certificate-kind", commit.value().kind != CertKind::commit) ||
+        violates("checkpoint-certificate-target", commit->target != headers.back())) {
         return reject("checkpoint without its commit certificate");
     }
     return check_certificate(*commit);

@@ -39,17 +39,16 @@ bool non_voter_may_send(const PeerMessage& message, bool was_removed) {
 
 // Checks the fields of a VIEW-CHANGE, but not its signature or attachments (V3).
 Result<void> check_view_change_content(const Membership& membership, const ViewChange& message, const RuleSet& rules) {
-    if (safety_check("view-change-voter", message.voter.value >= membership.replicas.size())) {
+    if (violates("view-change-voter", message.voter.value >= membership.replicas.size())) {
         return rejected("view change from an unknown replica");
     }
-    if ((safety_check("view-change-lock-view", !message.lock.view.before(message.new_view)) &&
-         rules.has("V5-lock-view")) ||
-        safety_check("view-change-epoch", message.new_view <= first_view_of(membership.epoch())) ||
-        safety_check("view-change-last-vote-view", message.last_prep.view >= message.new_view)) {
+    if ((violates("view-change-lock-view", !message.lock.view.before(message.new_view)) && rules.has("V5-lock-view")) ||
+        violates("view-change-epoch", message.new_view <= first_view_of(membership.epoch())) ||
+        violates("view-change-last-vote-view", message.last_prep.view >= message.new_view)) {
         return rejected("view change is not for a view after its lock, its last vote and the epoch's start");
     }
     if (message.lock.view.is_genesis() &&
-        safety_check("view-change-genesis-lock", message.lock.block != membership.first_block())) {
+        violates("view-change-genesis-lock", message.lock.block != membership.first_block())) {
         return rejected("view change has a genesis lock on the wrong block");
     }
     return {};
@@ -61,27 +60,27 @@ Result<void> check_view_change_content(const Membership& membership, const ViewC
 // must not be an assertion, because a peer can cause it.
 Result<void> check_new_view_content(const Membership& membership, const NewView& message, const RuleSet& rules) {
     const Quorum quorum = under_rules(membership.quorum(), rules);
-    if (safety_check("new-view-primary", message.leader != primary_of(message.view, quorum.n))) {
+    if (violates("new-view-primary", message.leader != primary_of(message.view, quorum.n))) {
         return rejected("new view is not from the primary of its view");
     }
-    if (safety_check("new-view-size", message.view_changes.size() > quorum.n)) {
+    if (violates("new-view-size", message.view_changes.size() > quorum.n)) {
         return rejected("new view with too many view changes");
     }
     std::set<ReplicaIndex> voters;
     for (const ViewChange& change : message.view_changes) {
-        if ((safety_check("new-view-other-view", change.new_view != message.view) && rules.has("V5-view")) ||
-            (safety_check("new-view-voter-twice", !voters.insert(change.voter).second) && rules.has("V5-distinct"))) {
+        if ((violates("new-view-other-view", change.new_view != message.view) && rules.has("V5-view")) ||
+            (violates("new-view-voter-twice", !voters.insert(change.voter).second) && rules.has("V5-distinct"))) {
             return rejected("new view has a view change for another view, or a duplicate voter");
         }
         TRY(check_view_change_content(membership, change, rules));
     }
-    if (safety_check("new-view-quorum", message.view_changes.size() < quorum.q)) {
+    if (violates("new-view-quorum", message.view_changes.size() < quorum.q)) {
         return rejected("new view without a quorum of view changes");
     }
     const auto highest = select_base(message.view_changes, rules);
     const bool raised = highest && rules.has("V4-fast") &&
                         may_be_raised(*highest, message.base, message.view_changes, quorum.fb, membership.window);
-    if (safety_check("new-view-base", highest != message.base && !raised)) {
+    if (violates("new-view-base", highest != message.base && !raised)) {
         return rejected("new view's base block does not follow from a unique highest lock");
     }
     return {};
@@ -103,12 +102,12 @@ class MessageVerifier::Builder {
     // Checks the conditions for accepting a proposal that do not depend on the replica's state (N3).
     Result<Propose> build(Propose message) {
         auto& [block, committed] = message;
-        if (safety_check("proposal-sender", from_ != primary_of(block->header.view, verifier_.quorum_.n))) {
+        if (violates("proposal-sender", from_ != primary_of(block->header.view, verifier_.quorum_.n))) {
             return rejected("proposal from a replica that is not the primary of its view");
         }
         if (!crash_model_ &&
-            safety_check("proposal-signature",
-                         !verifier_.signature_ok(from_, SignDomain::propose, block->id.view(), block->signature))) {
+            violates("proposal-signature",
+                     !verifier_.signature_ok(from_, SignDomain::propose, block->id.view(), block->signature))) {
             return rejected("bad signature on a proposal");
         }
         TRY(check_body(*block));
@@ -117,7 +116,7 @@ class MessageVerifier::Builder {
 
     // The connection authenticates a vote. Voter::prove verifies its signature before it goes into a certificate (N9).
     Result<Vote> build(const Vote& message) const {
-        if (safety_check("vote-sender", message.voter != from_)) {
+        if (violates("vote-sender", message.voter != from_)) {
             return rejected("vote names a different voter than its sender");
         }
         TRY(verifier_.check_vote(message, !rules_.has("N9-late") && rules_.has("N9")));
@@ -135,7 +134,7 @@ class MessageVerifier::Builder {
 
     // Checks that a VIEW-CHANGE is valid: its signature, the certificate for its lock, and its attached headers (V3).
     Result<ViewChange> build(ViewChange message) const {
-        if (safety_check("view-change-sender", message.voter != from_)) {
+        if (violates("view-change-sender", message.voter != from_)) {
             return rejected("view change names a different voter than its sender");
         }
         ViewChange verified = TRY(signed_part(message));
@@ -149,8 +148,8 @@ class MessageVerifier::Builder {
         TRY(check_new_view_content(membership_, message, rules_));
         auto& [view, base, view_changes, certificate, leader, signature, headers] = message;
         if (!crash_model_ &&
-            safety_check("new-view-signature",
-                         !verifier_.signature_ok(leader, SignDomain::new_view, new_view_content(message), signature))) {
+            violates("new-view-signature",
+                     !verifier_.signature_ok(leader, SignDomain::new_view, new_view_content(message), signature))) {
             return rejected("bad signature on a new view");
         }
         NewView verified{view, base, {}, std::nullopt, leader, signature, {}};
@@ -165,7 +164,7 @@ class MessageVerifier::Builder {
 
     static Result<Fetch> build(Fetch message) {
         auto& [what, from, ids, blocks_max, bytes_max] = message;
-        if (safety_check("fetch-size", ids.size() > limits::fetch_ids_max)) {
+        if (violates("fetch-size", ids.size() > limits::fetch_ids_max)) {
             return rejected("fetch requests too many blocks");
         }
         return Fetch{claimed(what), what == Fetch::What::committed ? claimed(from) : Height(),
@@ -175,13 +174,13 @@ class MessageVerifier::Builder {
 
     Result<Blocks> build(Blocks message) {
         auto& [headers, commit, blocks, prepare, checkpoint] = message;
-        if (safety_check("blocks-header-count", headers.size() > limits::fetch_blocks_max) ||
-            safety_check("blocks-body-count", blocks.size() > 2 * limits::fetch_blocks_max)) {
+        if (violates("blocks-header-count", headers.size() > limits::fetch_blocks_max) ||
+            violates("blocks-body-count", blocks.size() > 2 * limits::fetch_blocks_max)) {
             return rejected("too many blocks");
         }
         Blocks verified;
         if (checkpoint) {
-            if (safety_check("checkpoint-alone", !headers.empty() || !blocks.empty() || commit || prepare)) {
+            if (violates("checkpoint-alone", !headers.empty() || !blocks.empty() || commit || prepare)) {
                 return rejected("fetch response has both a checkpoint and blocks");
             }
             // Only the fetched state can confirm `checkpoint->block` beyond its height (S6).
@@ -193,8 +192,8 @@ class MessageVerifier::Builder {
         verified.commit = TRY(proof_of_chain(headers, std::move(commit)));
         verified.headers = std::move(headers);
         if (prepare) {
-            if (safety_check("blocks-prepare-kind", prepare->kind != CertKind::prepare) ||
-                safety_check("blocks-prepare-valid", !verifier_.check_certificate(*prepare))) {
+            if (violates("blocks-prepare-kind", prepare->kind != CertKind::prepare) ||
+                violates("blocks-prepare-valid", !verifier_.check_certificate(*prepare))) {
                 return rejected("fetched blocks with a bad prepare certificate");
             }
             verified.prepare = std::move(prepare);
@@ -227,26 +226,26 @@ class MessageVerifier::Builder {
         auto& [nonce, proven, new_view, view_changes] = message;
         RecoverAck verified{claimed(nonce), proven, std::nullopt, {}};
         if (new_view) {
-            if (safety_check("recover-ack-two-proofs", !view_changes.empty()) ||
-                safety_check("recover-ack-new-view", new_view->view != proven)) {
+            if (violates("recover-ack-two-proofs", !view_changes.empty()) ||
+                violates("recover-ack-new-view", new_view->view != proven)) {
                 return rejected("recover ack has an invalid proof for its view");
             }
             verified.new_view = TRY(build(std::move(*new_view)));
             return verified;
         }
         if (view_changes.empty()) {
-            if (safety_check("recover-ack-without-proof", proven != first_view_of(membership_.epoch()))) {
+            if (violates("recover-ack-without-proof", proven != first_view_of(membership_.epoch()))) {
                 return rejected("recover ack without a proof");
             }
             return verified;
         }
-        if (safety_check("recover-ack-count", view_changes.size() != verifier_.quorum_.w)) {
+        if (violates("recover-ack-count", view_changes.size() != verifier_.quorum_.w)) {
             return rejected("recover ack has the wrong number of view changes");
         }
         std::set<ReplicaIndex> voters;
         for (const ViewChange& change : view_changes) {
-            if (safety_check("recover-ack-view", change.new_view < proven) ||
-                safety_check("recover-ack-voter-twice", !voters.insert(change.voter).second)) {
+            if (violates("recover-ack-view", change.new_view < proven) ||
+                violates("recover-ack-voter-twice", !voters.insert(change.voter).second)) {
                 return rejected("recover ack has an invalid proof for its view");
             }
         }
@@ -263,7 +262,7 @@ class MessageVerifier::Builder {
 
     static Result<StateRequest> build(StateRequest message) {
         auto& [checkpoint, part, index, names, count] = message;
-        if (safety_check("state-request-size", names.size() > limits::state_names_max)) {
+        if (violates("state-request-size", names.size() > limits::state_names_max)) {
             return rejected("request for too many records");
         }
         return StateRequest{claimed(checkpoint), claimed(part), claimed(index), claimed(std::move(names)),
@@ -314,7 +313,7 @@ class MessageVerifier::Builder {
         std::set<crypto::Digest> seen;
         for (const Envelope& envelope : block.envelopes) {
             const bool again = !seen.insert(envelope.digest).second;
-            if (safety_check("envelope-twice", again && block.header.execution_rules >= 1) && rules_.has("N3-equal")) {
+            if (violates("envelope-twice", again && block.header.execution_rules >= 1) && rules_.has("N3-equal")) {
                 return rejected("block with the same envelope twice");
             }
             if (!crash_model_) {
@@ -332,9 +331,9 @@ class MessageVerifier::Builder {
         if (crash_model_) {
             return block;
         }
-        if (safety_check("fetched-signature", !verifier_.has_primary_signature(*block))) {
-            if (safety_check("unsigned-block-uncommitted", !is_committed) ||
-                safety_check("unsigned-block-rules", block->header.execution_rules >= feature_version_block_budget)) {
+        if (violates("fetched-signature", !verifier_.has_primary_signature(*block))) {
+            if (violates("unsigned-block-uncommitted", !is_committed) ||
+                violates("unsigned-block-rules", block->header.execution_rules >= feature_version_block_budget)) {
                 return rejected("fetched block lacks its primary's signature");
             }
             return std::make_shared<const Block>(Block{block->header, {}, block->body, block->id, block->envelopes});
@@ -350,8 +349,8 @@ class MessageVerifier::Builder {
         const auto& [new_view, lock, last_prep, voter, signature, certificate, headers] = message;
         TRY(check_view_change_content(membership_, message, rules_));
         if (!crash_model_ &&
-            safety_check("view-change-signature", !verifier_.signature_ok(voter, SignDomain::view_change,
-                                                                          view_change_content(message), signature))) {
+            violates("view-change-signature", !verifier_.signature_ok(voter, SignDomain::view_change,
+                                                                      view_change_content(message), signature))) {
             return rejected("bad signature on a view change");
         }
         return ViewChange{new_view, lock, last_prep, voter, signature, std::nullopt, {}};
@@ -370,17 +369,16 @@ class MessageVerifier::Builder {
     // Returns the prepare certificate that proves `lock`, or nullopt for a lock that needs none.
     Result<std::optional<Certificate>> proof_of(const Lock& lock, std::optional<Certificate> certificate) const {
         if (crash_model_ || lock.view.is_genesis()) {
-            if (safety_check("lock-needs-no-certificate", certificate.has_value())) {
+            if (violates("lock-needs-no-certificate", certificate.has_value())) {
                 return rejected("certificate for a lock that needs none");
             }
             return std::nullopt;
         }
-        if (safety_check("lock-without-certificate", !certificate) ||
-            safety_check("lock-certificate-kind", certificate.value().kind != CertKind::prepare) ||
-            safety_check("lock-certificate-view", !lock.view.is(certificate->view)) ||
-            safety_check("lock-certificate-height", certificate->target.height != lock.block.height) ||
-            safety_check("lock-certificate-block",
-                         header_id(membership_.context, certificate->target) != lock.block.id)) {
+        if (violates("lock-without-certificate", !certificate) ||
+            violates("lock-certificate-kind", certificate.value().kind != CertKind::prepare) ||
+            violates("lock-certificate-view", !lock.view.is(certificate->view)) ||
+            violates("lock-certificate-height", certificate->target.height != lock.block.height) ||
+            violates("lock-certificate-block", header_id(membership_.context, certificate->target) != lock.block.id)) {
             return rejected("certificate that does not prove its lock");
         }
         TRY(verifier_.check_certificate(*certificate));
@@ -389,13 +387,13 @@ class MessageVerifier::Builder {
 
     // Returns `headers` if they are the chain from `top` downwards.
     Result<std::vector<Header>> headers_below(BlockRef top, std::vector<Header> headers) const {
-        if (safety_check("reported-header-count",
-                         headers.size() > (crash_model_ ? 0 : votes_above_lock_max(membership_.window)))) {
+        if (violates("reported-header-count",
+                     headers.size() > (crash_model_ ? 0 : votes_above_lock_max(membership_.window)))) {
             return rejected("view change with too many headers");
         }
         for (const Header& header : headers) {
-            if (safety_check("reported-header-height", header.height != top.height) ||
-                safety_check("reported-header-id", header_id(membership_.context, header) != top.id)) {
+            if (violates("reported-header-height", header.height != top.height) ||
+                violates("reported-header-id", header_id(membership_.context, header) != top.id)) {
                 return rejected("view change has headers that are not the chain of its last vote");
             }
             top = {top.height.minus(1), header.parent};
@@ -408,19 +406,19 @@ class MessageVerifier::Builder {
     Result<std::vector<Header>> proof_of_base(const NewView& message, const Lock& highest,
                                               const std::vector<Header>& given) const {
         const std::uint64_t window = membership_.window;
-        if (safety_check("new-view-header-count", given.size() > verifier_.quorum_.n * votes_above_lock_max(window))) {
+        if (violates("new-view-header-count", given.size() > verifier_.quorum_.n * votes_above_lock_max(window))) {
             return rejected("new view with too many headers");
         }
         if (!message.certificate || !may_hide_fast_commits(message.certificate->target, rules_)) {
-            if (safety_check("base-without-fast-commits", message.base != highest)) {
+            if (violates("base-without-fast-commits", message.base != highest)) {
                 return rejected("new view's base block is not proven by a certificate");
             }
             return std::vector<Header>();
         }
         Headers headers;
         add_headers(membership_.context, given, headers);
-        if (safety_check("base-recomputed", raise_base(highest, message.view_changes, headers, verifier_.quorum_.fb,
-                                                       window) != message.base)) {
+        if (violates("base-recomputed", raise_base(highest, message.view_changes, headers, verifier_.quorum_.fb,
+                                                   window) != message.base)) {
             return rejected("new view's base block does not follow from its view changes");
         }
         return headers_of_reports(highest, message.view_changes, headers, window);
@@ -431,8 +429,8 @@ class MessageVerifier::Builder {
         for (std::size_t i = 0; i < headers.size(); ++i) {
             const crypto::Digest id = header_id(membership_.context, headers[i]);
             if (i + 1 < headers.size() &&
-                (safety_check("fetched-header-parent", headers[i + 1].parent != id) ||
-                 safety_check("fetched-header-height", headers[i + 1].height != headers[i].height.next()))) {
+                (violates("fetched-header-parent", headers[i + 1].parent != id) ||
+                 violates("fetched-header-height", headers[i + 1].height != headers[i].height.next()))) {
                 return rejected("fetched headers are not hash-linked");
             }
             ids.insert(id);
@@ -444,14 +442,14 @@ class MessageVerifier::Builder {
     Result<std::optional<Certificate>> proof_of_chain(const std::vector<Header>& headers,
                                                       std::optional<Certificate> commit) const {
         if (crash_model_ || headers.empty()) {
-            if (safety_check("commit-not-needed", commit.has_value())) {
+            if (violates("commit-not-needed", commit.has_value())) {
                 return rejected("fetch response has an unneeded commit certificate");
             }
             return std::nullopt;
         }
-        if (safety_check("fetched-without-certificate", !commit) ||
-            safety_check("fetched-certificate-kind", commit.value().kind != CertKind::commit) ||
-            safety_check("fetched-certificate-target", commit->target != headers.back())) {
+        if (violates("fetched-without-certificate", !commit) ||
+            violates("fetched-certificate-kind", commit.value().kind != CertKind::commit) ||
+            violates("fetched-certificate-target", commit->target != headers.back())) {
             return rejected("fetched headers without their commit certificate");
         }
         TRY(verifier_.check_certificate(*commit));
@@ -468,8 +466,8 @@ class MessageVerifier::Builder {
 
 Result<MessageVerifier::Checking> MessageVerifier::begin(PeerMessage message, ReplicaIndex from) const {
     if (from.value >= quorum_.n &&
-        (safety_check("sender-known", from.value >= places_max) ||
-         safety_check("sender-votes", !non_voter_may_send(message, from.value < membership_.first_newcomer())))) {
+        (violates("sender-known", from.value >= places_max) ||
+         violates("sender-votes", !non_voter_may_send(message, from.value < membership_.first_newcomer())))) {
         return rejected("sender is not a replica of this cluster");
     }
     Checking checking;

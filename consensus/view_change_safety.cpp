@@ -24,7 +24,7 @@ std::optional<Lock> select_base(const std::vector<ViewChange>& view_changes, con
             tie = true;
         }
     }
-    return safety_check("highest-lock-tie", tie) && rules.has("V4") ? std::nullopt : best;
+    return violates("highest-lock-tie", tie) && rules.has("V4") ? std::nullopt : best;
 }
 
 void add_headers(const ClusterContext& context, const std::vector<Header>& from, Headers& to) {
@@ -34,15 +34,15 @@ void add_headers(const ClusterContext& context, const std::vector<Header>& from,
 }
 
 bool may_hide_fast_commits(const Header& highest, const RuleSet& rules) {
-    return !safety_check("raise-lock-rules", highest.execution_rules < feature_version_fast_commits) &&
+    return !violates("raise-lock-rules", highest.execution_rules < feature_version_fast_commits) &&
            rules.has("V4-fast");
 }
 
 bool may_report_above(const Lock& highest, const ViewChange& change, std::uint64_t window) {
     const Height height = change.last_prep.block.height;
-    return !safety_check("report-view", LockView(change.last_prep.view) < highest.view) &&
-           !safety_check("report-above-lock", height <= highest.block.height) &&
-           !safety_check("report-near-lock", height > highest.block.height.plus(votes_above_lock_max(window)));
+    return !violates("report-view", LockView(change.last_prep.view) < highest.view) &&
+           !violates("report-above-lock", height <= highest.block.height) &&
+           !violates("report-near-lock", height > highest.block.height.plus(votes_above_lock_max(window)));
 }
 
 std::optional<std::vector<BlockRef>> reported_above(const Lock& highest, const ViewChange& change,
@@ -54,14 +54,14 @@ std::optional<std::vector<BlockRef>> reported_above(const Lock& highest, const V
     BlockRef at = change.last_prep.block;
     while (at.height > highest.block.height) {
         const auto known = headers.find(at.id);
-        if (safety_check("report-header-known", known == headers.end()) ||
-            safety_check("report-header-height", known->second.height != at.height)) {
+        if (violates("report-header-known", known == headers.end()) ||
+            violates("report-header-height", known->second.height != at.height)) {
             return std::nullopt;
         }
         blocks.push_back(at);
         at = {at.height.minus(1), known->second.parent};
     }
-    if (safety_check("report-extends-lock", at != highest.block)) {
+    if (violates("report-extends-lock", at != highest.block)) {
         blocks.clear();
     }
     return blocks;
@@ -75,7 +75,7 @@ std::optional<Lock> raise_base(const Lock& highest, const std::vector<ViewChange
     std::map<BlockRef, std::size_t> reports;
     for (const ViewChange& change : view_changes) {
         const auto blocks = reported_above(highest, change, headers, window);
-        if (safety_check("raise-with-all-headers", !blocks)) {
+        if (violates("raise-with-all-headers", !blocks)) {
             return std::nullopt;
         }
         for (const BlockRef& block : blocks.value()) {
@@ -84,7 +84,7 @@ std::optional<Lock> raise_base(const Lock& highest, const std::vector<ViewChange
     }
     Lock base = highest;
     for (const auto& [block, count] : reports) {  // In ascending order of height, so the highest match wins.
-        if (!safety_check("raise-enough-reports", count + liars < view_changes.size())) {
+        if (!violates("raise-enough-reports", count + liars < view_changes.size())) {
             base.block = block;
         }
     }
@@ -119,10 +119,10 @@ bool may_be_raised(const Lock& highest, const Lock& base, const std::vector<View
         return may_report_above(highest, change, window) && change.last_prep.block.height >= base.block.height;
     });
     // A fast commit needs locks of its own view, so there is none above the genesis lock.
-    return !safety_check("raised-above-genesis-lock", highest.view.is_genesis()) &&
-           !safety_check("raised-keeps-view", base.view != highest.view) &&
-           !safety_check("raised-is-higher", base.block.height <= highest.block.height) &&
-           !safety_check("raised-enough-reports", static_cast<std::size_t>(reports) + liars < view_changes.size());
+    return !violates("raised-above-genesis-lock", highest.view.is_genesis()) &&
+           !violates("raised-keeps-view", base.view != highest.view) &&
+           !violates("raised-is-higher", base.block.height <= highest.block.height) &&
+           !violates("raised-enough-reports", static_cast<std::size_t>(reports) + liars < view_changes.size());
 }
 
 }  // namespace loyal::consensus

@@ -100,9 +100,9 @@ void Voter::enter(const NewView& message) {
 // base. If the base is not known to be on the committed chain, this replica does not vote until a committed block of
 // the view shows the right chain (see follow_commit). This keeps all its votes of one view on a single chain.
 bool Voter::accept_base() {
-    if (safety_check("base-accepted-once", base_ready_) || safety_check("base-in-view", !in_view()) ||
-        safety_check("base-bodies", chain_.tree().first_missing(base(), chain_.committed()).has_value()) ||
-        safety_check("base-on-committed-chain", chain_.relation(base()) != Relation::yes)) {
+    if (violates("base-accepted-once", base_ready_) || violates("base-in-view", !in_view()) ||
+        violates("base-bodies", chain_.tree().first_missing(base(), chain_.committed()).has_value()) ||
+        violates("base-on-committed-chain", chain_.relation(base()) != Relation::yes)) {
         return false;
     }
     base_ready_ = true;
@@ -128,15 +128,14 @@ void Voter::accept(const BlockPtr& block) {
 
 bool Voter::follow_commit() {
     const BlockRef& committed = chain_.committed();
-    if (safety_check("follow-in-view", !in_view()) ||
-        safety_check("follow-above-genesis", committed.height.value == 0) ||
-        safety_check("follow-above-base", committed.height < base().height)) {
+    if (violates("follow-in-view", !in_view()) || violates("follow-above-genesis", committed.height.value == 0) ||
+        violates("follow-above-base", committed.height < base().height)) {
         return false;
     }
     const BlockTree::Node* node = chain_.tree().find(committed.id);
     const bool of_view = committed == base() || (node != nullptr && node->header.view == vs_.entered);
-    if (safety_check("follow-own-view", !of_view) ||
-        safety_check("follow-forwards", head_in_view() && head().height >= committed.height)) {
+    if (violates("follow-own-view", !of_view) ||
+        violates("follow-forwards", head_in_view() && head().height >= committed.height)) {
         return false;
     }
     // The block that started this epoch is known to be committed.
@@ -147,7 +146,7 @@ bool Voter::follow_commit() {
     if (head_in_view() && base_ready_ && !is_handed_over) {
         const auto on_chain = chain_.committed_at(head().height);
         const bool cannot_tell = setup_.crash_mode && !on_chain;
-        if (safety_check("follow-own-chain", !cannot_tell && on_chain != head().id)) {
+        if (violates("follow-own-chain", !cannot_tell && on_chain != head().id)) {
             return false;
         }
     }
@@ -170,7 +169,7 @@ std::vector<crypto::Digest> Voter::ids_from(Height lower, const std::vector<Bloc
             break;
         }
         const BlockTree::Node* node = chain_.tree().find(at.id);
-        if (safety_check("chain-header-known", node == nullptr)) {
+        if (violates("chain-header-known", node == nullptr)) {
             return {};
         }
         at = {at.height.minus(1), node->header.parent};
@@ -188,8 +187,8 @@ VoteRefs Voter::votes_on(const std::vector<crypto::Digest>& ids, Height lower, b
     VoteRefs found = votes_.of(vs_.entered);
     const auto is_elsewhere = [&](const Vote* vote) {
         const Height height = vote->prep.height;
-        return safety_check("support-in-range", height < lower || height.value - lower.value >= ids.size()) ||
-               safety_check("support-on-chain", by_id && ids.at(height.value - lower.value) != vote->prep.id);
+        return violates("support-in-range", height < lower || height.value - lower.value >= ids.size()) ||
+               violates("support-on-chain", by_id && ids.at(height.value - lower.value) != vote->prep.id);
     };
     found.erase(std::remove_if(found.begin(), found.end(), is_elsewhere), found.end());
     return found;
@@ -213,7 +212,7 @@ void Voter::sort_by_head(VoteRefs& votes, BlockRef Vote::*head) const {
 Height Voter::certified_height(const std::vector<BlockPtr>& proposals) const {
     const Height lower = std::max(base().height, std::min(chain_.committed().height, head().height));
     VoteRefs support = votes_on(ids_from(lower, proposals), lower, true);
-    if (safety_check("prepared-quorum", support.size() < setup_.quorum.q)) {
+    if (violates("prepared-quorum", support.size() < setup_.quorum.q)) {
         return Height(0);
     }
     std::sort(support.begin(), support.end(),
@@ -222,8 +221,8 @@ Height Voter::certified_height(const std::vector<BlockPtr>& proposals) const {
 }
 
 bool Voter::learn_prepared(const std::vector<BlockPtr>& proposals) {
-    if (setup_.crash_mode || safety_check("prepared-in-view", !in_view()) ||
-        safety_check("prepared-after-base", !base_ready_) || !quorum_prepared_above(prepared_)) {
+    if (setup_.crash_mode || violates("prepared-in-view", !in_view()) ||
+        violates("prepared-after-base", !base_ready_) || !quorum_prepared_above(prepared_)) {
         return false;
     }
     const Height reached = std::min(certified_height(proposals), head().height);
@@ -239,7 +238,7 @@ bool Voter::others_locked_more() const {
 // ---- Deferred signature checks (N9)
 
 void Voter::take(MemberIndex voter, const Vote& vote, bool proven) {
-    if (safety_check("exposed-voter-waits", !proven && is_exposed(voter))) {
+    if (violates("exposed-voter-waits", !proven && is_exposed(voter))) {
         exposed_[voter].waits = vote;
         return;
     }
@@ -255,7 +254,7 @@ std::vector<std::pair<MemberIndex, Vote>> Voter::check_exposed(std::vector<Repli
         Exposed& voter = exposed_[member];
         if (voter.waits) {
             const Vote vote = *std::exchange(voter.waits, std::nullopt);
-            if (!safety_check("exposed-vote-signature", !prove({vote}))) {
+            if (!violates("exposed-vote-signature", !prove({vote}))) {
                 good.emplace_back(member, vote);
             }
         }
@@ -285,7 +284,7 @@ bool Voter::prove(const std::vector<Vote>& votes) {
             continue;
         }
         const MemberIndex voter = voter_of(vote);
-        if (!safety_check("certified-vote-signature", !holds(vote))) {
+        if (!violates("certified-vote-signature", !holds(vote))) {
             votes_.prove(voter, vote);
             continue;
         }
@@ -304,11 +303,11 @@ bool Voter::may_lock_more() const {
 
 bool Voter::learn_lock(const std::vector<BlockPtr>& proposals) {
     const bool frozen = !in_view() && setup_.rules.has("V2-frozen");
-    if (setup_.crash_mode || safety_check("lock-frozen", frozen) || safety_check("lock-after-base", !base_ready_)) {
+    if (setup_.crash_mode || violates("lock-frozen", frozen) || violates("lock-after-base", !base_ready_)) {
         return false;
     }
     auto next = next_lock(proposals);
-    while (next && safety_check("lock-signatures", !prove(next->certificate.votes))) {
+    while (next && violates("lock-signatures", !prove(next->certificate.votes))) {
         next = next_lock(proposals);
     }
     if (!next) {
@@ -331,18 +330,18 @@ std::optional<Voter::NextLock> Voter::next_lock(const std::vector<BlockPtr>& pro
     const Height lower = std::max(locked_in_view(), std::min(chain_.committed().height, head().height));
     const std::vector<crypto::Digest> ids = ids_from(lower, proposals);
     VoteRefs support = votes_on(ids, lower, setup_.rules.has("cert-path"));
-    if (safety_check("lock-quorum", support.size() < setup_.quorum.q)) {
+    if (violates("lock-quorum", support.size() < setup_.quorum.q)) {
         return std::nullopt;
     }
     sort_by_head(support, &Vote::prep);
     const Height reached = std::min(support.at(setup_.quorum.q - 1)->prep.height, head().height);
     const bool higher = LockView(vs_.entered) > vs_.lock.view || reached > vs_.lock.block.height;
-    if (safety_check("lock-rises", !higher) || safety_check("lock-above-genesis", reached <= setup_.genesis.height)) {
+    if (violates("lock-rises", !higher) || violates("lock-above-genesis", reached <= setup_.genesis.height)) {
         return std::nullopt;
     }
     const crypto::Digest id = ids[reached.value - lower.value];
     const BlockTree::Node* target = chain_.tree().find(id);
-    if (safety_check("lock-header-known", target == nullptr)) {
+    if (violates("lock-header-known", target == nullptr)) {
         return std::nullopt;
     }
     Certificate certificate{CertKind::prepare, vs_.entered, target->header, {}, {}};
@@ -361,7 +360,7 @@ std::optional<Voter::NextLock> Voter::next_lock(const std::vector<BlockPtr>& pro
         certificate.path.push_back(node != nullptr ? node->header
                                                    : proposals[height.value - head().height.value - 1]->header);
     }
-    if (safety_check("lock-path-length", certificate.path.size() > setup_.window)) {
+    if (violates("lock-path-length", certificate.path.size() > setup_.window)) {
         return std::nullopt;
     }
     return NextLock{{reached, id}, std::move(certificate)};
@@ -390,8 +389,7 @@ bool Voter::everybody_prepared(const BlockRef& block) const {
 std::optional<BlockRef> Voter::learn_unanimous_commit() const {
     const Height committed = chain_.committed().height;
     const auto is_news = [&](const Vote& vote) { return vote.prep.height > committed; };
-    if (setup_.crash_mode ||
-        safety_check("fast-everybody-voted", votes_.count(vs_.entered, is_news) < setup_.quorum.n) ||
+    if (setup_.crash_mode || violates("fast-everybody-voted", votes_.count(vs_.entered, is_news) < setup_.quorum.n) ||
         !setup_.rules.has("N6-fast")) {
         return std::nullopt;
     }
@@ -405,18 +403,17 @@ std::optional<BlockRef> Voter::learn_unanimous_commit() const {
         const BlockTree::Node* node = tree.find(at.id);
         return node != nullptr && node->header.execution_rules >= feature_version_fast_commits;
     };
-    if (safety_check("fast-block-rules", !knows_fast_commits(block)) ||
-        safety_check("fast-not-end", (tree.find(block.id)->header.flags & flag_end) != 0) ||
-        safety_check("fast-not-last", (tree.find(block.id)->header.flags & flag_last) != 0)) {
+    if (violates("fast-block-rules", !knows_fast_commits(block)) ||
+        violates("fast-not-end", (tree.find(block.id)->header.flags & flag_end) != 0) ||
+        violates("fast-not-last", (tree.find(block.id)->header.flags & flag_last) != 0)) {
         return std::nullopt;
     }
     const auto locked = std::count_if(votes.begin(), votes.end(), [&](const Vote* vote) {
-        return vote->has_commit() &&
-               !safety_check("fast-lock-near", vote->com.height.plus(setup_.window) < block.height) &&
-               !safety_check("fast-lock-rules", !knows_fast_commits(vote->com));
+        return vote->has_commit() && !violates("fast-lock-near", vote->com.height.plus(setup_.window) < block.height) &&
+               !violates("fast-lock-rules", !knows_fast_commits(vote->com));
     });
     const bool is_held = static_cast<std::size_t>(locked) >= setup_.quorum.q || !setup_.rules.has("N6-locked");
-    if (safety_check("fast-quorum-locked", !is_held) || safety_check("fast-one-chain", !everybody_prepared(block))) {
+    if (violates("fast-quorum-locked", !is_held) || violates("fast-one-chain", !everybody_prepared(block))) {
         return std::nullopt;
     }
     return block;
@@ -424,7 +421,7 @@ std::optional<BlockRef> Voter::learn_unanimous_commit() const {
 
 std::optional<Voter::Committed> Voter::learn_commit(View view, const std::vector<BlockPtr>& proposals) {
     auto next = next_commit(view, proposals);
-    while (next && next->certificate && safety_check("commit-signatures", !prove(next->certificate->votes))) {
+    while (next && next->certificate && violates("commit-signatures", !prove(next->certificate->votes))) {
         next = next_commit(view, proposals);
     }
     return next;
@@ -442,7 +439,7 @@ std::optional<Voter::Committed> Voter::next_commit(View view, const std::vector<
     };
     VoteRefs support = setup_.rules.has("N6") ? votes_.of(view) : votes_.of_all_views();
     const auto says_nothing_new = [&](const Vote* vote) {
-        return safety_check("commit-is-new", counted(vote).height <= chain_.certified().height);
+        return violates("commit-is-new", counted(vote).height <= chain_.certified().height);
     };
     support.erase(std::remove_if(support.begin(), support.end(), says_nothing_new), support.end());
     if (support.size() < setup_.quorum.q) {
@@ -455,8 +452,8 @@ std::optional<Voter::Committed> Voter::next_commit(View view, const std::vector<
         std::copy_if(support.begin(), support.end(), std::back_inserter(agreeing),
                      [&](const Vote* vote) { return tree.contains(counted(vote), candidate) == Relation::yes; });
         const BlockTree::Node* node = tree.find(candidate.id);
-        if (safety_check("commit-quorum", agreeing.size() < setup_.quorum.q) ||
-            safety_check("commit-header-known", node == nullptr)) {
+        if (violates("commit-quorum", agreeing.size() < setup_.quorum.q) ||
+            violates("commit-header-known", node == nullptr)) {
             continue;
         }
         if (setup_.crash_mode) {
@@ -472,11 +469,11 @@ std::optional<Voter::Committed> Voter::next_commit(View view, const std::vector<
                        [](const Vote* vote) { return *vote; });
         // If an equivocating voter's head is on a side branch, the votes do not share one path. They still prove the
         // commit to this replica, but do not form a valid certificate, so a later certificate has to prove it to peers.
-        const bool provable = !safety_check("commit-provable", !setup_.verifier.check_own_certificate(certificate));
+        const bool provable = !violates("commit-provable", !setup_.verifier.check_own_certificate(certificate));
         // A held proposal can be too far ahead for a certificate's path. A Byzantine voter could name such a one for
         // every block, and without certificates no lagging replica could catch up.
         const auto is_for_held = [&](const Vote* vote) { return counted(vote) != vote->com; };
-        if (safety_check("commit-held-provable", !provable && std::any_of(nearest, agreeing.end(), is_for_held)) &&
+        if (violates("commit-held-provable", !provable && std::any_of(nearest, agreeing.end(), is_for_held)) &&
             setup_.rules.has("N6-provable")) {
             continue;
         }
@@ -491,15 +488,15 @@ std::optional<Vote> Voter::next_vote(std::uint64_t tick) {
     const VotingState& durable = journal_.durable();
     const VotingState& said = setup_.rules.has("D1") ? durable : vs_;
     const bool promise_stands = (in_view() && durable.promised == durable.entered) || !setup_.rules.has("N8");
-    if (safety_check("vote-not-halted", chain_.halted()) || safety_check("vote-not-amnesiac", must_stay_silent()) ||
-        safety_check("vote-amnesia-ended-durably", said.amnesiac && setup_.rules.has("A2")) ||
-        safety_check("vote-promise-stands", !promise_stands) ||
-        safety_check("vote-view-durable", said.entered != vs_.entered) ||
-        safety_check("vote-head-in-view", said.prep.view != said.entered)) {
+    if (violates("vote-not-halted", chain_.halted()) || violates("vote-not-amnesiac", must_stay_silent()) ||
+        violates("vote-amnesia-ended-durably", said.amnesiac && setup_.rules.has("A2")) ||
+        violates("vote-promise-stands", !promise_stands) ||
+        violates("vote-view-durable", said.entered != vs_.entered) ||
+        violates("vote-head-in-view", said.prep.view != said.entered)) {
         return std::nullopt;
     }
-    if (safety_check("vote-above-genesis", said.prep.block.height <= setup_.genesis.height) ||
-        safety_check("vote-blocks-durable", head_damaged_ && !chain_.is_durable(said.prep.block))) {
+    if (violates("vote-above-genesis", said.prep.block.height <= setup_.genesis.height) ||
+        violates("vote-blocks-durable", head_damaged_ && !chain_.is_durable(said.prep.block))) {
         return std::nullopt;
     }
     Vote vote;
@@ -507,7 +504,7 @@ std::optional<Vote> Voter::next_vote(std::uint64_t tick) {
     vote.prep = said.prep.block;
     if (setup_.crash_mode) {
         vote.com = vote.prep;  // Crash mode has a single voting round (rule 8a).
-    } else if (!safety_check("commit-vote-lock-of-view", !said.lock.view.is(said.entered)) &&
+    } else if (!violates("commit-vote-lock-of-view", !said.lock.view.is(said.entered)) &&
                said.lock.block.height.value != 0) {
         vote.com = said.lock.block;
     }
@@ -520,8 +517,8 @@ std::optional<Vote> Voter::next_vote(std::uint64_t tick) {
                      (last_vote_->prep.height <= vote.prep.height && last_vote_->com.height <= vote.com.height) ||
                      !setup_.rules.is_sound(),
                  "I3: the votes of one view must never move back");
-    if (safety_check("vote-is-new", last_vote_ && last_vote_->view == vote.view && last_vote_->prep == vote.prep &&
-                                        last_vote_->com == vote.com)) {
+    if (violates("vote-is-new", last_vote_ && last_vote_->view == vote.view && last_vote_->prep == vote.prep &&
+                                    last_vote_->com == vote.com)) {
         return std::nullopt;
     }
     if (!setup_.crash_mode) {
@@ -535,9 +532,9 @@ std::optional<Vote> Voter::next_vote(std::uint64_t tick) {
 
 const Vote* Voter::resend(std::uint64_t tick, std::uint64_t interval) {
     const bool uncommitted = head().height > std::min(chain_.certified(), chain_.committed()).height;
-    if (!last_vote_ || safety_check("resend-in-view", !in_view()) || safety_check("resend-uncommitted", !uncommitted) ||
-        safety_check("resend-own-view", last_vote_->view != vs_.entered) ||
-        safety_check("resend-interval", tick - last_vote_sent_ < interval)) {
+    if (!last_vote_ || violates("resend-in-view", !in_view()) || violates("resend-uncommitted", !uncommitted) ||
+        violates("resend-own-view", last_vote_->view != vs_.entered) ||
+        violates("resend-interval", tick - last_vote_sent_ < interval)) {
         return nullptr;
     }
     last_vote_sent_ = tick;
@@ -546,7 +543,7 @@ const Vote* Voter::resend(std::uint64_t tick, std::uint64_t interval) {
 
 std::optional<Vote> Voter::echo(MemberIndex voter) const {
     std::optional<Vote> newest = votes_.latest(voter);
-    if (newest && costs_a_check(*newest) && safety_check("echo-signature", !holds(*newest))) {
+    if (newest && costs_a_check(*newest) && violates("echo-signature", !holds(*newest))) {
         newest.reset();  // The signature is invalid, so the voter would reject the echo.
     }
     if (lock_certificate_) {  // The lock's certificate is durable, so its votes are available even after a restart.
