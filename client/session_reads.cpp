@@ -143,7 +143,7 @@ bool SessionReads::start_first(ReadLane lane) {
         return false;
     }
     PendingRead* read = find(queue.front());
-    if (read == nullptr || read->number == 3 || read->patience.is_over(cluster_.now_ms())) {
+    if (read == nullptr || read->stage == Stage::ordered || read->patience.is_over(cluster_.now_ms())) {
         queue.pop_front();  // The read has completed or been ordered, or tick() will fail it.
         return true;
     }
@@ -275,7 +275,7 @@ void SessionReads::tick() {
 // ---- Consensus
 
 void SessionReads::order(PendingRead& read) {
-    read.number = 3;
+    read.stage = Stage::ordered;
     writes_.write(kvstore::to_operation(read.query), read.patience, [this, id = read.id](const WriteResult& result) {
         if (PendingRead* pending = find(id)) {
             ordered_answer(*pending, result);
@@ -322,7 +322,7 @@ bool SessionReads::order_pin(PendingRead& read) {
     if (range == nullptr || range->at || range->history) {
         return false;
     }
-    read.number = 3;
+    read.stage = Stage::ordered;
     const kvstore::Range first{
         .begin = range->begin, .end = range->end, .limit = 1, .keys_only = true, .revision = range->revision};
     writes_.write(first, read.patience, [this, id = read.id](const WriteResult& result) {
@@ -342,7 +342,7 @@ void SessionReads::pinned(PendingRead& read, const WriteResult& result) {
     }
     read.pin = Pin{result.outcome.revision, result.outcome.height, result.outcome.hlc};
     read.executed_min = result.outcome.height;
-    read.number = 2;
+    read.stage = Stage::second;
     read.disagreed = false;
     // The query has changed, so responses to the earlier requests must not count.
     for (const std::uint64_t nonce : std::exchange(read.later_nonces, {})) {
@@ -367,7 +367,7 @@ void SessionReads::accept(PendingRead& read, const Agreement& agreed, std::size_
     if (read.pin && !result.ok) {  // For example, the revision has been compacted since.
         discard_replies(read);
         read.round = {};
-        if (read.number != 3) {
+        if (read.stage != Stage::ordered) {
             order(read);
         }
         return;
@@ -438,7 +438,7 @@ ReadResult SessionReads::failure(const PendingRead& read) const {
     if (result.integrity) {
         result.why = "replicas responded, but no quorum of them agreed " + read.patience.within() +
                      ", and the read could not go through consensus either";
-    } else if (read.queued && read.number != 3) {
+    } else if (read.queued && read.stage != Stage::ordered) {
         result.why = "the read did not get its turn " + read.patience.within() +
                      ", because this client's earlier reads are still in flight (" + cluster_.connection_text() + ")";
     } else {
@@ -605,7 +605,7 @@ void SessionReads::ask(PendingRead& read, ReplicaIndex replica) {
     }
     wire::Read request = request_of(read);
     request.want_result =
-        read.number != 1 || round.rest_asked_ms || count_of(round.asked_in_full & ~bit) <= round.spare_copies;
+        read.stage != Stage::first || round.rest_asked_ms || count_of(round.asked_in_full & ~bit) <= round.spare_copies;
     if (request.want_result) {
         request.result_bytes_max = options_.read_small_bytes;
         round.asked_in_full |= bit;
@@ -639,8 +639,8 @@ void SessionReads::begin_round(PendingRead& read) {
     if (must_order()) {
         return order(read);
     }
-    const bool sparing = (read.number == 1 || read.pin) && of_all_ == 0;
-    of_all_ -= read.number == 1 && !sparing ? 1 : 0;
+    const bool sparing = (read.stage == Stage::first || read.pin) && of_all_ == 0;
+    of_all_ -= read.stage == Stage::first && !sparing ? 1 : 0;
     const bool is_costly = last_result_bytes_ > options_.read_small_bytes / spare_copy_parts;
     round.spare_copies = sparing && is_costly ? 0 : cluster_.quorum.f;
     while (!sparing || count_of(round.asked) < cluster_.quorum.q) {
@@ -786,7 +786,7 @@ void SessionReads::on_reply(ReplicaIndex from, const wire::ReadReply& reply) {
     } else if (is_current ? (round.voted & bit) == 0 : (read->replies.voters() & bit) == 0) {
         read->replies.add_vote(from, reply, cluster_.now_ms());
         sources_.replied(from, read->share.lane, round.sequence, cluster_.now_ms());
-        const bool is_cheap = read->share.lane == ReadLane::point && read->number == 1 && !read->large;
+        const bool is_cheap = read->share.lane == ReadLane::point && read->stage == Stage::first && !read->large;
         if (is_current && is_cheap && round.timeouts == 0 && (round.asked_first & bit) != 0) {
             measure_read(cluster_.distances, from, round.began_ms, cluster_.now_ms());
         }
@@ -926,7 +926,7 @@ void SessionReads::limit_wait_after_disagreement(PendingRead& read) {
     if (may_be_large && round.source && round.source->state == SourceRequest::State::awaited) {
         return;
     }
-    if (are_slow && !may_be_large && read.number == 1) {
+    if (are_slow && !may_be_large && read.stage == Stage::first) {
         return next_round(read);
     }
     const std::uint64_t vote_ms = may_be_large && !are_slow ? first_wait_ms() : short_wait_ms();
@@ -1126,14 +1126,14 @@ bool SessionReads::is_overdue(const PendingRead& read) const {
 // Retries once with a minimum height or at a fixed revision, and then sends the read through consensus (R4).
 void SessionReads::next_round(PendingRead& read) {
     rate_round(read);
-    if (read.number != 1) {
+    if (read.stage != Stage::first) {
         return order(read);
     }
     if ((read.large || count_of(read.round.withheld) >= cluster_.quorum.w) && order_pin(read)) {
         read.large = true;
         return;
     }
-    read.number = 2;
+    read.stage = Stage::second;
     read.executed_min = std::max(read.executed_min, executed_claim(read.replies.votes(), cluster_.quorum));
     read.round.nonce = new_nonce(read);
     begin_round(read);

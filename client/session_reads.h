@@ -66,6 +66,8 @@ class SessionReads {
     [[nodiscard]] bool is_loaded() const { return reads_.size() > 16 || window_.large_bytes() != 0; }
 
  private:
+    // The three rounds of a linearizable read: two direct ones, and then one through consensus.
+    enum class Stage : std::uint8_t { first, second, ordered };
     // A request to other replicas than the source, for a result of at most `bytes`. See check_size().
     struct SizeCheck {
         std::uint64_t nonce = 0;
@@ -137,9 +139,9 @@ class SessionReads {
 
         ReadShare share;
         std::size_t bytes_ahead = 0;  // The allowances of the large reads that were in flight when this one began.
-        bool queued = true;   // True while the read waits for its share of the window, and false while it holds it.
-        bool large = false;   // True if the result seems to be large.
-        unsigned number = 1;  // The number of the round: 1 or 2 for direct reads, and 3 for consensus.
+        bool queued = true;  // True while the read waits for its share of the window, and false while it holds it.
+        bool large = false;  // True if the result seems to be large.
+        Stage stage = Stage::first;
         Round round;
         std::uint64_t order_at_ms = 0;  // The time at which the read stops waiting for missing votes.
         std::vector<std::uint64_t> later_nonces;
@@ -152,7 +154,7 @@ class SessionReads {
         bool disagreed = false;  // True if a quorum has responded without agreeing.
         std::string refusal;
 
-        [[nodiscard]] bool is_direct() const { return !queued && number != 3; }
+        [[nodiscard]] bool is_direct() const { return !queued && stage != Stage::ordered; }
     };
     using Agreement = ReadReplies::Agreement;
 
