@@ -15,10 +15,15 @@ constexpr unsigned idle_checks_before_keepalive = 2;  // Applies to a replica.
 constexpr std::uint64_t silent_checks_per_keepalive = 3, waiting_checks_before_keepalive = 2,
                         checks_between_keepalives = 10;
 
+// A keepalive is an ordinary message that matches no request, so that older releases ignore or refuse it
+// (docs/internals/hidden-data.md).
+constexpr std::uint64_t keepalive_nonce = UINT64_MAX, keepalive_probe_us = UINT64_MAX;
+constexpr std::uint32_t keepalive_epoch = UINT32_MAX;
+
 }  // namespace
 
 Bytes peer_keepalive() {
-    return encode(consensus::PeerMessage(consensus::ClockAnswer{UINT64_MAX, 0, 0}));
+    return encode(consensus::PeerMessage(consensus::ClockAnswer{keepalive_probe_us, 0, 0}));
 }
 
 Bytes client_keepalive() {
@@ -26,16 +31,16 @@ Bytes client_keepalive() {
     key.begin = {0};
     key.keys_only = true;
     Read read;
-    read.nonce = UINT64_MAX;
+    read.nonce = keepalive_nonce;
     read.query = std::move(key);
     read.want_result = false;
-    read.epochs = UINT32_MAX;
+    read.epochs = keepalive_epoch;
     return encode(ClientMessage(std::move(read)));
 }
 
 Bytes replica_keepalive() {
     Refusal refusal;
-    refusal.nonce = UINT64_MAX;
+    refusal.nonce = keepalive_nonce;
     return encode(ReplicaMessage(std::move(refusal)));
 }
 

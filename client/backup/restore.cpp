@@ -242,7 +242,7 @@ Result<std::optional<kvstore::StateRecord>> restored_record(const kvstore::State
         case kvstore::StateTable::lease_items: {
             const auto item = kvstore::parse_lease_item_key(record.key);
             // The parser rejects the records of kvstore/tables/upkeep_records.h, which every restore must keep.
-            const bool is_guest_mark = item && item->id == kvstore::LeaseId(0);
+            const bool is_guest_mark = item && item->id == kvstore::reserved_lease_id;
             if (is_guest_mark && !keeps_clients) {
                 return std::nullopt;
             }

@@ -7,12 +7,17 @@
 #include "kvstore/operation/operation_codec.h"
 
 namespace loyal::kvstore {
+namespace {
+
+constexpr std::uint8_t seal_separator = 0;  // Ends the client's name, which cannot contain this byte.
+
+}  // namespace
 
 void append_author(Bytes& out, std::string_view name, const Seal& seal) {
     crypto::CanonicalWriter writer(std::move(out));
     writer.raw(view_of(name));
     if (seal.flags != 0 || !seal.organization.empty()) {
-        write_short(writer.numbers(std::uint8_t{0}, seal.flags), view_of(seal.organization));
+        write_short(writer.numbers(seal_separator, seal.flags), view_of(seal.organization));
     }
     if (seal.has(seal_creator_only | seal_system)) {
         writer.raw(seal.client.bytes);
@@ -28,7 +33,7 @@ void append_author(Bytes& out, std::string_view name, const Seal& seal) {
 
 std::string_view author_name(ByteView author) {
     const std::string_view text = text_of(author);
-    return text.substr(0, text.find('\0'));
+    return text.substr(0, text.find(static_cast<char>(seal_separator)));
 }
 
 Seal seal_in(ByteView author) {

@@ -56,7 +56,7 @@ std::string guest_name(const std::string& organization) {
 }
 
 Bytes guest_mark_key(StateTable table, ByteView key) {
-    return lease_item_key(LeaseId(0), table == StateTable::keys ? LeaseItem::key : LeaseItem::lock, key);
+    return lease_item_key(reserved_lease_id, table == StateTable::keys ? LeaseItem::key : LeaseItem::lock, key);
 }
 
 Result<std::string> read_guest_mark(StateView& view, StateTable table, ByteView key) {

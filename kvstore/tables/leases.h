@@ -8,7 +8,6 @@
 // Two tables hold the leases, both covered by the state's Merkle root:
 //   leases        id u64 big-endian  ->  owner 16 | ttl u64 | expires u64 | items u64 | [1 if the owner chose the ID]
 //   lease_items   id u64 big-endian | kind u8 | key or name  ->  empty       kind 1: a key, 2: a lock
-// No lease has the ID 0. Its items are the guest marks of a governed cluster (kvstore/state/storage_ledger.h).
 // LeaseDirectory is built from `leases` when the state is opened. The types here are plain values, owned by the
 // executor, and are not synchronized.
 #pragma once
@@ -37,6 +36,9 @@ struct LeaseRecord {
 [[nodiscard]] Result<LeaseId> parse_lease_key(ByteView key);
 [[nodiscard]] Bytes encode_lease(const LeaseRecord& lease);
 [[nodiscard]] Result<LeaseRecord> decode_lease(ByteView content);
+
+// No lease has this ID. Its records in `lease_items` are the guest marks and the records of upkeep_records.h.
+inline constexpr LeaseId reserved_lease_id(0);
 
 enum class LeaseItem : std::uint8_t { key = 1, lock = 2 };
 [[nodiscard]] Bytes lease_item_key(LeaseId id, LeaseItem kind, ByteView name);

@@ -26,7 +26,7 @@ enum class Upkeep : std::uint8_t {
 };
 
 [[nodiscard]] inline Bytes upkeep_key(Upkeep kind, ByteView rest = {}) {
-    return lease_item_key(LeaseId(0), static_cast<LeaseItem>(kind), rest);
+    return lease_item_key(reserved_lease_id, static_cast<LeaseItem>(kind), rest);
 }
 
 }  // namespace loyal::kvstore
