@@ -80,7 +80,9 @@ enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, f
 // - 8: The bytes in the log trigger checkpoints (S8), the records of free locks, idle sessions (C4) and removed clients
 //   are reclaimed, and an idle cluster keeps the time of its leases with fewer blocks (H8).
 // - 9: Blocks state the elapsed time that counts for leases (H7). A client at its limit of leases loses the unused ones
-//   of earlier puts. A session outlives the envelopes that its client may still sign again (C4).
+//   of earlier puts. A session outlives the envelopes that its client may still sign again (C4). A write of its key
+//   or a change of its rule ends a proposal, and parties can reject one (G24). A journal's rule can limit each party's
+//   share (G25).
 inline constexpr std::uint8_t feature_version_newest = 9;
 inline constexpr std::uint8_t feature_version_fast_commits = 2;
 inline constexpr std::uint8_t feature_version_lean_results = 3;
