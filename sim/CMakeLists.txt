@@ -24,7 +24,7 @@ loyal_library(loyal_sim
             devices/sim_store.cpp devices/trace.cpp
             adversary.cpp bound_checker.cpp calm_tail.cpp
             connections.cpp describe.cpp disturbances.cpp endurance.cpp fault_mix.cpp host.cpp
-            host_faults.cpp latency_checker.cpp planner.cpp random_changes.cpp scenario.cpp
+            host_faults.cpp latency_checker.cpp planner.cpp random_changes.cpp generator.cpp
             scenario_geography.cpp scenario_leases.cpp shrink.cpp sim_replica.cpp sim_replica_disk.cpp sim_replica_recovery.cpp
             swarm.cpp view_change_checker.cpp witness.cpp world.cpp world_checks.cpp world_cues.cpp world_epochs.cpp
             world_faults.cpp world_messages.cpp world_premises.cpp

@@ -1,5 +1,5 @@
 // Scenario: the full description of one simulated run: cluster size, timers, network, clocks, disks, clients, Byzantine
-// replicas and the fault plan. make_scenario() derives it from a seed. The caller may edit it before running it, for
+// replicas and the fault plan. sim/generator.h derives it from a seed. The caller may edit it before running it, for
 // example to shrink the plan or to disable a protocol rule.
 #pragma once
 
@@ -478,7 +478,6 @@ struct Mix {
 [[nodiscard]] const char* conflicting_option(const Mix& mix);
 // Returns an error that names the invalid `loyal-sim` option, if make_scenario() cannot use `mix`.
 [[nodiscard]] Result<void> check_mix(const Mix& mix);
-[[nodiscard]] Scenario make_scenario(std::uint64_t seed, const Mix& mix = {});
 // Returns a human-readable summary of the scenario and its fault plan.
 [[nodiscard]] std::string describe(const Scenario& scenario);
 

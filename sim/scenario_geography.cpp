@@ -158,6 +158,49 @@ Result<void> check_load_fault(const Mix& mix) {
 
 }  // namespace
 
+const char* conflicting_option(const Mix& mix) {
+    if (mix.kind == MixKind::ordinary) {
+        return nullptr;
+    }
+    if (mix.uniform || mix.too_many_traitors) {
+        return mix.uniform ? "--uniform" : "--too-many-traitors";
+    }
+    if (mix.kind == MixKind::erasure && mix.state_format == consensus::StateFormat::linked_tables) {
+        return "--state-format 2";
+    }
+    if (mix.kind == MixKind::hostile_client && mix.basic) {
+        return "--basic";
+    }
+    if (mix.kind == MixKind::bad_primary && (mix.timing || mix.members_every.value_or(0) != 0)) {
+        return mix.timing ? "--timing" : "--members";
+    }
+    if (mix.kind == MixKind::mutate || mix.kind == MixKind::bad_primary) {  // They choose their own faults.
+        const bool has_no_liars = mix.failures.value_or(Failures::byzantine) != Failures::byzantine;
+        return has_no_liars ? "a crash failure model" : mix.disk_faults ? "--disk-faults" : nullptr;
+    }
+    const std::string geography = mix.geography.value_or(Mix::geography_none);
+    const bool names_geography = geography != Mix::geography_none && geography != Mix::geography_some;
+    if (names_geography && (mix.kind == MixKind::steady || mix.kind == MixKind::slow_disks ||
+                            mix.kind == MixKind::calm_tail || mix.kind == MixKind::leases)) {
+        return "--geography";
+    }
+    if (mix.kind == MixKind::rounds && (names_geography || mix.failures == Failures::crash_stop)) {
+        return names_geography ? "--geography" : "--failure-model crash-stop";
+    }
+    if (mix.kind == MixKind::load || mix.kind == MixKind::slow_disks || mix.kind == MixKind::rounds ||
+        mix.kind == MixKind::leases) {
+        const bool changes_members = mix.members_every.value_or(0) != 0;
+        return mix.timing ? "--timing" : mix.disk_faults ? "--disk-faults" : changes_members ? "--members" : nullptr;
+    }
+    if (mix.kind == MixKind::calm_tail && (mix.members_every.value_or(0) != 0 || mix.timing == Timing::asynchronous)) {
+        return mix.timing == Timing::asynchronous ? "--timing asynchronous" : "--members";
+    }
+    if (mix.kind == MixKind::steady && (mix.disk_faults || mix.timing == Timing::asynchronous)) {
+        return mix.disk_faults ? "--disk-faults" : "--timing asynchronous";
+    }
+    return nullptr;
+}
+
 Result<void> check_mix(const Mix& mix) {
     const auto refuse = [](const std::string& why) { return fail(Errc::invalid_argument, why); };
     if (const char* option = conflicting_option(mix)) {

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <numeric>
 
+#include "sim/generator.h"
 #include "sim/swarm.h"
 
 namespace loyal::sim {

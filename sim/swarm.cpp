@@ -16,6 +16,7 @@
 #include <type_traits>
 
 #include "base/assert.h"
+#include "sim/generator.h"
 #include "sim/rounds/guide.h"
 
 namespace loyal::sim {

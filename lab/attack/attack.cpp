@@ -9,6 +9,7 @@
 #include "faults/traitor_file.h"
 #include "lab/plan/steps.h"
 #include "lab/report/text.h"
+#include "sim/generator.h"
 #include "sim/rounds/rounds.h"
 
 namespace loyal::lab {

@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "lab/attack/harm.h"
+#include "sim/generator.h"
 #include "sim/rules/rule_search.h"
 #include "sim/swarm.h"
 

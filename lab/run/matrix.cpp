@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "crypto/identity.h"
+#include "sim/generator.h"
 #include "sim/swarm.h"
 
 namespace loyal::lab {

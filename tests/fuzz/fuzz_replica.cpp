@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "crypto/identity.h"
+#include "sim/generator.h"
 #include "sim/world.h"
 
 namespace {

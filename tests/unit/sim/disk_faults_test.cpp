@@ -9,6 +9,7 @@
 #include "sim/world.h"
 
 #include "planned.h"
+#include "sim/generator.h"
 #include "tests/unit/tested_format.h"
 
 namespace loyal::sim {

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "crypto/identity.h"
+#include "sim/generator.h"
 #include "sim/swarm.h"
 #include "sim/world.h"
 

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "crypto/identity.h"
+#include "sim/generator.h"
 #include "sim/shrink.h"
 
 namespace loyal::sim {

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "crypto/identity.h"
+#include "sim/generator.h"
 #include "sim/host_faults.h"
 #include "sim/swarm.h"
 

@@ -2,6 +2,7 @@
 // simulator's check of the bound on leases.
 #include "consensus/gap_mark.h"
 #include "faults/mutation/script_rules.h"
+#include "sim/generator.h"
 #include "traitors_world.h"
 
 namespace loyal::sim {

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "crypto/identity.h"
+#include "sim/generator.h"
 #include "sim/rounds/guide.h"
 #include "sim/shrink.h"
 #include "sim/swarm.h"

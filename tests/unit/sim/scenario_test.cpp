@@ -6,6 +6,8 @@
 #include <map>
 #include <set>
 
+#include "sim/generator.h"
+
 namespace loyal::sim {
 namespace {
 

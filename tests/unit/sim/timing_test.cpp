@@ -5,6 +5,7 @@
 #include "sim/swarm.h"
 
 #include "planned.h"
+#include "sim/generator.h"
 
 namespace loyal::sim {
 namespace {

@@ -5,6 +5,7 @@
 
 #include "crypto/identity.h"
 #include "planned.h"
+#include "sim/generator.h"
 #include "sim/world.h"
 
 namespace loyal::sim {

@@ -9,6 +9,7 @@
 #include "sim/shrink.h"
 
 #include "planned.h"
+#include "sim/generator.h"
 
 namespace loyal::sim {
 namespace {

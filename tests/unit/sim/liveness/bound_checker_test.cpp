@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 
 #include "crypto/identity.h"
+#include "sim/generator.h"
 #include "sim/world.h"
 
 namespace loyal::sim {

@@ -5,6 +5,7 @@
 #include <iostream>
 
 #include "crypto/identity.h"
+#include "sim/generator.h"
 #include "sim/world.h"
 
 namespace loyal::sim {

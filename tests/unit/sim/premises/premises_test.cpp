@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "crypto/identity.h"
+#include "sim/generator.h"
 #include "sim/premises/base_choice.h"
 #include "sim/world.h"
 
