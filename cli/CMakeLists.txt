@@ -5,7 +5,7 @@ loyal_waits_more_than_it_computes()
 # loyal_cli_core: the parser, and the commands that script/demo runs.
 file(GLOB core_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} records/*.cpp terminal/*.cpp)
 list(APPEND core_sources command.cpp
-    cluster/cluster_command.cpp cluster/cluster_removal.cpp cluster/cluster_reset.cpp cluster/convictions.cpp
+    cluster/cluster_command.cpp cluster/cluster_removal.cpp cluster/cluster_reset.cpp cluster/cluster_status.cpp
     cluster/gateway_control.cpp cluster/init_options.cpp cluster/log_view.cpp cluster/peer_status.cpp
     cluster/policy_settings.cpp cluster/policy_text.cpp cluster/replica_control.cpp cluster/share_status.cpp
     cluster/status_command.cpp cluster/status_report.cpp cluster/upgrade_status.cpp

@@ -21,8 +21,8 @@ loyal_library(loyal_gateway
         etcd/cluster_port.cpp etcd/key_proposals.cpp etcd/proposal_service.cpp etcd/record_reads.cpp etcd/snapshot_service.cpp
         etcd/queue_follower.cpp etcd/read_cache.cpp etcd/routes.cpp etcd/translation.cpp etcd/watch_service.cpp
     PUBLIC loyal_gateway_transport loyal_etcd_proto loyal_client
-    PRIVATE loyal_backup_source loyal_proof_collect loyal_proposals nlohmann_json::nlohmann_json PkgConfig::prometheus
-        spdlog::spdlog)
+    PRIVATE loyal_backup_source loyal_proof_collect loyal_proposals loyal_status nlohmann_json::nlohmann_json
+        PkgConfig::prometheus spdlog::spdlog)
 
 add_executable(loyal-gateway main.cpp key_holder.cpp keyring_reloader.cpp password_worker.cpp users.cpp)
 # Link the full Protobuf library first. It contains all of libprotobuf-lite, which loyal_wire depends on.

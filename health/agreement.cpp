@@ -1,36 +1,30 @@
 #include "health/agreement.h"
 
 #include <algorithm>
-#include <charconv>
 #include <deque>
 #include <map>
 
-#include "base/untrusted_json.h"
 #include "consensus/verifier.h"
 
 namespace loyal::health {
 namespace {
 
-constexpr std::size_t certificates_per_row_max = 128;
-
 using Digests = std::map<std::uint64_t, std::string, std::greater<>>;  // By height.
 
-Digests digests_of(const Json& row) {
+Digests digests_of(const ReportedStatus& status) {
     Digests digests;
-    const auto add = [&digests](std::uint64_t height, const Json& digest) {
-        // A replica without a state reports zeros.
-        if (digest.is_string() && digest.get_ref<const std::string&>().find_first_not_of('0') != std::string::npos) {
-            digests[height] = digest.get<std::string>();
+    const auto add = [&digests](std::uint64_t height, const std::string& digest) {
+        if (digest.find_first_not_of('0') != std::string::npos) {  // A replica without a state reports zeros.
+            digests[height] = digest;
         }
     };
-    const std::uint64_t executed = json_unsigned(row, "executed").value_or(0);
-    for (const auto& [key, digest] : json_field(row, "recent_digests").items()) {
-        std::uint64_t height = 0;
-        if (std::from_chars(key.data(), key.data() + key.size(), height).ec == std::errc() && height < executed) {
+    const std::uint64_t executed = status.executed.value_or(0);
+    for (const auto& [height, digest] : status.recent_digests) {
+        if (height < executed) {
             add(height, digest);
         }
     }
-    add(executed, json_field(row, "state_digest"));
+    add(executed, status.state_digest);
     return digests;
 }
 
@@ -66,10 +60,10 @@ std::vector<ReplicaIds> largest_first(const std::map<Digest, ReplicaIds>& report
     return groups;
 }
 
-std::optional<Disagreement> compare_digests(const consensus::Quorum& quorum, const Json& rows) {
+std::optional<Disagreement> compare_digests(const consensus::Quorum& quorum, const ReportedStatuses& statuses) {
     std::map<std::uint16_t, Digests> reports;
-    for (const Json& row : rows) {
-        reports[id_of(row)] = digests_of(row);
+    for (const ReportedStatus& status : statuses) {
+        reports[status.id] = digests_of(status);
     }
     std::optional<Disagreement> worst;
     std::size_t dissenters_max = 0;
@@ -109,19 +103,19 @@ struct ReportedCertificate {
 };
 
 // A certificate commits its block's parent too. Signatures are verified only where certificates conflict.
-std::optional<Disagreement> compare_certificates(const consensus::MessageVerifier& verifier, const Json& rows) {
+std::optional<Disagreement> compare_certificates(const consensus::MessageVerifier& verifier,
+                                                 const ReportedStatuses& statuses) {
     std::deque<ReportedCertificate> all;
     std::map<std::uint64_t, std::multimap<crypto::Digest, const ReportedCertificate*>> blocks;
-    for (const Json& row : rows) {
-        const Json& list = list_in(row, "commit_certificates");
-        for (std::size_t i = 0; i < std::min(list.size(), certificates_per_row_max); ++i) {
-            auto certificate = consensus::decode_certificate(bytes_in(list[i]));
+    for (const ReportedStatus& status : statuses) {
+        for (const Bytes& encoded : status.commit_certificates) {
+            auto certificate = consensus::decode_certificate(encoded);
             // Removed members may have kept their keys, so only the current epoch counts.
             if (!certificate || certificate->kind != consensus::CertKind::commit ||
                 consensus::epoch_of(certificate->view) != verifier.membership().epoch()) {
                 continue;
             }
-            all.push_back({id_of(row), std::move(*certificate)});
+            all.push_back({status.id, std::move(*certificate)});
             const consensus::Header& block = all.back().certificate.target;
             blocks[block.height.value].emplace(consensus::header_id(verifier.membership().context, block), &all.back());
             blocks[block.height.value - 1].emplace(block.parent, &all.back());
@@ -147,9 +141,10 @@ std::optional<Disagreement> compare_certificates(const consensus::MessageVerifie
 }  // namespace
 
 std::optional<Disagreement> find_disagreement(const consensus::Membership& members,
-                                              const crypto::SignatureVerifier& signatures, const Json& rows) {
-    const auto certified = compare_certificates(consensus::MessageVerifier(members, signatures), rows);
-    return certified ? certified : compare_digests(members.quorum(), rows);
+                                              const crypto::SignatureVerifier& signatures,
+                                              const ReportedStatuses& statuses) {
+    const auto certified = compare_certificates(consensus::MessageVerifier(members, signatures), statuses);
+    return certified ? certified : compare_digests(members.quorum(), statuses);
 }
 
 }  // namespace loyal::health

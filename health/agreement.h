@@ -4,7 +4,8 @@
 #include <optional>
 #include <vector>
 
-#include "health/reports.h"
+#include "consensus/membership.h"
+#include "health/reported_status.h"
 
 namespace loyal::health {
 
@@ -26,6 +27,6 @@ struct Disagreement {
 // Returns the most serious disagreement, at the lowest height at which the responses show it.
 [[nodiscard]] std::optional<Disagreement> find_disagreement(const consensus::Membership& members,
                                                             const crypto::SignatureVerifier& signatures,
-                                                            const Json& rows);
+                                                            const ReportedStatuses& statuses);
 
 }  // namespace loyal::health

@@ -2,16 +2,11 @@
 
 #include <algorithm>
 
-#include "base/untrusted_json.h"
+#include "health/convictions.h"
 #include "health/injected_faults.h"
 
 namespace loyal::health {
 namespace {
-
-bool has_reason(const Json& row, const char* field, const char* value) {
-    return std::ranges::any_of(list_in(row, "reasons"),
-                               [=](const Json& reason) { return json_field(reason, field) == value; });
-}
 
 // What one replica reports. Older releases and replicas that have just started omit some of it.
 struct Claims {
@@ -25,31 +20,29 @@ struct Claims {
     ReplicaIds unheard;  // The peers whose heartbeats it does not receive.
 };
 
-Claims claims_of(const Json& row, const Json& rows) {
+Claims claims_of(const ReportedStatus& status, const ReportedStatuses& statuses) {
     Claims claims;
-    claims.id = id_of(row);
-    claims.reachable = row["reachable"] == true;
-    if (!claims.reachable) {
-        return claims;
-    }
-    claims.able = (row["role"] == "primary" || row["role"] == "backup") && !has_reason(row, "hinders", "part");
-    claims.working = claims.able && !has_reason(row, "hinders", "all");
+    claims.id = status.id;
+    claims.reachable = status.reachable;
+    using Reason = ReportedStatus::Reason;
+    claims.able = status.is_voting() && !status.has_reason(&Reason::hinders, "part");
+    claims.working = claims.able && !status.has_reason(&Reason::hinders, "all");
     // The field "hinders" is unsuitable, because it also says "writes" when other replicas refuse them.
-    claims.refuses_writes = json_field(row, "takes_writes") == false;
-    claims.sees_refusals = has_reason(row, "name", "room");
-    claims.clocks_split = has_reason(row, "name", "clocks");
-    claims.clock_off = claims.clocks_split || has_reason(row, "name", "clock");
-    if (json_field(row, "works_with").is_array()) {
+    claims.refuses_writes = status.refuses_writes;
+    claims.sees_refusals = status.has_reason(&Reason::name, "room");
+    claims.clocks_split = status.has_reason(&Reason::name, "clocks");
+    claims.clock_off = claims.clocks_split || status.has_reason(&Reason::name, "clock");
+    if (status.works_with) {
         claims.works_with.emplace();
     }
-    for (const Json& peer : rows) {
-        const bool is_unheard = lists(row, "silent_peers", id_of(peer));
+    for (const ReportedStatus& peer : statuses) {
+        const bool is_unheard = status.silent_peers.contains(peer.id);
         if (is_unheard) {
-            claims.unheard.insert(id_of(peer));
+            claims.unheard.insert(peer.id);
         }
         // The list is kept through a view change, so it still has a primary that has just crashed.
-        if (claims.works_with && lists(row, "works_with", id_of(peer)) && (!is_unheard || peer["reachable"] == true)) {
-            claims.works_with->insert(id_of(peer));
+        if (status.works_with && status.works_with->contains(peer.id) && (!is_unheard || peer.reachable)) {
+            claims.works_with->insert(peer.id);
         }
     }
     return claims;
@@ -189,23 +182,23 @@ ReplicaIds ClusterHealth::with(FaultKind kind) const {
 }
 
 ClusterHealth cluster_health(const consensus::Membership& members, const crypto::SignatureVerifier& signatures,
-                             const Json& rows, const Faults& known) {
+                             const ReportedStatuses& statuses, const Faults& known) {
     ClusterHealth health;
     health.model = members.fault_model;
     health.quorum = members.quorum();
     health.faulty = known;
     std::vector<Claims> all;
-    for (const Json& row : rows) {
-        all.push_back(claims_of(row, rows));
+    for (const ReportedStatus& status : statuses) {
+        all.push_back(claims_of(status, statuses));
     }
     count_participants(all, health);
-    for (const auto& [id, kind] : injected_faults(health.quorum, rows)) {
+    for (const auto& [id, kind] : injected_faults(health.quorum, statuses)) {
         add_fault(health.faulty, id, kind);
     }
-    for (const std::uint16_t id : convicted_members(members, signatures, rows)) {
+    for (const std::uint16_t id : convicted_members(members, signatures, statuses)) {
         add_fault(health.faulty, id, FaultKind::convicted);
     }
-    health.disagreement = find_disagreement(members, signatures, rows);
+    health.disagreement = find_disagreement(members, signatures, statuses);
     if (health.disagreement && health.byzantine() <= health.quorum.fb) {  // More could outvote a correct replica.
         for (const std::uint16_t id : health.disagreement->outvoted) {
             add_fault(health.faulty, id, FaultKind::outvoted);

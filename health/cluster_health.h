@@ -63,7 +63,7 @@ struct ClusterHealth {
 
 // `known` has the faults that the caller knows of and that no response can show, such as a pause that it injects.
 [[nodiscard]] ClusterHealth cluster_health(const consensus::Membership& members,
-                                           const crypto::SignatureVerifier& signatures, const Json& rows,
-                                           const Faults& known = {});
+                                           const crypto::SignatureVerifier& signatures,
+                                           const ReportedStatuses& statuses, const Faults& known = {});
 
 }  // namespace loyal::health

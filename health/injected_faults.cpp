@@ -4,7 +4,6 @@
 #include <cstdlib>
 #include <sstream>
 
-#include "base/untrusted_json.h"
 #include "faults/fault.h"
 
 namespace loyal::health {
@@ -59,26 +58,25 @@ std::vector<std::uint16_t> peers_cut_by(const faults::Words& words) {
 
 }  // namespace
 
-Faults injected_faults(const consensus::Quorum& quorum, const Json& rows) {
+Faults injected_faults(const consensus::Quorum& quorum, const ReportedStatuses& statuses) {
     Faults faulty;
     std::map<std::uint16_t, ReplicaIds> cut;
-    for (const Json& row : rows) {
-        const Json& text = json_field(row, "fault");
-        std::istringstream lines(text.is_string() ? text.get<std::string>().substr(0, fault_text_bytes_max) : "");
+    for (const ReportedStatus& status : statuses) {
+        std::istringstream lines(status.fault.value_or("").substr(0, fault_text_bytes_max));
         for (std::string line; std::getline(lines, line, ';');) {
             const faults::Words words = faults::words_of_line(line);
             if (const auto kind = kind_of_fault(words)) {
-                faulty.emplace(id_of(row), *kind);
+                faulty.emplace(status.id, *kind);
             }
             for (const std::uint16_t peer : peers_cut_by(words)) {
-                cut[id_of(row)].insert(peer);
-                cut[peer].insert(id_of(row));
+                cut[status.id].insert(peer);
+                cut[peer].insert(status.id);
             }
         }
     }
-    for (const Json& row : rows) {
-        if (cut[id_of(row)].size() > quorum.n - quorum.q) {
-            faulty.emplace(id_of(row), FaultKind::network);
+    for (const ReportedStatus& status : statuses) {
+        if (cut[status.id].size() > quorum.n - quorum.q) {
+            faulty.emplace(status.id, FaultKind::network);
         }
     }
     return faulty;

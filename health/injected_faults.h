@@ -6,6 +6,6 @@
 namespace loyal::health {
 
 // Reads the field "fault" of each row. Faults that a replica can work with, such as a delay, are left out.
-[[nodiscard]] Faults injected_faults(const consensus::Quorum& quorum, const Json& rows);
+[[nodiscard]] Faults injected_faults(const consensus::Quorum& quorum, const ReportedStatuses& statuses);
 
 }  // namespace loyal::health

@@ -51,17 +51,6 @@ std::string faults_text(const ClusterHealth& health) {
     return fmt::format("{}", fmt::join(parts, ", "));
 }
 
-std::string disagreement_text(const Disagreement& disagreement) {
-    std::vector<std::string> groups;
-    groups.reserve(disagreement.groups.size());
-    for (const ReplicaIds& group : disagreement.groups) {
-        groups.push_back(named(group));
-    }
-    return fmt::format("{} disagree at height {} ({})",
-                       disagreement.proof == ForkProof::certificates ? "valid commit certificates" : "reported states",
-                       disagreement.height, fmt::join(groups, " against "));
-}
-
 // Names the replicas that only this client is known to miss, and the source of what it knows of the cluster.
 std::string reach_text(const ClusterHealth& health) {
     ReplicaIds ids = health.unreachable;
@@ -111,6 +100,17 @@ std::string limit_text(const ClusterHealth& health) {
 }
 
 }  // namespace
+
+std::string disagreement_text(const Disagreement& disagreement) {
+    std::vector<std::string> groups;
+    groups.reserve(disagreement.groups.size());
+    for (const ReplicaIds& group : disagreement.groups) {
+        groups.push_back(named(group));
+    }
+    return fmt::format("{} disagree at height {} ({})",
+                       disagreement.proof == ForkProof::certificates ? "valid commit certificates" : "reported states",
+                       disagreement.height, fmt::join(groups, " against "));
+}
 
 std::string verdict(const ClusterHealth& health, std::string_view model) {
     model = model.empty() ? model_name(health) : model;

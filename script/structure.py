@@ -44,9 +44,9 @@ wire                : base crypto consensus kvstore
 faults              : base crypto consensus kvstore wire
 faults/traitors     : faults
 faults/mutation     : faults faults/traitors
-health              : base crypto consensus faults
+health              : base crypto consensus kvstore faults client
 client              : base crypto consensus kvstore wire net config
-gateway             : base crypto consensus kvstore net config client
+gateway             : base crypto consensus kvstore net config client health
 gateway/transport   :
 gateway/quorum      :
 gateway/etcd        : gateway/transport gateway/quorum

@@ -168,9 +168,10 @@ Answer<Outcome> run_plan(const BenchPlan& plan, const BenchArguments& arguments,
         TRY(engine.load(interrupted));
     }
     const auto ask = [&] {
-        return arguments.stages ? clients.front()->poll_status_sync() : std::vector<client::ReplicaStatus>();
+        return arguments.stages ? health::parse_statuses(clients.front()->poll_status_sync())
+                                : health::ReportedStatuses();
     };
-    const std::vector<client::ReplicaStatus> begin = ask();
+    const health::ReportedStatuses begin = ask();
     BenchProgress before;
     BenchReport report = TRY(engine.run(
         [&](const BenchProgress& now) {

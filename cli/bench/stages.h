@@ -3,10 +3,9 @@
 #pragma once
 
 #include <string>
-#include <vector>
 
 #include "cli/terminal/output.h"
-#include "client/client.h"
+#include "health/reported_status.h"
 
 namespace loyal::cli {
 
@@ -14,8 +13,7 @@ namespace loyal::cli {
 // are the replicas' status responses from the start and the end of the benchmark.
 // Each element has the form {"id", "role", STAGE: {"count", "mean_ms"}, ...}, where STAGE is a name such as "received"
 // or "checked". Stages without samples and replicas that reported no status are omitted.
-[[nodiscard]] Json stages_between(const std::vector<client::ReplicaStatus>& before,
-                                  const std::vector<client::ReplicaStatus>& after);
+[[nodiscard]] Json stages_between(const health::ReportedStatuses& before, const health::ReportedStatuses& after);
 // Formats the result of stages_between() as a table with one row per replica.
 [[nodiscard]] std::string stages_text(const Json& stages);
 

@@ -2,18 +2,26 @@
 // them have failed as primary. Each report is an unverified claim. The functions do no I/O.
 #pragma once
 
+#include <map>
 #include <string>
 
 #include "cli/terminal/output.h"
+#include "health/reported_status.h"
 
 namespace loyal::cli {
 
-// `rows` is the JSON array of the replicas' status rows (status_report.h).
-// Returns {"FROM": {"TO": milliseconds}}, keyed by replica ID. It holds only plausible times between listed replicas.
-[[nodiscard]] Json round_trips_of(const Json& rows);
-// Returns the IDs of the replicas for which at least `needed` others set the flag `detector.peers.ID.<flag>`.
-[[nodiscard]] Json flagged_members(const Json& rows, const char* flag, std::size_t needed);
-// Formats the fields `round_trips_ms`, `on_trial` and `passed_over` of a status document. Empty if they are empty.
-[[nodiscard]] std::string peer_lines(const Json& document, std::size_t columns);
+struct PeerReports {
+    // By the IDs of the reporter and of its peer. It holds only plausible times between the listed replicas.
+    std::map<std::uint16_t, std::map<std::uint16_t, double>> round_trips_ms;
+    health::ReplicaIds on_trial, passed_over;
+};
+
+// A replica counts as on trial or as passed over if at least `needed` others report that.
+[[nodiscard]] PeerReports peer_reports(const health::ReportedStatuses& replicas, std::size_t needed);
+// Returns {"FROM": {"TO": milliseconds}}.
+[[nodiscard]] Json round_trips_json(const PeerReports& reports);
+// Returns the lines that `loyal status` prints about `reports`, which are none if it is empty.
+[[nodiscard]] std::string peer_lines(const health::ReportedStatuses& replicas, const PeerReports& reports,
+                                     std::size_t columns);
 
 }  // namespace loyal::cli

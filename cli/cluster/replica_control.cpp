@@ -13,15 +13,14 @@
 #include <thread>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "base/fatal.h"
-#include "base/untrusted_json.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/replica_numbers.h"
 #include "config/processes.h"
 #include "crypto/identity.h"
+#include "health/reported_status.h"
 #include "kvstore/store/data_lock.h"
 #include "net/local_hosts.h"
 
@@ -189,11 +188,9 @@ void Starting::ask_status(client::Client& client) {
         if (answer == answers.end() || replica.dead || !answer->reachable) {
             continue;
         }
-        const auto said = parse_untrusted_json(answer->json);
-        replica.role = said.is_object() && said.contains("role") && said["role"].is_string()
-                           ? said["role"].get<std::string>()
-                           : "answering";
-        replica.connections = json_unsigned(said, "links");
+        const health::ReportedStatus status = health::parse_status(*answer);
+        replica.role = status.role.value_or("answering");
+        replica.connections = status.connections;
     }
 }
 

@@ -24,14 +24,13 @@ Answer<Exit> show_status(const Globals& globals) {
         return refuse(Exit::not_allowed, "not_allowed",
                       "the replicas do not recognize this client's key; use --as or --key to select another key");
     }
-    const Json document = status_document(connection.client->cluster(), answers);
-    const bool healthy = document["healthy"] == true;
+    const ClusterStatus status = cluster_status(connection.client->cluster(), answers);
     if (globals.format == OutputFormat::json) {
-        print_json(document);
+        print_json(status_document(status, answers));
     } else {
-        print(status_text(document, output_is_terminal() ? error_terminal_columns() : SIZE_MAX));
+        print(status_text(status, output_is_terminal() ? error_terminal_columns() : SIZE_MAX));
     }
-    return healthy ? Exit::done : Exit::negative;
+    return status.health.is_usable() ? Exit::done : Exit::negative;
 }
 
 }  // namespace

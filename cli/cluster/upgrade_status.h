@@ -2,22 +2,22 @@
 // (docs/operate/upgrade.md). The functions do no I/O.
 #pragma once
 
+#include <optional>
 #include <string>
 
-#include "cli/terminal/output.h"
+#include "health/reported_status.h"
 
 namespace loyal::cli {
 
-// Adds default values for the two version fields if a replica's JSON status (`row`) lacks them. The fields are
-// `version` (the software release) and `execution_rules` (the highest supported cluster feature version).
-// - For an unreachable replica, both become null.
-// - A reachable replica gets the values of release 0.1.0, which did not report these fields.
-void complete_version(Json& row);
-// Returns the progress of a rolling upgrade, given each replica's status (`rows`). The result lists the replicas that
-// the upgrade is waiting for, as {"waits_for": [replica IDs], "text": "..."}. It is JSON null if no upgrade is in
-// progress.
-[[nodiscard]] Json upgrade_of(const Json& rows);
+struct UpgradeProgress {
+    health::ReplicaIds waits_for;  // The replicas that keep the newest feature version from being activated.
+    std::string text;
+};
+
+// Returns nullopt if no rolling upgrade is in progress.
+[[nodiscard]] std::optional<UpgradeProgress> upgrade_progress(const health::ReportedStatuses& replicas);
 // Returns the lines about an upgrade that `loyal status` prints below its table.
-[[nodiscard]] std::string upgrade_lines(const Json& document);
+[[nodiscard]] std::string upgrade_lines(const health::ReportedStatuses& replicas,
+                                        const std::optional<UpgradeProgress>& upgrade);
 
 }  // namespace loyal::cli

@@ -4,28 +4,28 @@
 
 #include <nlohmann/json.hpp>
 
-#include "base/untrusted_json.h"
 #include "cli/bench/stages.h"
 #include "cli/console/untrusted.h"
 
 namespace loyal::cli {
 namespace {
 
-Json operations_of(const Json& row) {
-    return count_or_null(json_field(json_field(row, "costs"), "operations"));
+std::optional<std::uint64_t> operations_of(const health::ReportedStatus& replica) {
+    return replica.costs && replica.costs->contains("operations") ? exact_count(replica.costs->at("operations"))
+                                                                  : std::nullopt;
 }
 
 }  // namespace
 
-std::optional<double> operations_per_s(const consensus::Quorum& quorum, const Json& before, const Json& after,
-                                       double seconds) {
+std::optional<double> operations_per_s(const consensus::Quorum& quorum, const health::ReportedStatuses& before,
+                                       const health::ReportedStatuses& after, double seconds) {
     std::vector<double> counts;
-    for (const Json& later : after["replicas"]) {
-        for (const Json& earlier : before["replicas"]) {
-            const Json begin = operations_of(earlier), end = operations_of(later);
+    for (const health::ReportedStatus& later : after) {
+        for (const health::ReportedStatus& earlier : before) {
+            const auto begin = operations_of(earlier), end = operations_of(later);
             // The counter starts at zero again when a replica restarts.
-            if (earlier["id"] == later["id"] && !begin.is_null() && !end.is_null() && begin <= end) {
-                counts.push_back(end.get<double>() - begin.get<double>());
+            if (earlier.id == later.id && begin && end && *begin <= *end) {
+                counts.push_back(static_cast<double>(*end - *begin));
             }
         }
     }
@@ -36,8 +36,8 @@ std::optional<double> operations_per_s(const consensus::Quorum& quorum, const Js
     return counts[counts.size() / 2] / seconds;
 }
 
-std::optional<double> write_latency_ms(std::uint16_t primary, const std::vector<client::ReplicaStatus>& before,
-                                       const std::vector<client::ReplicaStatus>& after) {
+std::optional<double> write_latency_ms(std::uint16_t primary, const health::ReportedStatuses& before,
+                                       const health::ReportedStatuses& after) {
     constexpr double plausible_ms_max = 600'000;
     for (const Json& row : stages_between(before, after)) {
         if (row["id"] == primary && row.contains("ordered")) {

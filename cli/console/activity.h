@@ -6,21 +6,21 @@
 #include <optional>
 #include <vector>
 
-#include "cli/terminal/output.h"
-#include "client/client.h"
+#include "consensus/quorum.h"
+#include "health/reported_status.h"
 
 namespace loyal::cli {
 
-// Returns the median of the replicas' executed operations per second. `before` and `after` are results of
-// status_document(), taken `seconds` apart. Returns nullopt unless most of the reports are certain to be honest, so
+// Returns the median of the replicas' executed operations per second. `before` and `after` were taken
+// `seconds` apart. Returns nullopt unless most of the reports are certain to be honest, so
 // that the result always lies between two honest values.
-[[nodiscard]] std::optional<double> operations_per_s(const consensus::Quorum& quorum, const Json& before,
-                                                     const Json& after, double seconds);
+[[nodiscard]] std::optional<double> operations_per_s(const consensus::Quorum& quorum,
+                                                     const health::ReportedStatuses& before,
+                                                     const health::ReportedStatuses& after, double seconds);
 
 // Returns the mean time in ms that `primary` claims to have taken from receiving a write to sending the response.
 // Returns nullopt if it received no write between the two rounds, or if its claim is implausible.
-[[nodiscard]] std::optional<double> write_latency_ms(std::uint16_t primary,
-                                                     const std::vector<client::ReplicaStatus>& before,
-                                                     const std::vector<client::ReplicaStatus>& after);
+[[nodiscard]] std::optional<double> write_latency_ms(std::uint16_t primary, const health::ReportedStatuses& before,
+                                                     const health::ReportedStatuses& after);
 
 }  // namespace loyal::cli

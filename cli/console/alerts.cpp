@@ -7,15 +7,13 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/untrusted_json.h"
-#include "cli/cluster/share_status.h"
 #include "cli/console/untrusted.h"
-#include "health/reports.h"
+#include "health/verdict.h"
 
 namespace loyal::cli {
 namespace {
 
-using health::list_in;
+using health::ReportedStatus;
 
 enum class Severity : std::uint8_t { critical, warning, notice };
 
@@ -76,39 +74,34 @@ constexpr ReasonKind reason_kinds[] = {
     {"busy_processor", "Short of CPU time", other_remedies},
 };
 
-const ReasonKind& kind_of_reason(const Json& name) {
-    const auto* const found = std::find_if(std::begin(reason_kinds), std::end(reason_kinds), [&](const auto& kind) {
-        return name.is_string() && name.get_ref<const std::string&>() == kind.name;
-    });
+const ReasonKind& kind_of_reason(std::string_view name) {
+    const auto* const found = std::ranges::find(reason_kinds, name, &ReasonKind::name);
     return found == std::end(reason_kinds) ? unknown_reason : *found;
 }
 
-std::size_t replicas_reporting(const Json& status, const char* name) {
-    const auto has_name = [name](const Json& reason) { return json_field(reason, "name") == name; };
-    const Json& rows = status["replicas"];
-    return static_cast<std::size_t>(std::count_if(rows.begin(), rows.end(), [&](const Json& row) {
-        const Json& reasons = list_in(row, "reasons");
-        return std::any_of(reasons.begin(), reasons.end(), has_name);
+std::size_t replicas_reporting(const ClusterStatus& status, const char* name) {
+    return static_cast<std::size_t>(std::ranges::count_if(status.replicas, [name](const ReportedStatus& replica) {
+        return replica.has_reason(&ReportedStatus::Reason::name, name);
     }));
 }
 
-Alert outage_alert(const Json& status, const consensus::Quorum& quorum) {
+Alert outage_alert(const ClusterStatus& status, const consensus::Quorum& quorum) {
     Alert alert{.severity = Severity::critical,
                 .basis = "observed",
                 .title = "Writes cannot commit",
                 .text = fmt::format("Replicas that participate in consensus: {} of {}. A write needs {}.",
-                                    status["taking_part"].dump(), quorum.n, quorum.q),
+                                    status.health.taking_part.size(), quorum.n, quorum.q),
                 .remedy = "runbooks/no-quorum.md"};
-    if (status["writes"] == "unknown") {
+    if (status.health.writes == health::Writes::unknown) {
         alert.title = "Unknown whether writes commit";
         alert.text =
             "Too few replicas report a working quorum. If the unreachable ones are running, check this machine's "
             "connection to them.";
-    } else if (status["writes"] == "clocks_split") {
+    } else if (status.health.writes == health::Writes::clocks_split) {
         alert.title = "Writes may not commit";
         alert.text = "Too few of the replicas' clocks agree.";
         alert.remedy = "runbooks/clock.md";
-    } else if (status["writes"] == "refused") {
+    } else if (status.health.writes == health::Writes::refused) {
         alert.text = "Too many replicas refuse writes because they are out of disk space.";
         alert.remedy = "runbooks/disk-full.md";
     } else if (replicas_reporting(status, "stalled") >= quorum.q &&
@@ -119,53 +112,46 @@ Alert outage_alert(const Json& status, const consensus::Quorum& quorum) {
     return alert;
 }
 
-void add_model_alerts(const Json& status, std::vector<Alert>& alerts) {
-    if (const Json& disagreement = status["disagreement"]; disagreement.is_object()) {
-        const bool forked = status["condition"] == "forked";
-        const char* fork_basis = disagreement["fork_proof"] == "certificates" ? "verified" : "agreed";
+void add_model_alerts(const ClusterStatus& status, std::vector<Alert>& alerts) {
+    if (const auto& disagreement = status.health.disagreement) {
+        const bool forked = status.health.condition == health::Condition::forked;
+        const char* fork_basis = disagreement->proof == health::ForkProof::certificates ? "verified" : "agreed";
         alerts.push_back({.severity = forked ? Severity::critical : Severity::warning,
                           .basis = forked ? fork_basis : "claim",
                           .title = forked ? "The cluster has forked" : "Replicas report different states",
-                          .text = disagreement["text"].get<std::string>() + ".",
+                          .text = health::disagreement_text(*disagreement) + ".",
                           .remedy = verdict_remedies});
     }
     // An outage has its own alert.
-    if (const Json& excess = status["too_many_faults"]; excess.is_string() && status["condition"] != "unavailable") {
+    if (status.health.exceeds_model() && status.health.condition != health::Condition::unavailable) {
         alerts.push_back({.severity = Severity::critical,
                           .basis = "observed",
                           .title = "More faults than the cluster tolerates",
-                          .text = excess.get<std::string>() + ".",
+                          .text = health::excess_text(status.health) + ".",
                           .remedy = verdict_remedies});
     }
 }
 
-void add_conviction_alerts(const Json& status, const consensus::Quorum& quorum, std::vector<Alert>& alerts) {
-    const Json& convicted = status["convicted"];
-    const Json& rows = status["replicas"];
-    for (const Json& id : convicted) {
+void add_conviction_alerts(const ClusterStatus& status, const consensus::Quorum& quorum, std::vector<Alert>& alerts) {
+    const health::ReplicaIds convicted = status.health.with(health::FaultKind::convicted);
+    for (const std::uint16_t id : convicted) {
         // A conviction that fewer than w replicas report rests on a proof that the console has verified.
-        const auto accusers = std::count_if(rows.begin(), rows.end(), [&id](const Json& row) {
-            const Json& accused = list_in(row, "convicted");
-            return std::find(accused.begin(), accused.end(), id) != accused.end();
-        });
+        const auto accusers = std::ranges::count_if(
+            status.replicas, [id](const ReportedStatus& replica) { return replica.convicted.contains(id); });
         alerts.push_back(
             {.severity = Severity::critical,
              .basis = static_cast<std::size_t>(accusers) >= quorum.w ? "agreed" : "verified",
-             .title = fmt::format("Replica {} is convicted of misbehavior", id.dump()),
+             .title = fmt::format("Replica {} is convicted of misbehavior", id),
              .text =
                  "It signed messages that no correct replica would sign. It counts as a fault until you replace it.",
              .remedy = "runbooks/liar.md",
              .tab = "evidence"});
     }
     // The accused replica is not named, because the accuser may be the faulty one.
-    const auto is_proven = [&](const Json& id) {
-        return std::find(convicted.begin(), convicted.end(), id) != convicted.end();
-    };
-    for (const Json& row : status["replicas"]) {
-        const Json& accused = list_in(row, "convicted");
-        if (!std::all_of(accused.begin(), accused.end(), is_proven)) {
+    for (const ReportedStatus& replica : status.replicas) {
+        if (!std::ranges::includes(convicted, replica.convicted)) {
             alerts.push_back({.basis = "claim",
-                              .title = fmt::format("Replica {} accuses a member without proof", row["id"].dump()),
+                              .title = fmt::format("Replica {} accuses a member without proof", replica.id),
                               .text = "Only evidence that the console has verified appears under Evidence.",
                               .remedy = "runbooks/liar.md",
                               .tab = "evidence"});
@@ -173,26 +159,27 @@ void add_conviction_alerts(const Json& status, const consensus::Quorum& quorum, 
     }
 }
 
-void add_absence_alerts(const Json& status, const AlertContext& context, const CommandLines& commands,
+void add_absence_alerts(const ClusterStatus& status, const AlertContext& context, const CommandLines& commands,
                         std::vector<Alert>& alerts) {
-    for (const Json& row : status["replicas"]) {
-        const auto id = row["id"].get<std::uint16_t>();
-        if (row["reachable"] != true && row["takes_part"] == true) {
+    for (const ReportedStatus& replica : status.replicas) {
+        const std::uint16_t id = replica.id;
+        const bool takes_part = status.health.taking_part.contains(id);
+        if (!replica.reachable && takes_part) {
             alerts.push_back(
                 {.basis = "observed",
                  .title = fmt::format("The console cannot reach replica {}", id),
                  .text = "Its peers report that it takes part, so check this machine's connection to it: " +
-                         display_text(row["why"].get<std::string>()),
+                         display_text(replica.why),
                  .remedy = verdict_remedies});
-        } else if (row["reachable"] != true) {
+        } else if (!replica.reachable) {
             alerts.push_back({.basis = "observed",
                               .title = fmt::format("Replica {} is unreachable", id),
-                              .text = display_text(row["why"].get<std::string>()),
+                              .text = display_text(replica.why),
                               .remedy = "runbooks/replica-down.md",
                               .command = context.local.contains(id)
                                              ? commands.without_key(fmt::format("cluster up --only {}", id))
                                              : ""});
-        } else if (status["writes"] == "commit" && row["takes_part"] != true) {
+        } else if (status.health.writes == health::Writes::commit && !takes_part) {
             alerts.push_back({.basis = "observed",
                               .title = fmt::format("Replica {} does not participate in consensus", id),
                               .text = "It responds to the console, but is not part of the working quorum.",
@@ -201,8 +188,8 @@ void add_absence_alerts(const Json& status, const AlertContext& context, const C
     }
 }
 
-void add_quota_alerts(const Json& status, std::vector<Alert>& alerts) {
-    for (const QuotaWarning& warning : quota_warnings(status)) {
+void add_quota_alerts(const ClusterStatus& status, std::vector<Alert>& alerts) {
+    for (const QuotaWarning& warning : quota_warnings(status.quotas)) {
         alerts.push_back({.severity = warning.is_full ? Severity::critical : Severity::warning,
                           .title = "T" + warning.text.substr(1),
                           .text = warning.usage + (warning.is_full ? ". Writes that count toward it may fail."
@@ -213,63 +200,62 @@ void add_quota_alerts(const Json& status, std::vector<Alert>& alerts) {
 }
 
 // The title names a party only if w replicas report it, because one replica could accuse an innocent party.
-void name_throttled_parties(const Json& parties, Alert& alert) {
+void name_throttled_parties(const std::vector<ThrottledParty>& parties, Alert& alert) {
     alert.basis = parties.empty() ? "claim" : "agreed";
     if (!parties.empty()) {
-        alert.title += " of " + throttled_party_text(parties.front()) +
+        alert.title += " of " + parties.front().text() +
                        (parties.size() > 1 ? fmt::format(" and {} more", parties.size() - 1) : "");
     }
 }
 
 // Adds one alert for each kind of health reason, with at most one quotation per replica.
-void add_reason_alerts(const Json& status, const consensus::Quorum& quorum, std::vector<Alert>& alerts) {
+void add_reason_alerts(const ClusterStatus& status, const consensus::Quorum& quorum, std::vector<Alert>& alerts) {
     std::map<std::string_view, Alert> by_name;
-    const auto quote = [&](const ReasonKind& kind, const Json& row, const Json& text) {
+    const auto quote = [&](const ReasonKind& kind, std::uint16_t id, const std::string& text) {
         Alert& alert = by_name[kind.name];
         alert.title = kind.title;
         alert.remedy = kind.remedy;
-        alert.quotes.try_emplace(row["id"].get<std::uint16_t>(),
-                                 text.is_string() ? display_text(text.get_ref<const std::string&>()) : "");
+        alert.quotes.try_emplace(id, display_text(text));
     };
-    const bool has_quota_alerts = !quota_warnings(status).empty();
-    for (const Json& row : status["replicas"]) {
-        for (const Json& reason : list_in(row, "reasons")) {
-            const Json& name = json_field(reason, "name");
-            if (name != "convicted" && !(has_quota_alerts && is_quota_reason(reason))) {
-                quote(kind_of_reason(name), row, json_field(reason, "text"));
+    const bool has_quota_alerts = !quota_warnings(status.quotas).empty();
+    for (const ReportedStatus& replica : status.replicas) {
+        if (replica.reasons) {
+            for (const ReportedStatus::Reason& reason : *replica.reasons) {
+                if (reason.name != "convicted" && !(has_quota_alerts && is_quota_reason(reason))) {
+                    quote(kind_of_reason(reason.name), replica.id, reason.text);
+                }
             }
-        }
-        if (const Json& alarms = list_in(row, "alarms"); !row.contains("reasons") && !alarms.empty()) {
-            quote(unknown_reason, row, alarms.front());  // Release 0.1.0 does not name its reasons.
+        } else if (!replica.alarms.empty()) {
+            quote(unknown_reason, replica.id, replica.alarms.front());  // Release 0.1.0 does not name its reasons.
         }
     }
     for (auto& [name, alert] : by_name) {
         alert.basis = !name.empty() && alert.quotes.size() >= quorum.w ? "agreed" : "claim";
         if (name == "throttled") {
-            name_throttled_parties(status["throttled"], alert);
+            name_throttled_parties(status.throttled, alert);
         }
         alerts.push_back(std::move(alert));
     }
 }
 
-void add_notices(const Json& status, std::vector<Alert>& alerts) {
-    if (status["change"].is_object()) {
+void add_notices(const ClusterStatus& status, std::vector<Alert>& alerts) {
+    if (status.change() != nullptr) {
         alerts.push_back({.severity = Severity::notice,
                           .title = "A proposal is pending",
                           .text = "A change to the members, settings or policy has not taken effect yet.",
                           .remedy = "runbooks/change-waits.md",
                           .tab = "members"});
     }
-    if (const Json& text = json_field(status["upgrade"], "text"); text.is_string()) {
+    if (status.upgrade) {
         alerts.push_back({.severity = Severity::notice,
                           .basis = "claim",
                           .title = "An upgrade is in progress",
-                          .text = display_text(text.get<std::string>()),
+                          .text = display_text(status.upgrade->text),
                           .remedy = "runbooks/upgrade-waits.md"});
     }
-    for (const Json& id : status["passed_over"]) {
+    for (const std::uint16_t id : status.peers.passed_over) {
         alerts.push_back({.severity = Severity::notice,
-                          .title = fmt::format("Replica {} is skipped as primary", id.dump()),
+                          .title = fmt::format("Replica {} is skipped as primary", id),
                           .text = "Its last turns as primary failed or were too slow.",
                           .remedy = other_remedies});
     }
@@ -293,7 +279,7 @@ Json alert_json(const Alert& alert) {
 
 }  // namespace
 
-Json alerts_of(const Json& status, const AlertContext& context, const CommandLines& commands) {
+Json alerts_of(const ClusterStatus& status, const AlertContext& context, const CommandLines& commands) {
     std::vector<Alert> alerts;
     if (context.key_unknown) {
         alerts.push_back({.severity = Severity::critical,
@@ -303,7 +289,7 @@ Json alerts_of(const Json& status, const AlertContext& context, const CommandLin
                           .remedy = "console.md#permissions"});
     } else {
         add_model_alerts(status, alerts);
-        if (status["writes"] != "commit") {
+        if (status.health.writes != health::Writes::commit) {
             alerts.push_back(outage_alert(status, context.quorum));
         }
         add_conviction_alerts(status, context.quorum, alerts);

@@ -1,4 +1,4 @@
-// Derives the console's alerts from the document of `loyal status`. The function does no I/O.
+// Derives the console's alerts from the cluster's status. The function does no I/O.
 //
 // An alert's title, remedy and command are always the console's own. A replica's text appears only as a quotation,
 // because a Byzantine replica could use it to recommend a harmful action.
@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <set>
 
+#include "cli/cluster/cluster_status.h"
 #include "cli/console/command_lines.h"
 #include "cli/terminal/output.h"
 #include "consensus/quorum.h"
@@ -20,6 +21,6 @@ struct AlertContext {
 };
 
 // Returns a JSON array of the type Alert of lab/player/console/data.ts, the most severe first.
-[[nodiscard]] Json alerts_of(const Json& status, const AlertContext& context, const CommandLines& commands);
+[[nodiscard]] Json alerts_of(const ClusterStatus& status, const AlertContext& context, const CommandLines& commands);
 
 }  // namespace loyal::cli

@@ -17,7 +17,7 @@ constexpr std::uint64_t usage_timeout_ms = 2'000;
 Json escaped_lines(const Json& lines) {
     Json escaped = Json::array();
     for (const Json& line : lines) {
-        escaped.push_back(text_or_null(line, SIZE_MAX));
+        escaped.push_back(display_text(line.get<std::string>(), SIZE_MAX));
     }
     return escaped;
 }

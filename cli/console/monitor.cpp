@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 
-#include "cli/cluster/status_report.h"
 #include "cli/console/activity.h"
 #include "cli/console/alerts.h"
 #include "cli/console/overview.h"
@@ -70,21 +69,22 @@ void ClusterMonitor::run(const std::stop_token& stop, const std::function<void()
 
 bool ClusterMonitor::poll() {
     // Responsive replicas read their counters when the request arrives, however long a silent one is awaited.
-    Round round{Clock::now(), client_.poll_status_sync(poll_wait_ms), {}};
+    const Clock::time_point at = Clock::now();
+    const std::vector<client::ReplicaStatus> responses = client_.poll_status_sync(poll_wait_ms);
     const config::Cluster cluster = client_.cluster();
-    round.status = status_document(cluster, round.responses);
-    const AlertContext context = alert_context_of(cluster, round.responses);
+    Round round{at, cluster_status(cluster, responses)};
+    const AlertContext context = alert_context_of(cluster, responses);
     Json overview = overview_of(cluster, round.status);
     if (previous_) {
         const double seconds = std::chrono::duration<double>(round.at - previous_->at).count();
+        const health::ReportedStatuses &before = previous_->status.replicas, &after = round.status.replicas;
         const Json& primary = overview["primary"];
-        samples_.push_back(
-            {{"at_s", std::chrono::duration<double>(round.at.time_since_epoch()).count()},
-             {"operations", optional_json(operations_per_s(context.quorum, previous_->status, round.status, seconds))},
-             {"write_ms", primary.is_null() ? Json()
-                                            : optional_json(write_latency_ms(primary.get<std::uint16_t>(),
-                                                                             previous_->responses, round.responses))},
-             {"read_ms", overview["writes"] == "commit" ? optional_json(measure_read_ms()) : Json()}});
+        samples_.push_back({{"at_s", std::chrono::duration<double>(round.at.time_since_epoch()).count()},
+                            {"operations", optional_json(operations_per_s(context.quorum, before, after, seconds))},
+                            {"write_ms", primary.is_null() ? Json()
+                                                           : optional_json(write_latency_ms(
+                                                                 primary.get<std::uint16_t>(), before, after))},
+                            {"read_ms", overview["writes"] == "commit" ? optional_json(measure_read_ms()) : Json()}});
         if (samples_.size() > samples_max) {
             samples_.pop_front();
         }

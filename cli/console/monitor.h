@@ -13,6 +13,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "cli/cluster/cluster_status.h"
 #include "cli/console/command_lines.h"
 #include "client/client.h"
 
@@ -33,8 +34,7 @@ class ClusterMonitor {
     using Clock = std::chrono::steady_clock;
     struct Round {
         Clock::time_point at;
-        std::vector<client::ReplicaStatus> responses;
-        Json status;
+        ClusterStatus status;
     };
 
     void run(const std::stop_token& stop, const std::function<void()>& after_poll);

@@ -1,33 +1,31 @@
 #include "cli/console/overview.h"
 
 #include <algorithm>
+#include <cmath>
 #include <functional>
 #include <map>
 
 #include <nlohmann/json.hpp>
 
-#include "base/untrusted_json.h"
-#include "cli/cluster/share_status.h"
 #include "cli/console/untrusted.h"
 #include "cli/terminal/replica_numbers.h"
-#include "health/reports.h"
+#include "health/verdict.h"
 
 namespace loyal::cli {
 namespace {
 
-using health::list_in;
+using health::ReportedStatus;
 
 constexpr std::size_t word_bytes_max = 24, fault_text_bytes_max = 80;
 constexpr double duration_max = 1e13;
 
 // Returns the highest view that `needed` replicas report for the current epoch.
-std::optional<consensus::View> agreed_view(const Json& status, std::size_t needed) {
+std::optional<consensus::View> agreed_view(const ClusterStatus& status, std::size_t needed) {
     std::map<std::uint64_t, std::size_t, std::greater<>> reports;
-    for (const Json& row : status["replicas"]) {
-        const Json view = count_or_null(row["view"]);
-        const Json& epoch = json_field(row, "epoch");  // Release 0.1.0 reports none.
-        if (!view.is_null() && (epoch.is_null() || epoch == status["epoch"])) {
-            ++reports[view.get<std::uint64_t>()];
+    for (const ReportedStatus& replica : status.replicas) {
+        // Release 0.1.0 reports no epoch.
+        if (const auto view = exact_count(replica.view); view && replica.epoch.value_or(status.epoch) == status.epoch) {
+            ++reports[*view];
         }
     }
     for (const auto& [view, count] : reports) {
@@ -39,11 +37,11 @@ std::optional<consensus::View> agreed_view(const Json& status, std::size_t neede
 }
 
 // Returns the greatest height that `needed` replicas report to have executed.
-std::optional<std::uint64_t> agreed_height(const Json& status, std::size_t needed) {
+std::optional<std::uint64_t> agreed_height(const ClusterStatus& status, std::size_t needed) {
     std::vector<std::uint64_t> heights;
-    for (const Json& row : status["replicas"]) {
-        if (const Json height = count_or_null(row["executed"]); !height.is_null()) {
-            heights.push_back(height.get<std::uint64_t>());
+    for (const ReportedStatus& replica : status.replicas) {
+        if (const auto height = exact_count(replica.executed)) {
+            heights.push_back(*height);
         }
     }
     std::sort(heights.begin(), heights.end(), std::greater<>());
@@ -51,61 +49,63 @@ std::optional<std::uint64_t> agreed_height(const Json& status, std::size_t neede
 }
 
 // An isolated replica reports no lag, because it does not know of newer blocks.
-Json lag_of(const Json& row, std::optional<std::uint64_t> height) {
-    const Json executed = count_or_null(row["executed"]), claimed = count_or_null(row["lag"]);
-    if (executed.is_null() || !height) {
+std::optional<std::uint64_t> lag_of(const ReportedStatus& replica, std::optional<std::uint64_t> height) {
+    const auto executed = exact_count(replica.executed), claimed = exact_count(replica.lag);
+    if (!executed || !height) {
         return claimed;
     }
-    return std::max(*height - std::min(*height, executed.get<std::uint64_t>()),
-                    claimed.is_null() ? 0 : claimed.get<std::uint64_t>());
+    return std::max(*height - std::min(*height, *executed), claimed.value_or(0));
 }
 
-// Returns how many members a replica accuses and how many proofs it claims to have found.
-// The page collects the evidence again when this changes.
-Json accusation_counts(const Json& row) {
-    return Json::array({list_in(row, "convicted").size(), count_or_null(json_field(row, "accusations"))});
+template <class Duration>
+Json duration_or_null(const std::optional<Duration>& duration) {
+    return duration && std::fabs(static_cast<double>(*duration)) <= duration_max ? Json(*duration) : Json();
 }
 
-Json replica_json(const config::ReplicaEntry& entry, const Json& row, std::optional<std::uint64_t> height) {
-    const Json& clock = row["clock"];
+Json replica_json(const config::ReplicaEntry& entry, const ReportedStatus& replica, bool takes_part,
+                  std::optional<std::uint64_t> height) {
     return {{"id", entry.id},
             {"name", display_text(entry.name)},
             {"address", display_text(peer_address_of(entry))},
-            {"reachable", row["reachable"]},
-            {"takes_part", row["takes_part"]},
-            {"role", text_or_null(row["role"], word_bytes_max)},
-            {"lag", lag_of(row, height)},
-            {"clock_offset_ms", number_or_null(json_field(clock, "offset_ms"), duration_max)},
-            {"clock_uncertainty_ms", number_or_null(json_field(clock, "uncertainty_ms"), duration_max)},
-            {"db_bytes", count_or_null(row["db_bytes"])},
-            {"disk_free_bytes", count_or_null(json_field(row, "disk_free_bytes"))},
-            {"uptime_s", number_or_null(row["uptime_s"], duration_max)},
-            {"version", text_or_null(row["version"], word_bytes_max)},
-            {"fault", row["fault"] == "none" ? Json() : text_or_null(row["fault"], fault_text_bytes_max)},
-            {"throttling", throttling_text(row)},
-            {"accusations", accusation_counts(row)}};
+            {"reachable", replica.reachable},
+            {"takes_part", takes_part},
+            {"role", text_or_null(replica.role, word_bytes_max)},
+            {"lag", count_or_null(lag_of(replica, height))},
+            {"clock_offset_ms", duration_or_null(replica.clock.offset_ms)},
+            {"clock_uncertainty_ms", duration_or_null(replica.clock.uncertainty_ms)},
+            {"db_bytes", count_or_null(replica.db_bytes)},
+            {"disk_free_bytes", count_or_null(replica.disk_free_bytes)},
+            {"uptime_s", duration_or_null(replica.uptime_s)},
+            {"version", text_or_null(replica.version, word_bytes_max)},
+            {"fault", replica.fault == "none" ? Json() : text_or_null(replica.fault, fault_text_bytes_max)},
+            {"throttling", throttling_text(replica)},
+            // The page collects the evidence again when one of these two numbers changes.
+            {"accusations", Json::array({replica.convicted.size(), count_or_null(replica.accusations)})}};
 }
 
 }  // namespace
 
-Json overview_of(const config::Cluster& cluster, const Json& status) {
+Json overview_of(const config::Cluster& cluster, const ClusterStatus& status) {
     const consensus::Quorum quorum = consensus::Quorum::of(cluster.fault_model, cluster.replicas.size());
     const std::optional<consensus::View> view = agreed_view(status, quorum.w);
     const std::optional<std::uint64_t> height = agreed_height(status, quorum.w);
+    Json fields = health::health_fields(status.health);
+    fields["epoch"] = status.epoch;
+    fields["round_trips_ms"] = round_trips_json(status.peers);
     Json overview = Json::object();
     for (const char* field : {"healthy", "condition", "writes", "epoch", "n", "f", "quorum", "fault_model",
                               "taking_part", "tolerates", "convicted", "round_trips_ms"}) {
-        overview[field] = status[field];
+        overview[field] = fields[field];
     }
-    overview["primary"] = view && status["taking_part"] >= quorum.q
+    overview["primary"] = view && status.health.taking_part.size() >= quorum.q
                               ? Json(cluster.replicas[consensus::primary_of(*view, quorum.n).value].id)
                               : Json();
     overview["height"] = height ? Json(*height) : Json();
-    overview["change"] = text_or_null(json_field(status["change"], "id"), message_bytes_max);
+    overview["change"] = status.change() != nullptr ? Json(display_text(status.change()->id)) : Json();
     Json replicas = Json::array();
-    for (const Json& row : status["replicas"]) {
-        if (const config::ReplicaEntry* entry = cluster.replica(row["id"].get<std::uint16_t>())) {
-            replicas.push_back(replica_json(*entry, row, height));
+    for (const ReportedStatus& replica : status.replicas) {
+        if (const config::ReplicaEntry* entry = cluster.replica(replica.id)) {
+            replicas.push_back(replica_json(*entry, replica, status.health.taking_part.contains(replica.id), height));
         }
     }
     overview["replicas"] = std::move(replicas);

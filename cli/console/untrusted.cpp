@@ -1,7 +1,5 @@
 #include "cli/console/untrusted.h"
 
-#include <cmath>
-
 #include <nlohmann/json.hpp>
 
 #include "base/limits.h"
@@ -19,17 +17,18 @@ std::string shown_start(std::string_view text, std::size_t bytes_max, std::strin
 
 }  // namespace
 
-Json count_or_null(const Json& value) {
+std::optional<std::uint64_t> exact_count(std::optional<std::uint64_t> count) {
     constexpr std::uint64_t exact_max = std::uint64_t{1} << 53U;
-    return value.is_number_unsigned() && value.get<std::uint64_t>() <= exact_max ? value : Json();
+    return count <= exact_max ? count : std::nullopt;
 }
 
-Json number_or_null(const Json& value, double magnitude_max) {
-    return value.is_number() && std::fabs(value.get<double>()) <= magnitude_max ? value : Json();
+Json count_or_null(std::optional<std::uint64_t> count) {
+    const auto exact = exact_count(count);
+    return exact ? Json(*exact) : Json();
 }
 
-Json text_or_null(const Json& value, std::size_t bytes_max) {
-    return value.is_string() ? Json(display_text(value.get_ref<const std::string&>(), bytes_max)) : Json();
+Json text_or_null(const std::optional<std::string>& text, std::size_t bytes_max) {
+    return text ? Json(display_text(*text, bytes_max)) : Json();
 }
 
 std::string display_text(std::string_view text, std::size_t bytes_max) {

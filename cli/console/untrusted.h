@@ -3,6 +3,8 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -13,12 +15,12 @@ namespace loyal::cli {
 
 inline constexpr std::size_t message_bytes_max = 400;
 
-// Returns `value` if it is a non-negative integer that JavaScript represents exactly, and otherwise null.
-[[nodiscard]] Json count_or_null(const Json& value);
-// Returns `value` if it is a number with a magnitude of at most `magnitude_max`, and otherwise null.
-[[nodiscard]] Json number_or_null(const Json& value, double magnitude_max);
-// Returns display_text() of `value` if it is a string, and otherwise null.
-[[nodiscard]] Json text_or_null(const Json& value, std::size_t bytes_max);
+// Returns `count` if JavaScript represents it exactly, and otherwise nullopt.
+[[nodiscard]] std::optional<std::uint64_t> exact_count(std::optional<std::uint64_t> count);
+// Returns exact_count() as JSON, with null for nullopt.
+[[nodiscard]] Json count_or_null(std::optional<std::uint64_t> count);
+// Returns display_text() as JSON, with null for nullopt.
+[[nodiscard]] Json text_or_null(const std::optional<std::string>& text, std::size_t bytes_max);
 
 // Truncates text to about `bytes_max` bytes plus an ellipsis, and escapes invalid UTF-8, control characters and
 // characters that change the text direction as \xNN.

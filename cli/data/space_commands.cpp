@@ -20,6 +20,7 @@
 #include "cli/terminal/progress.h"
 #include "consensus/membership.h"
 #include "crypto/random.h"
+#include "health/reported_status.h"
 
 namespace loyal::cli {
 
@@ -45,12 +46,6 @@ struct SpaceProgress {
     }
 };
 using SpaceProgresses = std::vector<SpaceProgress>;
-
-// Returns 0 unless the replica's JSON has a whole number at this path.
-std::uint64_t reported_number(const Json& said, const char* path) {
-    const Json::json_pointer pointer(path);
-    return said.contains(pointer) && said[pointer].is_number_unsigned() ? said[pointer].get<std::uint64_t>() : 0;
-}
 
 // Calls `poll` until every replica has finished or is unreachable, or until --timeout.
 Answer<SpaceProgresses> follow_replicas(const Globals& globals, client::Client& client,
@@ -105,16 +100,16 @@ void note_erasure(SpaceProgress& progress, const client::ReplicaStatus& status, 
     if (!status.reachable) {
         return progress.note_failure(status.why);
     }
-    const Json said = parse_untrusted_json<Json>(status.json);
-    const std::uint64_t revision = reported_number(said, "/erasure/revision");
+    const health::ReportedStatus reported = health::parse_status(status);
+    const std::uint64_t revision = reported.erased_revision;
     progress.failures = 0;
-    progress.is_done = reported_number(said, "/erasure/height") >= requested.value;
+    progress.is_done = reported.erased_height >= requested.value;
     progress.result = {{"erased_revision", revision}};
-    progress.state = progress.is_done
-                         ? fmt::format("erased up to revision {}", revision)
-                         : fmt::format("erasing since block {}; it has executed block {}, and checkpoint {} is stable",
-                                       requested.value, reported_number(said, "/executed"),
-                                       reported_number(said, "/stable_checkpoint"));
+    progress.state =
+        progress.is_done
+            ? fmt::format("erased up to revision {}", revision)
+            : fmt::format("erasing since block {}; it has executed block {}, and checkpoint {} is stable",
+                          requested.value, reported.executed.value_or(0), reported.stable_checkpoint.value_or(0));
 }
 
 Answer<SpaceProgresses> await_erasure(const Globals& globals, client::Client& client, consensus::Height requested) {
@@ -174,7 +169,7 @@ Answer<Exit> compact(const Globals& globals, const CompactOptions& options) {
 }
 
 void note_defragmentation(SpaceProgress& progress, const Json& said) {
-    const std::uint64_t bytes = reported_number(said, "/db_bytes");
+    const std::uint64_t bytes = json_unsigned(said, "db_bytes").value_or(0);
     progress.failures = 0;
     progress.is_done = said.contains("done") && said["done"] == true;
     progress.result = {{"db_bytes", bytes}};
@@ -184,8 +179,8 @@ void note_defragmentation(SpaceProgress& progress, const Json& said) {
 }
 
 void note_clock_step(SpaceProgress& progress, const Json& said) {
-    const std::uint64_t ms = reported_number(said, "/stepped_ms");
-    const std::uint64_t back_ms = reported_number(said, "/stepped_back_ms");
+    const std::uint64_t ms = json_unsigned(said, "stepped_ms").value_or(0);
+    const std::uint64_t back_ms = json_unsigned(said, "stepped_back_ms").value_or(0);
     progress.is_done = true;
     progress.result = {{"stepped_ms", ms}, {"stepped_back_ms", back_ms}};
     progress.state = ms != 0        ? fmt::format("stepped its clock forward by {} s", ms / 1'000)

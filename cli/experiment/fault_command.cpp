@@ -8,7 +8,6 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
-#include "cli/cluster/status_report.h"
 #include "cli/command.h"
 #include "cli/experiment/fault_report.h"
 #include "cli/experiment/fault_warning.h"
@@ -20,6 +19,7 @@
 #include "faults/mutation/script_rules.h"
 #include "faults/notation.h"
 #include "faults/trigger.h"
+#include "health/reported_status.h"
 
 namespace loyal::cli {
 
@@ -216,13 +216,13 @@ Answer<Exit> list_faults(const Globals& globals) {
     const std::vector<client::ReplicaStatus> answers = globals.timeout.empty()
                                                            ? connection.client->poll_status_sync(wait_ms)
                                                            : connection.client->status_sync(wait_ms);
-    const Json document = status_document(connection.client->cluster(), answers);
     Json list = Json::array();
     std::vector<std::vector<std::string>> rows = {{"ID", "FAULT"}};
-    for (const Json& row : document["replicas"]) {
-        list.push_back(Json{{"id", row["id"]}, {"reachable", row["reachable"]}, {"fault", row["fault"]}});
-        const std::string said = row["fault"].is_string() ? row["fault"].get<std::string>() : "-";
-        rows.push_back({row["id"].dump(), row["reachable"] == true ? said : "unreachable"});
+    for (const health::ReportedStatus& status : health::parse_statuses(answers)) {
+        list.push_back(Json{{"id", status.id},
+                            {"reachable", status.reachable},
+                            {"fault", status.fault ? Json(*status.fault) : Json()}});
+        rows.push_back({std::to_string(status.id), status.reachable ? status.fault.value_or("-") : "unreachable"});
     }
     if (globals.format == OutputFormat::json) {
         print_json(Json{{"experiments", connection.cluster.experiments}, {"faults", list}});

@@ -1,7 +1,5 @@
 #include "cli/experiment/fault_warning.h"
 
-#include <nlohmann/json.hpp>
-
 #include "config/fault_model_names.h"
 #include "crypto/identity.h"
 #include "health/verdict.h"
@@ -9,15 +7,12 @@
 namespace loyal::cli {
 
 std::string fault_warning(const Operator& admin, const ReplicaNumbers& pausing) {
-    health::Json rows = health::Json::array();
-    for (const client::ReplicaStatus& status : admin.poll_status()) {
-        rows.push_back(health::row_of(status.replica.value, status.reachable, status.json, status.why));
-    }
+    const health::ReportedStatuses statuses = health::parse_statuses(admin.poll_status());
     health::Faults known;
     for (const std::uint16_t id : pausing) {
         known[id] = health::FaultKind::paused;
     }
-    const auto found = health::cluster_health(admin.cluster().membership(), crypto::Ed25519Verifier(), rows, known);
+    const auto found = health::cluster_health(admin.cluster().membership(), crypto::Ed25519Verifier(), statuses, known);
     if (found.exceeds_model()) {
         return "warning: " + health::excess_text(found) + "\n";
     }

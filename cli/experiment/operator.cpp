@@ -9,12 +9,11 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <nlohmann/json.hpp>
 
-#include "base/untrusted_json.h"
 #include "cli/terminal/shell_quote.h"
 #include "faults/control.h"
 #include "faults/traitor_file.h"
+#include "health/reported_status.h"
 
 namespace loyal::cli {
 
@@ -89,14 +88,6 @@ tl::unexpected<Failure> refuse_without_experiments(const config::Cluster& cluste
             (path.extension() == ".toml" ? path : path / "cluster.toml").string(), shell_quoted(path.string()));
     }
     return refuse(Exit::not_allowed, "experiments_off", message);
-}
-
-// Returns the view in which a replica reports to be working, or nullopt if it is changing views or recovering.
-std::optional<std::uint64_t> working_view(const client::ReplicaStatus& status) {
-    auto report = parse_untrusted_json<nlohmann::json>(status.json);
-    const bool works = report.is_object() && (report["role"] == "primary" || report["role"] == "backup");
-    return works && report["view"].is_number_unsigned() ? std::optional(report["view"].get<std::uint64_t>())
-                                                        : std::nullopt;
 }
 
 }  // namespace
@@ -183,9 +174,9 @@ std::vector<client::ReplicaStatus> Operator::poll_status() const {
 // A Byzantine or deposed replica may claim the role, so the primary is derived from the view that f+1 replicas report.
 std::optional<std::uint16_t> Operator::primary() const {
     std::map<std::uint64_t, std::size_t, std::greater<>> reports;
-    for (const client::ReplicaStatus& status : poll_status()) {
-        if (const auto view = working_view(status)) {
-            ++reports[*view];
+    for (const health::ReportedStatus& status : health::parse_statuses(poll_status())) {
+        if (status.is_voting() && status.view) {
+            ++reports[*status.view];
         }
     }
     const consensus::Quorum quorum = cluster().membership().quorum();
@@ -278,10 +269,9 @@ Answer<std::vector<Told>> Operator::give(const std::vector<Order>& orders, Reach
 
 std::map<std::uint16_t, std::string> Operator::faults_in_force() {
     std::map<std::uint16_t, std::string> faults;
-    for (const client::ReplicaStatus& status : poll_status()) {
-        const auto said = parse_untrusted_json<nlohmann::json>(status.json);
-        if (status.reachable && said.is_object() && said.contains("fault") && said["fault"].is_string()) {
-            faults[status.replica.value] = said["fault"].get<std::string>();
+    for (const health::ReportedStatus& status : health::parse_statuses(poll_status())) {
+        if (status.fault) {
+            faults[status.id] = *status.fault;
         }
     }
     return faults;

@@ -10,11 +10,11 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
-#include "base/untrusted_json.h"
 #include "cli/bench/engine.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
 #include "crypto/random.h"
+#include "health/reported_status.h"
 #include "lab/judge/price.h"
 #include "lab/run/lab_cluster.h"
 
@@ -113,14 +113,9 @@ Answer<void> Measurement::await_level(Clock::duration limit) {
             return checked;
         }
         std::vector<std::uint64_t> heights;
-        for (const client::ReplicaStatus& status : client_->status_sync(500)) {
-            const auto said = parse_untrusted_json<nlohmann::json>(status.json);
-            if (!said.is_object() || !said.contains("role") || !said.contains("executed")) {
-                continue;
-            }
-            const bool serves = said["role"] == "primary" || said["role"] == "backup";
-            if (serves && said["executed"].is_number_unsigned()) {
-                heights.push_back(said["executed"].get<std::uint64_t>());
+        for (const health::ReportedStatus& status : health::parse_statuses(client_->status_sync(500))) {
+            if (status.is_voting() && status.executed) {
+                heights.push_back(*status.executed);
             }
         }
         const bool level = heights.size() == side_.n && std::equal(heights.begin() + 1, heights.end(), heights.begin());
@@ -144,7 +139,7 @@ Answer<std::vector<lab::Costs>> Measurement::costs() {
             return refuse(Exit::not_applied, "unavailable",
                           fmt::format("replica {} is unreachable: {}", status.replica.value, status.why));
         }
-        const Result<lab::Costs> said = lab::costs_of_status(status.json);
+        const Result<lab::Costs> said = lab::costs_of_status(health::parse_status(status));
         if (!said) {
             return tl::unexpected<Failure>(failure_of(said.error()));
         }

@@ -7,7 +7,6 @@
 
 #include <fmt/format.h>
 #include <boost/asio/io_context.hpp>
-#include <nlohmann/json.hpp>
 
 #include "cli/members/change_text.h"
 #include "client/client_signer.h"
@@ -39,13 +38,10 @@ void scout_at(const std::vector<config::ReplicaEntry>& replicas, const config::C
 }
 
 health::Faults faulty_members(const config::Cluster& cluster, const std::vector<client::ReplicaStatus>& answers) {
-    Json rows = Json::array();
-    for (const client::ReplicaStatus& answer : answers) {
-        if (cluster.replica(answer.replica.value) != nullptr) {  // The epoch may have changed since the responses.
-            rows.push_back(health::row_of(answer.replica.value, answer.reachable, answer.json, answer.why));
-        }
-    }
-    health::ClusterHealth found = health::cluster_health(cluster.membership(), crypto::Ed25519Verifier(), rows);
+    health::ReportedStatuses statuses = health::parse_statuses(answers);
+    // The epoch may have changed since the responses.
+    std::erase_if(statuses, [&](const auto& status) { return cluster.replica(status.id) == nullptr; });
+    health::ClusterHealth found = health::cluster_health(cluster.membership(), crypto::Ed25519Verifier(), statuses);
     for (const std::uint16_t id : found.unreachable) {
         if (!found.taking_part.contains(id)) {
             found.faulty.try_emplace(id, health::FaultKind::missing);

@@ -2,39 +2,36 @@
 
 #include <algorithm>
 
-#include <nlohmann/json.hpp>
-
-#include "base/untrusted_json.h"
 #include "cli/members/change_request.h"
 #include "cli/terminal/output.h"
+#include "health/reported_status.h"
 
 namespace loyal::cli {
 namespace {
 
 constexpr std::size_t problem_bytes_max = 300;
 
-std::string reported_problem(const Json& text) {
-    return text.is_string() ? printable(view_of(text.get<std::string>().substr(0, problem_bytes_max)), TextForm::plain)
-                            : "";
+std::string reported_problem(const std::string& text) {
+    return printable(view_of(text.substr(0, problem_bytes_max)), TextForm::plain);
 }
 
-void read_learner_status(const Json& learner, MemberStatus& status) {
+void read_learner_status(const health::ReportedStatus::Learner& learner, MemberStatus& status) {
     for (const config::LearnerReasonText& each : config::learner_reasons) {
-        if (json_field(learner, "reason") == Json(each.name)) {
+        if (learner.reason == each.name) {
             status.learner = &each;
         }
     }
-    status.learner_detail = reported_problem(json_field(learner, "detail"));
-    status.bytes = json_unsigned(learner, "bytes");
-    status.bytes_left = json_unsigned(learner, "bytes_left");
+    status.learner_detail = reported_problem(learner.detail);
+    status.bytes = learner.bytes;
+    status.bytes_left = learner.bytes_left;
 }
 
-void read_reported_timers(const Json& timers, MemberStatus& status) {
-    for (const consensus::TimerSetting& setting : consensus::timer_settings) {
-        const Json& said = json_field(timers, setting.name);
-        const std::string text = said.is_string() ? said.get<std::string>() : said.is_number() ? said.dump() : "";
-        if (const auto value = timer_value_of(setting, text)) {
-            status.settings[setting.name] = *value;
+void read_reported_timers(const health::ReportedStatus& reported, MemberStatus& status) {
+    for (const auto& [name, text] : reported.timers) {
+        if (const consensus::TimerSetting* setting = consensus::timer_named(name)) {
+            if (const auto value = timer_value_of(*setting, text)) {
+                status.settings[name] = *value;
+            }
         }
     }
 }
@@ -62,33 +59,31 @@ std::uint64_t reported_setting(const std::vector<MemberStatus>& members, const c
 }  // namespace
 
 MemberStatus member_status_of(const client::ReplicaStatus& answer) {
-    const Json said = parse_untrusted_json(answer.json);
+    const health::ReportedStatus reported = health::parse_status(answer);
     MemberStatus status;
-    status.number = answer.replica.value;
-    status.reachable = answer.reachable && said.is_object();
+    status.number = reported.id;
+    status.reachable = reported.reachable;
     status.denied = answer.denied;
-    status.knows_changes = json_unsigned(said, "execution_rules").value_or(0) >= consensus::feature_version_members;
-    const auto in_force = json_unsigned(said, "execution_rules_in_force");
+    status.knows_changes = reported.feature_version >= consensus::feature_version_members;
+    const auto& in_force = reported.feature_version_in_force;
     status.awaits_feature_version = in_force && *in_force < consensus::feature_version_members;
     status.timers_wait = in_force && *in_force < consensus::feature_version_timers;
-    status.epoch = json_unsigned(said, "epoch").value_or(0);
-    status.executed = json_unsigned(said, "executed").value_or(0);
-    status.old_clients = json_unsigned(said, "old_clients").value_or(0);
-    status.state_bytes = json_unsigned(said, "db_bytes").value_or(0);
-    status.free_bytes = json_unsigned(said, "disk_free_bytes");
+    status.epoch = reported.epoch.value_or(0);
+    status.executed = reported.executed.value_or(0);
+    status.old_clients = reported.old_clients;
+    status.state_bytes = reported.db_bytes.value_or(0);
+    status.free_bytes = reported.disk_free_bytes;
     // A replica that waits for no member has not seen the last approval yet, and reports only the missing approvals.
-    const Json& change = json_field(said, "change");
-    const Json &awaited = json_field(change, "waits_for"), &problem = json_field(change, "problem");
-    if (awaited.is_array() && !awaited.empty()) {
-        status.problem = reported_problem(problem);
+    if (reported.change && !reported.change->waits_for.empty()) {
+        status.problem = reported_problem(reported.change->problem);
     }
-    read_learner_status(json_field(said, "learner"), status);
+    read_learner_status(reported.learner, status);
     for (const RosterSetting& setting : roster_settings) {
-        if (const auto value = json_unsigned(json_field(said, "settings"), setting.name)) {
-            status.settings[setting.name] = *value;
+        if (const auto value = reported.settings.find(setting.name); value != reported.settings.end()) {
+            status.settings.insert(*value);
         }
     }
-    read_reported_timers(json_field(said, "timers"), status);
+    read_reported_timers(reported, status);
     return status;
 }
 

@@ -9,6 +9,7 @@
 #include "crypto/random.h"
 #include "gateway/etcd/authenticator.h"
 #include "gateway/etcd/services.h"
+#include "health/reported_status.h"
 
 namespace loyal::gateway {
 
@@ -18,13 +19,12 @@ constexpr std::uint64_t status_timeout_ms = 500;
 
 // Returns the median of the sizes that replicas report. A Byzantine minority cannot push it outside the honest range.
 // Replicas of releases up to 0.2.0 report only `db_bytes`.
-std::int64_t median_size(const std::vector<client::ReplicaStatus>& replicas, const char* field) {
+std::int64_t median_size(const health::ReportedStatuses& replicas,
+                         health::ReportedStatus::Count health::ReportedStatus::*field) {
     std::vector<std::int64_t> sizes;
-    for (const client::ReplicaStatus& replica : replicas) {
-        const auto said = parse_untrusted_json<nlohmann::json>(replica.json);
-        const auto size = said.find(said.contains(field) ? field : "db_bytes");
-        if (size != said.end() && size->is_number_integer()) {
-            sizes.push_back(size->get<std::int64_t>());
+    for (const health::ReportedStatus& replica : replicas) {
+        if (const auto& size = replica.*field ? replica.*field : replica.db_bytes) {
+            sizes.push_back(static_cast<std::int64_t>(*size));
         }
     }
     std::sort(sizes.begin(), sizes.end());
@@ -103,9 +103,12 @@ Reply<void> serve_members(Backend& backend, const CallPtr& call, const etcd::Emp
 Reply<void> serve_status(Backend& backend, const CallPtr& call, const etcd::EmptyRequest&) {
     using Replicas = std::vector<client::ReplicaStatus>;
     auto done = [&backend, call](const Replicas& replicas) {
-        if (const std::int64_t bytes = median_size(replicas, "db_bytes"); bytes > 0) {
+        using health::ReportedStatus;
+        const health::ReportedStatuses statuses = health::parse_statuses(replicas);
+        if (const std::int64_t bytes = median_size(statuses, &ReportedStatus::db_bytes); bytes > 0) {
             backend.db_bytes = bytes;
-            backend.db_used_bytes = std::clamp<std::int64_t>(median_size(replicas, "db_used_bytes"), 1, bytes);
+            backend.db_used_bytes =
+                std::clamp<std::int64_t>(median_size(statuses, &ReportedStatus::db_used_bytes), 1, bytes);
         }
         backend.check_quorum([&backend, call](const auto& read) {
             if (!read && read.error().status == kvstore::Status::denied) {

@@ -5,8 +5,6 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/untrusted_json.h"
-
 namespace loyal::lab {
 
 using Json = nlohmann::ordered_json;
@@ -89,19 +87,18 @@ const PriceRow* find(const std::vector<PriceRow>& rows, std::string_view name) {
 
 }  // namespace
 
-Result<Costs> costs_of_status(std::string_view json) {
-    const Json status = parse_untrusted_json(json);
-    if (!status.is_object() || !status.contains("costs") || !status["costs"].is_object()) {
+Result<Costs> costs_of_status(const health::ReportedStatus& status) {
+    if (!status.costs) {
         return fail(Errc::invalid_argument,
                     "the replica's status has no cost counters; check that loyald and loyal are the same version");
     }
     Costs costs;
     for (const Field& field : price_fields) {
-        const auto found = status["costs"].find(field.name);
-        if (found == status["costs"].end() || !found->is_number_unsigned()) {
+        const auto found = status.costs->find(field.name);
+        if (found == status.costs->end()) {
             return fail(Errc::invalid_argument, fmt::format("the replica's status has no costs.{}", field.name));
         }
-        costs.*field.count = found->get<std::uint64_t>();
+        costs.*field.count = found->second;
     }
     return costs;
 }

@@ -12,13 +12,13 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include "base/result.h"
+#include "health/reported_status.h"
 #include "lab/judge/record.h"
 
 namespace loyal::lab {
 
-// Parses the `costs` object (counters since the process started) from a replica's status JSON. Fails with
-// Errc::invalid_argument if it is missing.
-[[nodiscard]] Result<Costs> costs_of_status(std::string_view json);
+// Returns a replica's counters since its process started. Fails with Errc::invalid_argument if one is missing.
+[[nodiscard]] Result<Costs> costs_of_status(const health::ReportedStatus& status);
 // Returns the resources that the cluster used between two readings of its cost counters. `before` and `after` each have
 // one entry per replica, in replica ID order. Fails with Errc::conflict if a counter decreased, which means that the
 // replica restarted in between.

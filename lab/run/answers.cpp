@@ -21,7 +21,7 @@ using Json = nlohmann::ordered_json;
 namespace {
 
 constexpr std::size_t text_bytes_max = 2'000;
-constexpr std::size_t digests_max = 1'000, digest_digits = 64;
+constexpr std::size_t digests_max = 1'000, digest_digits = 64, peer_id_limit = 1'000;
 
 std::string text_in(const Json& json, const char* key) {
     const auto found = json.find(key);
@@ -66,66 +66,38 @@ const Json& list_in(const Json& json, const char* key) {
     return json.is_object() && found != json.end() && found->is_array() ? *found : empty;
 }
 
-// An object of texts by height.
-std::map<std::uint64_t, std::string> digests_in(const Json& json, const char* key) {
-    std::map<std::uint64_t, std::string> digests;
-    const auto found = json.find(key);
-    if (found == json.end() || !found->is_object()) {
-        return digests;
-    }
-    for (const auto& [name, digest] : found->items()) {
-        std::uint64_t height = 0;
-        const auto parsed = std::from_chars(name.data(), name.data() + name.size(), height);
-        if (digest.is_string() && parsed.ec == std::errc() && parsed.ptr == name.data() + name.size() &&
-            digests.size() < digests_max) {
-            digests[height] = digest.get<std::string>().substr(0, digest_digits);
-        }
-    }
-    return digests;
-}
-
 }  // namespace
-std::optional<ReplicaCounters> counters_of_status(const std::string& json) {
-    const Json said = parse_untrusted_json(json);
-    const Json& experiment = json_field(said, "experiment");
-    const Json& traffic = json_field(experiment, "traffic");
-    if (!traffic.is_object()) {
+
+std::optional<ReplicaCounters> counters_of_status(const health::ReportedStatus& status) {
+    if (!status.experiment) {
         return std::nullopt;
     }
-    ReplicaCounters counters{
-        number_in(said, "executed"), {}, number_in(experiment, "cpu_us"), json_unsigned(experiment, "actions")};
-    for (const auto& [kind, each] : traffic.items()) {
-        counters.traffic[kind] = {number_in(each, "messages"), number_in(each, "bytes")};
+    ReplicaCounters counters{status.executed.value_or(0), {}, status.experiment->cpu_us, status.experiment->actions};
+    for (const auto& [kind, each] : status.experiment->traffic) {
+        counters.traffic[kind] = {each.messages, each.bytes};
     }
     return counters;
 }
 
-Sample sample_of_status(std::uint16_t replica, double at_s, const std::string& json) {
+Sample sample_of_status(const health::ReportedStatus& status, double at_s) {
     Sample sample;
     sample.at_s = at_s;
-    sample.replica = replica;
-    const Json said = parse_untrusted_json(json);
-    if (!said.is_object()) {
-        return sample;
+    sample.replica = status.id;
+    sample.up = status.reachable;
+    sample.role = status.role.value_or("").substr(0, text_bytes_max);
+    sample.view = status.view.value_or(0);
+    sample.executed = status.executed.value_or(0);
+    sample.digest = status.state_digest.substr(0, text_bytes_max);
+    sample.fault = status.fault.value_or("").substr(0, text_bytes_max);
+    sample.time_out = status.last_timeout.substr(0, text_bytes_max);
+    for (const auto& [height, digest] : status.recent_digests) {
+        if (sample.recent_digests.size() < digests_max) {
+            sample.recent_digests[height] = digest.substr(0, digest_digits);
+        }
     }
-    sample.up = true;
-    sample.role = text_in(said, "role");
-    sample.view = number_in(said, "view");
-    sample.executed = number_in(said, "executed");
-    sample.digest = text_in(said, "state_digest");
-    sample.fault = text_in(said, "fault");
-    sample.recent_digests = digests_in(said, "recent_digests");
-    if (const auto detector = said.find("detector"); detector != said.end() && detector->is_object()) {
-        sample.time_out = text_in(*detector, "last_time_out");
-    }
-    const auto suspicion = said.find("suspicion");
-    if (suspicion != said.end() && suspicion->is_object()) {
-        for (const auto& [peer, phi] : suspicion->items()) {
-            const bool digits =
-                !peer.empty() && peer.size() < 4 && peer.find_first_not_of("0123456789") == std::string::npos;
-            if (digits && phi.is_number()) {
-                sample.suspicion[static_cast<std::uint16_t>(std::stoul(peer))] = phi.get<double>();
-            }
+    for (const auto& [peer, phi] : status.suspicion) {
+        if (phi && peer < peer_id_limit) {
+            sample.suspicion[peer] = *phi;
         }
     }
     return sample;

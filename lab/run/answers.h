@@ -10,15 +10,16 @@
 
 #include "consensus/evidence.h"
 #include "consensus/verifier.h"
+#include "health/reported_status.h"
 #include "lab/judge/record.h"
 #include "lab/run/cost_meter.h"
 
 namespace loyal::lab {
 
-// Parses one replica's status, in the format of a `replicas[]` element of `status -w json`.
-[[nodiscard]] Sample sample_of_status(std::uint16_t replica, double at_s, const std::string& json);
-// Parses the counters in one replica's status. Returns nullopt if it has none.
-[[nodiscard]] std::optional<ReplicaCounters> counters_of_status(const std::string& json);
+[[nodiscard]] Sample sample_of_status(const health::ReportedStatus& status, double at_s);
+// Returns nullopt if the status has no counters of an experiment.
+[[nodiscard]] std::optional<ReplicaCounters> counters_of_status(const health::ReportedStatus& status);
+
 // One piece of evidence from a replica's response to the `evidence` command. It has not been verified yet.
 struct HeldProof {
     consensus::Evidence evidence;

@@ -116,17 +116,15 @@ struct Observer::Shared {
         }
     }
 
-    void take_status(const client::ReplicaStatus& status, double at_s, std::uint16_t replicas) {
-        const std::uint16_t id = status.replica.value;
-        Sample sample = status.reachable ? sample_of_status(id, at_s, status.json) : Sample{};
-        sample.at_s = at_s;
-        sample.replica = id;
+    void take_status(const health::ReportedStatus& status, double at_s, std::uint16_t replicas) {
+        const std::uint16_t id = status.id;
+        Sample sample = sample_of_status(status, at_s);
         if (sample.up) {
             latest[id] = sample;
-            if (const Result<Costs> said = costs_of_status(status.json)) {
+            if (const Result<Costs> said = costs_of_status(status)) {
                 costs[id] = *said;
             }
-            if (const auto counters = counters_of_status(status.json)) {
+            if (const auto counters = counters_of_status(status)) {
                 meter.read(at_s, id, *counters);
             }
             take_digests(sample);
@@ -142,16 +140,12 @@ struct Observer::Shared {
     }
 
     // Adds the verdict of `loyal status` to the timeline whenever the cluster's condition changes.
-    void take_verdict(const std::vector<client::ReplicaStatus>& all, double at_s) {
+    void take_verdict(const health::ReportedStatuses& all, double at_s) {
         if (at_s < next_verdict_s) {
             return;
         }
         next_verdict_s = at_s + verdict_every_s;
-        health::Json rows = health::Json::array();
-        for (const client::ReplicaStatus& status : all) {
-            rows.push_back(health::row_of(status.replica.value, status.reachable, status.json, status.why));
-        }
-        const health::ClusterHealth found = health::cluster_health(membership, crypto::Ed25519Verifier(), rows);
+        const health::ClusterHealth found = health::cluster_health(membership, crypto::Ed25519Verifier(), all);
         if (std::exchange(condition, found.condition) != found.condition) {
             add_event({at_s, Event::Kind::note, std::nullopt, "status: " + health::verdict(found)});
         }
@@ -187,10 +181,11 @@ void Observer::look() {
         shared_->next_sample_s = now + sample_every_s;
     }
     admin_.status(
-        [shared = shared_, clock = clock_, replicas = replicas_](const std::vector<client::ReplicaStatus>& all) {
+        [shared = shared_, clock = clock_, replicas = replicas_](const std::vector<client::ReplicaStatus>& responses) {
+            const health::ReportedStatuses all = health::parse_statuses(responses);
             const std::lock_guard lock(shared->mutex);
             const double at_s = clock.now_s();
-            for (const client::ReplicaStatus& status : all) {
+            for (const health::ReportedStatus& status : all) {
                 shared->take_status(status, at_s, replicas);
             }
             shared->take_verdict(all, at_s);

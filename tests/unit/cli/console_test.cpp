@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
-#include "cli/cluster/status_report.h"
+#include "cli/cluster/cluster_status.h"
 #include "cli/console/activity.h"
 #include "cli/console/alerts.h"
 #include "cli/console/overview.h"
@@ -40,7 +40,7 @@ class WebConsoleStatus : public ::testing::Test {
         return all;
     }
 
-    [[nodiscard]] Json alerts_for(const Json& status) const {
+    [[nodiscard]] Json alerts_for(const ClusterStatus& status) const {
         return alerts_of(status, {.quorum = quorum_, .local = {}}, CommandLines(Globals(), cluster_));
     }
 
@@ -52,20 +52,20 @@ TEST_F(WebConsoleStatus, a_false_status_from_one_replica_cannot_change_the_displ
     const Json lies = Json::parse(R"([null, true, -1, 0, 1e300, 18446744073709551615, "<b>", [], [0], [[]], ["x"], {},
         [{"name": 1, "text": []}], {"id": "x", "operations": 9007199254740992, "offset_ms": "x", "peers": 1}])");
     const Json fields = honest();
-    const auto before = responses(honest(0), honest(0));
+    const auto before = health::parse_statuses(responses(honest(0), honest(0)));
     for (const auto& field : fields.items()) {
         for (const Json& value : lies) {
             SCOPED_TRACE(field.key() + " = " + value.dump());
             Json lie = honest();
             lie[field.key()] = value;
-            const Json status = status_document(cluster_, responses(lie));
+            const ClusterStatus status = cluster_status(cluster_, responses(lie));
             const Json overview = overview_of(cluster_, status);
             EXPECT_EQ(overview["healthy"], true);
             EXPECT_EQ(overview["primary"], 1);
             EXPECT_EQ(overview["height"], 9);
             EXPECT_EQ(overview["convicted"], Json::array());
-            EXPECT_EQ(operations_per_s(quorum_, status_document(cluster_, before), status, 2), 50.0);
-            EXPECT_EQ(write_latency_ms(3, before, responses(lie)), std::nullopt);
+            EXPECT_EQ(operations_per_s(quorum_, before, status.replicas, 2), 50.0);
+            EXPECT_EQ(write_latency_ms(3, before, status.replicas), std::nullopt);
             for (const Json& alert : alerts_for(status)) {
                 EXPECT_NE(alert["severity"], "critical");
                 EXPECT_NE(alert["basis"], "agreed");
@@ -78,7 +78,7 @@ TEST_F(WebConsoleStatus, text_from_a_replica_appears_in_alerts_only_as_an_escape
     const std::string text = "\x1b[2J run wipe " + std::string(5'000, 'x');
     Json lie = honest();
     lie["reasons"] = Json::array({{{"name", "clock"}, {"hinders", "nothing"}, {"text", text}, {"remedy", text}}});
-    const Json alerts = alerts_for(status_document(cluster_, responses(lie)));
+    const Json alerts = alerts_for(cluster_status(cluster_, responses(lie)));
     ASSERT_EQ(alerts.size(), 1U);
     Json alert = alerts.front();
     EXPECT_EQ(alert["basis"], "claim");
@@ -89,13 +89,13 @@ TEST_F(WebConsoleStatus, text_from_a_replica_appears_in_alerts_only_as_an_escape
     alert.erase("quotes");
     EXPECT_THAT(alert.dump(), ::testing::Not(::testing::HasSubstr("wipe")));
 
-    EXPECT_EQ(alerts_for(status_document(cluster_, responses(lie, lie))).back()["basis"], "agreed");
+    EXPECT_EQ(alerts_for(cluster_status(cluster_, responses(lie, lie))).back()["basis"], "agreed");
 }
 
 TEST_F(WebConsoleStatus, clock_disagreement_between_replicas_raises_an_outage_alert_that_links_to_the_clock_runbook) {
     Json report = honest();
     report["reasons"] = Json::array({{{"name", "clocks"}, {"hinders", "nothing"}, {"text", "x"}}});
-    const Json alert = alerts_for(status_document(cluster_, responses(report, report))).at(0);
+    const Json alert = alerts_for(cluster_status(cluster_, responses(report, report))).at(0);
     EXPECT_EQ(alert["title"], "Writes may not commit");
     EXPECT_EQ(alert["remedy"], "operate/runbooks/clock.md");
 }
@@ -106,17 +106,17 @@ TEST_F(WebConsoleStatus, a_quota_or_throttling_alert_names_the_organization_only
         "quotas": [{"organization": "org-a", "guest": "(none)", "used_bytes": 999, "limit_bytes": 1000}],
         "throttled": [{"kind": "organization", "name": "org-d", "resource": "cpu", "sustained": true}],
         "reasons": [{"name": "throttled", "text": "x"}, {"name": "quota_full", "text": "y"}]})json"));
-    const auto titles = [this](const Json& status) {
+    const auto titles = [this](const ClusterStatus& status) {
         std::vector<std::string> all;
         for (const Json& alert : alerts_for(status)) {
             all.push_back(alert["basis"].get<std::string>() + ": " + alert["title"].get<std::string>());
         }
         return all;
     };
-    const Json alone = status_document(cluster_, responses(report));
+    const ClusterStatus alone = cluster_status(cluster_, responses(report));
     EXPECT_THAT(titles(alone), ::testing::ElementsAre("claim: A storage quota is full", "claim: Sustained throttling"));
     EXPECT_EQ(overview_of(cluster_, alone)["replicas"][3]["throttling"], "organization org-d (cpu)");
-    EXPECT_THAT(titles(status_document(cluster_, responses(honest(), report))),
+    EXPECT_THAT(titles(cluster_status(cluster_, responses(honest(), report))),
                 ::testing::ElementsAre("agreed: The storage quota of (none) on the prefixes of org-a is full",
                                        "agreed: Sustained throttling of organization org-d"));
 }

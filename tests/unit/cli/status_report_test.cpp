@@ -35,9 +35,20 @@ client::ReplicaStatus silence(std::uint16_t id) {
     return status;
 }
 
+// Both outputs of `loyal status`, for a cluster of four replicas.
+struct StatusOutput {
+    Json document;
+    std::string table;
+};
+
+StatusOutput output_for(const std::vector<client::ReplicaStatus>& responses) {
+    const ClusterStatus status = cluster_status(cluster_of(4), responses);
+    return {status_document(status, responses), status_table(status)};
+}
+
 TEST(CliStatusReport, a_quorum_of_primary_and_backups_is_healthy) {
-    const auto document =
-        status_document(cluster_of(4), {answer(0, "primary"), answer(1, "backup"), answer(2, "backup"), silence(3)});
+    const auto [document, table] =
+        output_for({answer(0, "primary"), answer(1, "backup"), answer(2, "backup"), silence(3)});
     EXPECT_EQ(document["healthy"], true);
     EXPECT_EQ(document["quorum"], 3);
     EXPECT_EQ(document["n"], 4);
@@ -46,11 +57,11 @@ TEST(CliStatusReport, a_quorum_of_primary_and_backups_is_healthy) {
 }
 
 TEST(CliStatusReport, recovering_unreachable_or_halted_replicas_do_not_count_towards_a_healthy_quorum) {
-    EXPECT_EQ(status_document(cluster_of(4), {answer(0, "primary"), answer(1, "backup"), answer(2, "recovering"),
-                                              silence(3)})["healthy"],
+    EXPECT_EQ(output_for({answer(0, "primary"), answer(1, "backup"), answer(2, "recovering"), silence(3)})
+                  .document["healthy"],
               false);
-    EXPECT_EQ(status_document(cluster_of(4), {answer(0, "primary"), answer(1, "backup"), answer(2, "diverged"),
-                                              answer(3, "halted")})["healthy"],
+    EXPECT_EQ(output_for({answer(0, "primary"), answer(1, "backup"), answer(2, "diverged"), answer(3, "halted")})
+                  .document["healthy"],
               false);
 }
 
@@ -65,27 +76,26 @@ client::ReplicaStatus with_peers(std::uint16_t id, const std::string& peers) {
 }
 
 TEST(CliStatusReport, shows_round_trip_times_between_members_and_omits_implausible_values) {
-    const auto document = status_document(
-        cluster_of(4),
-        {with_peers(0, R"({"1":{"round_trip_ms":65.2},"2":{"round_trip_ms":0.31},"3":{}})"),
-         with_peers(1, R"({"0":{"round_trip_ms":1e300},"1":{"round_trip_ms":1},"2":{"round_trip_ms":-1},)"
-                       R"("3":{"round_trip_ms":"x"},"9":{"round_trip_ms":1}})"),
-         with_peers(2, "[7]"), answer(3, "backup")});
+    const auto [document, table] =
+        output_for({with_peers(0, R"({"1":{"round_trip_ms":65.2},"2":{"round_trip_ms":0.31},"3":{}})"),
+                    with_peers(1, R"({"0":{"round_trip_ms":1e300},"1":{"round_trip_ms":1},"2":{"round_trip_ms":-1},)"
+                                  R"("3":{"round_trip_ms":"x"},"9":{"round_trip_ms":1}})"),
+                    with_peers(2, "[7]"), answer(3, "backup")});
     EXPECT_EQ(document["round_trips_ms"].dump(), R"({"0":{"1":65.2,"2":0.31}})");
-    EXPECT_THAT(status_table(document), HasSubstr("\nROUND TRIP (ms)    to 0    to 1    to 2    to 3\n"
-                                                  "from 0                -      65     0.3       -\n"));
+    EXPECT_THAT(table, HasSubstr("\nROUND TRIP (ms)    to 0    to 1    to 2    to 3\n"
+                                 "from 0                -      65     0.3       -\n"));
 }
 
 TEST(CliStatusReport, a_member_is_shown_as_a_failed_or_skipped_primary_only_if_enough_replicas_report_it) {
-    const auto document = status_document(
-        cluster_of(4), {with_peers(0, R"({"2":{"on_trial":true},"3":{"on_trial":true,"passed_over":true}})"),
-                        with_peers(1, R"({"0":{"on_trial":true},"2":{"on_trial":true,"passed_over":true},)"
-                                      R"("3":{"on_trial":true,"passed_over":true}})"),
-                        with_peers(2, R"({"0":{"on_trial":1}})"), silence(3)});
+    const auto [document, table] =
+        output_for({with_peers(0, R"({"2":{"on_trial":true},"3":{"on_trial":true,"passed_over":true}})"),
+                    with_peers(1, R"({"0":{"on_trial":true},"2":{"on_trial":true,"passed_over":true},)"
+                                  R"("3":{"on_trial":true,"passed_over":true}})"),
+                    with_peers(2, R"({"0":{"on_trial":1}})"), silence(3)});
     EXPECT_EQ(document["on_trial"].dump(), "[2,3]");
     EXPECT_EQ(document["passed_over"].dump(), "[3]");
-    EXPECT_THAT(status_table(document), HasSubstr("\nreplica 2 is on trial"));
-    EXPECT_THAT(status_table(document), HasSubstr("\nreplica 3 is passed over"));
+    EXPECT_THAT(table, HasSubstr("\nreplica 2 is on trial"));
+    EXPECT_THAT(table, HasSubstr("\nreplica 3 is passed over"));
 }
 
 std::string quota_entry(const std::string& organization, std::uint64_t used, std::uint64_t limit = 1'000) {
@@ -98,30 +108,29 @@ client::ReplicaStatus with_quotas(std::uint16_t id, const std::string& entries) 
 
 TEST(CliStatusReport, a_full_storage_quota_reported_by_enough_replicas_is_shown_and_the_cluster_stays_healthy) {
     const std::string low = quota_entry("org-b", 800) + "," + quota_entry("org-c", 799) + ",";
-    const auto document = status_document(
-        cluster_of(4),
-        {with_quotas(0, low + quota_entry("org-a", 990)), with_quotas(1, low + quota_entry("org-a", 980)),
-         with_quotas(2, quota_entry("org-a", 0)), with_quotas(3, quota_entry("org-a", 0, 5))});
+    const auto [document, table] =
+        output_for({with_quotas(0, low + quota_entry("org-a", 990)), with_quotas(1, low + quota_entry("org-a", 980)),
+                    with_quotas(2, quota_entry("org-a", 0)), with_quotas(3, quota_entry("org-a", 0, 5))});
     EXPECT_EQ(document["healthy"], true);
     ASSERT_EQ(document["quotas"].size(), 3U);
     EXPECT_EQ(document["quotas"][0].dump(),
               R"({"organization":"org-a","guest":null,"used_bytes":980,"limit_bytes":1000,"level":"full"})");
-    EXPECT_THAT(status_table(document),
+    EXPECT_THAT(table,
                 ::testing::EndsWith(
                     "\nthe storage quota of org-a is full (980 B of 1000 B used), so writes may fail; see `loyal usage`"
                     "\nthe storage quota of org-b is nearly full (800 B of 1000 B used); see `loyal usage`\n"));
-    EXPECT_THAT(status_table(document), ::testing::Not(HasSubstr("own words")));
+    EXPECT_THAT(table, ::testing::Not(HasSubstr("own words")));
 }
 
 TEST(CliStatusReport, one_replica_cannot_inflate_quota_usage_or_invent_a_quota) {
     const std::string twice = quota_entry("org-a", 1'000) + "," + quota_entry("org-a", 1'000) + "," +
                               quota_entry("org-x", 1'000) + "," + quota_entry("org-x", 1'000);
-    const auto document = status_document(
-        cluster_of(4), {answer_with(0, R"("quotas":[)" + quota_entry("org-a", 7) + "]"),
-                        with_quotas(3, twice + R"(,7,[],{"organization":1},{"organization":"a","used_bytes":-1})")});
+    const auto [document, table] =
+        output_for({answer_with(0, R"("quotas":[)" + quota_entry("org-a", 7) + "]"),
+                    with_quotas(3, twice + R"(,7,[],{"organization":1},{"organization":"a","used_bytes":-1})")});
     ASSERT_EQ(document["quotas"].size(), 1U);
     EXPECT_EQ(document["quotas"][0]["used_bytes"], 7);
-    EXPECT_THAT(status_table(document), ::testing::EndsWith("\nreplica 3: alarm: own words\n"));
+    EXPECT_THAT(table, ::testing::EndsWith("\nreplica 3: alarm: own words\n"));
 }
 
 std::string throttle_entry(const std::string& name, const std::string& resource, bool sustained) {
@@ -135,12 +144,11 @@ TEST(CliStatusReport, throttling_is_shown_per_replica_and_cluster_wide_only_if_s
     for (int i = 0; i < 1'000; ++i) {
         lies += "," + throttle_entry("busy", "reads", true);
     }
-    const auto document =
-        status_document(cluster_of(4), {answer_with(0, honest), answer_with(1, honest), answer(2, "primary"),
-                                        answer_with(3, R"("throttled":[)" + lies + "]")});
+    const auto [document, table] = output_for({answer_with(0, honest), answer_with(1, honest), answer(2, "primary"),
+                                               answer_with(3, R"("throttled":[)" + lies + "]")});
     EXPECT_EQ(document["healthy"], true);
     EXPECT_EQ(document["throttled"].dump(), R"([{"kind":"client","name":"flood","replicas":[0,1]}])");
-    EXPECT_THAT(status_table(document),
+    EXPECT_THAT(table,
                 ::testing::EndsWith(
                     "\nreplica 1: throttling client flood (queue), client busy (cpu)"
                     "\nreplica 3: throttling client busy (reads), client busy (reads), client busy (reads), and 10 more"
@@ -151,30 +159,29 @@ TEST(CliStatusReport, one_replica_cannot_accuse_another_without_proof) {
     const std::string claim = R"("epoch":0,"convicted":[1,1],"reasons":[{"name":"convicted"}],)"
                               R"("alarms":["replica 1 is convicted"],"conviction_proofs":)";
     for (const char* proofs : {"[]", R"(["", "0100", "zz", 1, null, {}])", "7"}) {
-        const auto document = status_document(cluster_of(4), {answer(0, "primary"), answer(1, "backup"),
-                                                              answer(2, "backup"), answer_with(3, claim + proofs)});
+        const auto [document, table] = output_for(
+            {answer(0, "primary"), answer(1, "backup"), answer(2, "backup"), answer_with(3, claim + proofs)});
         EXPECT_EQ(document["convicted"], Json::array());
         EXPECT_EQ(document["tolerates"], 1);
-        EXPECT_THAT(status_table(document), HasSubstr("replica 3: claims to hold evidence"));
-        EXPECT_THAT(status_table(document), ::testing::Not(HasSubstr("replica 1")));
+        EXPECT_THAT(table, HasSubstr("replica 3: claims to hold evidence"));
+        EXPECT_THAT(table, ::testing::Not(HasSubstr("replica 1")));
     }
 }
 
 TEST(CliStatusReport, a_replica_is_shown_as_byzantine_if_f_plus_1_replicas_in_the_current_epoch_accuse_it) {
-    const auto document_with = [](const std::string& epoch) {
-        return status_document(
-            cluster_of(4), {answer(0, "primary"), answer(1, "backup"), answer_with(2, R"("epoch":0,"convicted":[1])"),
-                            answer_with(3, R"("convicted":[1],"epoch":)" + epoch)});
+    const auto output_with = [](const std::string& epoch) {
+        return output_for({answer(0, "primary"), answer(1, "backup"), answer_with(2, R"("epoch":0,"convicted":[1])"),
+                           answer_with(3, R"("convicted":[1],"epoch":)" + epoch)});
     };
-    EXPECT_EQ(document_with("1")["convicted"], Json::array());
-    const auto document = document_with("0");
+    EXPECT_EQ(output_with("1").document["convicted"], Json::array());
+    const auto [document, table] = output_with("0");
     EXPECT_EQ(document["convicted"], Json::array({1}));
     EXPECT_EQ(document["healthy"], true);
-    EXPECT_THAT(status_table(document), HasSubstr("`loyal members replace 1`"));
+    EXPECT_THAT(table, HasSubstr("`loyal members replace 1`"));
 }
 
 TEST(CliStatusReport, an_unreachable_replica_has_a_row_with_every_field) {
-    const auto row = status_document(cluster_of(4), {silence(2)})["replicas"][0];
+    const auto row = output_for({silence(2)}).document["replicas"][0];
     EXPECT_EQ(row["id"], 2);
     EXPECT_EQ(row["reachable"], false);
     for (const char* field : {"role", "view", "executed", "stable_checkpoint", "lag", "clock", "suspicion", "fault",
@@ -191,7 +198,7 @@ TEST(CliStatusReport, a_replica_cannot_spoof_its_id_and_is_shown_as_unreachable_
     liar.json = R"({"id":7,"reachable":false,"role":"backup"})";
     client::ReplicaStatus babbler = answer(1, "backup");
     babbler.json = "[[[";
-    const auto document = status_document(cluster_of(4), {liar, babbler});
+    const auto [document, table] = output_for({liar, babbler});
     EXPECT_EQ(document["replicas"][0]["id"], 0);
     EXPECT_EQ(document["replicas"][0]["reachable"], true);
     EXPECT_EQ(document["replicas"][1]["reachable"], false);
@@ -200,7 +207,7 @@ TEST(CliStatusReport, a_replica_cannot_spoof_its_id_and_is_shown_as_unreachable_
 TEST(CliStatusReport, the_table_has_one_row_per_replica_even_with_odd_values) {
     client::ReplicaStatus odd = answer(1, "backup");
     odd.json = R"({"role":["x"],"view":"many","clock":7,"suspicion":[],"alarms":[{"a":1}],"db_bytes":"big"})";
-    const std::string text = status_table(status_document(cluster_of(4), {answer(0, "primary"), odd, silence(2)}));
+    const std::string text = output_for({answer(0, "primary"), odd, silence(2)}).table;
     EXPECT_EQ(std::count(text.begin(), text.end(), '\n'), 6);
     EXPECT_THAT(text, HasSubstr("primary"));
     EXPECT_THAT(text, HasSubstr("+0.5±2.0 ms"));
@@ -215,7 +222,7 @@ std::string row_with(const std::string& members) {
     one.json = R"({"role":"backup","view":12,"executed":1234567,"lag":0,"fault":"none","uptime_s":86399,)"
                R"("db_bytes":123456789,)" +
                members + "}";
-    return status_table(status_document(cluster_of(4), {one}));
+    return output_for({one}).table;
 }
 
 TEST(CliStatusReport, the_table_shows_each_clock_offset_from_the_majority) {
@@ -242,12 +249,12 @@ TEST(CliStatusReport, the_table_shows_state_transfer_progress) {
     client::ReplicaStatus recovering = answer(1, "recovering");
     recovering.json.insert(
         1, R"("transfer":{"checkpoint":640,"buckets":20316,"of":65536,"records_fetched":12,"records_local":5},)");
-    const std::string table = status_table(status_document(cluster_of(4), {answer(0, "primary"), recovering}));
+    const std::string table = output_for({answer(0, "primary"), recovering}).table;
     EXPECT_THAT(table,
                 HasSubstr("replica 1: fetching the state at height 640 from its peers: 31 %, 12 records fetched"));
     client::ReplicaStatus garbled = answer(1, "recovering");
     garbled.json.insert(1, R"("transfer":{"checkpoint":640,"of":"x","records_fetched":[]},)");
-    EXPECT_THAT(status_table(status_document(cluster_of(4), {garbled})), HasSubstr(" 0 %"));
+    EXPECT_THAT(output_for({garbled}).table, HasSubstr(" 0 %"));
 }
 
 TEST(CliStatusReport, a_long_description_of_an_injected_fault_is_printed_below_the_table_to_keep_rows_narrow) {
@@ -269,16 +276,16 @@ TEST(CliStatusReport, shows_versions_and_the_replicas_that_block_an_upgrade) {
         status.json.insert(1, R"("version":"0.2.0","execution_rules":5,"upgrade":)" + upgrade + ",");
         return status;
     };
-    const auto half = status_document(
-        cluster_of(4), {upgraded(0, "{}"), upgraded(1, R"({"held":true})"), answer(2, "primary"), silence(3)});
-    EXPECT_EQ(half["replicas"][2]["version"], "0.1.0");
-    EXPECT_EQ(half["replicas"][2]["execution_rules"], 0);
-    EXPECT_TRUE(half["replicas"][3]["version"].is_null());
-    EXPECT_THAT(status_table(half), HasSubstr(" 0.2.0\n"));
-    EXPECT_THAT(status_table(half), HasSubstr("upgrade incomplete: waiting for replica 1 (--hold-upgrade), 2 (older "
-                                              "release), 3 (unreachable)\n"));
-    EXPECT_TRUE(status_document(cluster_of(4), {upgraded(0, "null"), silence(1)})["upgrade"].is_null());
-    EXPECT_TRUE(status_document(cluster_of(4), {answer(0, "primary"), silence(1)})["upgrade"].is_null());
+    const auto half =
+        output_for({upgraded(0, "{}"), upgraded(1, R"({"held":true})"), answer(2, "primary"), silence(3)});
+    EXPECT_EQ(half.document["replicas"][2]["version"], "0.1.0");
+    EXPECT_EQ(half.document["replicas"][2]["execution_rules"], 0);
+    EXPECT_TRUE(half.document["replicas"][3]["version"].is_null());
+    EXPECT_THAT(half.table, HasSubstr(" 0.2.0\n"));
+    EXPECT_THAT(half.table, HasSubstr("upgrade incomplete: waiting for replica 1 (--hold-upgrade), 2 (older "
+                                      "release), 3 (unreachable)\n"));
+    EXPECT_TRUE(output_for({upgraded(0, "null"), silence(1)}).document["upgrade"].is_null());
+    EXPECT_TRUE(output_for({answer(0, "primary"), silence(1)}).document["upgrade"].is_null());
 }
 
 TEST(CliStatusReport, one_replica_cannot_fill_the_terminal) {

@@ -6,6 +6,7 @@
 
 #include "crypto/identity.h"
 #include "health/verdict.h"
+#include "tests/unit/health/responses.h"
 
 namespace loyal::health {
 namespace {
@@ -54,7 +55,11 @@ ClusterHealth health_of(const Json& rows, consensus::FaultModel model = consensu
     consensus::Membership members;
     members.fault_model = model;
     members.replicas.resize(rows.size());
-    return cluster_health(members, crypto::Ed25519Verifier(), rows);
+    ReportedStatuses statuses;
+    for (const Json& row : rows) {
+        statuses.push_back(test::reported_status(row["id"], row.dump(), row["reachable"]));
+    }
+    return cluster_health(members, crypto::Ed25519Verifier(), statuses);
 }
 
 std::string verdict_of(const Json& rows) {

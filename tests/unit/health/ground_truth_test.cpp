@@ -8,6 +8,7 @@
 #include "health/verdict.h"
 #include "replica/report.h"
 #include "sim/world.h"
+#include "tests/unit/health/responses.h"
 
 namespace loyal::health {
 namespace {
@@ -209,18 +210,18 @@ void check_run(std::uint64_t seed, std::set<std::string>& seen) {
         poll.is_complete = i == 0;
         poll.lie = static_cast<Lie>(i % static_cast<std::uint64_t>(Lie::count));
         const std::uint64_t lost_quarters = poll.is_complete ? 0 : random.below(4);
-        Json rows = Json::array();
+        ReportedStatuses statuses;
         for (Json response : responses) {
-            const auto id = static_cast<std::uint16_t>(rows.size());
+            const auto id = static_cast<std::uint16_t>(statuses.size());
             if (!response.is_null() && random.below(4) >= lost_quarters) {
                 poll.reached.insert(id);
                 if (truth.traitors.contains(id) && poll.lie != Lie::none) {
                     falsify(response, poll.lie);
                 }
             }
-            rows.push_back(row_of(id, poll.reached.contains(id), response.dump(), "no response"));
+            statuses.push_back(test::reported_status(id, response.dump(), poll.reached.contains(id)));
         }
-        const ClusterHealth health = cluster_health(world.membership(), signatures, rows);
+        const ClusterHealth health = cluster_health(world.membership(), signatures, statuses);
         SCOPED_TRACE(fmt::format("seed {}: traitors {}, crashed {}, isolated {}, full {}, reached {}, lie {}: {}", seed,
                                  truth.traitors, truth.crashed, truth.isolated, truth.full, poll.reached,
                                  static_cast<int>(poll.lie), verdict(health)));

@@ -3,14 +3,18 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/unit/health/responses.h"
+
 namespace loyal::lab {
 namespace {
 
 TEST(LabStatusParser, role_view_height_and_digests_are_parsed_from_a_replica_status_response) {
     const Sample sample = sample_of_status(
-        2, 1.5,
-        R"({"id":2,"role":"backup","view":3,"executed":17,"state_digest":"ab","fault":"none","suspicion":{"0":1.5},)"
-        R"("recent_digests":{"16":"cd","17":"ab","x":"ef","18":9}})");
+        test::reported_status(
+            2,
+            R"({"id":2,"role":"backup","view":3,"executed":17,"state_digest":"ab","fault":"none","suspicion":{"0":1.5},)"
+            R"("recent_digests":{"16":"cd","17":"ab","x":"ef","18":9}})"),
+        1.5);
     EXPECT_TRUE(sample.up);
     EXPECT_EQ(sample.role, "backup");
     EXPECT_EQ(sample.view, 3U);
@@ -26,8 +30,9 @@ TEST(LabResponseParser, malformed_status_evidence_and_trace_responses_from_a_rep
         EXPECT_TRUE(proofs_of_answer(text).empty()) << text;
         EXPECT_TRUE(trace_of_answer(0, text, {}).entries.empty()) << text;
     }
-    EXPECT_FALSE(sample_of_status(0, 0, "nonsense").up);
-    const Sample odd = sample_of_status(0, 0, R"({"view":"x","suspicion":{"a":1,"99999999999":2,"1":"y"}})");
+    EXPECT_FALSE(sample_of_status(test::reported_status(0, "nonsense"), 0).up);
+    const Sample odd =
+        sample_of_status(test::reported_status(0, R"({"view":"x","suspicion":{"a":1,"99999999999":2,"1":"y"}})"), 0);
     EXPECT_EQ(odd.view, 0U);
     EXPECT_TRUE(odd.suspicion.empty());
 }

@@ -5,6 +5,8 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
+#include "tests/unit/health/responses.h"
+
 namespace loyal::lab {
 namespace {
 
@@ -93,8 +95,8 @@ TEST(LabBftOverheadReport, the_json_overhead_report_has_the_costs_of_bft_and_cra
 // ---- What replicas say
 
 TEST(LabBftOverheadCounters, message_signature_and_sync_counters_are_parsed_from_a_replica_status_response) {
-    const Result<Costs> costs = costs_of_status(
-        R"({"id":0,"costs":{"messages":1,"bytes":2,"signatures":3,"verifications":4,"syncs":5,"operations":6}})");
+    const Result<Costs> costs = costs_of_status(test::reported_status(
+        0, R"({"id":0,"costs":{"messages":1,"bytes":2,"signatures":3,"verifications":4,"syncs":5,"operations":6}})"));
     ASSERT_TRUE(costs.has_value());
     EXPECT_EQ(costs->messages, 1U);
     EXPECT_EQ(costs->bytes, 2U);
@@ -107,7 +109,7 @@ TEST(LabBftOverheadCounters, a_status_with_missing_or_malformed_cost_counters_is
     for (const char* text : {"", "[]", "{}", R"({"costs":7})", R"({"costs":{"messages":1}})",
                              R"({"costs":{"messages":-1,"bytes":2,"signatures":3,"verifications":4,"syncs":5}})",
                              R"({"costs":{"messages":"1","bytes":2,"signatures":3,"verifications":4,"syncs":5}})"}) {
-        EXPECT_FALSE(costs_of_status(text).has_value()) << text;
+        EXPECT_FALSE(costs_of_status(test::reported_status(0, text)).has_value()) << text;
     }
 }
 
