@@ -98,7 +98,8 @@ struct Cluster {
     // In a cluster that was restored from another cluster's data, the ID of that original cluster. It is kept because
     // the hashes in the restored state are salted with a value derived from it.
     crypto::Digest genesis_cluster;
-    std::uint64_t window = 8;           // Maximum number of blocks in progress. All replicas must use the same value.
+    // Maximum number of blocks in progress. All replicas must use the same value.
+    std::uint64_t window = limits::window_default;
     std::uint64_t log_quota_bytes = 0;  // Maximum size of a replica's log. 0 selects the default; see log_quota_of().
     // The number of blocks between two checkpoints of the state. All replicas must use the same value.
     std::uint64_t checkpoint_interval = limits::checkpoint_interval_default;

@@ -11,6 +11,7 @@
 #include <optional>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "base/nesting.h"
 #include "config/problem.h"
@@ -81,7 +82,8 @@ class Fields : public TomlReader {
     using Names = std::initializer_list<std::string_view>;
 
     // `where` names the table in error messages, for example "[cluster]". Any field not listed in `known` is an error.
-    Fields(const toml::table& table, const std::string& where, Problems& problems, Names known)
+    Fields(const toml::table& table, const std::string& where, Problems& problems,
+           const std::vector<std::string_view>& known)
         : TomlReader(table, where, wording,
                      [&table, &problems](const toml::node* node, std::string_view key, std::string message) {
                          problems.add(table, key, node, std::move(message));
@@ -170,7 +172,9 @@ class Fields : public TomlReader {
                                      .not_integer = "expected a whole number",
                                      .before_range = "expected"};
 
-    [[nodiscard]] static std::string listed(Names names) { return fmt::format("{}", fmt::join(names, ", ")); }
+    [[nodiscard]] static std::string listed(const std::vector<std::string_view>& names) {
+        return fmt::format("{}", fmt::join(names, ", "));
+    }
 };
 
 }  // namespace loyal::config

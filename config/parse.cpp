@@ -7,6 +7,7 @@
 #include "config/epochs.h"
 #include "config/fault_model_names.h"
 #include "config/fields.h"
+#include "config/settings.h"
 #include "config/validate.h"
 
 namespace loyal::config {
@@ -49,8 +50,8 @@ class ClusterParser {
         }
         const toml::table& head = problems_.section(root, "cluster");
         read_cluster(head);
-        read_limits(problems_.section(root, "limits"));
-        read_timers(problems_.section(root, "timers"));
+        read_settings(root, "limits");
+        read_settings(root, "timers");
         Fields members(problems_.section(root, "members"), "[members]", problems_, {"handovers"});
         const std::string handovers = members.text("handovers", "");
         replicas_ = tables(root, "replica", limits::replicas_max);
@@ -169,41 +170,33 @@ class ClusterParser {
         }
     }
 
-    void read_limits(const toml::table& table) {
-        Fields fields(table, "[limits]", problems_,
-                      {"window", "log_quota_bytes", "checkpoint_interval", "history_revisions"});
-        cluster_.window = fields.number("window", 1, limits::window_max, std::optional(limits::window_default));
-        cluster_.checkpoint_interval = fields.number("checkpoint_interval", 0, limits::checkpoint_interval_max,
-                                                     std::optional<std::uint64_t>(limits::checkpoint_interval_default));
-        cluster_.history_revisions =
-            fields.number("history_revisions", limits::history_revisions_min, limits::history_revisions_max,
-                          std::optional<std::uint64_t>(limits::history_revisions_default));
-        cluster_.log_quota_bytes =
-            fields.number("log_quota_bytes", 0, limits::lmdb_map_bytes, std::optional<std::uint64_t>(0));
+    void read_settings(const toml::table& root, std::string_view table) {
+        std::vector<std::string_view> names;
+        for (const Setting& setting : cluster_settings) {
+            if (setting.table == table) {
+                names.push_back(setting.name);
+            }
+        }
+        Fields fields(problems_.section(root, table), fmt::format("[{}]", table), problems_, names);
+        for (const Setting& setting : cluster_settings) {
+            if (setting.table == table) {
+                read_setting(fields, setting);
+            }
+        }
     }
 
-    void read_timers(const toml::table& table) {
-        Fields fields(
-            table, "[timers]", problems_,
-            {"heartbeat_ms", "order_latency_ms", "progress_min_ms", "progress_max_ms", "precision_ms",
-             "message_delay_ms", "detector", "phi_threshold", "tenure_ms", "tenure_blocks", "recovery_rotation_ms"});
-        const auto read = [&fields](std::string_view key, std::uint64_t& timer) {
-            timer = fields.number(key, 1, consensus::timer_ms_max, std::optional(timer));
-        };
-        read("heartbeat_ms", cluster_.timers.heartbeat_ms);
-        read("order_latency_ms", cluster_.timers.order_latency_ms);
-        read("progress_min_ms", cluster_.timers.progress_min_ms);
-        read("progress_max_ms", cluster_.timers.progress_max_ms);
-        read("precision_ms", cluster_.timers.precision_ms);
-        read("message_delay_ms", cluster_.timers.message_delay_ms);
-        read("recovery_rotation_ms", cluster_.timers.recovery_rotation_ms);
+    void read_setting(Fields& fields, const Setting& setting) {
+        using Kind = consensus::TimerSetting::Kind;
         Timers& timers = cluster_.timers;
-        timers.adaptive = fields.choice("detector", {"adaptive", "fixed"}, "adaptive") == 0;
-        timers.phi_threshold = fields.real("phi_threshold", consensus::phi_threshold_min, consensus::phi_threshold_max,
-                                           timers.phi_threshold);
-        timers.tenure_ms = fields.number("tenure_ms", 0, consensus::tenure_ms_max, std::optional(timers.tenure_ms));
-        timers.tenure_blocks =
-            fields.number("tenure_blocks", 0, consensus::tenure_blocks_max, std::optional(timers.tenure_blocks));
+        if (setting.timer == nullptr || setting.timer->kind == Kind::integer) {
+            std::uint64_t& value = setting.timer == nullptr ? cluster_.*setting.limit : timers.*setting.timer->field;
+            value = fields.number(setting.name, setting.least, setting.most, std::optional(value));
+        } else if (setting.timer->kind == Kind::detector) {
+            timers.adaptive = fields.choice(setting.name, {"adaptive", "fixed"}, "adaptive") == 0;
+        } else {
+            timers.phi_threshold = fields.real(setting.name, consensus::phi_threshold_min, consensus::phi_threshold_max,
+                                               timers.phi_threshold);
+        }
     }
 
     void read_replica(const toml::table& table) {

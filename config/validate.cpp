@@ -9,6 +9,7 @@
 
 #include "base/limits.h"
 #include "config/log_quota.h"
+#include "config/settings.h"
 #include "config/timers.h"
 #include "consensus/quorum.h"
 #include "crypto/identity.h"
@@ -195,20 +196,19 @@ void find_in_limits(const Cluster& cluster, Findings& found) {
     const auto add = [&found](std::string_view field, const std::string& why) {
         found.push_back(about_setting("limits", field, why));
     };
-    if (cluster.window == 0 || cluster.window > limits::window_max) {
-        add("window", fmt::format("{} is out of range; expected 1 to {}", cluster.window, limits::window_max));
-    }
     const bool interval_fits = cluster.checkpoint_interval >= 4 * cluster.window &&
                                cluster.checkpoint_interval <= limits::checkpoint_interval_max;
-    if (!interval_fits) {
-        add("checkpoint_interval",
-            fmt::format("{} is out of range; expected {} (4 times window) to {}", cluster.checkpoint_interval,
-                        4 * cluster.window, limits::checkpoint_interval_max));
-    }
-    if (cluster.history_revisions < limits::history_revisions_min ||
-        cluster.history_revisions > limits::history_revisions_max) {
-        add("history_revisions", fmt::format("{} is out of range; expected {} to {}", cluster.history_revisions,
-                                             limits::history_revisions_min, limits::history_revisions_max));
+    for (const Setting& setting : cluster_settings) {
+        if (setting.limit == nullptr) {
+            continue;
+        }
+        const std::uint64_t value = cluster.*setting.limit;
+        if (setting.limit == &Cluster::checkpoint_interval && !interval_fits) {
+            add(setting.name, fmt::format("{} is out of range; expected {} (4 times window) to {}", value,
+                                          4 * cluster.window, setting.most));
+        } else if (value < setting.least || value > setting.most) {
+            add(setting.name, fmt::format("{} is out of range; expected {} to {}", value, setting.least, setting.most));
+        }
     }
     if (interval_fits) {
         find_in_log_quota(cluster, found);

@@ -3,10 +3,12 @@
 #include <fmt/ranges.h>
 
 #include <iterator>
+#include <utility>
 
 #include "base/limits.h"
 #include "config/cluster.h"
 #include "config/log_quota.h"
+#include "config/settings.h"
 #include "config/validate.h"
 #include "consensus/quorum.h"
 #include "crypto/identity.h"
@@ -55,34 +57,33 @@ signature = "{}"
     fmt::format_to(out, "experiments = {}  # whether faults may be injected\n\n", cluster.experiments);
 }
 
-void write_settings(Out out, const Cluster& cluster) {
-    fmt::format_to(out, R"([limits]
-# Not configurable: keys up to {} bytes ({} in state format 2), values up to {} bytes.
-window = {}  # maximum number of blocks in flight, 1 to {}
-log_quota_bytes = {}  # maximum size of a replica's log; 0 derives it from checkpoint_interval ({} here)
-checkpoint_interval = {}  # blocks between two checkpoints of the state; must be the same on every replica
-history_revisions = {}  # revisions kept before compaction, {} to {}; must be the same on every replica
+std::string value_in_file(const Setting& setting, const Cluster& cluster) {
+    using Kind = consensus::TimerSetting::Kind;
+    if (setting.timer == nullptr) {
+        return std::to_string(cluster.*setting.limit);
+    }
+    if (setting.timer->kind == Kind::phi) {  // Only an agreed value is rounded to thousandths.
+        return fmt::format("{}", cluster.timers.phi_threshold);
+    }
+    const std::string text = setting.timer->text(setting.timer->get(cluster.timers));
+    return setting.timer->kind == Kind::detector ? '"' + text + '"' : text;
+}
 
-[timers]
-heartbeat_ms = {}
-order_latency_ms = {}  # expected time from a request to its commit
-progress_min_ms = {}  # shortest timeout before a primary that makes no progress is replaced
-progress_max_ms = {}
-precision_ms = {}  # maximum clock skew between replicas
-message_delay_ms = {}  # maximum network delay of a proposal
-detector = "{}"  # "adaptive": timeouts follow measured latency; "fixed": they use only the values above
-phi_threshold = {}  # adaptive only: threshold of the phi accrual failure detector for the primary's heartbeats
-tenure_ms = {}  # Byzantine model only: a busy primary is rotated after this time; 0 disables rotation
-tenure_blocks = {}  # ... or after this many blocks; 0 means no limit on blocks
-recovery_rotation_ms = {}  # minimum interval between view changes that let a replica recover from lost votes
-)",
-                   limits::tree_key_bytes_max, limits::key_bytes_max, limits::value_bytes_max, cluster.window,
-                   limits::window_max, cluster.log_quota_bytes, log_quota_of(cluster), cluster.checkpoint_interval,
-                   cluster.history_revisions, limits::history_revisions_min, limits::history_revisions_max,
-                   cluster.timers.heartbeat_ms, cluster.timers.order_latency_ms, cluster.timers.progress_min_ms,
-                   cluster.timers.progress_max_ms, cluster.timers.precision_ms, cluster.timers.message_delay_ms,
-                   cluster.timers.adaptive ? "adaptive" : "fixed", cluster.timers.phi_threshold,
-                   cluster.timers.tenure_ms, cluster.timers.tenure_blocks, cluster.timers.recovery_rotation_ms);
+void write_settings(Out out, const Cluster& cluster) {
+    fmt::format_to(out,
+                   "[limits]\n# Not configurable: keys up to {} bytes ({} in state format 2), values up to {} bytes.\n",
+                   limits::tree_key_bytes_max, limits::key_bytes_max, limits::value_bytes_max);
+    std::string_view table = "limits";
+    for (const Setting& setting : cluster_settings) {
+        if (std::exchange(table, setting.table) != setting.table) {
+            fmt::format_to(out, "\n[{}]\n", table);
+        }
+        const std::string comment =
+            fmt::format(fmt::runtime(setting.comment), fmt::arg("least", setting.least), fmt::arg("most", setting.most),
+                        fmt::arg("log_quota", log_quota_of(cluster)));
+        fmt::format_to(out, "{} = {}{}{}\n", setting.name, value_in_file(setting, cluster),
+                       comment.empty() ? "" : "  # ", comment);
+    }
 }
 
 void write_replica(Out out, const ReplicaEntry& replica) {

@@ -14,6 +14,7 @@
 #include "base/limits.h"
 #include "consensus/input_effect.h"
 #include "consensus/quorum.h"
+#include "consensus/timers.h"
 #include "consensus/verifier.h"
 #include "consensus/working_quorum.h"
 
@@ -32,40 +33,9 @@ struct UpgradeStance {
     ReplicaBits without = 0;
 };
 
-struct Options {
+struct Options : Timers {
     ReplicaIndex self;
     std::uint64_t tick_ms = 10;
-    // The following timers are in ms, with defaults for a LAN. The core counts them in ticks. Comments and tests also
-    // call them, in this order, Thb, L0, Tmin, Tmax, PRECISION and MSGDELAY.
-    std::uint64_t heartbeat_ms = 50;      // Interval between the primary's heartbeats.
-    std::uint64_t order_latency_ms = 50;  // Expected time to order a request in a healthy cluster.
-    // Lower bound of the adaptive timeout after which a primary that commits nothing is replaced.
-    std::uint64_t progress_min_ms = 400;
-    // Upper bound of the adaptive timeout after which a primary that commits nothing is replaced.
-    std::uint64_t progress_max_ms = 20'000;
-    std::uint64_t precision_ms = 250;  // The largest clock skew between correct replicas that the protocol allows for.
-    // The network delay that the protocol allows for a proposal. A proposal counts as late if, on arrival, its
-    // timestamp is older than this delay plus the allowed clock skew.
-    std::uint64_t message_delay_ms = 1'000;
-    // Enables adaptive failure detection, which consists of:
-    // - timeouts derived from measured latency
-    // - replacement of a slow primary
-    // - a phi accrual detector for the primary's heartbeats
-    // - a shorter timeout for a primary that was recently replaced, when its turn comes again
-    // If false, the primary is replaced after 8 * order_latency_ms without progress (clamped to progress_min_ms and
-    // progress_max_ms), or after 10 missed heartbeats.
-    bool adaptive = true;
-    // The primary counts as silent when the phi accrual detector reaches this value (protocol rule T4).
-    double phi_threshold = 8;
-    // Primary rotation: a primary ends its view after this time or this number of blocks, whichever comes first
-    // (protocol rule L1). tenure_ms = 0 disables rotation, and tenure_blocks = 0 removes the block limit. Byzantine
-    // fault model only.
-    std::uint64_t tenure_ms = 30'000;
-    std::uint64_t tenure_blocks = 50'000;
-    // Minimum time between two view changes that are made to help a recovering replica. A replica that has lost its
-    // record of its votes can vote again only after several view changes, so its peers trigger them on purpose
-    // (protocol rule A4).
-    std::uint64_t recovery_rotation_ms = 10'000;
     // The newest cluster feature version that this replica supports. A lower value emulates an older release.
     std::uint8_t feature_version = feature_version_newest;
     UpgradeStance upgrade = {};

@@ -87,9 +87,7 @@ const TimerSetting* timer_named(std::string_view name) {
 std::vector<TimerProblem> problems_of(const Timers& timers) {
     std::vector<TimerProblem> found;
     for (const TimerSetting& setting : timer_settings) {
-        // Only the durations that cannot be disabled have a wider range in the file.
-        const bool is_duration = setting.kind == TimerSetting::Kind::integer && setting.least > 0;
-        const std::uint64_t least = is_duration ? 1 : setting.least, most = is_duration ? timer_ms_max : setting.most;
+        const std::uint64_t least = setting.least_in_file(), most = setting.most_in_file();
         if (const std::uint64_t value = setting.get(timers); value < least || value > most) {
             found.push_back({setting.name, setting.text(value) + " is out of range; expected " + setting.text(least) +
                                                " to " + setting.text(most)});
@@ -119,17 +117,7 @@ Result<void> check_agreed_timers(const Timers& timers) {
 }
 
 void apply_timers(const Timers& timers, Options& options) {
-    options.heartbeat_ms = timers.heartbeat_ms;
-    options.order_latency_ms = timers.order_latency_ms;
-    options.progress_min_ms = timers.progress_min_ms;
-    options.progress_max_ms = timers.progress_max_ms;
-    options.precision_ms = timers.precision_ms;
-    options.message_delay_ms = timers.message_delay_ms;
-    options.adaptive = timers.adaptive;
-    options.phi_threshold = timers.phi_threshold;
-    options.tenure_ms = timers.tenure_ms;
-    options.tenure_blocks = timers.tenure_blocks;
-    options.recovery_rotation_ms = timers.recovery_rotation_ms;
+    static_cast<Timers&>(options) = timers;
 }
 
 std::string timers_text(const Timers& timers) {

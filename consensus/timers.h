@@ -14,17 +14,37 @@ namespace loyal::consensus {
 
 struct Options;
 
-struct Timers {  // Options in core.h describes each timer.
-    std::uint64_t heartbeat_ms = 50;
-    std::uint64_t order_latency_ms = 50;
+// The timers are in ms, with defaults for a LAN. The core counts them in ticks. Comments and tests also call the first
+// six Thb, L0, Tmin, Tmax, PRECISION and MSGDELAY.
+struct Timers {
+    std::uint64_t heartbeat_ms = 50;      // Interval between the primary's heartbeats.
+    std::uint64_t order_latency_ms = 50;  // Expected time to order a request in a healthy cluster.
+    // Lower bound of the adaptive timeout after which a primary that commits nothing is replaced.
     std::uint64_t progress_min_ms = 400;
+    // Upper bound of the adaptive timeout after which a primary that commits nothing is replaced.
     std::uint64_t progress_max_ms = 20'000;
-    std::uint64_t precision_ms = 250;
+    std::uint64_t precision_ms = 250;  // The largest clock skew between correct replicas that the protocol allows for.
+    // The network delay that the protocol allows for a proposal. A proposal counts as late if, on arrival, its
+    // timestamp is older than this delay plus the allowed clock skew.
     std::uint64_t message_delay_ms = 1'000;
-    bool adaptive = true;  // In cluster.toml: detector = "adaptive" or "fixed".
+    // Enables adaptive failure detection (detector = "adaptive" in cluster.toml), which consists of:
+    // - timeouts derived from measured latency
+    // - replacement of a slow primary
+    // - a phi accrual detector for the primary's heartbeats
+    // - a shorter timeout for a primary that was recently replaced, when its turn comes again
+    // If false, the primary is replaced after 8 * order_latency_ms without progress (clamped to progress_min_ms and
+    // progress_max_ms), or after 10 missed heartbeats.
+    bool adaptive = true;
+    // The primary counts as silent when the phi accrual detector reaches this value (protocol rule T4).
     double phi_threshold = 8;
+    // Primary rotation: a primary ends its view after this time or this number of blocks, whichever comes first
+    // (protocol rule L1). tenure_ms = 0 disables rotation, and tenure_blocks = 0 removes the block limit. Byzantine
+    // fault model only.
     std::uint64_t tenure_ms = 30'000;
     std::uint64_t tenure_blocks = 50'000;
+    // Minimum time between two view changes that are made to help a recovering replica. A replica that has lost its
+    // record of its votes can vote again only after several view changes, so its peers trigger them on purpose
+    // (protocol rule A4).
     std::uint64_t recovery_rotation_ms = 10'000;
     friend bool operator==(const Timers&, const Timers&) = default;
 };
@@ -46,6 +66,11 @@ struct TimerSetting {
     // The range of an agreed value. It is narrower than in cluster.toml, because the cluster must still commit blocks
     // in order to correct a bad value.
     std::uint64_t least, most;
+
+    // The range in cluster.toml. It is wider only for the durations that cannot be disabled.
+    [[nodiscard]] constexpr bool is_duration() const { return kind == Kind::integer && least > 0; }
+    [[nodiscard]] constexpr std::uint64_t least_in_file() const { return is_duration() ? 1 : least; }
+    [[nodiscard]] constexpr std::uint64_t most_in_file() const { return is_duration() ? timer_ms_max : most; }
 
     [[nodiscard]] std::uint64_t get(const Timers& timers) const;
     void set(Timers& timers, std::uint64_t value) const;

@@ -10,6 +10,7 @@
 #include "cli/cluster/assemble_command.h"
 #include "cli/cluster/policy_text.h"
 #include "client/backup/reproduction.h"
+#include "config/settings.h"
 
 namespace loyal::cli {
 namespace {
@@ -30,6 +31,7 @@ Json restored_settings_of(const config::Cluster& cluster) {
     for (const consensus::Approver& approver : roster.approvers) {
         approvers.insert(approver.name);
     }
+    // The order of the fields is that in which differences are printed.
     Json settings{{"replicas", replicas},
                   {"approvers", approvers},
                   {"approvals", roster.approvals_needed()},
@@ -43,8 +45,12 @@ Json restored_settings_of(const config::Cluster& cluster) {
                   {"state_format", static_cast<unsigned>(membership.state_formats().newest())},
                   {"window", cluster.window},
                   {"checkpoint_interval", cluster.checkpoint_interval},
-                  {"history_revisions", cluster.history_revisions},
-                  {"log_quota_bytes", cluster.log_quota_bytes}};
+                  {"history_revisions", cluster.history_revisions}};
+    for (const config::Setting& setting : config::cluster_settings) {
+        if (setting.limit != nullptr) {
+            settings[std::string(setting.name)] = cluster.*setting.limit;
+        }
+    }
     settings.update(consensus::timers_as<Json>(cluster.timers));
     return settings;
 }

@@ -65,17 +65,7 @@ class Translation {
         s.faults_end_us = us_of(from_.times.total());
         s.recovery_max_us = 30 * sim::second;
         s.clocks.assign(s.n, {});
-        const config::Timers& timers = cluster.timers;
-        s.core.heartbeat_ms = timers.heartbeat_ms;
-        s.core.order_latency_ms = timers.order_latency_ms;
-        s.core.progress_min_ms = timers.progress_min_ms;
-        s.core.progress_max_ms = timers.progress_max_ms;
-        s.core.precision_ms = timers.precision_ms;
-        s.core.message_delay_ms = timers.message_delay_ms;
-        s.core.adaptive = timers.adaptive;
-        s.core.phi_threshold = timers.phi_threshold;
-        s.core.tenure_ms = timers.tenure_ms;
-        s.core.tenure_blocks = timers.tenure_blocks;
+        consensus::apply_timers(cluster.timers, s.core);
         if (!from_.allows_fast_commits(true)) {
             s.core.rules_off.emplace_back("N6-fast");
         }
