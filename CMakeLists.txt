@@ -93,6 +93,9 @@ endif()
 add_library(loyal_flags INTERFACE)
 target_compile_options(loyal_flags INTERFACE -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wnon-virtual-dtor
     -Woverloaded-virtual)
+# The installed headers hide from our own code what they keep only for applications: old names, old includes, and the
+# conversion of a replica's ID to its index.
+target_compile_definitions(loyal_flags INTERFACE LOYAL_INTERNAL)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # GCC 12 reports these warnings inside the standard library's and Boost's headers.
     target_compile_options(loyal_flags INTERFACE -Wno-maybe-uninitialized -Wno-restrict -Wno-stringop-overflow

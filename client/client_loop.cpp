@@ -149,37 +149,37 @@ void Client::State::shut_down() {
 
 // ---- Connections
 
-void Client::State::link_up(std::uint16_t replica) {
+void Client::State::link_up(ReplicaIndex replica) {
     if (counts(replica)) {
         admit_to_session(replica);
     }
-    far_ends[replica].denied = far_ends[replica].rejected = false;
+    far_ends[replica.value].denied = far_ends[replica.value].rejected = false;
     publish_connections();
     was_accepted = was_accepted || connections.open >= membership.quorum().w;
     for (auto& [nonce, each] : asks) {
-        if (each.replica.value == replica && !each.sent) {
+        if (each.replica == replica && !each.sent) {
             send_ask(each);
         }
     }
 }
 
-void Client::State::link_down(std::uint16_t replica, const std::string& why) {
+void Client::State::link_down(ReplicaIndex replica, const std::string& why) {
     publish_connections();
-    far_ends[replica].welcome.reset();
-    fail_asks(ReplicaIndex(replica), true, Errc::unavailable, why);
-    session.disconnected(ReplicaIndex(replica), now_ms());
+    far_ends[replica.value].welcome.reset();
+    fail_asks(replica, true, Errc::unavailable, why);
+    session.disconnected(replica, now_ms());
 }
 
 // A rejected handshake may mean that the membership has changed, so fetch the epoch before reporting it.
-void Client::State::link_failed(std::uint16_t replica, const std::string& why, bool denied) {
-    far_ends[replica].rejected = denied;
+void Client::State::link_failed(ReplicaIndex replica, const std::string& why, bool denied) {
+    far_ends[replica.value].rejected = denied;
     publish_connections();
     if (!denied) {
         not_reached(replica, why, false);
-    } else if (!far_ends[replica].scout.is_out()) {
+    } else if (!far_ends[replica.value].scout.is_out()) {
         scout(replica, [this, replica, why](const Result<net::EpochAnswer>& answer) {
-            if (!links[replica]->is_up()) {
-                not_reached(replica, why, !answer || answer->key == membership.replicas[replica]);
+            if (!links[replica.value]->is_up()) {
+                not_reached(replica, why, !answer || answer->key == membership.replicas[replica.value]);
             }
         });
     }
@@ -192,12 +192,12 @@ void Client::State::signing_failed(const std::string& why) {
     session.unreachable(now_ms(), why, false, now_ms());
 }
 
-void Client::State::not_reached(std::uint16_t replica, const std::string& why, bool denied) {
-    far_ends[replica].last_failure_ms = now_ms();
-    far_ends[replica].denied = denied;
-    fail_asks(ReplicaIndex(replica), false, denied ? Errc::permission : Errc::unavailable, why);
+void Client::State::not_reached(ReplicaIndex replica, const std::string& why, bool denied) {
+    far_ends[replica.value].last_failure_ms = now_ms();
+    far_ends[replica.value].denied = denied;
+    fail_asks(replica, false, denied ? Errc::permission : Errc::unavailable, why);
     if (options.fail_fast) {
-        session.not_reached(ReplicaIndex(replica), why, denied, now_ms());
+        session.not_reached(replica, why, denied, now_ms());
     }
     fail_what_nobody_took();
 }
@@ -260,17 +260,17 @@ std::string Client::State::links_text() const {
            (up < membership.quorum().w ? std::string("; ") + stale_members_advice : "");
 }
 
-void Client::State::frame_received(std::uint16_t replica, const Bytes& frame) {
+void Client::State::frame_received(ReplicaIndex replica, const Bytes& frame) {
     const auto message = wire::decode_replica(frame);
     // An undecodable message is ignored. It is this replica's fault and does not affect the other responses.
-    if (!message || take_control_message(ReplicaIndex(replica), *message)) {
+    if (!message || take_control_message(replica, *message)) {
         return;
     }
     if (const auto* welcome = std::get_if<wire::Welcome>(&*message)) {
         welcomed(replica, *welcome);
     }
     if (counts(replica)) {
-        session.receive(ReplicaIndex(replica), *message, now_ms());
+        session.receive(replica, *message, now_ms());
     }
 }
 
@@ -559,7 +559,7 @@ bool Client::State::is_late(const Ask& each, std::uint64_t now) const {
         return now >= each.deadline_ms;
     }
     const ReplicaLink& link = *links[each.replica.value];
-    std::uint64_t network_ms = 3 * round_trip_ms(each.replica.value);
+    std::uint64_t network_ms = 3 * round_trip_ms(each.replica);
     if (std::holds_alternative<wire::StateAsk>(each.message)) {
         const std::uint64_t bytes =
             std::min<std::uint64_t>(link.bytes_received() - each.bytes_before, limits::client_outbound_bytes_max);
@@ -672,7 +672,7 @@ void Client::State::make_links() {
         ReplicaLinkOptions link;
         link.key = replica.public_key;
         link.address = overrides.client_address(replica);
-        link.place = static_cast<std::uint16_t>(links.size());
+        link.place = ReplicaIndex(static_cast<std::uint16_t>(links.size()));
         link.link = {cluster.cluster_id, cluster.epoch, crypto::LinkRole::client, &signer, &verifier};
         link.connect_timeout_ms = options.connect_timeout_ms;
         link.backoff_max_ms = options.backoff_max_ms;
@@ -682,10 +682,10 @@ void Client::State::make_links() {
     publish_connections();
 }
 
-std::uint64_t Client::State::round_trip_ms(std::uint16_t replica) const {
-    const std::chrono::microseconds time = links[replica]->is_up() && counts(replica)
-                                               ? std::chrono::milliseconds(session.distance_ms(ReplicaIndex(replica)))
-                                               : links[replica]->round_trip();
+std::uint64_t Client::State::round_trip_ms(ReplicaIndex replica) const {
+    const std::chrono::microseconds time = links[replica.value]->is_up() && counts(replica)
+                                               ? std::chrono::milliseconds(session.distance_ms(replica))
+                                               : links[replica.value]->round_trip();
     return static_cast<std::uint64_t>(std::min(time, net::round_trip_allowed_max).count()) / 1'000;
 }
 
@@ -699,7 +699,7 @@ void Client::State::publish_connections() {
         now.unreachable += link->is_unreachable() ? 1U : 0U;
         now.rejecting += far_ends[place].rejected ? 1U : 0U;
         if (link->round_trip().count() > 0) {
-            round_trips_ms.push_back(round_trip_ms(place));
+            round_trips_ms.push_back(round_trip_ms(ReplicaIndex(place)));
         }
     }
     const std::size_t rank = std::max<std::size_t>(round_trips_ms.size(), quorum.f + 1) - quorum.f;
@@ -708,29 +708,29 @@ void Client::State::publish_connections() {
     connections = now;
 }
 
-void Client::State::admit_to_session(std::uint16_t replica) {
-    session.measured(ReplicaIndex(replica), static_cast<std::uint64_t>(links[replica]->round_trip().count()));
-    session.connected(ReplicaIndex(replica), now_ms());
+void Client::State::admit_to_session(ReplicaIndex replica) {
+    session.measured(replica, static_cast<std::uint64_t>(links[replica.value]->round_trip().count()));
+    session.connected(replica, now_ms());
 }
 
 // Responses from different epochs must never be counted together (G12).
-bool Client::State::counts(std::uint16_t replica) const {
-    const auto& welcome = far_ends[replica].welcome;
+bool Client::State::counts(ReplicaIndex replica) const {
+    const auto& welcome = far_ends[replica.value].welcome;
     return !in_doubt && (!welcome || consensus::epoch_of(welcome->view) <= membership.epoch());
 }
 
-void Client::State::welcomed(std::uint16_t replica, const wire::Welcome& welcome) {
-    FarEnd& far = far_ends[replica];
+void Client::State::welcomed(ReplicaIndex replica, const wire::Welcome& welcome) {
+    FarEnd& far = far_ends[replica.value];
     const consensus::Epoch named = consensus::epoch_of(welcome.view);
     if (far.welcome && named <= consensus::epoch_of(far.welcome->view)) {
         return;  // Only the view changed: a new epoch always comes with a new connection.
     }
     far.welcome = welcome;
     if (named > membership.epoch()) {
-        session.disconnected(ReplicaIndex(replica), now_ms());
+        session.disconnected(replica, now_ms());
         // If the replica cannot prove the epoch, reconnect: only a new connection triggers another fetch.
         return scout(replica, [this, replica](const auto&) {
-            links[replica]->drop("the replica announced a later epoch but did not prove it");
+            links[replica.value]->drop("the replica announced a later epoch but did not prove it");
         });
     }
     const auto confirming = std::count_if(far_ends.begin(), far_ends.end(), [this](const FarEnd& each) {
@@ -748,7 +748,7 @@ void Client::State::welcomed(std::uint16_t replica, const wire::Welcome& welcome
     for (std::uint16_t place = 0; in_doubt && place < links.size(); ++place) {
         const auto& said = far_ends[place].welcome;
         if (links[place]->is_up() && (!said || consensus::epoch_of(said->view) <= membership.epoch())) {
-            admit_to_session(place);
+            admit_to_session(ReplicaIndex(place));
             if (said) {
                 session.receive(ReplicaIndex(place), *said, now_ms());
             }
@@ -771,8 +771,8 @@ bool Client::State::hears_of_later_epoch() const {
                        [](const FarEnd& each) { return each.welcome && each.scout.is_out(); });
 }
 
-void Client::State::scout(std::uint16_t replica, std::function<void(const Result<net::EpochAnswer>&)> stays) {
-    const config::HostPort where = overrides.client_address(cluster.replicas[replica]);
+void Client::State::scout(ReplicaIndex replica, std::function<void(const Result<net::EpochAnswer>&)> stays) {
+    const config::HostPort where = overrides.client_address(cluster.replicas[replica.value]);
     const auto done = [this, stays = std::move(stays)](const Result<net::EpochAnswer>& answer) {
         consensus::Membership later = membership;
         if (answer) {
@@ -788,8 +788,8 @@ void Client::State::scout(std::uint16_t replica, std::function<void(const Result
         }
         settle();
     };
-    far_ends[replica].scout.ask(io, where.host, where.port, {cluster.cluster_id, membership.epoch()},
-                                options.connect_timeout_ms, done, connections.round_trip_ms);
+    far_ends[replica.value].scout.ask(io, where.host, where.port, {cluster.cluster_id, membership.epoch()},
+                                      options.connect_timeout_ms, done, connections.round_trip_ms);
 }
 
 void Client::State::enter(config::Cluster later) {

@@ -28,15 +28,6 @@ namespace loyal::client {
 // this value. The IDs of reads and writes stay far below it, so the two ranges cannot collide.
 inline constexpr std::uint64_t first_control_nonce = std::uint64_t{1} << 63U;
 
-// Converts a replica's permanent ID from its public type (ReplicaId) to its internal type (MemberNumber), which
-// cannot be confused with a ReplicaIndex.
-[[nodiscard]] constexpr consensus::MemberNumber from_public_id(consensus::ReplicaId id) {
-    return consensus::MemberNumber{id.value};
-}
-[[nodiscard]] constexpr consensus::ReplicaId to_public_id(consensus::MemberNumber number) {
-    return consensus::ReplicaId(number);
-}
-
 // The timeout of a request to a single replica.
 struct Timeout {
     std::uint64_t ms = 0;
@@ -47,7 +38,6 @@ struct Timeout {
 // Key-value operations do not use this type.
 struct Ask {
     consensus::MemberNumber number = {};
-    // The target replica's index in the current member list. Despite the type's name, it is not an ID.
     consensus::ReplicaIndex replica;
     wire::ClientMessage message;
     std::uint64_t deadline_ms = 0;
@@ -89,13 +79,13 @@ struct Client::State final : LinkObserver {
     // ---- Everything below runs only on the client's thread
     void start_links();
     void run_inbox();
-    void link_up(std::uint16_t replica) override;
-    void link_down(std::uint16_t replica, const std::string& why) override;
-    void link_failed(std::uint16_t replica, const std::string& why, bool denied) override;
+    void link_up(consensus::ReplicaIndex replica) override;
+    void link_down(consensus::ReplicaIndex replica, const std::string& why) override;
+    void link_failed(consensus::ReplicaIndex replica, const std::string& why, bool denied) override;
     void signing_failed(const std::string& why) override;
-    void frame_received(std::uint16_t replica, const Bytes& frame) override;
+    void frame_received(consensus::ReplicaIndex replica, const Bytes& frame) override;
     void link_idle() override { settle(); }
-    void not_reached(std::uint16_t replica, const std::string& why, bool denied);
+    void not_reached(consensus::ReplicaIndex replica, const std::string& why, bool denied);
     void settle();
     void release_writes_when_due();
     void release_writes();
@@ -110,17 +100,17 @@ struct Client::State final : LinkObserver {
     void make_links();
     void publish_connections();
     // Returns the session's estimate if the session uses the connection, and otherwise the latest handshake's time.
-    [[nodiscard]] std::uint64_t round_trip_ms(std::uint16_t replica) const;
-    void admit_to_session(std::uint16_t replica);
-    void welcomed(std::uint16_t replica, const wire::Welcome& welcome);
+    [[nodiscard]] std::uint64_t round_trip_ms(consensus::ReplicaIndex replica) const;
+    void admit_to_session(consensus::ReplicaIndex replica);
+    void welcomed(consensus::ReplicaIndex replica, const wire::Welcome& welcome);
     // Returns true if the client may count this replica's responses toward a result. Returns false in either of two
     // cases: the client is unsure whether its cached membership is current, or the replica has announced a newer
     // membership.
-    [[nodiscard]] bool counts(std::uint16_t replica) const;
+    [[nodiscard]] bool counts(consensus::ReplicaIndex replica) const;
     // Asks a replica for proof of membership changes that the client has missed (epoch-change certificates). If the
     // proof is valid, the client switches to the new membership. If the membership stays unchanged, the callback
     // `stays` receives the response or the error.
-    void scout(std::uint16_t replica, std::function<void(const Result<net::EpochAnswer>&)> stays);
+    void scout(consensus::ReplicaIndex replica, std::function<void(const Result<net::EpochAnswer>&)> stays);
     // Returns true if a replica has announced a membership change and the client is still fetching the proof of that
     // change.
     [[nodiscard]] bool hears_of_later_epoch() const;

@@ -17,6 +17,7 @@
 #include "base/bytes.h"
 #include "client/loop/handler_guard.h"
 #include "config/address_overrides.h"
+#include "consensus/types.h"
 #include "crypto/link.h"
 #include "net/dialer.h"
 #include "wire/keepalive.h"
@@ -26,13 +27,13 @@ namespace loyal::client {
 class LinkObserver {
  public:
     virtual ~LinkObserver() = default;
-    virtual void link_up(std::uint16_t replica) = 0;
-    virtual void link_down(std::uint16_t replica, const std::string& why) = 0;
+    virtual void link_up(consensus::ReplicaIndex replica) = 0;
+    virtual void link_down(consensus::ReplicaIndex replica, const std::string& why) = 0;
     // Called when a connection attempt fails. `denied` is true if the replica does not know our key.
-    virtual void link_failed(std::uint16_t replica, const std::string& why, bool denied) = 0;
+    virtual void link_failed(consensus::ReplicaIndex replica, const std::string& why, bool denied) = 0;
     // Called before link_failed() if the attempt failed because our key could not sign the handshake.
     virtual void signing_failed(const std::string& why) = 0;
-    virtual void frame_received(std::uint16_t replica, const Bytes& frame) = 0;
+    virtual void frame_received(consensus::ReplicaIndex replica, const Bytes& frame) = 0;
     // Called after the last event of an event-loop wake-up, which is a good moment to send queued messages.
     virtual void link_idle() = 0;
 };
@@ -40,7 +41,7 @@ class LinkObserver {
 struct ReplicaLinkOptions {
     crypto::PublicKey key;  // The replica's key.
     config::HostPort address;
-    std::uint16_t place = 0;  // The replica's index, which is passed to the observer's callbacks.
+    consensus::ReplicaIndex place;  // The replica's index, which is passed to the observer's callbacks.
     crypto::LinkOptions link;
     std::uint64_t connect_timeout_ms = 2'000;  // Extended by two round trips once TCP has measured one.
     std::uint64_t backoff_max_ms = 1'000;

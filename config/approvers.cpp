@@ -7,7 +7,7 @@
 namespace loyal::config {
 namespace {
 
-using ApproversOfMembers = std::map<std::uint16_t, consensus::Approver>;
+using ApproversOfMembers = std::map<consensus::MemberNumber, consensus::Approver>;
 
 const consensus::Approver* approver_named(const consensus::Roster& roster, const std::string& name) {
     const auto found = std::find_if(roster.approvers.begin(), roster.approvers.end(),
@@ -27,7 +27,7 @@ const consensus::Approver* only_approver_not_in(const consensus::Roster& roster,
 ApproversOfMembers approvers_in_next_epoch(const ApproversOfMembers& before, const consensus::Roster& previous,
                                            const consensus::Roster& roster) {
     ApproversOfMembers after;
-    const auto assign = [&after](std::uint16_t number, const consensus::Approver* approver) {
+    const auto assign = [&after](consensus::MemberNumber number, const consensus::Approver* approver) {
         const auto is_taken = [approver](const auto& each) { return each.second.key == approver->key; };
         if (approver != nullptr && std::none_of(after.begin(), after.end(), is_taken)) {
             after[number] = *approver;
@@ -40,7 +40,7 @@ ApproversOfMembers approvers_in_next_epoch(const ApproversOfMembers& before, con
         }
     }
     for (const consensus::Member& member : roster.members) {
-        assign(member.number, approver_named(roster, admin_name_of(member.name)));
+        assign(member.id(), approver_named(roster, admin_name_of(member.name)));
     }
     // A change that swaps exactly one approver for another replaces a key, as after a leak.
     const consensus::Approver* replaced = only_approver_not_in(previous, roster);

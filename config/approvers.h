@@ -15,7 +15,7 @@ namespace loyal::config {
 // stays with that replica ID when the member gets another name, key or machine, and when the approver gets a new key
 // under the same name. A change that replaces only this approver passes the member on to the new one, whatever its
 // name. An approver belongs to at most one member.
-[[nodiscard]] std::map<std::uint16_t, consensus::Approver> approvers_of_members(const consensus::Membership& membership,
-                                                                                const consensus::Roster& roster);
+[[nodiscard]] std::map<consensus::MemberNumber, consensus::Approver> approvers_of_members(
+    const consensus::Membership& membership, const consensus::Roster& roster);
 
 }  // namespace loyal::config

@@ -67,6 +67,7 @@ struct ReplicaEntry {
     // Newly created replicas default to loopback (http_listen_of in config/validate.h).
     std::string http_listen = {};
 
+    [[nodiscard]] consensus::MemberNumber number() const { return consensus::MemberNumber{id}; }
     // Returns the base name that this replica's key file, data directory, pid file and log share. It is the replica's
     // name, or "replica-N" with its ID if it has no name.
     [[nodiscard]] std::string stem() const { return name.empty() ? "replica-" + std::to_string(id) : name; }

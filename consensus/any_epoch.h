@@ -24,7 +24,7 @@ namespace loyal::consensus {
 // The replica that a piece of evidence proves faulty.
 struct Culprit {
     Epoch epoch;               // The epoch in which the replica signed the statements.
-    std::uint16_t number = 0;  // The replica's permanent ID.
+    MemberNumber number = {};  // The replica's permanent ID.
     crypto::PublicKey key;
 };
 

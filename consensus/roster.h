@@ -15,17 +15,6 @@
 
 namespace loyal::consensus {
 
-// A replica's permanent ID, as shown to operators and in logs and metrics.
-//
-// Do not confuse it with the type ReplicaIndex, which is the replica's index in the current member list and shifts when
-// a member is removed. Membership::id_of and index_of convert between the two.
-//
-// This type is an unscoped enum so that it converts to an integer, but nothing converts to it by accident.
-enum MemberNumber : std::uint16_t {};
-[[nodiscard]] constexpr std::uint16_t format_as(MemberNumber number) {  // Lets fmt print the ID as a number.
-    return number;
-}
-
 struct Address {
     // The replica's host. If it is empty, the address that cluster.toml gives for this replica applies.
     std::string host;
@@ -40,6 +29,8 @@ struct Member {
     crypto::PublicKey key;
     Address address;
     friend bool operator==(const Member&, const Member&) = default;
+
+    [[nodiscard]] MemberNumber id() const { return MemberNumber{number}; }
 };
 
 struct Approver {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <compare>
+#include <concepts>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -12,17 +13,38 @@
 
 namespace loyal::consensus {
 
+// A replica's permanent ID, as shown to operators and in logs and metrics.
+//
+// Do not confuse it with the type ReplicaIndex, which is the replica's index in the current member list and shifts when
+// a member is removed. Membership::id_of and index_of convert between the two.
+//
+// This type is an unscoped enum so that it converts to an integer, but nothing converts to it by accident.
+enum MemberNumber : std::uint16_t {};
+[[nodiscard]] constexpr std::uint16_t format_as(MemberNumber number) {  // Lets fmt print the ID as a number.
+    return number;
+}
+
 template <class Tag, class Rep>
 struct Number {
     Rep value{};
 
     constexpr Number() = default;
     constexpr explicit Number(Rep number) : value(number) {}
+#ifdef LOYAL_INTERNAL
+    template <std::same_as<MemberNumber> Id>
+    explicit Number(Id) = delete;  // An ID is not an index. Use Membership::index_of() or to_public_id().
+#endif
     friend constexpr auto operator<=>(const Number&, const Number&) = default;
-    [[nodiscard]] constexpr Number next() const { return Number(value + 1); }
-    [[nodiscard]] constexpr Number plus(Rep by) const { return Number(value + by); }
+    [[nodiscard]] constexpr Number next() const {
+        return Number(value + 1);
+    }
+    [[nodiscard]] constexpr Number plus(Rep by) const {
+        return Number(value + by);
+    }
     // Subtracts `by`, saturating at zero.
-    [[nodiscard]] constexpr Number minus(Rep by) const { return Number(value > by ? value - by : 0); }
+    [[nodiscard]] constexpr Number minus(Rep by) const {
+        return Number(value > by ? value - by : 0);
+    }
 };
 
 using View = Number<struct ViewTag, std::uint64_t>;
@@ -30,7 +52,8 @@ using View = Number<struct ViewTag, std::uint64_t>;
 using Height = Number<struct HeightTag, std::uint64_t>;
 // A replica's position in the member list of one epoch. It shifts when an earlier member is removed.
 using ReplicaIndex = Number<struct ReplicaTag, std::uint16_t>;
-// The same type where it holds a replica's permanent ID, as in the arguments and results of client::Client.
+// A replica's permanent ID in the arguments and results of client::Client. Released programs rely on it being the same
+// type as ReplicaIndex, so our own code converts it to a MemberNumber where it receives one.
 using ReplicaId = ReplicaIndex;
 using Epoch = Number<struct EpochTag, std::uint32_t>;
 // Identifies a write to the consensus log, so that a message can wait until that write is durable. The value 0 means
@@ -38,6 +61,13 @@ using Epoch = Number<struct EpochTag, std::uint32_t>;
 using PersistId = Number<struct PersistTag, std::uint64_t>;
 using SessionId = Number<struct SessionTag, std::uint64_t>;
 using Seq = Number<struct SeqTag, std::uint64_t>;
+
+[[nodiscard]] constexpr MemberNumber from_public_id(ReplicaId id) {
+    return MemberNumber{id.value};
+}
+[[nodiscard]] constexpr ReplicaId to_public_id(MemberNumber number) {
+    return ReplicaId(static_cast<std::uint16_t>(number));
+}
 
 // Returns the first view number of an epoch. Each epoch has its own range of view numbers, so a view also identifies
 // its epoch (protocol rule G2).

@@ -30,7 +30,7 @@ Digests digests_of(const ReportedStatus& status) {
 
 // Returns the heights at which two replicas differ, above the last one at which they agree. Digests are chained, so an
 // earlier difference belongs to a state that has since been repaired.
-std::set<std::uint64_t> disputed_heights(const std::map<std::uint16_t, Digests>& reports) {
+std::set<std::uint64_t> disputed_heights(const std::map<MemberNumber, Digests>& reports) {
     std::set<std::uint64_t> heights;
     for (auto a = reports.begin(); a != reports.end(); ++a) {
         for (auto b = std::next(a); b != reports.end(); ++b) {
@@ -61,7 +61,7 @@ std::vector<ReplicaIds> largest_first(const std::map<Digest, ReplicaIds>& report
 }
 
 std::optional<Disagreement> compare_digests(const consensus::Quorum& quorum, const ReportedStatuses& statuses) {
-    std::map<std::uint16_t, Digests> reports;
+    std::map<MemberNumber, Digests> reports;
     for (const ReportedStatus& status : statuses) {
         reports[status.id] = digests_of(status);
     }
@@ -98,7 +98,7 @@ std::optional<Disagreement> compare_digests(const consensus::Quorum& quorum, con
 }
 
 struct ReportedCertificate {
-    std::uint16_t reporter = 0;
+    MemberNumber reporter = {};
     consensus::Certificate certificate;
 };
 

@@ -10,7 +10,7 @@ namespace {
 
 // What one replica reports. Older releases and replicas that have just started omit some of it.
 struct Claims {
-    std::uint16_t id = 0;
+    MemberNumber id = {};
     bool reachable = false;
     bool able = false;     // It reports no problem of its own that keeps it from voting.
     bool working = false;  // It is able, and reports neither a missing quorum nor a stall.
@@ -112,7 +112,7 @@ std::optional<FaultKind> observed_fault(const Claims& replica, bool is_absent, W
     return is_to_blame ? std::optional(FaultKind::not_voting) : std::nullopt;
 }
 
-void add_fault(Faults& faulty, std::uint16_t id, FaultKind kind) {
+void add_fault(Faults& faulty, MemberNumber id, FaultKind kind) {
     FaultKind& first = faulty.try_emplace(id, kind).first->second;
     first = std::min(first, kind);
 }
@@ -136,7 +136,7 @@ Condition condition_of(const ClusterHealth& health) {
 
 std::size_t faults_left(const ClusterHealth& health) {
     const auto reliable = static_cast<std::size_t>(
-        std::ranges::count_if(health.taking_part, [&](std::uint16_t id) { return !health.faulty.contains(id); }));
+        std::ranges::count_if(health.taking_part, [&](MemberNumber id) { return !health.faulty.contains(id); }));
     const bool is_unattributed = health.disagreement && health.disagreement->outvoted.empty();
     if (!health.is_usable() || is_unattributed || reliable <= health.quorum.q) {
         return 0;
@@ -195,12 +195,12 @@ ClusterHealth cluster_health(const consensus::Membership& members, const crypto:
     for (const auto& [id, kind] : injected_faults(health.quorum, statuses)) {
         add_fault(health.faulty, id, kind);
     }
-    for (const std::uint16_t id : convicted_members(members, signatures, statuses)) {
+    for (const MemberNumber id : convicted_members(members, signatures, statuses)) {
         add_fault(health.faulty, id, FaultKind::convicted);
     }
     health.disagreement = find_disagreement(members, signatures, statuses);
     if (health.disagreement && health.byzantine() <= health.quorum.fb) {  // More could outvote a correct replica.
-        for (const std::uint16_t id : health.disagreement->outvoted) {
+        for (const MemberNumber id : health.disagreement->outvoted) {
             add_fault(health.faulty, id, FaultKind::outvoted);
         }
     }

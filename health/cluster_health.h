@@ -36,7 +36,7 @@ enum class FaultKind : std::uint8_t {
     clock,
     not_voting,
 };
-using Faults = std::map<std::uint16_t, FaultKind>;  // By replica ID.
+using Faults = std::map<MemberNumber, FaultKind>;  // By replica ID.
 
 struct ClusterHealth {
     consensus::FaultModel model = consensus::FaultModel::byzantine;

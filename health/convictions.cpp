@@ -17,7 +17,7 @@ ReplicaIds convicted_members(const consensus::Membership& members, const crypto:
                     return consensus::convict(members, signatures, evidence);
                 });
             if (const consensus::Member* member = culprit ? members.roster().member(culprit->key) : nullptr) {
-                convicted.insert(member->number);
+                convicted.insert(member->id());
             }
         }
         // In another epoch the same ID may belong to another key.

@@ -60,7 +60,7 @@ std::vector<std::uint16_t> peers_cut_by(const faults::Words& words) {
 
 Faults injected_faults(const consensus::Quorum& quorum, const ReportedStatuses& statuses) {
     Faults faulty;
-    std::map<std::uint16_t, ReplicaIds> cut;
+    std::map<MemberNumber, ReplicaIds> cut;
     for (const ReportedStatus& status : statuses) {
         std::istringstream lines(status.fault.value_or("").substr(0, fault_text_bytes_max));
         for (std::string line; std::getline(lines, line, ';');) {
@@ -69,8 +69,8 @@ Faults injected_faults(const consensus::Quorum& quorum, const ReportedStatuses& 
                 faulty.emplace(status.id, *kind);
             }
             for (const std::uint16_t peer : peers_cut_by(words)) {
-                cut[status.id].insert(peer);
-                cut[peer].insert(status.id);
+                cut[status.id].insert(MemberNumber{peer});
+                cut[MemberNumber{peer}].insert(status.id);
             }
         }
     }

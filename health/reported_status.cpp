@@ -84,7 +84,7 @@ ReplicaIds parse_ids(Value list) {
     ReplicaIds ids;
     for (const Value element : list.elements()) {
         if (const auto id = element.count(); id && *id <= UINT16_MAX) {
-            ids.insert(static_cast<std::uint16_t>(*id));
+            ids.insert(static_cast<MemberNumber>(*id));
         }
     }
     return ids;
@@ -199,10 +199,11 @@ void parse_peers(Value json, ReportedStatus& status) {
     status.accusations = json["accusations"].count();
     status.conviction_proofs = parse_hex_strings(json["conviction_proofs"], limits::replicas_max);
     for (const auto& [id, phi] : json["suspicion"].numbered_fields<std::uint16_t>()) {
-        status.suspicion[id] = phi.number();
+        status.suspicion[MemberNumber{id}] = phi.number();
     }
     for (const auto& [id, peer] : json["detector"]["peers"].numbered_fields<std::uint16_t>()) {
-        status.peers[id] = {peer["round_trip_ms"].number(), peer["on_trial"].is(true), peer["passed_over"].is(true)};
+        status.peers[MemberNumber{id}] = {peer["round_trip_ms"].number(), peer["on_trial"].is(true),
+                                          peer["passed_over"].is(true)};
     }
     status.last_timeout = json["detector"]["last_time_out"].text_or_empty();
 }
@@ -247,7 +248,7 @@ bool ReportedStatus::has_reason(std::string Reason::*field, std::string_view val
 
 ReportedStatus parse_status(const client::ReplicaStatus& response) {
     ReportedStatus status;
-    status.id = response.replica.value;
+    status.id = from_public_id(response.replica);
     const auto document = parse_untrusted_json<nlohmann::json>(response.json);
     status.reachable = response.reachable && document.is_object();
     if (!status.reachable) {

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "consensus/types.h"
 #include "kvstore/operation/quota_use.h"
 
 namespace loyal::client {
@@ -23,7 +24,8 @@ struct ReplicaStatus;
 
 namespace loyal::health {
 
-using ReplicaIds = std::set<std::uint16_t>;
+using consensus::MemberNumber;
+using ReplicaIds = std::set<MemberNumber>;
 
 // The release of a replica whose status has no version.
 inline constexpr const char* unversioned_release = "0.1.0";
@@ -77,7 +79,7 @@ struct ReportedStatus {
     };
 
     // ---- The client's own observations. If the replica is not reachable, all other fields are empty.
-    std::uint16_t id = 0;
+    MemberNumber id = {};
     bool reachable = false;  // True if the replica responded with a JSON object.
     std::string why;         // The error message, if the replica is not reachable.
 
@@ -106,9 +108,9 @@ struct ReportedStatus {
     std::optional<ReplicaIds> works_with;
     ReplicaIds silent_peers, convicted;
     Count accusations;
-    std::vector<Bytes> conviction_proofs;                      // Neither decoded nor verified.
-    std::map<std::uint16_t, std::optional<double>> suspicion;  // The value of phi, which is nullopt if it is infinite.
-    std::map<std::uint16_t, Peer> peers;
+    std::vector<Bytes> conviction_proofs;                     // Neither decoded nor verified.
+    std::map<MemberNumber, std::optional<double>> suspicion;  // The value of phi, which is nullopt if it is infinite.
+    std::map<MemberNumber, Peer> peers;
     std::string last_timeout;
 
     // ---- Versions and settings

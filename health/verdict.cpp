@@ -54,7 +54,7 @@ std::string faults_text(const ClusterHealth& health) {
 // Names the replicas that only this client is known to miss, and the source of what it knows of the cluster.
 std::string reach_text(const ClusterHealth& health) {
     ReplicaIds ids = health.unreachable;
-    for (const std::uint16_t id : health.with(FaultKind::missing)) {
+    for (const MemberNumber id : health.with(FaultKind::missing)) {
         ids.erase(id);
     }
     if (ids.empty()) {

@@ -107,7 +107,8 @@ Result<std::string> AdminRequests::run(const faults::ControlCommand& command) {
         return experiments_->apply(*fault);
     }
     if (const auto* unban = std::get_if<faults::Unban>(&command)) {
-        std::ranges::for_each(unban->peers, [this](std::uint16_t id) { sockets_.lift_ban(id); });
+        std::ranges::for_each(unban->peers,
+                              [this](std::uint16_t id) { sockets_.lift_ban(consensus::MemberNumber{id}); });
         return "{}";
     }
     if (std::holds_alternative<faults::StepClock>(command)) {

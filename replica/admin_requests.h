@@ -22,7 +22,7 @@ class AdminRequests {
  public:
     // All references must outlive this object. `experiments` is the fault injector, and is null unless the cluster
     // allows fault injection.
-    AdminRequests(std::uint16_t own_id, Node& node, const ClientLinks& clients, SocketTransport& sockets,
+    AdminRequests(consensus::MemberNumber own_id, Node& node, const ClientLinks& clients, SocketTransport& sockets,
                   Background& background, AuditLog& audit, const EvidenceStore& evidence, Experiments* experiments)
         : own_id_(own_id),
           node_(node),
@@ -49,7 +49,7 @@ class AdminRequests {
     void submit(ServeClient task);
     void refuse(LinkId link, std::uint64_t nonce, wire::RefusalCode code, std::string why);
 
-    const std::uint16_t own_id_;
+    const consensus::MemberNumber own_id_;
     Node& node_;
     const ClientLinks& clients_;
     SocketTransport& sockets_;

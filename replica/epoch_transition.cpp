@@ -243,7 +243,7 @@ std::optional<ChangeReport> EpochTransition::report() const {
     }
     for (const consensus::Member& member : waiting->roster.members) {
         if (!waiting->is_ready(member.key, now)) {
-            report.waits_for.push_back(member.number);
+            report.waits_for.push_back(member.id());
         }
     }
     const config::ReplicaEntry* silent = silent_address();

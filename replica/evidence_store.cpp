@@ -68,7 +68,7 @@ void EvidenceStore::replace(std::vector<Evidence> proofs) {
 void EvidenceStore::add(const Evidence& proof) {
     const auto subject = consensus::subject_of(proof);
     ++accusations_;
-    const std::uint16_t number = membership_.id_of(proof.culprit);
+    const consensus::MemberNumber number = membership_.id_of(proof.culprit);
     keep(proof, {membership_.epoch(), number, membership_.replicas.at(proof.culprit.value)});
     spdlog::warn("event=accuse culprit={} evidence={} view={} height={} id={} why=\"{}\"", number,
                  consensus::name_of(proof.kind), subject ? subject->view.value : 0, subject ? subject->height.value : 0,
@@ -86,7 +86,7 @@ std::vector<Evidence> EvidenceStore::proofs_by_place() const {
 }
 
 // One of every culprit and kind first, then the rest, oldest first, as far as one answer goes.
-std::string EvidenceStore::json(std::uint16_t own_number) const {
+std::string EvidenceStore::json(consensus::MemberNumber own_number) const {
     std::vector<std::size_t> order, rest;
     std::set<std::pair<crypto::PublicKey, consensus::EvidenceKind>> seen;
     for (std::size_t i = 0; i < proofs_.size(); ++i) {

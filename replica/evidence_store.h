@@ -28,31 +28,32 @@ class EvidenceStore {
     // of an index would crowd out those against its current holder.
     [[nodiscard]] std::vector<consensus::Evidence> proofs_by_place() const;
     // Returns the IDs of the members whose current key is proven to have misbehaved.
-    [[nodiscard]] const std::set<std::uint16_t>& convicted() const { return convicted_; }
+    [[nodiscard]] const std::set<consensus::MemberNumber>& convicted() const { return convicted_; }
     // Returns, keyed by the culprit's replica ID, a proof of misbehavior that may be shown to any client because it
     // contains no client data. Culprits without such a proof are omitted.
-    [[nodiscard]] const std::map<std::uint16_t, Bytes>& public_proofs() const { return public_proofs_; }
+    [[nodiscard]] const std::map<consensus::MemberNumber, Bytes>& public_proofs() const { return public_proofs_; }
     [[nodiscard]] std::uint64_t accusations() const { return accusations_; }
     // Returns the number of proofs of misbehavior against current members, including those found before a restart. The
     // counts are keyed by a pair: the culprit's replica ID, and the kind of misbehavior as a protocol rule label such
     // as "E1".
-    [[nodiscard]] const std::map<std::pair<std::uint16_t, std::string>, std::uint64_t>& accusations_by() const {
+    [[nodiscard]] const std::map<std::pair<consensus::MemberNumber, std::string>, std::uint64_t>& accusations_by()
+        const {
         return accusations_by_;
     }
     // Returns the proofs as JSON. Proofs are omitted as needed to stay within limits::control_text_bytes_max.
-    [[nodiscard]] std::string json(std::uint16_t own_number) const;
+    [[nodiscard]] std::string json(consensus::MemberNumber own_number) const;
 
  private:
     void keep(consensus::Evidence proof, const consensus::Culprit& culprit);
 
     const consensus::Membership& membership_;
-    std::set<std::uint16_t> convicted_;
-    std::map<std::uint16_t, Bytes> public_proofs_;
+    std::set<consensus::MemberNumber> convicted_;
+    std::map<consensus::MemberNumber, Bytes> public_proofs_;
     std::vector<consensus::Evidence> proofs_;
     // For each stored proof, in the same order, the replica that it proves to be faulty.
     std::vector<consensus::Culprit> culprits_;
     std::uint64_t accusations_ = 0;  // Number of proofs added since this object was created.
-    std::map<std::pair<std::uint16_t, std::string>, std::uint64_t> accusations_by_;
+    std::map<std::pair<consensus::MemberNumber, std::string>, std::uint64_t> accusations_by_;
 };
 
 }  // namespace loyal::replica

@@ -208,7 +208,7 @@ void change_waits(const Report& report, Reasons& reasons) {
     }
     std::string text = "membership change " + report.change->id.substr(0, 4) + " has been pending for " +
                        std::to_string(report.change->pending_ms / 60'000) + " minutes";
-    for (const std::uint16_t number : report.change->waits_for) {
+    for (const consensus::MemberNumber number : report.change->waits_for) {
         text += (number == report.change->waits_for.front() ? "; replicas not ready: " : " ") + std::to_string(number);
     }
     text += report.change->problem.empty() ? "" : "; " + report.change->problem;
@@ -218,7 +218,7 @@ void change_waits(const Report& report, Reasons& reasons) {
 
 // Hinders nothing: a convicted member keeps its vote until it is replaced, and writes still commit.
 void member_convicted(const Report& report, Reasons& reasons) {
-    for (const std::uint16_t member : report.convicted) {
+    for (const consensus::MemberNumber member : report.convicted) {
         const std::string id = std::to_string(member);
         reasons.push_back({"convicted", Hinders::nothing,
                            "replica " + id + " is convicted of misbehavior and counts as a faulty replica",

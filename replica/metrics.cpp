@@ -70,7 +70,7 @@ class Page {
         }
         families_.push_back(std::move(family));
     }
-    void evidence(const std::map<std::pair<std::uint16_t, std::string>, std::uint64_t>& proofs) {
+    void evidence(const std::map<std::pair<consensus::MemberNumber, std::string>, std::uint64_t>& proofs) {
         MetricFamily family{"loyal_evidence_held",
                             "Number of stored proofs of misbehavior against current members, by culprit and kind.",
                             MetricType::Gauge,
@@ -93,9 +93,9 @@ class Page {
         family.metric.push_back(std::move(metric));
         families_.push_back(std::move(family));
     }
-    void members(const char* name, const char* help, const std::vector<std::uint16_t>& numbers) {
+    void members(const char* name, const char* help, const std::vector<consensus::MemberNumber>& numbers) {
         MetricFamily family{name, help, MetricType::Gauge, {}};
-        for (const std::uint16_t number : numbers) {
+        for (const consensus::MemberNumber number : numbers) {
             ClientMetric metric;
             metric.label.push_back({"member", std::to_string(number)});
             metric.gauge.value = 1;

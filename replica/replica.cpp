@@ -143,7 +143,7 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
                             },
                             [this](consensus::ReplicaIndex peer) { return charge_peer(peer, {}); }}),
       clock_monitor_(clock_, node_, workers_.background.clock_record(), alarms_),
-      admin_(own_.id, node_, clients_, sockets_, workers_.background, services_.audit(), evidence_,
+      admin_(own_.number(), node_, clients_, sockets_, workers_.background, services_.audit(), evidence_,
              experiments_.get()) {
     data_.recovered.blocks.clear();  // the core holds what it needs of them
     const auto tell = [this](ByteView question, const std::string& from) { return transition_.answer(question, from); };

@@ -34,14 +34,14 @@ void report_clones(const PeerTransport& peers, const EpochTransition& transition
     alarms.raise("clone", !text.empty(), text);
 }
 
-std::map<std::uint16_t, std::uint64_t> remaining_bans_ms(const PeerTransport& peers) {
+std::map<consensus::MemberNumber, std::uint64_t> remaining_bans_ms(const PeerTransport& peers) {
     const auto now = PeerBans::Clock::now();
-    std::map<std::uint16_t, std::uint64_t> bans;
+    std::map<consensus::MemberNumber, std::uint64_t> bans;
     for (consensus::ReplicaIndex peer; peers.entry_of(peer) != nullptr; peer = peer.next()) {
         const config::ReplicaEntry& entry = *peers.entry_of(peer);
         const auto left = std::chrono::ceil<std::chrono::milliseconds>(peers.bans().remaining(entry.public_key, now));
         if (left.count() > 0) {
-            bans[entry.id] = static_cast<std::uint64_t>(left.count());
+            bans[entry.number()] = static_cast<std::uint64_t>(left.count());
         }
     }
     return bans;
@@ -104,7 +104,7 @@ Report Replica::report() const {
     Report r = report_of(node_);
     r.id = transition_.id_of(self_);
     for (const config::ReplicaEntry& member : cluster_.replicas) {
-        r.numbers.push_back(member.id);
+        r.numbers.push_back(member.number());
     }
     r.epoch = membership_.epoch().value;
     r.guest = node_.state().has_left() ? "leaver" : node_.state().is_guest() ? "newcomer" : "";

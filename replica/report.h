@@ -31,13 +31,13 @@ struct ChangeReport {
     std::uint64_t pending_ms = 0;
     // IDs of the replicas that have not yet declared themselves ready for the membership change. Empty until the change
     // is approved.
-    std::vector<std::uint16_t> waits_for;
+    std::vector<consensus::MemberNumber> waits_for;
     std::string problem;         // What is blocking the membership change, as far as this replica knows. May be empty.
     bool includes_self = false;  // True if the change is approved, and has this replica as a member.
 };
 
 struct UpgradeView {
-    std::vector<std::uint16_t> waits_for;  // IDs of the replicas that the upgrade is waiting for.
+    std::vector<consensus::MemberNumber> waits_for;  // IDs of the replicas that the upgrade is waiting for.
     bool held = false;
     // True if a release with an older feature version can still open the data directory.
     bool can_go_back = false;
@@ -47,12 +47,15 @@ struct UpgradeView {
 struct Report {
     // Returns the permanent replica ID (number) that operators see, given a replica index (place). The per-peer lists
     // in this report are ordered by index.
-    [[nodiscard]] std::size_t id_of(std::size_t place) const { return place < numbers.size() ? numbers[place] : place; }
+    [[nodiscard]] consensus::MemberNumber id_of(std::size_t place) const {
+        return place < numbers.size() ? numbers[place] : static_cast<consensus::MemberNumber>(place);
+    }
     [[nodiscard]] std::string label_of(std::size_t place) const { return std::to_string(id_of(place)); }
     [[nodiscard]] bool is_self(std::size_t place) const { return id_of(place) == id && guest.empty(); }
 
-    std::uint16_t id = 0;                // This replica's ID.
-    std::vector<std::uint16_t> numbers;  // The permanent replica ID (member number) of each member, by replica index.
+    consensus::MemberNumber id = {};  // This replica's ID.
+    std::vector<consensus::MemberNumber>
+        numbers;  // The permanent replica ID (member number) of each member, by replica index.
     std::uint32_t epoch = 0;
     // Set if this replica is not a voting member: "newcomer" for a learner, and "leaver" for a removed member.
     std::string guest;
@@ -77,7 +80,8 @@ struct Report {
     std::size_t replicas = 0, quorum = 0;
 
     std::size_t peer_links = 0, client_links = 0;
-    std::map<std::uint16_t, std::uint64_t> bans_ms;  // How much longer each banned peer is banned, by replica ID.
+    std::map<consensus::MemberNumber, std::uint64_t>
+        bans_ms;  // How much longer each banned peer is banned, by replica ID.
     std::uint64_t peer_bytes_in = 0, peer_bytes_out = 0, peer_frames_in = 0, peer_frames_out = 0,
                   peer_frames_dropped = 0;
     std::uint64_t client_bytes_in = 0, client_bytes_out = 0, client_frames_in = 0, client_frames_out = 0;
@@ -87,11 +91,12 @@ struct Report {
     std::uint64_t accusations = 0;
     // Number of stored proofs of misbehavior, including those found before a restart. The counts are keyed by a pair:
     // the culprit's replica ID, and the kind of misbehavior as a protocol rule label such as "E1".
-    std::map<std::pair<std::uint16_t, std::string>, std::uint64_t> accusations_by;
-    std::vector<std::uint16_t> convicted;  // IDs of the members whose current key is proven to have misbehaved.
+    std::map<std::pair<consensus::MemberNumber, std::string>, std::uint64_t> accusations_by;
+    std::vector<consensus::MemberNumber>
+        convicted;  // IDs of the members whose current key is proven to have misbehaved.
     // Proofs that replicas misbehaved, keyed by the culprit's replica ID. They contain no client data, so any client
     // may see them.
-    std::map<std::uint16_t, Bytes> conviction_proofs;
+    std::map<consensus::MemberNumber, Bytes> conviction_proofs;
 
     std::size_t verify_queue = 0, log_queue = 0, executor_queue = 0, outbound_bytes = 0;
     std::size_t watches = 0, watches_behind = 0;

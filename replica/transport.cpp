@@ -20,7 +20,7 @@ void SocketTransport::impair(consensus::ReplicaIndex to, std::uint64_t bytes_per
     }
 }
 
-void SocketTransport::lift_ban(std::uint16_t id) {
+void SocketTransport::lift_ban(consensus::MemberNumber id) {
     for (consensus::ReplicaIndex peer; peers_.entry_of(peer) != nullptr; peer = peer.next()) {
         if (const config::ReplicaEntry& entry = *peers_.entry_of(peer); entry.id == id) {
             peers_.lift_ban(entry.public_key);

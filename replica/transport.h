@@ -40,7 +40,7 @@ class SocketTransport final : public Transport {
     // none, and a cut, which drops them.
     void impair(consensus::ReplicaIndex to, std::uint64_t bytes_per_s, bool is_cut);
     // Lifts the ban on the peer with this replica ID, if there is one.
-    void lift_ban(std::uint16_t id);
+    void lift_ban(consensus::MemberNumber id);
     // Returns the client on this connection, or null if the connection is closed.
     [[nodiscard]] const consensus::ClientId* client_of(LinkId link) const { return clients_.client_of(link); }
 

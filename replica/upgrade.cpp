@@ -45,11 +45,11 @@ consensus::UpgradeStance upgrade_stance(const UpgradeOptions& options, const con
     return stance;
 }
 
-std::vector<std::uint16_t> numbers_in(consensus::ReplicaBits places, const config::Cluster& cluster) {
-    std::vector<std::uint16_t> numbers;
+std::vector<consensus::MemberNumber> numbers_in(consensus::ReplicaBits places, const config::Cluster& cluster) {
+    std::vector<consensus::MemberNumber> numbers;
     for (std::size_t place = 0; place < cluster.replicas.size(); ++place) {
         if ((places & consensus::bit_of(place)) != 0) {
-            numbers.push_back(cluster.replicas[place].id);
+            numbers.push_back(cluster.replicas[place].number());
         }
     }
     return numbers;

@@ -26,6 +26,7 @@ struct UpgradeOptions {
 [[nodiscard]] consensus::UpgradeStance upgrade_stance(const UpgradeOptions& options, const config::Cluster& cluster,
                                                       std::uint8_t directory_feature_version);
 // Converts a bit set of replica indexes to a list of replica IDs.
-[[nodiscard]] std::vector<std::uint16_t> numbers_in(consensus::ReplicaBits places, const config::Cluster& cluster);
+[[nodiscard]] std::vector<consensus::MemberNumber> numbers_in(consensus::ReplicaBits places,
+                                                              const config::Cluster& cluster);
 
 }  // namespace loyal::replica

@@ -213,7 +213,7 @@ Answer<Exit> report_start(const Globals& globals, const UpResult& result) {
 Answer<Exit> up(const Globals& globals, ClusterArguments& arguments) {
     const config::Cluster cluster = TRY(load_or_create(globals, arguments));
     const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
-    const UpResult result = TRY(bring_up(cluster, globals, arguments.only));
+    const UpResult result = TRY(bring_up(cluster, globals, numbers_of(arguments.only)));
     if (interrupted) {
         print_lines(globals, result.replicas, std::nullopt, Json{{"serving", result.serving}});
         return refuse_interrupted("interrupted; the replicas keep running until you run `loyal cluster down " +
@@ -239,7 +239,8 @@ Answer<Exit> down(const Globals& globals, const ClusterArguments& arguments) {
     const config::Cluster cluster = TRY(load_cluster_of(cluster_directory_of(globals, arguments.directory)));
     const Answer<std::optional<GatewayLine>> gateway =
         arguments.only.empty() ? bring_gateway_down(cluster) : std::optional<GatewayLine>();
-    const std::vector<ReplicaLine> lines = TRY(bring_down(cluster, arguments.only, globals.timeout_or(down_grace_ms)));
+    const std::vector<ReplicaLine> lines =
+        TRY(bring_down(cluster, numbers_of(arguments.only), globals.timeout_or(down_grace_ms)));
     print_lines(globals, lines, gateway.value_or(std::nullopt), Json::object());
     std::string left = gateway ? "" : gateway.error().message;
     for (const ReplicaLine& line : lines) {

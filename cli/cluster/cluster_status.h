@@ -18,10 +18,10 @@
 namespace loyal::cli {
 
 struct ClusterStatus {
-    health::ReportedStatuses replicas;           // Each replica's own claims.
-    std::map<std::uint16_t, std::string> names;  // From the cluster file, never from the replicas.
-    std::uint32_t epoch = 0;                     // The latest epoch that the client has verified.
-    std::string failure_model;                   // As in cluster.toml, with the crash mode.
+    health::ReportedStatuses replicas;          // Each replica's own claims.
+    std::map<MemberNumber, std::string> names;  // From the cluster file, never from the replicas.
+    std::uint32_t epoch = 0;                    // The latest epoch that the client has verified.
+    std::string failure_model;                  // As in cluster.toml, with the crash mode.
     health::ClusterHealth health;
     std::optional<std::size_t> change_reporter;  // The position in `replicas` of one that reports the pending change.
     std::optional<UpgradeProgress> upgrade;      // A single replica's claim is enough for this field.

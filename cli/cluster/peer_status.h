@@ -12,7 +12,7 @@ namespace loyal::cli {
 
 struct PeerReports {
     // By the IDs of the reporter and of its peer. It holds only plausible times between the listed replicas.
-    std::map<std::uint16_t, std::map<std::uint16_t, double>> round_trips_ms;
+    std::map<MemberNumber, std::map<MemberNumber, double>> round_trips_ms;
     health::ReplicaIds on_trial, passed_over;
 };
 

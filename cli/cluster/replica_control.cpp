@@ -40,9 +40,9 @@ using DirectoryReplicas = std::vector<config::DirectoryReplica>;
 using DirectoryStanding = config::DirectoryReplica::Standing;
 
 // Returns the replicas selected by --only. An ID selects every past, current and future member with that ID.
-Answer<DirectoryReplicas> chosen(const config::Cluster& cluster, const std::vector<std::uint16_t>& only) {
+Answer<DirectoryReplicas> chosen(const config::Cluster& cluster, const std::vector<MemberNumber>& only) {
     DirectoryReplicas all = config::replicas_of_directory(cluster);
-    for (const std::uint16_t id : only) {
+    for (const MemberNumber id : only) {
         if (std::none_of(all.begin(), all.end(), [id](const auto& each) { return each.entry.id == id; })) {
             return refuse_input(fmt::format("--only: there is no replica {}; the replica IDs are {}", id,
                                             span_of(numbers_of(cluster))));
@@ -342,7 +342,7 @@ std::string not_started_here(const std::string& name, std::int64_t pid) {
 }
 
 Answer<UpResult> bring_up(const config::Cluster& cluster, const Globals& globals,
-                          const std::vector<std::uint16_t>& only) {
+                          const std::vector<MemberNumber>& only) {
     DirectoryReplicas wanted = TRY(chosen(cluster, only));
     std::erase_if(wanted, [&only](const auto& each) { return !may_run(each, !only.empty()); });
     if (only.empty()) {
@@ -364,7 +364,7 @@ Answer<UpResult> bring_up(const config::Cluster& cluster, const Globals& globals
     return starting.take_result();
 }
 
-Answer<std::vector<ReplicaLine>> bring_down(const config::Cluster& cluster, const std::vector<std::uint16_t>& only,
+Answer<std::vector<ReplicaLine>> bring_down(const config::Cluster& cluster, const std::vector<MemberNumber>& only,
                                             std::uint64_t grace_ms) {
     DirectoryReplicas wanted = TRY(chosen(cluster, only));
     const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));

@@ -39,13 +39,13 @@ struct UpResult {
 // on this machine, unless another organization holds its key. It also starts learners, and removed members that have
 // not yet erased their key and shut down permanently.
 [[nodiscard]] Answer<UpResult> bring_up(const config::Cluster& cluster, const Globals& globals,
-                                        const std::vector<std::uint16_t>& only);
+                                        const std::vector<MemberNumber>& only);
 
 // Sends SIGTERM to the replicas whose IDs are in `only` (all replicas if it is empty) and waits for them to exit. Any
 // that are still running after `grace_ms` receive SIGKILL. A replica that `cluster up` did not start is not signaled,
 // because a service manager may own it.
 [[nodiscard]] Answer<std::vector<ReplicaLine>> bring_down(const config::Cluster& cluster,
-                                                          const std::vector<std::uint16_t>& only,
+                                                          const std::vector<MemberNumber>& only,
                                                           std::uint64_t grace_ms);
 
 // Return the messages about a process that was not stopped. `name` is "replica 2" or "the gateway".

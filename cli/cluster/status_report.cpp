@@ -49,7 +49,7 @@ std::string suspicion_cell(const ReportedStatus& replica) {
     if (replica.suspicion.empty()) {
         return "-";
     }
-    std::vector<std::pair<double, std::uint16_t>> peers;
+    std::vector<std::pair<double, MemberNumber>> peers;
     for (const auto& [peer, phi] : replica.suspicion) {
         peers.emplace_back(-phi.value_or(0), peer);
     }
@@ -175,7 +175,7 @@ std::string conviction_lines(const ClusterStatus& status) {
                 replica.id);
         }
     }
-    for (const std::uint16_t id : convicted) {
+    for (const MemberNumber id : convicted) {
         lines += fmt::format(
             "replica {0} is convicted of misbehaviour: see `loyal evidence list`, then run `loyal members replace "
             "{0}`\n",

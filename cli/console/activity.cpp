@@ -36,7 +36,7 @@ std::optional<double> operations_per_s(const consensus::Quorum& quorum, const he
     return counts[counts.size() / 2] / seconds;
 }
 
-std::optional<double> write_latency_ms(std::uint16_t primary, const health::ReportedStatuses& before,
+std::optional<double> write_latency_ms(MemberNumber primary, const health::ReportedStatuses& before,
                                        const health::ReportedStatuses& after) {
     constexpr double plausible_ms_max = 600'000;
     for (const Json& row : stages_between(before, after)) {

@@ -20,7 +20,7 @@ namespace loyal::cli {
 
 // Returns the mean time in ms that `primary` claims to have taken from receiving a write to sending the response.
 // Returns nullopt if it received no write between the two rounds, or if its claim is implausible.
-[[nodiscard]] std::optional<double> write_latency_ms(std::uint16_t primary, const health::ReportedStatuses& before,
+[[nodiscard]] std::optional<double> write_latency_ms(MemberNumber primary, const health::ReportedStatuses& before,
                                                      const health::ReportedStatuses& after);
 
 }  // namespace loyal::cli

@@ -24,8 +24,8 @@ struct Alert {
     std::string text = {};
     std::string remedy;  // A page of the manual, relative to its directory "operate".
     std::string command = {};
-    std::string tab = {};                              // The tab of the console that has the details.
-    std::map<std::uint16_t, std::string> quotes = {};  // By replica ID.
+    std::string tab = {};                             // The tab of the console that has the details.
+    std::map<MemberNumber, std::string> quotes = {};  // By replica ID.
 };
 
 struct ReasonKind {
@@ -134,7 +134,7 @@ void add_model_alerts(const ClusterStatus& status, std::vector<Alert>& alerts) {
 
 void add_conviction_alerts(const ClusterStatus& status, const consensus::Quorum& quorum, std::vector<Alert>& alerts) {
     const health::ReplicaIds convicted = status.health.with(health::FaultKind::convicted);
-    for (const std::uint16_t id : convicted) {
+    for (const MemberNumber id : convicted) {
         // A conviction that fewer than w replicas report rests on a proof that the console has verified.
         const auto accusers = std::ranges::count_if(
             status.replicas, [id](const ReportedStatus& replica) { return replica.convicted.contains(id); });
@@ -162,7 +162,7 @@ void add_conviction_alerts(const ClusterStatus& status, const consensus::Quorum&
 void add_absence_alerts(const ClusterStatus& status, const AlertContext& context, const CommandLines& commands,
                         std::vector<Alert>& alerts) {
     for (const ReportedStatus& replica : status.replicas) {
-        const std::uint16_t id = replica.id;
+        const MemberNumber id = replica.id;
         const bool takes_part = status.health.taking_part.contains(id);
         if (!replica.reachable && takes_part) {
             alerts.push_back(
@@ -211,7 +211,7 @@ void name_throttled_parties(const std::vector<ThrottledParty>& parties, Alert& a
 // Adds one alert for each kind of health reason, with at most one quotation per replica.
 void add_reason_alerts(const ClusterStatus& status, const consensus::Quorum& quorum, std::vector<Alert>& alerts) {
     std::map<std::string_view, Alert> by_name;
-    const auto quote = [&](const ReasonKind& kind, std::uint16_t id, const std::string& text) {
+    const auto quote = [&](const ReasonKind& kind, MemberNumber id, const std::string& text) {
         Alert& alert = by_name[kind.name];
         alert.title = kind.title;
         alert.remedy = kind.remedy;
@@ -253,7 +253,7 @@ void add_notices(const ClusterStatus& status, std::vector<Alert>& alerts) {
                           .text = display_text(status.upgrade->text),
                           .remedy = "runbooks/upgrade-waits.md"});
     }
-    for (const std::uint16_t id : status.peers.passed_over) {
+    for (const MemberNumber id : status.peers.passed_over) {
         alerts.push_back({.severity = Severity::notice,
                           .title = fmt::format("Replica {} is skipped as primary", id),
                           .text = "Its last turns as primary failed or were too slow.",

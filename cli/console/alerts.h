@@ -16,8 +16,8 @@ namespace loyal::cli {
 
 struct AlertContext {
     consensus::Quorum quorum;
-    std::set<std::uint16_t> local;  // IDs of the replicas that `loyal cluster up` has run on this machine.
-    bool key_unknown = false;       // True if no replica responded, and f+1 rejected the console's key.
+    std::set<MemberNumber> local;  // IDs of the replicas that `loyal cluster up` has run on this machine.
+    bool key_unknown = false;      // True if no replica responded, and f+1 rejected the console's key.
 };
 
 // Returns a JSON array of the type Alert of lab/player/console/data.ts, the most severe first.

@@ -30,7 +30,7 @@ Json statements_json(const Charge& charge) {
 Json proof_json(const HeldEvidence& held, const CommandLines& commands) {
     Json proof = evidence_json(held.charge);
     const std::string file_name = "evidence-" + proof["id"].get<std::string>().substr(0, file_name_digits) + ".json";
-    proof["held_by"] = std::set<std::uint16_t>(held.holders.begin(), held.holders.end());
+    proof["held_by"] = std::set<MemberNumber>(held.holders.begin(), held.holders.end());
     proof["statements"] = statements_json(held.charge);
     proof["file_name"] = file_name;
     proof["file"] = evidence_document(held.charge).dump(2) + "\n";
@@ -62,7 +62,7 @@ Json gaps_json(const CollectedEvidence& found) {
 
 Json evidence_view(const CollectedEvidence& found, const CommandLines& commands, bool is_approver) {
     // A replica and its replacement share an ID, so current and former members are listed separately.
-    std::map<std::pair<bool, std::uint16_t>, std::vector<const HeldEvidence*>> by_culprit;
+    std::map<std::pair<bool, MemberNumber>, std::vector<const HeldEvidence*>> by_culprit;
     for (const HeldEvidence* held : sorted_evidence(found)) {
         by_culprit[{!held->is_member, held->charge.culprit()}].push_back(held);
     }

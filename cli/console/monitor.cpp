@@ -26,7 +26,7 @@ AlertContext alert_context_of(const config::Cluster& cluster, const std::vector<
         static_cast<std::size_t>(std::ranges::count_if(responses, &client::ReplicaStatus::denied)) >= context.quorum.w;
     for (const config::ReplicaEntry& replica : cluster.replicas) {
         if (std::error_code ignored; std::filesystem::exists(cluster.log_path(replica.id), ignored)) {
-            context.local.insert(replica.id);
+            context.local.insert(replica.number());
         }
     }
     return context;
@@ -79,12 +79,12 @@ bool ClusterMonitor::poll() {
         const double seconds = std::chrono::duration<double>(round.at - previous_->at).count();
         const health::ReportedStatuses &before = previous_->status.replicas, &after = round.status.replicas;
         const Json& primary = overview["primary"];
-        samples_.push_back({{"at_s", std::chrono::duration<double>(round.at.time_since_epoch()).count()},
-                            {"operations", optional_json(operations_per_s(context.quorum, before, after, seconds))},
-                            {"write_ms", primary.is_null() ? Json()
-                                                           : optional_json(write_latency_ms(
-                                                                 primary.get<std::uint16_t>(), before, after))},
-                            {"read_ms", overview["writes"] == "commit" ? optional_json(measure_read_ms()) : Json()}});
+        samples_.push_back(
+            {{"at_s", std::chrono::duration<double>(round.at.time_since_epoch()).count()},
+             {"operations", optional_json(operations_per_s(context.quorum, before, after, seconds))},
+             {"write_ms",
+              primary.is_null() ? Json() : optional_json(write_latency_ms(primary.get<MemberNumber>(), before, after))},
+             {"read_ms", overview["writes"] == "commit" ? optional_json(measure_read_ms()) : Json()}});
         if (samples_.size() > samples_max) {
             samples_.pop_front();
         }

@@ -39,7 +39,7 @@ const char* verdict_name(ResponseVerdict verdict) {
 }
 
 struct ReplicaResponse {
-    std::uint16_t replica = 0;
+    MemberNumber replica = {};
     client::ReadResult read;
     ResponseVerdict verdict = ResponseVerdict::agrees;
 };
@@ -79,12 +79,12 @@ ResponseVerdict verdict_on(const client::ReadResult& read, const client::ReadRes
 
 std::vector<ReplicaResponse> read_from_each(client::Client& client, const kvstore::Range& range,
                                             const client::ReadResult& accepted, std::uint64_t timeout_ms) {
-    std::vector<std::pair<std::uint16_t, std::future<client::ReadResult>>> pending;
-    for (const std::uint16_t id : numbers_of(client.cluster())) {
+    std::vector<std::pair<MemberNumber, std::future<client::ReadResult>>> pending;
+    for (const MemberNumber id : numbers_of(client.cluster())) {
         auto promise = std::make_shared<std::promise<client::ReadResult>>();
         pending.emplace_back(id, promise->get_future());
         client.read_stale(range, [promise](const client::ReadResult& read) { promise->set_value(read); },
-                          consensus::ReplicaId(id), {.timeout_ms = timeout_ms});
+                          to_public_id(id), {.timeout_ms = timeout_ms});
     }
     std::vector<ReplicaResponse> responses;
     for (auto& [id, future] : pending) {

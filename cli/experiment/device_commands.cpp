@@ -35,7 +35,7 @@ Answer<Exit> tell(const Globals& globals, const char* device, const std::string&
     Operator admin = TRY(Operator::open(globals));
     const auto ids = TRY(admin.ids_of(replicas));
     std::vector<Order> orders;
-    for (const std::uint16_t id : ids) {
+    for (const MemberNumber id : ids) {
         orders.push_back({id, line});
     }
     const bool pauses = std::string_view(device) == "pause";

@@ -15,7 +15,7 @@ using consensus::Evidence;
 
 namespace {
 
-void take_answer(const consensus::Membership& members, std::uint16_t replica, const std::string& text,
+void take_answer(const consensus::Membership& members, MemberNumber replica, const std::string& text,
                  CollectedEvidence& all) {
     EvidenceResponse& said = all.said[replica];
     const Json document = Json::parse(bounded_json(text), nullptr, false);
@@ -64,7 +64,7 @@ Answer<CollectedEvidence> collect(client::Client& client, const config::Cluster&
     std::optional<Failure> last;
     std::size_t failed = 0;
     for (std::size_t i = 0; i < n; ++i) {
-        const std::uint16_t replica = cluster.replicas[i].id;
+        const MemberNumber replica = cluster.replicas[i].number();
         const Result<std::string> answer = answers[i].get();
         if (answer) {
             take_answer(members, replica, *answer, all);

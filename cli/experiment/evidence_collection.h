@@ -17,7 +17,7 @@ namespace loyal::cli {
 struct HeldEvidence {
     Charge charge;
     bool is_member = false;  // true if the culprit's key still belongs to a member
-    std::vector<std::uint16_t> holders;
+    std::vector<MemberNumber> holders;
 };
 struct EvidenceResponse {  // the response of one replica
     std::optional<Failure> failure;
@@ -26,7 +26,7 @@ struct EvidenceResponse {  // the response of one replica
 };
 struct CollectedEvidence {
     std::map<std::string, HeldEvidence> proofs;  // by evidence ID
-    std::map<std::uint16_t, EvidenceResponse> said;
+    std::map<MemberNumber, EvidenceResponse> said;
     consensus::Epoch epoch;  // the cluster's current epoch
 };
 

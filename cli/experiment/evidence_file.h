@@ -23,7 +23,7 @@ struct Charge {
     consensus::Evidence evidence;
     consensus::Membership members;
 
-    [[nodiscard]] std::uint16_t culprit() const { return members.id_of(evidence.culprit); }
+    [[nodiscard]] MemberNumber culprit() const { return members.id_of(evidence.culprit); }
 };
 
 [[nodiscard]] nlohmann::ordered_json evidence_document(const Charge& charge);

@@ -54,7 +54,7 @@ Result<std::string> line_with_files(FaultOptions options) {
 
 // Checks the rules of a traitor file, and the behaviours that take replica IDs as their argument: each ID must exist,
 // and only a group of colluders may include the faulty replica itself.
-Answer<void> check_named(const faults::Fault& fault, std::uint16_t traitor, const ReplicaNumbers& replicas) {
+Answer<void> check_named(const faults::Fault& fault, MemberNumber traitor, const ReplicaNumbers& replicas) {
     const auto* lies = std::get_if<faults::Lies>(&fault);
     if (lies == nullptr) {
         return {};
@@ -157,19 +157,21 @@ Answer<Exit> set_fault(const Globals& globals, const FaultOptions& options) {
     const auto line = line_with_files(options);
     const auto parse_for = [&line](const ReplicaNumbers& group) {
         return line
-            .and_then([&](const auto& text) { return faults::parse_fault(faults::with_accomplices(text, group)); })
+            .and_then([&](const auto& text) {
+                return faults::parse_fault(faults::with_accomplices(text, {group.begin(), group.end()}));
+            })
             .map_error([](const Error& error) { return refuse_input(error.message).value(); });
     };
-    TRY(parse_for({0}));  // A mistake is reported before any replica is contacted.
+    TRY(parse_for({MemberNumber{0}}));  // A mistake is reported before any replica is contacted.
     Operator admin = TRY(Operator::open(globals));
     const auto ids = TRY(admin.ids_of(options.replicas));
     const faults::Fault fault = TRY(parse_for(ids));
     const bool ends_faults = std::holds_alternative<faults::Mend>(fault);
     const bool ends_all = ends_faults && options.replicas == "all";
     std::vector<Order> orders;
-    for (const std::uint16_t id : ends_all ? skip_crashed_replicas(admin) : ids) {
+    for (const MemberNumber id : ends_all ? skip_crashed_replicas(admin) : ids) {
         TRY(check_named(fault, id, admin.replicas()));
-        orders.push_back({id, "fault " + faults::with_accomplices(*line, ids)});
+        orders.push_back({id, "fault " + faults::with_accomplices(*line, {ids.begin(), ids.end()})});
     }
     const std::vector<Told> told = TRY(admin.give(orders, ends_all ? Reach::whoever : Reach::patient));
     admin.lift_bans(ids);  // The behavior that earned a ban has been cleared or replaced.
@@ -190,14 +192,14 @@ Answer<Exit> clear_faults(const Globals& globals, const FaultOptions& options) {
     Operator admin = TRY(Operator::open(globals));
     const auto ids = TRY(admin.ids_of(options.replicas));
     std::vector<Order> orders;
-    for (const std::uint16_t id : ids) {
+    for (const MemberNumber id : ids) {
         using Part = faults::Mend::Part;
         for (const Part part : {Part::behaviour, Part::links, Part::clock, Part::disk}) {
             orders.push_back({id, line_of(faults::Mend{part})});
         }
     }
     const std::vector<Told> told = TRY(admin.give(orders, Reach::whoever));
-    std::set<std::uint16_t> cleared;
+    std::set<MemberNumber> cleared;
     std::vector<Told> lines;
     for (const Told& each : told) {
         if (cleared.insert(each.replica).second) {

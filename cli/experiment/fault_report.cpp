@@ -77,12 +77,12 @@ Answer<Json> collect_traitor_report(client::Client& client) {
     constexpr std::size_t reason_bytes_max = 200;
     const config::Cluster cluster = client.cluster();
     ReplicaSet members;
-    std::map<std::uint16_t, std::future<Result<std::string>>> responses;
-    for (const std::uint16_t id : numbers_of(cluster)) {
+    std::map<MemberNumber, std::future<Result<std::string>>> responses;
+    for (const MemberNumber id : numbers_of(cluster)) {
         members.insert(id);
         auto promise = std::make_shared<std::promise<Result<std::string>>>();
         responses[id] = promise->get_future();
-        client.control(consensus::ReplicaId(id), "activity",
+        client.control(to_public_id(id), "activity",
                        [promise](const Result<std::string>& response) { promise->set_value(response); });
     }
     ClusterActivity all{cluster.membership().quorum(), {}, {}};

@@ -9,7 +9,7 @@ namespace loyal::cli {
 std::string fault_warning(const Operator& admin, const ReplicaNumbers& pausing) {
     const health::ReportedStatuses statuses = health::parse_statuses(admin.poll_status());
     health::Faults known;
-    for (const std::uint16_t id : pausing) {
+    for (const MemberNumber id : pausing) {
         known[id] = health::FaultKind::paused;
     }
     const auto found = health::cluster_health(admin.cluster().membership(), crypto::Ed25519Verifier(), statuses, known);

@@ -53,9 +53,9 @@ void print_faults(const Globals& globals, const NetFaults& faults) {
 }
 
 // Fetches the active network faults of all connections of the replicas in `senders`.
-Answer<NetFaults> ask_faults(Operator& control, const std::vector<std::uint16_t>& senders, Reach reach) {
+Answer<NetFaults> ask_faults(Operator& control, const std::vector<MemberNumber>& senders, Reach reach) {
     std::vector<Order> questions;
-    for (const std::uint16_t id : senders) {
+    for (const MemberNumber id : senders) {
         questions.push_back({id, "net show"});
     }
     const std::vector<Told> told = TRY(control.give(questions, reach));
@@ -81,7 +81,7 @@ Answer<Exit> change_links(const Globals& globals, const Links& links_of, const C
     }
     Operator control = TRY(Operator::open(globals));
     const std::vector<NetLink> links = TRY(links_of(control));
-    std::vector<std::uint16_t> senders;
+    std::vector<MemberNumber> senders;
     for (const NetLink& link : links) {
         if (senders.empty() || senders.back() != link.from) {  // `links` is sorted by sender
             senders.push_back(link.from);
@@ -107,7 +107,7 @@ Answer<Exit> show(const Globals& globals) {
     Operator control = TRY(Operator::open(globals));
     const auto everybody = control.ids_of("all");
     std::vector<Order> questions;
-    for (const std::uint16_t id : *everybody) {
+    for (const MemberNumber id : *everybody) {
         questions.push_back({id, "net show"});
     }
     // Do not wait for a replica that is down; it has no connections to show.
@@ -133,8 +133,8 @@ Answer<Exit> show(const Globals& globals) {
             const auto& each = is_heard ? said["requests"] : said["links"][i];
             const std::string words = each["fault"].get<std::string>();
             const bool to_peer = !is_heard && !each["to"].is_string();
-            const NetLink link{question.replica,
-                               to_peer ? std::optional(each["to"].get<std::uint16_t>()) : std::nullopt, is_heard};
+            const NetLink link{question.replica, to_peer ? std::optional(each["to"].get<MemberNumber>()) : std::nullopt,
+                               is_heard};
             Json entry = json_of_link(link);
             entry["fault"] = words.empty() ? Json("none") : Json(words);
             std::vector<std::string> row = {link_text(link), words.empty() ? "-" : words};
@@ -158,11 +158,11 @@ Answer<Exit> heal_all(const Globals& globals) {
     Operator control = TRY(Operator::open(globals));
     std::vector<Order> orders;
     const auto everybody = control.ids_of("all");
-    for (const std::uint16_t id : *everybody) {
+    for (const MemberNumber id : *everybody) {
         orders.push_back({id, "net heal"});
     }
     const std::vector<Told> told = TRY(control.give(orders, Reach::whoever));
-    std::vector<std::uint16_t> healed;
+    std::vector<MemberNumber> healed;
     for (const Told& each : told) {
         healed.push_back(each.replica);
     }

@@ -13,7 +13,7 @@ namespace loyal::cli {
 
 namespace {
 
-void add_both(std::set<NetLink>& links, std::uint16_t a, std::uint16_t b, bool one_way) {
+void add_both(std::set<NetLink>& links, MemberNumber a, MemberNumber b, bool one_way) {
     if (a == b) {
         return;
     }
@@ -31,14 +31,14 @@ Answer<std::vector<NetLink>> links_between(const std::string& a, const std::stri
     const auto from = TRY(parse_replicas(requests ? b : a, replicas));
     std::set<NetLink> links;
     if (requests || b == "clients") {
-        for (const std::uint16_t id : from) {
+        for (const MemberNumber id : from) {
             links.insert({id, std::nullopt, requests});
         }
         return std::vector<NetLink>(links.begin(), links.end());
     }
     const auto to = TRY(parse_replicas(b, replicas));
-    for (const std::uint16_t sender : from) {
-        for (const std::uint16_t receiver : to) {
+    for (const MemberNumber sender : from) {
+        for (const MemberNumber receiver : to) {
             add_both(links, sender, receiver, one_way);
         }
     }
@@ -52,11 +52,11 @@ Answer<std::vector<NetLink>> links_of_partition(const std::vector<std::string>& 
                                                 const ReplicaNumbers& replicas) {
     const auto lists =
         TRY(faults::partition_groups(fmt::format("{}", fmt::join(words, " "))).map_error(input_failure_of));
-    std::vector<std::vector<std::uint16_t>> groups;
-    std::set<std::uint16_t> named;
+    std::vector<std::vector<MemberNumber>> groups;
+    std::set<MemberNumber> named;
     for (const std::string& list : lists) {
         auto group = TRY(parse_replicas(list, replicas));
-        for (const std::uint16_t id : group) {
+        for (const MemberNumber id : group) {
             if (!named.insert(id).second) {
                 return refuse_input(fmt::format("replica {} is in two groups", id));
             }
@@ -66,8 +66,8 @@ Answer<std::vector<NetLink>> links_of_partition(const std::vector<std::string>& 
     std::set<NetLink> links;
     for (std::size_t i = 0; i < groups.size(); ++i) {
         for (std::size_t j = i + 1; j < groups.size(); ++j) {
-            for (const std::uint16_t a : groups[i]) {
-                for (const std::uint16_t b : groups[j]) {
+            for (const MemberNumber a : groups[i]) {
+                for (const MemberNumber b : groups[j]) {
                     add_both(links, a, b, one_way);
                 }
             }
@@ -99,7 +99,7 @@ std::vector<Order> orders_for(const NetFaults& all) {
     return orders;
 }
 
-std::optional<NetFaults> faults_of_answer(std::uint16_t from, const std::string& json) {
+std::optional<NetFaults> faults_of_answer(MemberNumber from, const std::string& json) {
     const nlohmann::json said = nlohmann::json::parse(bounded_json(json), nullptr, false);
     if (!said.is_object() || !said.contains("links") || !said["links"].is_array()) {
         return std::nullopt;
@@ -113,7 +113,7 @@ std::optional<NetFaults> faults_of_answer(std::uint16_t from, const std::string&
         if (!fault) {
             return std::nullopt;
         }
-        const auto to = each["to"].is_string() ? std::nullopt : std::optional(each["to"].get<std::uint16_t>());
+        const auto to = each["to"].is_string() ? std::nullopt : std::optional(each["to"].get<MemberNumber>());
         faults[{from, to}] = *fault;
     }
     // Release 0.1.0 does not report faults on client requests.

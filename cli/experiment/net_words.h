@@ -19,8 +19,8 @@ namespace loyal::cli {
 // - From replica `from` to all clients, if `to` is nullopt.
 // - From all clients to replica `from`, if `requests` is true.
 struct NetLink {
-    std::uint16_t from = 0;
-    std::optional<std::uint16_t> to;
+    MemberNumber from = {};
+    std::optional<MemberNumber> to;
     bool requests = false;
     friend auto operator<=>(const NetLink&, const NetLink&) = default;
 };
@@ -43,7 +43,7 @@ using NetFaults = std::map<NetLink, faults::LinkFault>;
 // several outgoing links, one command covers them all.
 [[nodiscard]] std::vector<Order> orders_for(const NetFaults& all);
 // Parses the response of replica `from` to the admin command `net show`. Returns nullopt if it is malformed.
-[[nodiscard]] std::optional<NetFaults> faults_of_answer(std::uint16_t from, const std::string& json);
+[[nodiscard]] std::optional<NetFaults> faults_of_answer(MemberNumber from, const std::string& json);
 // Formats a link for output, for example "0 -> 1", "2 -> clients" or "clients -> 2".
 [[nodiscard]] std::string link_text(const NetLink& link);
 

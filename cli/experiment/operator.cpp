@@ -23,15 +23,15 @@ using Clock = std::chrono::steady_clock;
 constexpr std::uint64_t status_look_ms = 2'000, epoch_look_ms = 250;
 constexpr std::chrono::milliseconds look_again_after{100};
 
-std::vector<std::uint16_t> targets_of(const std::vector<Order>& orders) {
-    std::set<std::uint16_t> ids;
+std::vector<MemberNumber> targets_of(const std::vector<Order>& orders) {
+    std::set<MemberNumber> ids;
     for (const Order& order : orders) {
         ids.insert(order.replica);
     }
     return {ids.begin(), ids.end()};
 }
 
-tl::unexpected<Failure> refuse_unreachable(const std::map<std::uint16_t, std::string>& unreachable,
+tl::unexpected<Failure> refuse_unreachable(const std::map<MemberNumber, std::string>& unreachable,
                                            const std::string& consequence) {
     std::string text;
     for (const auto& [id, why] : unreachable) {
@@ -44,7 +44,7 @@ tl::unexpected<Failure> refuse_unreachable(const std::map<std::uint16_t, std::st
 std::future<Result<std::string>> send_admin_command(client::Client& client, const Order& order) {
     auto promise = std::make_shared<std::promise<Result<std::string>>>();
     auto response = promise->get_future();
-    client.control(consensus::ReplicaId(order.replica), order.line,
+    client.control(to_public_id(order.replica), order.line,
                    [promise](const Result<std::string>& answer) { promise->set_value(answer); });
     return response;
 }
@@ -58,7 +58,7 @@ Failure failure_of_order(const Order& order, const Error& error, const std::vect
     Failure failure = failure_of(error);
     failure.message =
         fmt::format("replica {}, \"{}\": {}", order.replica, faults::without_file_content(order.line), error.message);
-    std::set<std::uint16_t> done;
+    std::set<MemberNumber> done;
     for (const Told& each : told) {
         done.insert(each.replica);
     }
@@ -92,11 +92,11 @@ tl::unexpected<Failure> refuse_without_experiments(const config::Cluster& cluste
 
 }  // namespace
 
-Answer<std::vector<std::uint16_t>> parse_replicas(const std::string& text, const ReplicaNumbers& replicas) {
+Answer<std::vector<MemberNumber>> parse_replicas(const std::string& text, const ReplicaNumbers& replicas) {
     if (text == "all") {
         return replicas;
     }
-    std::vector<std::uint16_t> ids;
+    std::vector<MemberNumber> ids;
     for (std::size_t begin = 0; begin <= text.size();) {
         const std::size_t end = std::min(text.find(',', begin), text.size());
         const std::string word = text.substr(begin, end - begin);
@@ -108,14 +108,14 @@ Answer<std::vector<std::uint16_t>> parse_replicas(const std::string& text, const
         if (std::find(ids.begin(), ids.end(), id) != ids.end()) {
             return refuse_input(fmt::format("replica {} is listed twice", id));
         }
-        ids.push_back(id);
+        ids.push_back(MemberNumber{id});
         begin = end + 1;
     }
     if (ids.size() > replicas.size()) {
         return refuse_input(fmt::format("{} replicas were listed, but this cluster has only {} ({})", ids.size(),
                                         replicas.size(), span_of(replicas)));
     }
-    for (const std::uint16_t id : ids) {
+    for (const MemberNumber id : ids) {
         if (std::find(replicas.begin(), replicas.end(), id) == replicas.end()) {
             return refuse_input(fmt::format("there is no replica {}; this cluster has {}", id, span_of(replicas)));
         }
@@ -152,7 +152,7 @@ Answer<Operator> Operator::open(const Globals& globals) {
     return Operator(std::move(connection), globals.timeout_or(default_timeout_ms));
 }
 
-Answer<std::vector<std::uint16_t>> Operator::ids_of(const std::string& text) const {
+Answer<std::vector<MemberNumber>> Operator::ids_of(const std::string& text) const {
     if (text != "primary") {
         return parse_replicas(text, replicas());
     }
@@ -172,7 +172,7 @@ std::vector<client::ReplicaStatus> Operator::poll_status() const {
 }
 
 // A Byzantine or deposed replica may claim the role, so the primary is derived from the view that f+1 replicas report.
-std::optional<std::uint16_t> Operator::primary() const {
+std::optional<MemberNumber> Operator::primary() const {
     std::map<std::uint64_t, std::size_t, std::greater<>> reports;
     for (const health::ReportedStatus& status : health::parse_statuses(poll_status())) {
         if (status.is_voting() && status.view) {
@@ -182,7 +182,7 @@ std::optional<std::uint16_t> Operator::primary() const {
     const consensus::Quorum quorum = cluster().membership().quorum();
     for (const auto& [view, count] : reports) {
         if (count >= quorum.w) {
-            return cluster().replicas[consensus::primary_of(consensus::View(view), quorum.n).value].id;
+            return cluster().replicas[consensus::primary_of(consensus::View(view), quorum.n).value].number();
         }
     }
     return std::nullopt;
@@ -201,16 +201,16 @@ Answer<void> Operator::check(const std::vector<Order>& orders) const {
 // `crash-recovery` fault restarts by itself.
 void Operator::look_who_answers(const std::vector<Order>& orders, Reach reach) {
     const auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms_);
-    const std::vector<std::uint16_t> targets = targets_of(orders);
+    const std::vector<MemberNumber> targets = targets_of(orders);
     for (;;) {
         unreachable_.clear();
         responding_.clear();
         for (const client::ReplicaStatus& status : poll_status()) {
             const bool meant = std::find(targets.begin(), targets.end(), status.replica.value) != targets.end();
             if (status.reachable) {
-                responding_.push_back(status.replica.value);
+                responding_.push_back(from_public_id(status.replica));
             } else if (meant && !status.denied) {
-                unreachable_[status.replica.value] = status.why;
+                unreachable_[from_public_id(status.replica)] = status.why;
             }
         }
         if (unreachable_.empty() || reach == Reach::all || Clock::now() + look_again_after > deadline) {
@@ -224,7 +224,7 @@ void Operator::lift_bans(const ReplicaNumbers& ids) {
     const std::string line = fmt::format("unban {}", fmt::join(ids, ","));
     std::vector<std::future<Result<std::string>>> responses;
     responses.reserve(responding_.size());
-    for (const std::uint16_t id : responding_) {
+    for (const MemberNumber id : responding_) {
         responses.push_back(send_admin_command(*connection_.client, {id, line}));
     }
     std::ranges::for_each(responses, [](const auto& response) { response.wait(); });
@@ -267,8 +267,8 @@ Answer<std::vector<Told>> Operator::give(const std::vector<Order>& orders, Reach
     return told;
 }
 
-std::map<std::uint16_t, std::string> Operator::faults_in_force() {
-    std::map<std::uint16_t, std::string> faults;
+std::map<MemberNumber, std::string> Operator::faults_in_force() {
+    std::map<MemberNumber, std::string> faults;
     for (const health::ReportedStatus& status : health::parse_statuses(poll_status())) {
         if (status.fault) {
             faults[status.id] = *status.fault;

@@ -16,11 +16,11 @@
 namespace loyal::cli {
 
 struct Order {
-    std::uint16_t replica = 0;
+    MemberNumber replica = {};
     std::string line;
 };
 struct Told {
-    std::uint16_t replica = 0;
+    MemberNumber replica = {};
     std::string answer;
 };
 
@@ -47,9 +47,9 @@ class Operator {
     [[nodiscard]] ReplicaNumbers replicas() const { return numbers_of(connection_.cluster); }
     // Parses a list of replica IDs ("0", "0,2" or "all") and checks that each is a member of this cluster. The word
     // "primary" selects the current primary. It waits up to the timeout for a view change to finish.
-    [[nodiscard]] Answer<std::vector<std::uint16_t>> ids_of(const std::string& text) const;
+    [[nodiscard]] Answer<std::vector<MemberNumber>> ids_of(const std::string& text) const;
     // Returns the ID of the primary of the highest view in which f+1 replicas are working, or nullopt if there is none.
-    [[nodiscard]] std::optional<std::uint16_t> primary() const;
+    [[nodiscard]] std::optional<MemberNumber> primary() const;
     // Sends admin commands to replicas and returns their responses in the same order. If only some commands fail, the
     // error message lists the replicas that applied a command. The exit code of a failure is:
     // - 2 if a command is invalid;
@@ -61,10 +61,10 @@ class Operator {
     void lift_bans(const ReplicaNumbers& ids);
     // Returns the replicas that were skipped as unreachable when admin commands were last sent in best-effort mode
     // (Reach::whoever). The result maps each replica ID to the reason.
-    [[nodiscard]] const std::map<std::uint16_t, std::string>& unreachable() const { return unreachable_; }
+    [[nodiscard]] const std::map<MemberNumber, std::string>& unreachable() const { return unreachable_; }
     [[nodiscard]] std::vector<client::ReplicaStatus> poll_status() const;
     // Returns the injected faults that each replica reports as active, by replica ID. Unreachable replicas are omitted.
-    [[nodiscard]] std::map<std::uint16_t, std::string> faults_in_force();
+    [[nodiscard]] std::map<MemberNumber, std::string> faults_in_force();
 
  private:
     Operator(Connection connection, std::uint64_t timeout_ms)
@@ -74,7 +74,7 @@ class Operator {
 
     Connection connection_;
     std::uint64_t timeout_ms_;
-    std::map<std::uint16_t, std::string> unreachable_;
+    std::map<MemberNumber, std::string> unreachable_;
     ReplicaNumbers responding_;
 };
 
@@ -84,8 +84,7 @@ inline constexpr const char* replicas_help = "Replica ID, comma-separated IDs su
 inline constexpr const char* experiments_directory = "lab-cluster";
 
 // Parses a list of replica IDs such as "0", "0,2" or "all". Fails if an ID is repeated or is not in `replicas`.
-[[nodiscard]] Answer<std::vector<std::uint16_t>> parse_replicas(const std::string& text,
-                                                                const ReplicaNumbers& replicas);
+[[nodiscard]] Answer<std::vector<MemberNumber>> parse_replicas(const std::string& text, const ReplicaNumbers& replicas);
 // Returns the exit status of a command that sent admin commands through the Operator `told`. It is success if all
 // target replicas were reached. Otherwise it is a failure with exit code 3 that lists the unreachable replicas.
 [[nodiscard]] Answer<Exit> done_except(const Operator& told);

@@ -37,7 +37,7 @@ class ActivityFields {
         ReplicaSet ids;
         for (const ActivityFields& item : list(name, limits::replicas_max)) {
             std::ranges::copy_if(members, std::inserter(ids, ids.end()),
-                                 [&](std::uint16_t id) { return *item.value_ == id; });
+                                 [&](MemberNumber id) { return *item.value_ == id; });
         }
         return ids;
     }

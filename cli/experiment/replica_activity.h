@@ -13,7 +13,7 @@
 
 namespace loyal::cli {
 
-using ReplicaSet = std::set<std::uint16_t>;
+using ReplicaSet = std::set<MemberNumber>;
 
 struct ReturnedResult {
     std::uint64_t request = 0, at_ms = 0;

@@ -90,7 +90,7 @@ constexpr std::array<ReactionPhrase, 5> reaction_phrases{{
 // The part of the report about one Byzantine replica.
 class TraitorSection {
  public:
-    TraitorSection(const ClusterActivity& cluster, std::uint16_t id, const TraitorActivity& traitor)
+    TraitorSection(const ClusterActivity& cluster, MemberNumber id, const TraitorActivity& traitor)
         : cluster_(cluster), id_(id), traitor_(traitor) {}
 
     // Unless `is_tolerated`, nothing is presented as having stopped the replica.
@@ -130,7 +130,7 @@ class TraitorSection {
     void add_progress();
 
     const ClusterActivity& cluster_;
-    const std::uint16_t id_;
+    const MemberNumber id_;
     const TraitorActivity& traitor_;
     Json actions_ = Json::array();
     std::vector<Finding> findings_;
@@ -344,7 +344,7 @@ void TraitorSection::add_result(const TraitorActivity::FalseResult& result) {
     const std::string lie = name_of(result.sent), truth = name_of(result.original);
     // A correct replica may have returned a stale result just before, when that result was still current.
     ReplicaSet liars = senders_of(result.sent), truthful = senders_of(result.original);
-    std::erase_if(liars, [this](std::uint16_t id) { return !cluster_.replicas.at(id).traitor; });
+    std::erase_if(liars, [this](MemberNumber id) { return !cluster_.replicas.at(id).traitor; });
     truthful.erase(id_);
     // The client may have disconnected before the replica could send the result.
     add_action({"falsified", "result", "", 1, 0, {}},
@@ -366,7 +366,7 @@ void TraitorSection::add_result(const TraitorActivity::FalseResult& result) {
     } else if (!truthful.empty() && !liars.empty()) {
         const Effect effect = truthful.size() >= needed ? Effect::defense : Effect::neutral;
         ReplicaSet correct = truthful;
-        std::erase_if(correct, [this](std::uint16_t id) { return cluster_.replicas.at(id).traitor.has_value(); });
+        std::erase_if(correct, [this](MemberNumber id) { return cluster_.replicas.at(id).traitor.has_value(); });
         if (liars.contains(id_) && !correct.empty()) {
             consider({effect, action, tally, replicas_phrase(correct) + " answered with the correct result"});
         }

@@ -11,8 +11,8 @@ namespace loyal::cli {
 
 struct ClusterActivity {
     consensus::Quorum quorum;
-    std::map<std::uint16_t, ReplicaActivity> replicas;
-    std::map<std::uint16_t, std::string> missing;  // For each replica that sent no report, the escaped reason.
+    std::map<MemberNumber, ReplicaActivity> replicas;
+    std::map<MemberNumber, std::string> missing;  // For each replica that sent no report, the escaped reason.
 };
 
 [[nodiscard]] nlohmann::ordered_json traitor_report(const ClusterActivity& cluster);

@@ -42,7 +42,7 @@ health::Faults faulty_members(const config::Cluster& cluster, const std::vector<
     // The epoch may have changed since the responses.
     std::erase_if(statuses, [&](const auto& status) { return cluster.replica(status.id) == nullptr; });
     health::ClusterHealth found = health::cluster_health(cluster.membership(), crypto::Ed25519Verifier(), statuses);
-    for (const std::uint16_t id : found.unreachable) {
+    for (const MemberNumber id : found.unreachable) {
         if (!found.taking_part.contains(id)) {
             found.faulty.try_emplace(id, health::FaultKind::missing);
         }

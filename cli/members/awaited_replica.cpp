@@ -10,7 +10,7 @@
 namespace loyal::cli {
 namespace {
 
-std::optional<AwaitedReplica> awaited_member(const Outlook& outlook, std::uint16_t id) {
+std::optional<AwaitedReplica> awaited_member(const Outlook& outlook, MemberNumber id) {
     const auto status = std::ranges::find(outlook.members, id, &MemberStatus::number);
     if (status == outlook.members.end() || !status->reachable) {
         return AwaitedReplica{"unreachable", "is unreachable"};
@@ -37,7 +37,7 @@ AwaitedReplica awaited_new_key(const ApproverClient& approver, const Outlook& ou
                 "start the new one"};
     }
     if (answer->key != member.key) {
-        return awaited_member(outlook, member.number)
+        return awaited_member(outlook, member.id())
             .value_or(AwaitedReplica{
                 "old_key",
                 "has not responded with its new key yet; `loyal key next` writes the new key next to the old one"});
@@ -101,7 +101,7 @@ AwaitedReplica awaited_learner(const MemberStatus& status) {
 std::optional<AwaitedReplica> why_not_ready(const ApproverClient& approver, const Outlook& outlook,
                                             const consensus::Member& member) {
     if (outlook.roster.member(member.key) != nullptr) {
-        return awaited_member(outlook, member.number);
+        return awaited_member(outlook, member.id());
     }
     AwaitedReplica learner = awaited_new_key(approver, outlook, member);
     learner.why.insert(0, "(new) ");

@@ -34,8 +34,8 @@ Answer<Number> typed_number(const std::string& word, const std::string& what) {
     return number;
 }
 
-Answer<std::uint16_t> typed_replica(const std::string& word) {
-    return typed_number<std::uint16_t>(word, "replica ID; `loyal members` lists the IDs");
+Answer<MemberNumber> typed_replica(const std::string& word) {
+    return MemberNumber{TRY(typed_number<std::uint16_t>(word, "replica ID; `loyal members` lists the IDs"))};
 }
 
 Answer<config::Description> typed_description(const std::string& file) {
@@ -82,10 +82,9 @@ Answer<void> read_setting(ChangeRequest& request, const std::string& word) {
     return {};
 }
 
-Answer<std::pair<std::uint16_t, consensus::Address>> read_move(const std::string& word,
-                                                               const config::Cluster& cluster) {
+Answer<std::pair<MemberNumber, consensus::Address>> read_move(const std::string& word, const config::Cluster& cluster) {
     const WordHalves move = halves_of(word, '='), to = halves_of(move.right.value_or(""), '/');
-    const std::uint16_t number = TRY(typed_replica(move.left));
+    const MemberNumber number = TRY(typed_replica(move.left));
     const config::ReplicaEntry* entry = cluster.replica(number);
     if (entry == nullptr) {
         return refuse_input(
@@ -158,7 +157,7 @@ Answer<ChangeRequest> read_change_request(const ChangeArguments& words) {
     request.fewer_faults = words.fewer_faults;
     for (const std::string& word : words.replace) {
         const WordHalves replacement = halves_of(word, '=');
-        const std::uint16_t number = TRY(typed_replica(replacement.left));
+        const MemberNumber number = TRY(typed_replica(replacement.left));
         if (replacement.right) {
             request.replace.emplace_back(number, TRY(typed_description(*replacement.right)));
         }
@@ -210,7 +209,7 @@ Answer<void> complete_change_request(ChangeRequest& request, const ChangeArgumen
     }
     for (const std::string& word : words.replace) {
         if (!halves_of(word, '=').right) {
-            const std::uint16_t number = TRY(typed_replica(word));
+            const MemberNumber number = TRY(typed_replica(word));
             request.replace.emplace_back(number, TRY(newcomers.describe(number)));
         }
     }
@@ -218,7 +217,7 @@ Answer<void> complete_change_request(ChangeRequest& request, const ChangeArgumen
                                           [&](const auto& each) { return roster.member(each.key) == nullptr; });
     auto number = static_cast<std::uint16_t>(roster.unused_number + from_files);
     for (std::size_t i = 0; i < words.add_here; ++i) {
-        request.add.push_back(TRY(newcomers.describe(number++)));
+        request.add.push_back(TRY(newcomers.describe(MemberNumber{number++})));
     }
     return {};
 }

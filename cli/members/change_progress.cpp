@@ -29,7 +29,7 @@ std::string leavers_text(const consensus::Roster& now, const consensus::Roster& 
     for (const consensus::Member& member : now.members_not_in(next)) {
         const consensus::Member* after = next.member(member.number);
         if (after == nullptr || after->name != member.name || after->address != member.address) {
-            numbers.push_back(member.number);
+            numbers.push_back(member.id());
         }
     }
     return numbers.empty() ? "" : fmt::format("the old replica{} {}", numbers.size() > 1 ? "s" : "", list_of(numbers));
@@ -249,9 +249,9 @@ ChangeProgress progress_of(const ApproverClient& approver, const Outlook& outloo
     }
     for (const consensus::Member& member : proposal.roster.members) {
         if (proposal.is_ready(member.key, hlc_in(0))) {
-            progress.ready.push_back(member.number);
+            progress.ready.push_back(member.id());
         } else if (auto awaited = outlook.decided ? std::nullopt : why_not_ready(approver, outlook, member)) {
-            progress.waits_for[member.number] = std::move(*awaited);
+            progress.waits_for[member.id()] = std::move(*awaited);
         }
     }
     return progress;

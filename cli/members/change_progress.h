@@ -21,7 +21,7 @@ struct ChangeProgress {
     // (`confirmed`).
     ReplicaNumbers ready, confirmed;
     // The replicas that the membership change is waiting for, as a map from replica ID to the reason.
-    std::map<std::uint16_t, AwaitedReplica> waits_for;
+    std::map<MemberNumber, AwaitedReplica> waits_for;
     health::Faults faulty;  // The members that are faulty before the change.
 };
 

@@ -40,7 +40,7 @@ class RosterDraft {
         for (const auto& [number, address] : request_.move) {
             TRY(move(number, address));
         }
-        for (const std::uint16_t number : request_.remove) {
+        for (const MemberNumber number : request_.remove) {
             TRY(remove(number));
         }
         for (const config::Description& description : request_.add) {
@@ -58,7 +58,7 @@ class RosterDraft {
     }
 
  private:
-    [[nodiscard]] Answer<consensus::Member*> take(std::uint16_t number) {
+    [[nodiscard]] Answer<consensus::Member*> take(MemberNumber number) {
         if (!named_.insert(number).second) {
             return refuse_input(fmt::format("replica {} appears more than once in this change", number));
         }
@@ -71,7 +71,7 @@ class RosterDraft {
         return &*found;
     }
 
-    [[nodiscard]] Answer<void> replace(std::uint16_t number, const config::Description& description) {
+    [[nodiscard]] Answer<void> replace(MemberNumber number, const config::Description& description) {
         consensus::Member& member = *TRY(take(number));
         if (member.key == description.key) {
             return {};
@@ -89,7 +89,7 @@ class RosterDraft {
         return {};
     }
 
-    [[nodiscard]] Answer<void> move(std::uint16_t number, const consensus::Address& address) {
+    [[nodiscard]] Answer<void> move(MemberNumber number, const consensus::Address& address) {
         consensus::Member& member = *TRY(take(number));
         const config::ReplicaEntry at = config::entry_of(cluster_, member);
         if (address != consensus::Address{at.advertise, at.peer_port, at.client_port, at.http_port}) {
@@ -98,7 +98,7 @@ class RosterDraft {
         return {};
     }
 
-    [[nodiscard]] Answer<void> remove(std::uint16_t number) {
+    [[nodiscard]] Answer<void> remove(MemberNumber number) {
         if (now_.member(number) != nullptr || number >= now_.unused_number) {
             dismiss_admin_of(*TRY(take(number)));
             std::erase_if(next_.members, [number](const auto& each) { return each.number == number; });
@@ -108,13 +108,13 @@ class RosterDraft {
 
     [[nodiscard]] Answer<void> add(const config::Description& description) {
         if (now_.member(description.key) == nullptr) {
-            next_.members.push_back(TRY(newcomer_of(next_.unused_number++, description)));
+            next_.members.push_back(TRY(newcomer_of(MemberNumber{next_.unused_number++}, description)));
             appoint_admin_of(description);
         }
         return {};
     }
 
-    [[nodiscard]] Answer<consensus::Member> newcomer_of(std::uint16_t number,
+    [[nodiscard]] Answer<consensus::Member> newcomer_of(MemberNumber number,
                                                         const config::Description& description) const {
         if (description.previous_key) {
             const consensus::Member* holder = now_.member(*description.previous_key);
@@ -137,7 +137,7 @@ class RosterDraft {
     }
 
     void dismiss_admin_of(const consensus::Member& member) {
-        const auto own = approvers_of_members_.find(member.number);
+        const auto own = approvers_of_members_.find(member.id());
         if (approvers_follow_ && own != approvers_of_members_.end()) {
             std::erase_if(next_.approvers, [&](const auto& each) { return each.key == own->second.key; });
             dismissed_.insert(own->second.name);
@@ -218,9 +218,9 @@ class RosterDraft {
     const consensus::Roster& now_;
     const ChangeRequest& request_;
     consensus::Roster next_;
-    std::map<std::uint16_t, consensus::Approver> approvers_of_members_;
+    std::map<MemberNumber, consensus::Approver> approvers_of_members_;
     std::set<std::string> dismissed_, appointed_;  // The approvers that leave and join with their replicas.
-    std::set<std::uint16_t> named_;
+    std::set<MemberNumber> named_;
     bool approvers_follow_ = false;
 };
 

@@ -26,10 +26,10 @@ inline constexpr std::array<RosterSetting, 3> roster_settings{
 
 // A membership change as requested by the user. The integers in `replace`, `remove` and `move` are replica IDs.
 struct ChangeRequest {
-    std::vector<std::pair<std::uint16_t, config::Description>> replace;
+    std::vector<std::pair<MemberNumber, config::Description>> replace;
     std::vector<config::Description> add;
-    std::vector<std::uint16_t> remove;
-    std::vector<std::pair<std::uint16_t, consensus::Address>> move;
+    std::vector<MemberNumber> remove;
+    std::vector<std::pair<MemberNumber, consensus::Address>> move;
     // New values for cluster-wide settings, by name. The valid names are "window", "checkpoint_interval",
     // "history_revisions", "state_format" and "approvals".
     std::map<std::string, std::uint64_t> settings;

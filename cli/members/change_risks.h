@@ -10,7 +10,7 @@
 namespace loyal::cli {
 
 struct RealTolerance {
-    std::vector<std::uint16_t> faulty;  // The faulty replicas that the change keeps.
+    std::vector<MemberNumber> faulty;  // The faulty replicas that the change keeps.
     int spare = 0;  // The further faults that the cluster will tolerate. Negative if it will already have too many.
 };
 [[nodiscard]] RealTolerance tolerance_after(consensus::FaultModel model, const consensus::Roster& now,

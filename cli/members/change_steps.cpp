@@ -74,7 +74,7 @@ Answer<std::vector<consensus::Approver>> approvers_in_office(const consensus::Ro
 // because a Byzantine replica could otherwise block its own removal.
 Answer<void> check_releases(const Outlook& outlook, const consensus::Roster& next, bool old_clients_may_break) {
     ReplicaNumbers older = of_older_releases(outlook.members);
-    std::erase_if(older, [&](std::uint16_t number) {
+    std::erase_if(older, [&](MemberNumber number) {
         const consensus::Member* member = outlook.roster.member(number);
         return member == nullptr || next.member(member->key) == nullptr;
     });

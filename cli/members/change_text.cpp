@@ -244,7 +244,7 @@ Json roster_json(const config::Cluster& cluster, const consensus::Roster& roster
     Json members = Json::array(), settings = Json::object(), approvers = Json::array();
     const auto approvers_of_members = config::approvers_of_members(cluster.membership(), roster);
     for (const consensus::Member& member : roster.members) {
-        const auto own = approvers_of_members.find(member.number);
+        const auto own = approvers_of_members.find(member.id());
         const config::ReplicaEntry entry = config::entry_of(cluster, member);
         members.push_back({{"id", entry.id},
                            {"name", entry.stem()},

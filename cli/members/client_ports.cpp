@@ -40,7 +40,7 @@ bool is_added_or_moved(const consensus::Roster& before, const consensus::Member&
 
 bool may_rotate_key(const Outlook& outlook, const consensus::Member& member) {
     const consensus::Member* old = outlook.roster.member(member.number);
-    return old != nullptr && old->name == member.name && !outlook.faulty.contains(member.number);
+    return old != nullptr && old->name == member.name && !outlook.faulty.contains(member.id());
 }
 
 bool may_need_approval(ApproverClient& approver, const consensus::Roster& next) {
@@ -122,9 +122,9 @@ Answer<void> await_client_ports(ApproverClient& approver, const Outlook& outlook
     return {};
 }
 
-std::map<std::uint16_t, AwaitedReplica> unreachable_new_members(const ApproverClient& approver, const Outlook& outlook,
-                                                                const consensus::Roster& before) {
-    std::map<std::uint16_t, AwaitedReplica> found;
+std::map<MemberNumber, AwaitedReplica> unreachable_new_members(const ApproverClient& approver, const Outlook& outlook,
+                                                               const consensus::Roster& before) {
+    std::map<MemberNumber, AwaitedReplica> found;
     for (const MemberStatus& status : outlook.members) {
         const consensus::Member* member = outlook.roster.member(status.number);
         if (status.reachable || member == nullptr || !is_added_or_moved(before, *member)) {

@@ -13,8 +13,8 @@ inline constexpr const char* skip_client_ports_hint =
 [[nodiscard]] Answer<void> await_client_ports(ApproverClient& approver, const Outlook& outlook,
                                               const consensus::Roster& next, const Waiting& waiting, bool no_wait);
 // Returns the members that have been added or moved since `before` and do not respond, by replica ID.
-[[nodiscard]] std::map<std::uint16_t, AwaitedReplica> unreachable_new_members(const ApproverClient& approver,
-                                                                              const Outlook& outlook,
-                                                                              const consensus::Roster& before);
+[[nodiscard]] std::map<MemberNumber, AwaitedReplica> unreachable_new_members(const ApproverClient& approver,
+                                                                             const Outlook& outlook,
+                                                                             const consensus::Roster& before);
 
 }  // namespace loyal::cli

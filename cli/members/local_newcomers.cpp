@@ -60,7 +60,7 @@ LocalNewcomers::~LocalNewcomers() {
     }
 }
 
-Answer<config::Description> LocalNewcomers::describe(std::uint16_t number) {
+Answer<config::Description> LocalNewcomers::describe(MemberNumber number) {
     std::error_code ignored;
     const auto is_here = [&](const config::ReplicaEntry& each) {
         return std::filesystem::exists(cluster_.replica_key_path(each.id), ignored);

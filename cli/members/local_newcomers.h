@@ -20,7 +20,7 @@ class LocalNewcomers {
 
     // Prepares a learner on this machine that will join with the replica ID `number`, and returns its public
     // description. It generates a key and picks free ports, unless an earlier attempt already created this learner.
-    [[nodiscard]] Answer<config::Description> describe(std::uint16_t number);
+    [[nodiscard]] Answer<config::Description> describe(MemberNumber number);
     void keep() { made_.clear(); }
 
  private:

@@ -11,7 +11,7 @@
 namespace loyal::cli {
 
 struct MemberStatus {
-    std::uint16_t number = 0;  // The replica ID.
+    MemberNumber number = {};  // The replica ID.
     bool reachable = false;
     bool denied = false;         // True if the replica rejected the client's key.
     bool knows_changes = false;  // True if the replica's release supports membership changes.

@@ -17,6 +17,7 @@
 namespace loyal::cli {
 
 // A JSON value whose object fields keep their insertion order.
+using consensus::MemberNumber;
 using Json = nlohmann::ordered_json;
 
 enum class OutputFormat : std::uint8_t { simple, json, table };

@@ -8,7 +8,15 @@ namespace loyal::cli {
 ReplicaNumbers numbers_of(const config::Cluster& cluster) {
     ReplicaNumbers numbers;
     for (const config::ReplicaEntry& replica : cluster.replicas) {
-        numbers.push_back(replica.id);
+        numbers.push_back(replica.number());
+    }
+    return numbers;
+}
+
+ReplicaNumbers numbers_of(const std::vector<std::uint16_t>& typed) {
+    ReplicaNumbers numbers;
+    for (const std::uint16_t id : typed) {
+        numbers.push_back(MemberNumber{id});
     }
     return numbers;
 }

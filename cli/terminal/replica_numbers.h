@@ -9,10 +9,13 @@
 
 namespace loyal::cli {
 
-using ReplicaNumbers = std::vector<std::uint16_t>;
+using consensus::MemberNumber;
+using ReplicaNumbers = std::vector<MemberNumber>;
 
 // Returns the IDs of the cluster's replicas in ascending order.
 [[nodiscard]] ReplicaNumbers numbers_of(const config::Cluster& cluster);
+// Returns the IDs that a user has typed.
+[[nodiscard]] ReplicaNumbers numbers_of(const std::vector<std::uint16_t>& typed);
 // Formats replica IDs as a comma-separated list, such as "0, 2".
 [[nodiscard]] std::string list_of(const ReplicaNumbers& numbers);
 // Formats the IDs of all replicas of a cluster: as a range ("0 to 3") if there are no gaps, and otherwise as a list

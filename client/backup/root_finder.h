@@ -43,7 +43,7 @@ class RootFinder {
     [[nodiscard]] std::size_t replicas() const { return membership_.replicas.size(); }
     // A backup uses replica indexes, whereas the Source and messages to the user use permanent IDs.
     [[nodiscard]] consensus::ReplicaId id_of(consensus::ReplicaIndex index) const {
-        return consensus::ReplicaId(membership_.id_of(index));
+        return to_public_id(membership_.id_of(index));
     }
 
     // These two methods keep the most recent error of a request to a replica, for the message of a timeout.

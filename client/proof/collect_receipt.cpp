@@ -47,7 +47,7 @@ class ReceiptCollection {
 };
 
 void ReceiptCollection::ask(ReplicaIndex replica) {
-    const ReplicaId number(verifier_.membership().id_of(replica));
+    const ReplicaId number = to_public_id(verifier_.membership().id_of(replica));
     client_.receipt(number, ask_, [answers = answers_, replica](const Result<wire::ReceiptAnswer>& answer) {
         answers->put(replica, answer);
     });

@@ -143,7 +143,7 @@ Result<std::vector<consensus::ReplicaId>> check_gaps(const kvstore::StateProof& 
             if (!verifier.gap_signature_ok({{proof.root(), gaps[gap], each.replica}, each.signature})) {
                 return not_proven("a signature for a gap in its range is invalid");
             }
-            signers.emplace(members.id_of(each.replica));
+            signers.insert(to_public_id(members.id_of(each.replica)));
         }
     }
     return std::vector(signers.begin(), signers.end());

@@ -377,7 +377,7 @@ std::uint64_t ActionRecorder::count() const {
 nlohmann::ordered_json ActionRecorder::json() const {
     using Document = nlohmann::ordered_json;
     const auto ids = [this](const std::set<consensus::ReplicaIndex>& peers) {
-        std::vector<std::uint16_t> list;
+        std::vector<consensus::MemberNumber> list;
         list.reserve(peers.size());
         for (const consensus::ReplicaIndex peer : peers) {
             list.push_back(membership_.id_of(peer));

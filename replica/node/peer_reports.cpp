@@ -18,7 +18,8 @@ constexpr std::uint64_t silence_heartbeats = 40;
 
 // Describes the settings that differ, for example "replica 2 has window 4 and history_revisions 1000, this replica has
 // 8 and 100000". Returns an empty string if all settings that both sides report are equal.
-std::string difference(std::uint16_t peer, const std::vector<Setting>& ours, const std::vector<Setting>& theirs) {
+std::string difference(consensus::MemberNumber peer, const std::vector<Setting>& ours,
+                       const std::vector<Setting>& theirs) {
     std::string there, here;
     for (const Setting& own : ours) {
         const auto told = std::find_if(theirs.begin(), theirs.end(),
@@ -74,7 +75,7 @@ std::vector<Setting> PeerReports::settings() const {
 }
 
 void PeerReports::compare(ReplicaIndex peer, const std::vector<Setting>& theirs) {
-    const std::uint16_t number = state_.membership.id_of(peer);
+    const consensus::MemberNumber number = state_.membership.id_of(peer);
     Peer& other = peers_[peer.value];
     other.must_upgrade = names_state_format(state_.options.settings) && !names_state_format(theirs);
     other.refused = other.must_upgrade ? "replica " + std::to_string(number) + " runs a release without state format 3"

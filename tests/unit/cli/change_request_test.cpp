@@ -10,6 +10,7 @@
 #include "config/assemble.h"
 #include "config/epochs.h"
 #include "crypto/identity.h"
+#include "tests/unit/consensus/replica_ids.h"
 
 namespace loyal::cli {
 namespace {
@@ -51,7 +52,7 @@ class CliMembershipChangeRequest : public testing::Test {
 
 TEST_F(CliMembershipChangeRequest,
        replacing_a_member_keeps_its_replica_id_and_swaps_its_admin_in_the_list_of_change_approvers) {
-    request_.replace = {{2, party(9)}};
+    request_.replace = {{2_id, party(9)}};
     EXPECT_EQ(next().members[2], (consensus::Member{2, "org-9", party(9).key, party(9).address.value()}));
     EXPECT_EQ(next().members[1], now().members[1]);
     EXPECT_EQ(approver_names(next()), "org-0-admin, org-1-admin, org-3-admin, org-9-admin");
@@ -64,10 +65,10 @@ TEST_F(CliMembershipChangeRequest,
 
 TEST_F(CliMembershipChangeRequest,
        replacing_a_member_revokes_the_approver_role_of_its_admin_even_after_the_member_was_renamed) {
-    request_.replace = {{2, party(8)}};
+    request_.replace = {{2_id, party(8)}};
     request_.replace[0].second.admin_key.reset();
     enter_next_epoch();
-    request_.replace = {{2, party(9)}};
+    request_.replace = {{2_id, party(9)}};
     EXPECT_EQ(approver_names(next()), "org-0-admin, org-1-admin, org-3-admin, org-9-admin");
 }
 
@@ -78,7 +79,7 @@ TEST_F(CliMembershipChangeRequest,
         each = each.name == "org-2-admin" ? consensus::Approver{"fresh", party(8).key} : each;
     }
     enter_next_epoch();
-    request_.replace = {{2, party(9)}};
+    request_.replace = {{2_id, party(9)}};
     EXPECT_EQ(approver_names(next()), "org-0-admin, org-1-admin, org-3-admin, org-9-admin");
 }
 
@@ -91,11 +92,11 @@ TEST_F(CliMembershipChangeRequest, adding_a_member_adds_no_change_approver_if_th
 }
 
 TEST_F(CliMembershipChangeRequest, rotating_a_replica_key_changes_nothing_else_in_the_cluster_configuration) {
-    request_.replace = {{1, {"1", party(9).key, party(9).address, {}, {}, party(1).key}}};
+    request_.replace = {{1_id, {"1", party(9).key, party(9).address, {}, {}, party(1).key}}};
     consensus::Roster expected = now().successor();
     expected.members[1].key = party(9).key;
     EXPECT_EQ(next(), expected);
-    request_.replace[0].first = 2;
+    request_.replace[0].first = 2_id;
     EXPECT_THAT(refusal(), HasSubstr("next key of replica 1"));
 }
 
@@ -115,11 +116,11 @@ TEST_F(CliMembershipChangeRequest,
 
 TEST_F(CliMembershipChangeRequest, a_membership_change_that_lowers_fault_tolerance_requires_an_explicit_option) {
     cluster_ = founded_by(7);
-    request_.remove = {6};
+    request_.remove = {6_id};
     EXPECT_EQ(granted().error().code, "fewer_faults");
     request_.fewer_faults = true;
     EXPECT_EQ(next().unused_number, 7);
-    request_.remove = {0, 2, 4, 6};
+    request_.remove = {0_id, 2_id, 4_id, 6_id};
     EXPECT_EQ(granted().error().code, "too_few");
 }
 
@@ -129,7 +130,7 @@ TEST_F(CliMembershipChangeRequest,
     twin.address = consensus::Address{"ORG-1.example", 7500, 1, 2};
     request_.add = {twin};
     EXPECT_THAT(refusal(), HasSubstr("replicas 1 and 4 would both have port 7500"));
-    request_.remove = {1};
+    request_.remove = {1_id};
     EXPECT_EQ(refusal(), "");
     request_.add[0].name = "org-0";
     EXPECT_THAT(refusal(), HasSubstr("the name org-0"));
@@ -137,17 +138,17 @@ TEST_F(CliMembershipChangeRequest,
 
 TEST_F(CliMembershipChangeRequest, requesting_a_membership_change_that_is_already_applied_yields_no_new_configuration) {
     request_.add = {party(3)};
-    request_.replace = {{2, party(2)}};
-    request_.move = {{1, party(1).address.value()}};
+    request_.replace = {{2_id, party(2)}};
+    request_.move = {{1_id, party(1).address.value()}};
     request_.settings["window"] = cluster_.window;
     EXPECT_EQ(granted().value(), std::nullopt);
 }
 
 TEST_F(CliMembershipChangeRequest,
        an_old_client_config_stays_usable_only_if_enough_original_members_remain_and_f_does_not_grow) {
-    request_.replace = {{0, party(8)}, {1, party(9)}};
+    request_.replace = {{0_id, party(8)}, {1_id, party(9)}};
     EXPECT_TRUE(serves_old_clients(cluster_, next()));
-    request_.move = {{2, party(7).address.value()}};
+    request_.move = {{2_id, party(7).address.value()}};
     EXPECT_FALSE(serves_old_clients(cluster_, next()));
     request_ = {};
     request_.add = {party(4), party(5), party(6)};
@@ -169,8 +170,8 @@ TEST_F(CliMembershipChangeRequest, a_cluster_setting_reported_by_only_one_replic
     std::vector<MemberStatus> members{said(0, R"({"settings":{"window":3},"execution_rules":5})"),
                                       said(1, R"({"settings":7,"execution_rules":"5","epoch":1})"), said(2, "[]")};
     EXPECT_EQ(roster_in_force(cluster_, members).window, cluster_.window);
-    EXPECT_EQ(of_older_releases(members), ReplicaNumbers{1});
-    EXPECT_EQ(confirming(cluster_, members), ReplicaNumbers{0});
+    EXPECT_EQ(of_older_releases(members), ReplicaNumbers{1_id});
+    EXPECT_EQ(confirming(cluster_, members), ReplicaNumbers{0_id});
     members.push_back(said(3, R"({"settings":{"window":3}})"));
     EXPECT_EQ(roster_in_force(cluster_, members).window, 3U);
 }
@@ -193,23 +194,23 @@ TEST(CliLearnerProgress, learner_catch_up_progress_is_shown_in_bytes_and_a_malfo
 TEST_F(CliMembershipChangeRequest, fault_tolerance_after_a_membership_change_accounts_for_remaining_faulty_replicas) {
     using health::FaultKind;
     cluster_ = founded_by(7);
-    request_.remove = {4, 5, 6};
+    request_.remove = {4_id, 5_id, 6_id};
     request_.fewer_faults = true;
-    request_.replace = {{0, party(9)}};
-    request_.move = {{1, party(10).address.value()}};
+    request_.replace = {{0_id, party(9)}};
+    request_.move = {{1_id, party(10).address.value()}};
     const auto spare = [&](const health::Faults& faulty) {
         return tolerance_after(cluster_.fault_model, now(), next(), faulty).spare;
     };
-    EXPECT_EQ(spare({{0, FaultKind::convicted}, {1, FaultKind::missing}, {6, FaultKind::missing}}), 1);
-    EXPECT_EQ(spare({{1, FaultKind::convicted}}), 0);
-    EXPECT_EQ(spare({{2, FaultKind::clock}, {3, FaultKind::missing}}), -1);
-    EXPECT_EQ(differences(cluster_, now(), next(), {{3, FaultKind::missing}}).back(),
+    EXPECT_EQ(spare({{0_id, FaultKind::convicted}, {1_id, FaultKind::missing}, {6_id, FaultKind::missing}}), 1);
+    EXPECT_EQ(spare({{1_id, FaultKind::convicted}}), 0);
+    EXPECT_EQ(spare({{2_id, FaultKind::clock}, {3_id, FaultKind::missing}}), -1);
+    EXPECT_EQ(differences(cluster_, now(), next(), {{3_id, FaultKind::missing}}).back(),
               "n = 4, tolerates 0 while replica 3 is down or faulty (f = 1): previously n = 7, tolerating 1");
 }
 
 TEST_F(CliMembershipChangeRequest,
        a_membership_change_warns_if_too_few_remaining_approvers_have_proven_possession_of_their_keys) {
-    request_.replace = {{2, party(9)}};
+    request_.replace = {{2_id, party(9)}};
     const auto key = [](std::uint8_t number) { return party(number).admin_key.value(); };
     EXPECT_EQ(unproven_approvers_warning(now(), next(), {key(0)}, {}), "");
     EXPECT_EQ(unproven_approvers_warning(now(), next(), {key(0), key(1), key(3)}, {}), "");

@@ -7,6 +7,7 @@
 #include "cli/console/activity.h"
 #include "cli/console/alerts.h"
 #include "cli/console/overview.h"
+#include "tests/unit/consensus/replica_ids.h"
 
 namespace loyal::cli {
 namespace {
@@ -65,7 +66,7 @@ TEST_F(WebConsoleStatus, a_false_status_from_one_replica_cannot_change_the_displ
             EXPECT_EQ(overview["height"], 9);
             EXPECT_EQ(overview["convicted"], Json::array());
             EXPECT_EQ(operations_per_s(quorum_, before, status.replicas, 2), 50.0);
-            EXPECT_EQ(write_latency_ms(3, before, status.replicas), std::nullopt);
+            EXPECT_EQ(write_latency_ms(3_id, before, status.replicas), std::nullopt);
             for (const Json& alert : alerts_for(status)) {
                 EXPECT_NE(alert["severity"], "critical");
                 EXPECT_NE(alert["basis"], "agreed");

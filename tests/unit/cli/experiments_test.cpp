@@ -14,6 +14,7 @@
 #include "cli/experiment/net_words.h"
 #include "faults/control.h"
 #include "faults/notation.h"
+#include "tests/unit/consensus/replica_ids.h"
 
 namespace loyal::cli::experiments {
 namespace {
@@ -195,24 +196,27 @@ TEST_F(CliFaultInjectionCommands, the_fault_injection_help_lists_the_byzantine_b
     }
 }
 
-// ---- net's words
+// ---- The arguments of `loyal net`
+
+const ReplicaNumbers four_replicas = {0_id, 1_id, 2_id, 3_id};
 
 TEST(CliNetworkFaultArguments, network_faults_apply_in_both_directions_by_default) {
-    EXPECT_THAT(*links_between("0", "1", false, {0, 1, 2, 3}), ElementsAre(NetLink{0, 1}, NetLink{1, 0}));
-    EXPECT_THAT(*links_between("0", "1", true, {0, 1, 2, 3}), ElementsAre(NetLink{0, 1}));
-    EXPECT_THAT(*links_between("0", "1,2", true, {0, 1, 2, 3}), ElementsAre(NetLink{0, 1}, NetLink{0, 2}));
-    EXPECT_EQ(links_between("all", "all", false, {0, 1, 2, 3})->size(), 12U);
-    EXPECT_EQ(links_between("0", "all", false, {0, 1, 2, 3})->size(), 6U);
-    EXPECT_THAT(*links_between("0,3", "clients", false, {0, 1, 2, 3}),
-                ElementsAre(NetLink{0, std::nullopt}, NetLink{3, std::nullopt}));
+    EXPECT_THAT(*links_between("0", "1", false, four_replicas), ElementsAre(NetLink{0_id, 1_id}, NetLink{1_id, 0_id}));
+    EXPECT_THAT(*links_between("0", "1", true, four_replicas), ElementsAre(NetLink{0_id, 1_id}));
+    EXPECT_THAT(*links_between("0", "1,2", true, four_replicas), ElementsAre(NetLink{0_id, 1_id}, NetLink{0_id, 2_id}));
+    EXPECT_EQ(links_between("all", "all", false, four_replicas)->size(), 12U);
+    EXPECT_EQ(links_between("0", "all", false, four_replicas)->size(), 6U);
+    EXPECT_THAT(*links_between("0,3", "clients", false, four_replicas),
+                ElementsAre(NetLink{0_id, std::nullopt}, NetLink{3_id, std::nullopt}));
 }
 
 TEST(CliNetworkFaultArguments, a_partition_cuts_between_groups_and_nowhere_else) {
-    EXPECT_EQ(links_of_partition({"0,1", "/", "2,3"}, false, {0, 1, 2, 3})->size(), 8U);
-    EXPECT_THAT(*links_of_partition({"0/1"}, false, {0, 1, 2, 3}), ElementsAre(NetLink{0, 1}, NetLink{1, 0}))
+    EXPECT_EQ(links_of_partition({"0,1", "/", "2,3"}, false, four_replicas)->size(), 8U);
+    EXPECT_THAT(*links_of_partition({"0/1"}, false, four_replicas),
+                ElementsAre(NetLink{0_id, 1_id}, NetLink{1_id, 0_id}))
         << "2 and 3 hear all: a partial partition";
-    EXPECT_THAT(*links_of_partition({"1", "/", "0", "/2"}, true, {0, 1, 2, 3}),
-                ElementsAre(NetLink{0, 2}, NetLink{1, 0}, NetLink{1, 2}));
+    EXPECT_THAT(*links_of_partition({"1", "/", "0", "/2"}, true, four_replicas),
+                ElementsAre(NetLink{0_id, 2_id}, NetLink{1_id, 0_id}, NetLink{1_id, 2_id}));
 }
 
 TEST(CliNetworkFaultArguments, percentages_and_rates_are_parsed_with_their_units) {
@@ -234,8 +238,11 @@ TEST(CliNetworkFaultArguments, percentages_and_rates_are_parsed_with_their_units
 
 TEST(CliNetworkFaultArguments, identical_network_faults_from_one_replica_to_several_peers_are_merged_into_one_command) {
     const faults::LinkFault lossy{.drop = 0.3}, cut{.cut = true};
-    const std::vector<Order> orders =
-        orders_for({{{0, 1}, lossy}, {{0, 2}, lossy}, {{0, 3}, cut}, {{0, std::nullopt}, lossy}, {{1, 0}, {}}});
+    const std::vector<Order> orders = orders_for({{{0_id, 1_id}, lossy},
+                                                  {{0_id, 2_id}, lossy},
+                                                  {{0_id, 3_id}, cut},
+                                                  {{0_id, std::nullopt}, lossy},
+                                                  {{1_id, 0_id}, {}}});
     std::vector<std::string> lines;
     for (const Order& order : orders) {
         lines.push_back(std::to_string(order.replica) + ": " + order.line);
@@ -247,13 +254,13 @@ TEST(CliNetworkFaultArguments, identical_network_faults_from_one_replica_to_seve
 
 TEST(CliNetworkFaultArguments, network_faults_in_a_response_are_parsed_and_malformed_ones_are_rejected) {
     const auto faults = faults_of_answer(
-        2, R"({"from":2,"links":[{"to":0,"fault":"drop=0.5"},{"to":"clients","fault":""}],"held_bytes":0})");
+        2_id, R"({"from":2,"links":[{"to":0,"fault":"drop=0.5"},{"to":"clients","fault":""}],"held_bytes":0})");
     ASSERT_TRUE(faults);
-    EXPECT_EQ(faults->at({2, 0}).drop, 0.5);
-    EXPECT_TRUE(faults->at({2, std::nullopt}).none());
+    EXPECT_EQ(faults->at({2_id, 0_id}).drop, 0.5);
+    EXPECT_TRUE(faults->at({2_id, std::nullopt}).none());
     for (const char* bad : {"", "[]", "{}", R"({"links":[1]})", R"({"links":[{"to":-1,"fault":""}]})",
                             R"({"links":[{"to":1,"fault":"lots"}]})"}) {
-        EXPECT_FALSE(faults_of_answer(2, bad)) << bad;
+        EXPECT_FALSE(faults_of_answer(2_id, bad)) << bad;
     }
 }
 

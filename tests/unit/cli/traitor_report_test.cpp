@@ -4,6 +4,8 @@
 #include <gmock/gmock.h>
 #include <nlohmann/json.hpp>
 
+#include "tests/unit/consensus/replica_ids.h"
+
 namespace loyal::cli {
 namespace {
 
@@ -14,7 +16,8 @@ nlohmann::ordered_json first_traitor_of(const std::vector<std::string>& response
     ClusterActivity cluster{consensus::Quorum::of(consensus::FaultModel::byzantine, 4), {}, {}};
     std::uint16_t id = 0;
     for (const std::string& fields : responses) {
-        cluster.replicas[id++] = parse_activity(R"({"now_ms": 9, )" + fields + "}", {0, 1, 2, 3}).value();
+        cluster.replicas[MemberNumber{id++}] =
+            parse_activity(R"({"now_ms": 9, )" + fields + "}", {0_id, 1_id, 2_id, 3_id}).value();
     }
     return traitor_report(cluster)["traitors"][0];
 }
@@ -68,7 +71,7 @@ TEST(CliByzantineFaultReport,
 
 TEST(CliByzantineFaultReport, oversized_fields_and_control_characters_in_a_replica_response_are_truncated_and_escaped) {
     for (const std::string& text : {std::string(), std::string("[1]"), std::string(100'000, '[')}) {
-        EXPECT_FALSE(parse_activity(text, {0}).has_value());
+        EXPECT_FALSE(parse_activity(text, {0_id}).has_value());
     }
     const auto traitor =
         first_traitor_of({R"("heights": [1, {"voted": 2}], "results": {}, "reactions": [null],

@@ -31,11 +31,11 @@ class ClientUnresponsiveReplica : public ::testing::Test, public LinkObserver {
         return happened();
     }
 
-    void link_up(std::uint16_t /*replica*/) override { ++ups_; }
-    void link_down(std::uint16_t /*replica*/, const std::string& /*why*/) override { ++downs_; }
-    void link_failed(std::uint16_t /*replica*/, const std::string& /*why*/, bool /*denied*/) override {}
+    void link_up(consensus::ReplicaIndex /*replica*/) override { ++ups_; }
+    void link_down(consensus::ReplicaIndex /*replica*/, const std::string& /*why*/) override { ++downs_; }
+    void link_failed(consensus::ReplicaIndex /*replica*/, const std::string& /*why*/, bool /*denied*/) override {}
     void signing_failed(const std::string& /*why*/) override {}
-    void frame_received(std::uint16_t /*replica*/, const Bytes& /*frame*/) override { ++frames_; }
+    void frame_received(consensus::ReplicaIndex /*replica*/, const Bytes& /*frame*/) override { ++frames_; }
     void link_idle() override {}
 
     test::LoopbackCluster cluster_{1};

@@ -7,6 +7,12 @@
 namespace loyal::consensus::test {
 namespace {
 
+// Neither of a replica's two numbers can be passed for the other, or be converted to it by mistake.
+static_assert(!std::is_constructible_v<ReplicaIndex, MemberNumber>);
+static_assert(!std::is_constructible_v<MemberNumber, ReplicaIndex>);
+static_assert(!std::is_convertible_v<std::uint16_t, MemberNumber>);
+static_assert(!std::is_convertible_v<std::uint16_t, ReplicaIndex>);
+
 using testing::HasSubstr;
 
 std::string why_not(const Result<void>& checked) {

@@ -6,6 +6,7 @@
 
 #include "crypto/identity.h"
 #include "health/verdict.h"
+#include "tests/unit/consensus/replica_ids.h"
 #include "tests/unit/health/responses.h"
 
 namespace loyal::health {
@@ -67,16 +68,16 @@ std::string verdict_of(const Json& rows) {
 }
 
 TEST(ClusterHealthAssessment, a_replica_proven_byzantine_reduces_the_reported_fault_tolerance) {
-    EXPECT_EQ(verdict_of(convicting(answers(4), {2})),
+    EXPECT_EQ(verdict_of(convicting(answers(4), {2_id})),
               "writes commit, and no further fault is tolerated: 4 of 4 replicas take part, replica 2 is convicted, "
               "byzantine fault model, quorum 3");
-    EXPECT_THAT(verdict_of(convicting(answers(4), {1, 2})), StartsWith("UNSAFE, results may be wrong"));
-    EXPECT_EQ(health_of(convicting(answers(6), {2})).tolerates, 0U);
+    EXPECT_THAT(verdict_of(convicting(answers(4), {1_id, 2_id})), StartsWith("UNSAFE, results may be wrong"));
+    EXPECT_EQ(health_of(convicting(answers(6), {2_id})).tolerates, 0U);
 
     Json rows = answers(7);
     take_down(rows, 2);
-    EXPECT_EQ(health_of(convicting(rows, {2})).tolerates, 1U) << "convicted and down is one fault";
-    EXPECT_EQ(health_of(convicting(rows, {3})).tolerates, 0U);
+    EXPECT_EQ(health_of(convicting(rows, {2_id})).tolerates, 1U) << "convicted and down is one fault";
+    EXPECT_EQ(health_of(convicting(rows, {3_id})).tolerates, 0U);
 }
 
 TEST(ClusterHealthAssessment, a_fork_is_reported_only_if_each_of_two_conflicting_state_digests_has_enough_replicas) {

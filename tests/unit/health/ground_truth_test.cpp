@@ -25,7 +25,7 @@ struct Truth final : sim::Observer {
         commits = commits || (put.status == sim::OperationSeen::Status::ok && put.ret_us > settled_at);
     }
     // Returns true if both replicas are correct and have executed different blocks.
-    [[nodiscard]] bool differ(std::uint16_t a, std::uint16_t b, std::uint64_t up_to = UINT64_MAX) const {
+    [[nodiscard]] bool differ(MemberNumber a, MemberNumber b, std::uint64_t up_to = UINT64_MAX) const {
         return digests.contains(a) && digests.contains(b) && std::ranges::any_of(digests.at(a), [&](const auto& own) {
                    return own.first <= up_to && digests.at(b).contains(own.first) &&
                           digests.at(b).at(own.first) != own.second;
@@ -67,13 +67,13 @@ sim::Scenario draw_run(std::uint64_t seed, sim::Random& random, Truth& truth) {
     const std::size_t count = attacks ? truth.quorum.fb + 1 : random.below(truth.quorum.f + 3);
     const std::array kinds = {&truth.traitors, &truth.crashed, &truth.isolated, &truth.full};
     while (truth.faulty.size() < count) {
-        const auto id = static_cast<std::uint16_t>(attacks ? truth.faulty.size() : random.below(scenario.n));
+        const auto id = static_cast<MemberNumber>(attacks ? truth.faulty.size() : random.below(scenario.n));
         if (truth.faulty.insert(id).second) {
             kinds.at(attacks ? 0 : random.below(kinds.size()))->insert(id);
         }
     }
     constexpr std::array behaviours = {"silent", "lie-to-clients", "equivocate", "double-vote", "play-dead"};
-    for (const std::uint16_t id : truth.traitors) {
+    for (const MemberNumber id : truth.traitors) {
         ReplicaIds others = truth.traitors;
         others.erase(id);
         const std::string attack = others.empty() ? "equivocate" : fmt::format("collude={}", fmt::join(others, ","));
@@ -81,20 +81,20 @@ sim::Scenario draw_run(std::uint64_t seed, sim::Random& random, Truth& truth) {
         plan_fault(scenario, "fault",
                    fmt::format("{} {}", id, attacks ? attack.c_str() : behaviours.at(random.below(behaviours.size()))));
     }
-    for (const std::uint16_t id : truth.crashed) {
+    for (const MemberNumber id : truth.crashed) {
         plan_fault(scenario, "kill", std::to_string(id));
     }
-    for (const std::uint16_t id : truth.full) {
+    for (const MemberNumber id : truth.full) {
         plan_fault(scenario, "disk", fmt::format("{} full", id));
     }
-    for (const std::uint16_t id : truth.isolated) {
+    for (const MemberNumber id : truth.isolated) {
         scenario.plan.push_back({faults_at, sim::SimFault{.kind = sim::SimFault::Kind::partition, .mask = 1U << id}});
     }
     return scenario;
 }
 
 // The simulator has no sockets and no storage manager, so their part of the report is filled in here.
-Json response_of(sim::World& world, const Truth& truth, std::uint16_t id) {
+Json response_of(sim::World& world, const Truth& truth, MemberNumber id) {
     if (!world.host(id).up()) {
         return {};
     }
@@ -112,6 +112,11 @@ Json response_of(sim::World& world, const Truth& truth, std::uint16_t id) {
 // What all traitors do to their responses. With any lie, they also hide their injected fault.
 enum class Lie : std::uint8_t { none, all_is_well, all_is_lost, other_state, forged_certificates, count };
 
+Bytes hex_bytes(const Json& hex) {
+    return parse_status({{}, true, Json{{"commit_certificates", Json::array({hex})}}.dump(), ""})
+        .commit_certificates.at(0);
+}
+
 void falsify(Json& response, Lie lie) {
     const Json everybody = {0, 1, 2, 3, 4, 5, 6}, nobody = Json::array();
     response["fault"] = "none";
@@ -128,7 +133,7 @@ void falsify(Json& response, Lie lie) {
         }
     } else {
         for (Json& hex : response["commit_certificates"]) {
-            consensus::Certificate certificate = consensus::decode_certificate(bytes_in(hex)).value();
+            consensus::Certificate certificate = consensus::decode_certificate(hex_bytes(hex)).value();
             certificate.target.parent = {};
             hex = to_hex(consensus::encode_certificate(certificate));
         }
@@ -155,8 +160,8 @@ void check_forks(const Truth& truth, const Poll& poll, const ClusterHealth& heal
         EXPECT_TRUE(!health.disagreement || poll.lie == Lie::other_state);
     }
     if (const auto& found = health.disagreement) {
-        for (const std::uint16_t a : found->groups.at(0)) {
-            for (const std::uint16_t b : found->groups.at(1)) {
+        for (const MemberNumber a : found->groups.at(0)) {
+            for (const MemberNumber b : found->groups.at(1)) {
                 EXPECT_TRUE(truth.traitors.contains(a) || truth.traitors.contains(b) ||
                             truth.differ(a, b, found->height));
             }
@@ -203,7 +208,7 @@ void check_run(std::uint64_t seed, std::set<std::string>& seen) {
     std::vector<Json> responses;
     for (std::size_t id = 0; id < truth.quorum.n; ++id) {
         signatures.learn(world.host(id).key);
-        responses.push_back(response_of(world, truth, static_cast<std::uint16_t>(id)));
+        responses.push_back(response_of(world, truth, static_cast<MemberNumber>(id)));
     }
     for (std::uint64_t i = 0; i < polls_per_run; ++i) {
         Poll poll;
@@ -212,7 +217,7 @@ void check_run(std::uint64_t seed, std::set<std::string>& seen) {
         const std::uint64_t lost_quarters = poll.is_complete ? 0 : random.below(4);
         ReportedStatuses statuses;
         for (Json response : responses) {
-            const auto id = static_cast<std::uint16_t>(statuses.size());
+            const auto id = static_cast<MemberNumber>(statuses.size());
             if (!response.is_null() && random.below(4) >= lost_quarters) {
                 poll.reached.insert(id);
                 if (truth.traitors.contains(id) && poll.lie != Lie::none) {

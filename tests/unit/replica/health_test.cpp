@@ -7,6 +7,8 @@
 #include <functional>
 #include <nlohmann/json.hpp>
 
+#include "tests/unit/consensus/replica_ids.h"
+
 namespace loyal::replica {
 namespace {
 
@@ -16,7 +18,7 @@ using ::testing::HasSubstr;
 // Replica 2 of four that work together.
 Report well() {
     Report report;
-    report.id = 2;
+    report.id = 2_id;
     report.replicas = 4;
     report.quorum = 3;
     report.peer_links = 3;
@@ -111,10 +113,10 @@ const std::vector<Case>& cases() {
          [](Report& report) { report.peers.words[0].unlike = "replica 0 has tenure_ms 4, this replica has 8"; }},
         {"bans", Hinders::nothing, "replica 3 is banned for another 8 s", "clear its injected fault",
          [](Report& report) {
-             report.bans_ms = {{3, 7'100}};
+             report.bans_ms = {{3_id, 7'100}};
          }},
         {"convicted", Hinders::nothing, "replica 3 is convicted", "`loyal members replace 3`",
-         [](Report& report) { report.convicted = {3}; }},
+         [](Report& report) { report.convicted = {3_id}; }},
         {"slow_disk", Hinders::nothing, "most log syncs taking longer than 100 ms", "a faster one",
          [](Report& report) { report.pace.slow_disk = true; }},
         {"slow_disk", Hinders::nothing, "of the consensus log took over 1.4 s", "a faster one",

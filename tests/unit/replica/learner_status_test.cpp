@@ -4,6 +4,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "tests/unit/consensus/replica_ids.h"
+
 namespace loyal::replica {
 namespace {
 
@@ -18,10 +20,10 @@ TEST(LearnerStatusTest, a_learner_with_several_problems_reports_the_one_with_the
         peer.silent = false;
     }
     report.peers.words[3].refused = "one member's settings differ";
-    report.change = ChangeReport{"id", 0, {1}, "", true};
+    report.change = ChangeReport{"id", 0, {1_id}, "", true};
     const auto field = [&](const char* name) { return nlohmann::json::parse(status_json(report))["learner"][name]; };
     EXPECT_EQ(field("reason"), "ready");
-    report.change->waits_for = {0, 1};
+    report.change->waits_for = {0_id, 1_id};
     EXPECT_EQ(field("reason"), "confirming");
     report.change->problem = "replica 1 is not reachable";
     EXPECT_EQ(field("reason"), "address");

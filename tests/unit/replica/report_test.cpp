@@ -6,13 +6,14 @@
 #include <nlohmann/json.hpp>
 
 #include "replica/health.h"
+#include "tests/unit/consensus/replica_ids.h"
 
 namespace loyal::replica {
 namespace {
 
 Report healthy() {
     Report report;
-    report.id = 2;
+    report.id = 2_id;
     report.replicas = 4;
     report.quorum = 3;
     report.peer_links = 3;
