@@ -33,9 +33,14 @@
 #include "client/connections.h"
 #include "client/loop/event_loop.h"
 #include "client/placeholders.h"
-#include "client/session.h"
+#include "client/session_types.h"
+#include "client/watch.h"
 #include "config/cluster.h"
 #include "crypto/signature.h"
+
+#ifndef LOYAL_INTERNAL
+#include "client/session.h"  // Applications may rely on what this header has always included.
+#endif
 
 namespace loyal::client {
 
@@ -102,8 +107,8 @@ class Client {
     Client(const Client&) = delete;
     Client& operator=(const Client&) = delete;
 
-    using OnWrite = Session::OnWrite;
-    using OnRead = Session::OnRead;
+    using OnWrite = client::OnWrite;
+    using OnRead = client::OnRead;
     using OnStatus = std::function<void(const std::vector<ReplicaStatus>&)>;
     using OnControl = std::function<void(const Result<std::string>&)>;
     using OnCheckpoint = std::function<void(const Result<wire::CheckpointAnswer>&)>;

@@ -17,6 +17,7 @@
 #include "client/client_signer.h"
 #include "client/loop/handler_guard.h"
 #include "client/replica_link.h"
+#include "client/session.h"
 #include "client/value_encryption.h"
 #include "client/write_group.h"
 #include "crypto/identity.h"
