@@ -10,6 +10,7 @@ target_compile_definitions(kvstore_test PRIVATE
 
 loyal_test(kvstore_state_test
     SOURCES format2/checkpoints_test.cpp format2/snapshots_test.cpp format2/linked_table_test.cpp format2/state_builder_test.cpp format2/state_digest_test.cpp checkpoint/state_proof_test.cpp
+            tree/erasure_test.cpp tree/log_growth_test.cpp log/log_erasure_test.cpp store/unused_space_test.cpp
     LINK loyal_kvstore loyal_consensus loyal_crypto loyal_base rapidcheck rapidcheck_gtest
     LABELS unit memory)
 
@@ -51,23 +52,16 @@ loyal_test(tree_test
     LINK loyal_state_transfer rapidcheck
     LABELS unit memory)
 
-# Tests of prefix rules and of proposals that start no epoch.
+# Tests of prefix rules, of journals and of proposals that start no epoch.
 loyal_test(shared_records_test
     SOURCES operation/proposal_test.cpp state/prefix_rules_test.cpp state/proposal_desk_test.cpp
             state/proposal_ends_test.cpp state/proposal_rules_test.cpp state/protection_property_test.cpp
+            journal/journal_writer_test.cpp
     LINK loyal_kvstore
     LABELS unit memory)
 
 # Tests of the deletion of unused records.
 loyal_test(upkeep_test SOURCES state/upkeep_test.cpp LINK loyal_kvstore LABELS unit memory)
-
-loyal_test(journal_writer_test SOURCES journal/journal_writer_test.cpp LINK loyal_kvstore LABELS unit memory)
-
-# Tests of defragmentation and erasure, which search real files.
-loyal_test(erasure_test
-    SOURCES tree/erasure_test.cpp tree/log_growth_test.cpp log/log_erasure_test.cpp store/unused_space_test.cpp
-    LINK loyal_kvstore
-    LABELS unit memory)
 
 # These tests of code that both state formats share also run on format 2.
 include(../both_formats.cmake)

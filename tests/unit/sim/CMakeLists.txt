@@ -5,24 +5,19 @@ loyal_test(sim_test
     LINK loyal_sim rapidcheck rapidcheck_gtest
     LABELS unit
     LONG SimulatorRunTest.a_seed_gives_the_same_run_to_the_last_event SimulatorRunTest.an_observer_does_not_affect_the_run)
-# Tests the search for removed protocol rules, and runs the seeds that once found a bug.
-loyal_test(sim_mutants_test SOURCES mutants_test.cpp LINK loyal_sim LABELS sim)
-# Tests of silent connections, and searches for the defects that silence, corrected clocks and slow disks once caused.
-loyal_test(sim_hosts_test SOURCES hosts_test.cpp LINK loyal_sim LABELS sim)
-# Tests of the bound on delay, of the calm tail, and of the throughput with slow primaries.
-loyal_test(sim_liveness_test SOURCES liveness/bound_checker_test.cpp liveness/calm_tail_test.cpp
+# Tests that run many seeds: the search for removed rules, the seeds that once found a bug, faults of the hosts, the
+# liveness checks, and the round-by-round schedules.
+loyal_test(sim_search_test
+    SOURCES mutants_test.cpp hosts_test.cpp rounds_test.cpp liveness/bound_checker_test.cpp liveness/calm_tail_test.cpp
             liveness/slow_primaries_test.cpp
     LINK loyal_sim LABELS sim)
-# Tests of the checks of the safety proof's premises, and of the choice of a view's base against those premises.
-loyal_test(sim_premises_test SOURCES premises/base_choice_test.cpp premises/premises_test.cpp LINK loyal_sim LABELS unit)
-# Tests of the round-by-round schedules and of the swarm that they guide.
-loyal_test(sim_rounds_test SOURCES rounds_test.cpp LINK loyal_sim LABELS sim)
 # Tests of disks that fail, corrupt data, lose data or revert to an older image, both individually and in a swarm.
 loyal_test(sim_disk_faults_test SOURCES disk_faults_test.cpp erasure_test.cpp LINK loyal_sim LABELS sim)
 # Runs each Byzantine behavior in a whole cluster. The cluster must withstand up to f Byzantine replicas, and the
-# checkers must detect the violations when there are more.
-loyal_test(sim_traitors_test SOURCES traitors_contained_test.cpp traitors_too_many_test.cpp traitor_files_test.cpp
-            idle_lease_test.cpp
+# checkers must detect the violations when there are more. Also tests the checks of the safety proof's premises.
+loyal_test(sim_safety_test
+    SOURCES traitors_contained_test.cpp traitors_too_many_test.cpp traitor_files_test.cpp idle_lease_test.cpp
+            premises/base_choice_test.cpp premises/premises_test.cpp
     LINK loyal_sim LABELS unit)
 # Tests of membership changes: schedules that would break a naive implementation, and a swarm.
 loyal_test(sim_members_test SOURCES members_test.cpp LINK loyal_sim LABELS sim)
