@@ -1,6 +1,6 @@
-// What the player is given (lab/report/play.cpp, lab/live/live.cpp). Times are milliseconds of the run.
+// The data that the player receives (lab/report/play.cpp, lab/live/live.cpp). Times are in milliseconds of the run.
 
-/** Replicas count from 0, their twins from 500, clients from 1000. */
+/** A participant's ID. Replicas start at 0, twins (second copies with the same key) at 500, and clients at 1000. */
 export type Party = number;
 export const FIRST_TWIN = 500;
 export const STORE = 998;
@@ -17,19 +17,19 @@ export interface Place {
 
 export interface Message extends Place {
   t: number;
-  /** Arrival; null: lost. */
+  /** The arrival time, or null if the message was lost. */
   r: number | null;
   from: Party;
   to: Party;
   kind: string;
   view: number;
   says: string;
-  /** Of a vote: what its voter has seen enough votes for. */
+  /** Set if a vote includes a commit vote: the block that the voter has seen a quorum of prepare votes for. */
   sure?: Place;
   refused?: boolean;
 }
 
-/** sim/fact.h and lab/judge/record.h say which of them has what. */
+/** An event of the run other than a message. sim/fact.h and lab/judge/record.h document the fields of each kind. */
 export type Fact = { t: number; who: Party } & (
   | { what: 'wrote'; height?: number; block?: string; key?: string; value?: string; stamp?: number }
   | { what: 'dropped'; value: string; kept: string; stamp: number; kept_stamp: number }
@@ -65,26 +65,26 @@ export type Fact = { t: number; who: Party } & (
 );
 export type FactOf<What extends Fact['what']> = Extract<Fact, { what: What }>;
 
-/** The first promise that was broken. */
+/** The first violation of a safety or liveness property in the run. */
 export interface Breach {
   t: number;
-  /** Only an attack has `checked` (any other safety check of the simulator) and `live`. */
+  /** `checked` (any other safety check of the simulator) and `live` (liveness) occur only in attack runs. */
   property: 'agreement' | 'linearizable' | 'durable' | 'once' | 'checked' | 'live';
   text: string;
   replicas: number[];
   height: number;
-  /** The operation that nothing explains. */
+  /** The client operation that violates the property, or null if the checker names none. */
   deed: { who: Party; op: string; applied: boolean; value: string | null; expect: string | null } | null;
 }
 
-/** The named rules of sim/rules/protocol_change.h */
+/** The protocol rules that a run can switch off (sim/rules/protocol_change.h). */
 export type Rule = 'quorum' | 'second-round' | 'sync' | 'deduplication' | 'fencing' | 'availability';
 
 export interface Run {
-  /** byzantine, crash; none: last write wins. */
+  /** The fault model: "byzantine", "crash", or "none" for a last-write-wins store without consensus. */
   model: string;
   n: number;
-  /** Votes that decide; equal answers that a client believes; traitors that the cluster bears. */
+  /** `need`: the quorum size. `equal`: matching replies that a client needs. `bears`: Byzantine replicas tolerated. */
   need: number;
   equal: number;
   bears: number;
@@ -110,11 +110,11 @@ export interface Run {
   /** The primary's heartbeats, if the lesson draws timeouts. */
   heartbeats: Pick<Message, 't' | 'r' | 'from' | 'to'>[];
   facts: Fact[];
-  /** The scenario that gives this run. */
+  /** The text of the scenario file that reproduces this run. */
   text?: string;
 }
 
-/** lab/plan/lesson.h */
+/** The narration and display options of a lesson. lab/plan/lesson.h documents the fields. */
 export interface Lesson {
   tab: string;
   concept: string;
@@ -166,7 +166,7 @@ export interface Chapter {
   overview?: Lesson | null;
   /** The run of each variant, in a report or a shared page. */
   runs?: Run[];
-  /** In a static site: the chapter's file name, and its runs if this is that file. */
+  /** In a static site, `page` is the chapter's HTML file. Only that file contains the chapter's `recordings`. */
   page?: string;
   recordings?: Recording[];
   text?: string;

@@ -1,4 +1,4 @@
-// The keyboard.
+// The player's keyboard shortcuts.
 import type { Lab } from './lab';
 import type { Playback } from './playback';
 
@@ -30,8 +30,8 @@ const MOVES: Record<string, (playback: Playback) => void> = {
 };
 
 /**
- * Returns true if the focused control needs the key itself. Space plays or pauses whichever button was clicked last, and
- * Enter presses that button. Only the answers to a question, where nothing can play, also accept Space.
+ * Returns true if the focused control needs the key itself. Space toggles playback even while a button has the focus;
+ * Enter presses the button. The exception is a question: playback is disabled, so Space presses its buttons too.
  */
 function belongsToControl(key: string, target: Element | null): boolean {
   if (key === ' ') return target?.matches('select, input:not([type=range]), .option button, [name=skip]') === true;

@@ -1,4 +1,4 @@
-// What is on the screen, and what can be done about it. The views read it and call it; it knows none of them.
+// The player's state and the user's actions on it. The views read and call `Lab`, which does not depend on them.
 import type { Behaviour, Chapter, Click, Exercise, Lesson, PageData, Party, Run, Settings, Step } from './data';
 import { withLatentBreach } from './model/exercise';
 import { Show } from './model/show';
@@ -7,14 +7,14 @@ import { Playback } from './playback';
 import type { Server } from './server';
 import type { Choice } from './view/stage';
 
-/** A run, and what makes it another than its scenario's. */
+/** One version of a run, with the settings and injected steps (`clicks`) by which it differs from its scenario. */
 export interface Future {
   show: Show;
   set: Settings;
   clicks: Click[];
-  /** What was done last. */
+  /** Describes the user's last change, such as "Replica 1: crash". */
   label: string;
-  /** The run with all its steps but that change, if it differs from the future in which the change was made. */
+  /** The same run without the last change. It is set only if the previous future differs in other steps as well. */
   without?: Future | undefined;
 }
 
@@ -32,14 +32,14 @@ export class Lab {
   chapter = 0;
   variant = 0;
   future: Future | undefined;
-  /** The futures that clicks have left behind. Undo returns to the last one. */
+  /** The futures that the user's changes have replaced, oldest first. Undo returns to the last one. */
   earlier: Future[] = [];
-  /** What is seen: `future`, or the one before it. */
+  /** Plays the run on the screen, which is normally `future` or `before`. */
   playback: Playback | undefined;
   asking = false;
   guess: number | null = null;
   hands: number[] = [];
-  /** The variants of this chapter that were seen to their end. */
+  /** The variants of this chapter that the user has watched to the end, by index. */
   results = new Map<number, Show>();
   chosen: Choice | null = null;
   doing = false;
@@ -52,9 +52,9 @@ export class Lab {
   /** The chapter that runs on real processes, if any. `real` is true while those processes run. */
   realChapter: number | null = null;
   real = false;
-  /** Grows with every change that is not one of time alone. */
+  /** Incremented on every state change except a move of the playback position. The views redraw when it changes. */
   version = 0;
-  /** Of what is asked of the server, the newest wins. */
+  /** Numbers the requests to the server, so that the response to a superseded request is ignored. */
   private ticket = 0;
 
   constructor(
@@ -90,7 +90,7 @@ export class Lab {
   get before(): Future | undefined {
     return this.future?.without ?? this.earlier[this.earlier.length - 1];
   }
-  /** The future that is not seen now, of two. */
+  /** Returns whichever of `future` and `before` is not on the screen, or undefined if there is only one future. */
   get other(): Future | undefined {
     const { before } = this;
     return before && this.playback?.show === before.show ? this.future : before;
@@ -154,13 +154,13 @@ export class Lab {
     );
   }
 
-  /** Through time; not before the question is answered. */
+  /** Applies `how` to the playback, unless the lesson's question is still waiting for an answer. */
   move(how: (playback: Playback) => void): void {
     if (this.playback && !this.asking) how(this.playback);
     this.changed();
   }
 
-  /** Of a variant that has a question of its own. */
+  /** Rewinds and shows the question. Used for a variant that has its own question. */
   ask(): void {
     this.playback?.go(0);
     this.update({ ...unanswered(), asking: true });
@@ -177,7 +177,7 @@ export class Lab {
     this.update({ chosen: again ? null : choice, doing: choice?.to !== undefined || this.doing });
   }
 
-  /** Adds `steps` at the moment that is seen, after everything that was shown. `requests` follow in both futures. */
+  /** Injects `steps` just after the playback position. `requests` follow, in the runs both with and without `steps`. */
   async act(label: string, steps: Step[], requests: Step[] = []): Promise<void> {
     const { playback, server } = this;
     const from = this.other === this.future ? this.before : this.future;
@@ -187,7 +187,7 @@ export class Lab {
       return;
     }
     const at = (Math.floor(playback.show.timeAt(playback.at) * 1000 + 0.001) + 1) / 1000;
-    // Later faults belong to a future that is left now. Later requests stay, except in an exercise.
+    // Drop the steps that the user had injected after this time. Client requests are kept, except in an exercise.
     const common = [
       ...from.clicks.filter((click) => click.at <= at || (click.key === 'ask' && !this.exercise)),
       ...requests.map((step) => ({ ...step, at: at + REST_MS })),
@@ -222,7 +222,7 @@ export class Lab {
     this.update({ future: before, notice: '' });
   }
 
-  /** The same moment in the other future. */
+  /** Switches to the other future, at the same time of the run. */
   switchFuture(): void {
     const { other, playback } = this;
     if (!other || !playback) return;
@@ -230,7 +230,7 @@ export class Lab {
     this.update();
   }
 
-  /** A change of cluster or timers begins a new run. */
+  /** Changes a cluster or timer setting, and starts a new run from the beginning. */
   async setAnew(path: string, value: string): Promise<void> {
     const set = { ...this.future?.set, [path]: value };
     await (this.real ? this.startReal(set) : this.open(this.chapter, this.variant, false, set));
@@ -290,7 +290,7 @@ export class Lab {
     );
   }
 
-  /** The same steps at the same times, where one can go back. */
+  /** Replays the real run's steps at the same times in the simulator, where the user can rewind. */
   async simulateReal(): Promise<void> {
     const from = this.future;
     if (!from) return;
@@ -345,7 +345,10 @@ export class Lab {
     this.playback.go(at, playing);
   }
 
-  /** What goes wrong is said, and leaves everything as it was. Whatever succeeds ends real processes that ran. */
+  /**
+   * Runs `ask` and passes its result to `take`. An error is shown as a notice and changes nothing else. On success, any
+   * real processes are stopped, unless `take` has started new ones.
+   */
   private async attempt<T>(ask: () => Promise<T>, take: (answer: T) => void): Promise<void> {
     const wasReal = this.real;
     const ticket = wasReal ? this.ticket : ++this.ticket;

@@ -16,7 +16,7 @@ import { drawStart } from './view/start';
 import { drawStory } from './view/story';
 
 const data = JSON.parse(byId('data').textContent ?? '') as PageData;
-// #KEY/CHAPTER/VARIANT/SHARE OF ITS TIME: a link to a moment. Without a server there is no key.
+// The URL fragment is #KEY/CHAPTER/VARIANT/POSITION, with POSITION from 0 to 1. Pages without a server omit KEY.
 const address = location.hash.slice(1).split('/');
 const key = data.mode === 'live' ? (address.shift() ?? '') : null;
 const lab = new Lab(data, key === null ? null : new Server(key), draw);
@@ -25,10 +25,10 @@ const stage = new Stage((choice) => {
 }, lab.server !== null);
 const pictures = new Pictures(data.mode === 'report' ? [] : ['log', 'diagram']);
 const bar = new Bar(lab);
-/** Of the show: what was so before it began. */
+/** A playback position just before the start, at which the initial state is drawn. */
 const BEFORE_ALL = -0.5;
 let last: number | null = null;
-/** The chapter in the address, or '' for the start page. */
+/** The chapter that the URL currently names, or '' for the start page. */
 let addressed: string | undefined;
 
 function draw(): void {
@@ -59,7 +59,7 @@ function draw(): void {
   }
 }
 
-/** Nothing runs while nothing moves. */
+/** Advances playback by one animation frame. It requests another frame only while playback continues. */
 function frame(now: number): void {
   lab.playback?.advance(Math.max(0, Math.min(100, now - (last ?? now))), lab.real);
   last = now;
@@ -68,7 +68,7 @@ function frame(now: number): void {
   else last = null;
 }
 
-/** Keeps the address a link to what is on the screen. Each chapter gets an entry in the browser's history. */
+/** Updates the URL to link to what is on the screen. With a server, each chapter gets a browser history entry. */
 function noteAddress(): void {
   const { playback, current, atStart } = lab;
   if (data.mode === 'report' || !current || (!atStart && !playback)) return;
@@ -82,7 +82,7 @@ function noteAddress(): void {
   addressed = name;
 }
 
-/** A report begins with a picture: the broken promise, or the first messages of the first trouble. */
+/** Moves a report to its opening frame: the violation, or else the first messages after the first notable event. */
 function showFirstPicture(): void {
   lab.move((playback) => {
     const { show } = playback;
@@ -154,10 +154,10 @@ const sizes = new ResizeObserver(() => {
     lab.update();
   });
 });
-// A lesson on logical clocks hides the stage.
+// Observe #stamps too, because a lesson on logical clocks hides the stage.
 for (const id of ['stage', 'stamps']) sizes.observe(byId(id));
 setInterval(noteAddress, 400);
-// For the browser's console, and for tests.
+// Expose `lab` to the browser's developer console and to tests.
 Object.assign(window, { lab });
 begin().catch((error: unknown) => {
   lab.update({ notice: (error as Error).message });

@@ -1,4 +1,4 @@
-// Where in a show one is, and how one moves through it.
+// The playback position and speed within a show (model/show.ts), and the controls that change them.
 import type { Show } from './model/show';
 
 export const SPEEDS = [1, 0.5, 0.25];
@@ -15,7 +15,7 @@ export class Playback {
     return this.at >= this.show.length;
   }
 
-  /** `endless`: more is to come, so the end is no reason to stop. */
+  /** Advances by `ms` of real time. If `endless` is true, the run is still growing, so playback stays on at its end. */
   advance(ms: number, endless: boolean): void {
     if (!this.playing) return;
     this.at = Math.min(this.at + ms * this.speed, this.until, this.show.length);
@@ -36,11 +36,11 @@ export class Playback {
     this.speed = SPEEDS[(SPEEDS.indexOf(this.speed) + 1) % SPEEDS.length] ?? 1;
   }
 
-  /** It is played, so that one sees where the message goes. */
+  /** Plays until the next message arrives. It does not jump, so that the user sees where the message goes. */
   oneForward(): void {
     const from = this.playing && this.until < Infinity ? this.until : this.at;
     const next = this.show.flights.filter((flight) => flight.lands > from).sort((a, b) => a.lands - b.lands)[0];
-    // Without a further message, as in runs side by side, it plays to the next sentence.
+    // If no message follows, as in side-by-side runs, play up to the next sentence of the narration.
     const sentence = this.show.beats.find((beat) => beat.start > from + 1);
     this.go(next ? Math.max(from, next.leaves) : sentence ? from : this.show.length, (next ?? sentence) !== undefined);
     this.until = next?.lands ?? (sentence ? sentence.start - 1 : Infinity);

@@ -1,4 +1,4 @@
-// `loyal lab live`, as the page asks it (lab/live/live.cpp).
+// The client for the HTTP API of `loyal lab live` (lab/live/live.cpp).
 import type { Catalogue, Chapter, Click, Run, Settings, Step } from './data';
 import { post } from './http';
 

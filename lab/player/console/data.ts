@@ -6,7 +6,7 @@ export interface Failure {
   message: string;
 }
 
-/** Why a fact can be trusted. */
+/** The source of a displayed fact, which tells how far it can be trusted. BASES in parts.ts explains each value. */
 export type Basis = 'agreed' | 'verified' | 'observed' | 'claim';
 
 export interface Command {
@@ -77,7 +77,7 @@ export interface Overview {
   taking_part: number;
   tolerates: number;
   convicted: number[];
-  /** By the IDs of the reporting replica and of its peer. */
+  /** Round-trip times, keyed by the ID of the reporting replica and then by the ID of its peer. */
   round_trips_ms: Record<string, Record<string, number>>;
   primary: number | null;
   height: number | null;
@@ -130,7 +130,7 @@ export interface Change {
   commands: Command[];
 }
 
-/** A proposal that starts no epoch. */
+/** A pending proposal that, unlike a `Change`, does not start a new epoch. */
 export interface Proposal {
   id: string;
   proposer: string;
@@ -205,7 +205,7 @@ export interface Proof {
 export interface Culprit {
   id: number;
   member: boolean;
-  /** The number of proofs, of which `proofs` has the first few. */
+  /** The total number of proofs. `proofs` holds only the first few. */
   count: number;
   replace: string;
   proofs: Proof[];
@@ -282,7 +282,7 @@ export interface Feed {
   /** Changes when the watch is restarted, in which case changes may have been missed. */
   watch: number;
   started: boolean;
-  /** The number of changes so far, of which `changes` has the latest few, newest first. */
+  /** The total number of changes so far. `changes` holds only the latest few, newest first. */
   count: number;
   changes: { key: Key; deleted: boolean; at_ms: number; author: string; organization: string }[];
 }

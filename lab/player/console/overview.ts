@@ -156,7 +156,7 @@ function replicasPanel(overview: Overview): HTMLElement {
 }
 
 function roundTripsPanel({ replicas, round_trips_ms: times }: Overview): HTMLElement {
-  // The shading starts at 20 ms, so that the noise of a local network stays pale.
+  // The darkest shade stands for at least 20 ms, so that the jitter of a local network stays pale.
   const slowest = Math.max(20, ...Object.values(times).flatMap((row) => Object.values(row)));
   const cell = (from: Replica, to: Replica) => {
     const ms = times[from.id]?.[to.id];

@@ -1,7 +1,7 @@
 // Updates the document in place, so that a refresh keeps the focus, text selection, typed input and open <details>.
 // Event listeners are not copied; main.ts listens on the document instead.
 
-/** Gives `target` the children of `source`, whose nodes it may take. An element is reused if its tag and ID match. */
+/** Makes `target`'s children match `source`'s, moving nodes out of `source`. Reuses elements whose tag and ID match. */
 export function patchChildren(target: Element, source: Element): void {
   const wanted = [...source.childNodes];
   for (const [i, node] of wanted.entries()) {

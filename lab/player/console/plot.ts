@@ -31,7 +31,7 @@ function runsOf(samples: Sample[], field: Series['field']): [number, number][][]
   return runs.filter((run) => run.length > 0);
 }
 
-/** `hover` is the pointer's position from 0 to 1. The figures are those at that time, or else the latest. */
+/** `hover` is the pointer's position from 0 to 1. The numbers above the plot are for that time, or else the latest. */
 export function plot(title: string, series: Series[], all: Sample[], hover: number | null): HTMLElement {
   const now = all[all.length - 1]?.at_s ?? 0;
   const span = [30, 60, 120].find((seconds) => seconds >= now - (all[0]?.at_s ?? 0)) ?? 300;

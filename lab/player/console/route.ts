@@ -4,7 +4,7 @@ export type Route =
   | KeysRoute
   | { tab: 'manual'; path: string; anchor: string };
 
-/** The strings are hexadecimal. */
+/** The location within the Keys tab. `prefix`, `from` and `key` are hexadecimal. */
 export interface KeysRoute {
   tab: 'keys';
   prefix: string;

@@ -72,7 +72,7 @@ export class State {
     if (route.tab === 'manual') this.manual.keepFresh({ path: route.path });
     const overview = this.status.data?.overview;
     if (!overview) return;
-    // The navigation counts the proposals on every tab.
+    // Load the members on every tab, because the navigation bar always shows the number of proposals.
     const pollMs = this.members.data?.changes_failure?.denied ? Infinity : route.tab === 'members' ? 2000 : 15_000;
     this.members.keepFresh({}, pollMs, JSON.stringify([overview.epoch, overview.change]));
     if (route.tab === 'evidence') {

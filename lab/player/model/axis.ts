@@ -12,7 +12,7 @@ interface Knot {
 }
 
 export class Axis {
-  /** The idle stretches that are drawn shorter than they were. */
+  /** The idle periods that are compressed instead of drawn to scale. */
   readonly breaks: { from: Knot; to: Knot }[] = [];
   readonly knots: Knot[] = [];
 

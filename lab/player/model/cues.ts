@@ -1,4 +1,5 @@
-// A lesson's own sentences. Each names the moment with which it begins: "vote", "vote backup", "ask ben", "wrote 3", "lost".
+// Matches a lesson's scripted sentences to a run. Each sentence has a cue that names the moment at which it appears,
+// such as "vote", "vote backup", "ask ben", "wrote 3" or "lost".
 import type { Run } from '../data';
 import type { Moment } from './moments';
 import type { Beat } from './pace';
@@ -15,7 +16,10 @@ function matches(run: Run, moment: Moment, what: string, who: string | undefined
     : what === moment.flight.plain || (what === 'lost' && moment.flight.r === null);
 }
 
-/** "CUE [WHO] [#MARK]: sentence", or "at MS: sentence". Null: a cue does not come, so these words are not about this run. */
+/**
+ * Parses lines of the form "CUE [WHO] [#MARK]: sentence" or "at MS: sentence". Returns null if a cue never occurs,
+ * which means that the script does not describe this run.
+ */
 export function beatsByCues(
   run: Run,
   moments: readonly Moment[],
@@ -32,7 +36,7 @@ export function beatsByCues(
       what === 'at' ? moment.type !== 'arrive' && moment.t >= Number(who) : matches(run, moment, what, who);
     const index = what === 'start' ? first : moments.findIndex((moment, i) => i >= from && isCued(moment));
     const previous = beats[beats.length - 1];
-    // The last steps of an attack may share one moment.
+    // The last steps of an attack may share one moment, so append a sentence with no moment left to the previous one.
     if (index < 0 && what === 'at' && previous) {
       previous.say += line.slice(colon + 1);
       continue;

@@ -1,4 +1,4 @@
-// How a run ends, and why.
+// Builds the verdict that is shown at the end of a run, and its explanation.
 import type { Breach, Run } from '../data';
 import { costsOf, isLongWait } from './timeouts';
 import type { World } from './world';
@@ -9,7 +9,7 @@ export interface Ending {
   kind: 'safe' | 'stalled' | 'broken' | 'open';
   head: string;
   say: string;
-  /** A few words to compare futures by. */
+  /** A short form of the verdict, for the lists that compare runs. */
   result: string;
 }
 
@@ -45,7 +45,7 @@ function whyBroken(world: World, breach: Breach): string {
     : `${name} was told that the value was not ${old}, but **that was not true.**`;
 }
 
-/** `world`: after the last moment. `timed`: a long wait counts against the run. */
+/** `world` is the state after the last moment. If `timed` is true, a long client wait makes the run `stalled`. */
 export function endingOf(world: World, timed: boolean): Ending {
   const { run, breach } = world;
   if (breach)

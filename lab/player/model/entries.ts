@@ -1,7 +1,7 @@
-// The entries that are voted on in a run, each with a label and a shape of its own.
+// The log entries that replicas vote on in a run. Each gets a label and a shape that distinguish it from its rivals.
 import type { Run } from '../data';
 
-/** Colour and outline say the same, so that neither is needed. */
+/** Each shape has its own colour and its own outline, so the viewer can tell entries apart by either one. */
 export type Shape = 'a' | 'b' | 'c';
 const SHAPES: readonly Shape[] = ['a', 'b', 'c'];
 /** The number of characters of a label that fit in a tag or a log cell. */
@@ -44,7 +44,7 @@ export class Entries {
     for (const message of named) {
       if (message.kind === 'PROPOSE' || (message.kind === 'VOTE' && message.says !== '')) this.add(message);
     }
-    // A vote for what nobody proposed counts as a story only where there is another.
+    // A vote for a block that was never proposed adds an entry only if that height already has another entry.
     for (const message of named) {
       if (message.kind === 'VOTE' && this.byHeight.has(message.height)) this.add(message);
     }
@@ -58,7 +58,7 @@ export class Entries {
     return this.byHeight.get(height) ?? [];
   }
 
-  /** Of what a person wanted. */
+  /** Returns the shape for a value that a named client asked to write, or undefined for any other value. */
   shapeOf(value: string): Shape | undefined {
     return SHAPES[this.wishes.indexOf(value) % SHAPES.length];
   }

@@ -36,7 +36,10 @@ export function verdictOf(run: Run): { kind: 'safe' | 'broken' | 'open'; text: s
   return run.outcome === 'inconclusive' ? { kind: 'open', text: 'inconclusive' } : { kind: 'safe', text: 'safe' };
 }
 
-/** Returns why a schedule whose run `off` violates safety is not a solution, or null. `on` must be conclusive. */
+/**
+ * Returns why a schedule is not a solution, or null if it is one. `off` is its run with the rule off, which violates
+ * safety. `on` is its run with the rule on, which must be conclusive.
+ */
 export function objectionTo(off: Run, on: Run): string | null {
   const { traitors, bears } = on;
   if (traitors.length > bears) {

@@ -1,11 +1,11 @@
-// What one of them knows, in a sentence: from what that one sent, heard and counted, and nothing else.
+// Describes in a sentence what one replica or client knows, based only on the messages that it sent and received.
 import { CLIENTS } from '../data';
 import type { Party } from '../data';
 import { bestStory, votersInWords } from './narrator';
 import type { Person, Replica, World } from './world';
 import { counted, nameOf, quoted, replicas } from './words';
 
-/** What a person would say, where locks are the lesson. */
+/** Returns the first-person text on a client's card in the lessons on locks, such as "The lock is mine." */
 export function beliefOf(person: Person, tokens: boolean): string {
   const { errand, told } = person;
   if (told?.outcome === 'refused') return 'I lost the lock. I must start over.';

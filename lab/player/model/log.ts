@@ -10,7 +10,7 @@ export interface Slot {
   state: EntryState;
 }
 
-/** Returns what the log holds at `height`. A Byzantine replica can hold several entries: all that it has endorsed. */
+/** Returns the replica's log entry at `height`. A Byzantine replica can show two that it has proposed or voted for. */
 export function slotsAt(world: World, replica: Replica, height: number): Slot[] {
   const endorsed = world.entries.at(height).filter((entry) => replica.told.has(entry.block));
   const isBroken = world.breach?.property === 'agreement' && world.breach.height === height;

@@ -8,7 +8,7 @@ export type Clock = (typeof CLOCKS)[number];
 
 /** One step of a participant: it receives messages, sends messages, or does both in that order. */
 export interface StampedEvent {
-  /** A letter, in the order of true time. */
+  /** The event's letter. Letters are assigned in the order of true time. */
   name: string;
   who: Party;
   /** The true time in the run, and the playback position. */
@@ -49,7 +49,7 @@ function stepsOf(flights: readonly Flight[]): Step[] {
   const sentIn = new Map<Flight, Step>();
   for (const { who, t, at, flight, sends } of actions) {
     let step = latest.get(who);
-    // A step may depend only on earlier steps.
+    // A receive joins the open step only if that step has sent nothing yet and began after the sender's step.
     const joins = (open: Step): boolean =>
       sends || (open.sent.length === 0 && (sentIn.get(flight)?.t ?? Infinity) < open.t);
     if (!step || t - step.t > STEP_MS || !joins(step)) {

@@ -5,7 +5,7 @@ export interface LostVotes {
   view: number;
   /** The pairs of replicas whose votes do not reach each other. */
   pairs: [number, number][];
-  /** Stands for this fault wherever a connection's fault is drawn or described. */
+  /** A synthetic `link` fact, so that this fault is drawn and described like any other connection fault. */
   link: FactOf<'link'>;
 }
 

@@ -1,4 +1,4 @@
-// A run as one row of moments: a message leaves, a message arrives, something becomes so.
+// Turns a run into one ordered list of moments: message sends, message arrivals, facts and the first violation.
 import { CLIENTS, FIRST_CLIENT, STORE, TICK_MS } from '../data';
 import type { Breach, Fact, FactOf, Lesson, Message, Party, Run } from '../data';
 import { isReplica } from './words';
@@ -26,19 +26,19 @@ const KINDS: Record<string, string> = {
   'STATE-CHUNK': 'state',
 };
 
-/** A message on the screen, from `leaves` to `lands` of the show's time. */
+/** A message as it is animated: it is on the screen from playback position `leaves` until `lands`. */
 export interface Flight extends Message {
-  /** In plain words: ask, again, offer, vote, sure, ... */
+  /** The player's name for the message type: a value of KINDS, or a special case such as "sure" (commit vote). */
   plain: string;
   leaves: number;
   lands: number;
 }
 
 export type Moment = {
-  /** In the run, and in the show; there -1 is before its beginning. */
+  /** `t` is the time in the run. `at` is the playback position, or -1 if the moment precedes the start of playback. */
   t: number;
   at: number;
-  /** Extra time of the show that passes before this moment. */
+  /** Extra playback time to insert before this moment. */
   delay?: number;
 } & ({ type: 'send' | 'arrive'; flight: Flight } | { type: 'fact'; fact: Fact } | { type: 'breach'; breach: Breach });
 
@@ -47,7 +47,7 @@ export const isQuiet = (fact: Fact): boolean => QUIET.has(fact.what);
 
 const ANIMATED_ROUNDS = 2;
 
-/** Returns the heartbeats that cross the stage: the last rounds before the first fault, and the first after it. */
+/** Returns the heartbeats to animate: two rounds before the first fault, and one after a network or clock fault. */
 function animatedHeartbeats(run: Run): Message[] {
   const fault = run.facts.find((fact) => ['crash', 'pause', 'link', 'skew'].includes(fact.what));
   const at = fault?.t ?? Infinity;
@@ -65,7 +65,7 @@ function flightsOf(run: Run): Flight[] {
   const skipsRound = run.without === 'second-round';
   const messages = run.messages.filter((message) => !skipsRound || message.sure?.height !== message.height);
   return [...messages, ...animatedHeartbeats(run)].map((sent) => {
-    // Where nobody lies there is one round of votes only.
+    // The crash fault model has only one round of votes, so hide commit votes, as when the second round is off.
     const message = run.model === 'crash' || skipsRound ? { ...sent, sure: undefined } : sent;
     let plain = KINDS[message.kind] ?? 'other';
     if (plain === 'vote' && message.sure?.height === message.height) plain = 'sure';
@@ -87,7 +87,7 @@ function wishInWords(errand: FactOf<'asks'>): string {
   return errand.verb === 'get' ? `${errand.key}?` : errand.verb === 'lock' ? 'lock, please' : 'unlock';
 }
 
-/** Where the replicas are drawn as one store: of each errand its first message, and the answer that ended it. */
+/** For lessons that draw all replicas as one store: keeps only each request's first message and its final reply. */
 function flightsToStore(run: Run, flights: Flight[]): Flight[] {
   const tokens = usesTokens(run);
   return run.facts.flatMap((fact): Flight[] => {
@@ -155,7 +155,7 @@ export function momentsOf(run: Run, lesson: Lesson | null, until: number, firedT
   ]);
   for (const flight of flights) {
     const t = flight.r ?? flight.t + usual;
-    // A little early, so that a round has landed before its answers leave; causes stay before their effects.
+    // Sort arrivals slightly early, so that a whole round lands before its replies leave. Causal order is preserved.
     const early = Math.min(2, 0.4 * (t - flight.t));
     ordered.push([flight.t, 2, { t: flight.t, at: -1, type: 'send', flight }]);
     ordered.push([t - early, early > 0 ? 0 : 2, { t, at: -1, type: 'arrive', flight }]);

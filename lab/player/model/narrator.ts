@@ -1,4 +1,4 @@
-// Sentences by rule, for every run that has none of its own. Each number in them is read from the state that is shown.
+// Generates the narration for runs without a scripted one. Every number in it comes from the state on the screen.
 import type { Fact, FactOf, Party } from '../data';
 import type { Entry } from './entries';
 import type { Flight, Moment } from './moments';
@@ -21,7 +21,7 @@ import {
   voterOf,
 } from './words';
 
-/** What a replica does with a block that holds no value, by the word that it has for that block (`message_summary.cpp`). */
+/** Describes the execution of a block that writes no value. The keys are the block labels of `message_summary.cpp`. */
 const DEEDS = new Map([
   ['read', 'executes the read'],
   ['retry', 'commits the retry, but does not execute it a second time'],
@@ -34,7 +34,7 @@ const DEEDS = new Map([
   ['other', 'executes the request'],
 ]);
 
-/** A traitor's answer that no honest replica gave. */
+/** Returns true if the message is a Byzantine replica's reply that no honest replica also sent. */
 export function isFalseAnswer(world: World, flight: Flight): boolean {
   const lies = /lie-to-clients|wrong-execution|stale-reads/.test(world.replicas.get(flight.from)?.fault ?? '');
   return (
@@ -44,7 +44,7 @@ export function isFalseAnswer(world: World, flight: Flight): boolean {
   );
 }
 
-/** "1, 2 and itself" */
+/** Lists the voters as `self` sees them, such as "1, 2 and itself". */
 export function votersInWords(voters: readonly number[], self: Party): string {
   const others = ascending(voters)
     .filter((voter) => voter !== voterOf(self))
@@ -52,7 +52,7 @@ export function votersInWords(voters: readonly number[], self: Party): string {
   return listed(others.length < voters.length ? [...others, 'itself'] : others);
 }
 
-/** The story that a replica has most votes for. */
+/** Returns the entry on the replica's card for which the replica has counted the most votes. */
 export function bestStory(world: World, replica: Replica): Entry | undefined {
   return world.table(replica).sort((a, b) => world.tally(replica, b).size - world.tally(replica, a).size)[0];
 }
@@ -65,7 +65,7 @@ export function wishInWords(errand: FactOf<'asks'>): string {
 
 class Narrator {
   private readonly said = new Set<string>();
-  /** Counts the stretches of a busy run, and the errands of a calm one: routine is told once in each. */
+  /** Counts client requests and skipped parts of the run. A routine event is narrated only once after each. */
   private stretch = 0;
   private askedAt = 0;
 
@@ -209,7 +209,7 @@ class Narrator {
     ];
   }
 
-  /** " 2 of 3 votes. Missing: replica 1 (frozen) and replica 2 (cut off)." */
+  /** Explains why no quorum has formed: how many votes have arrived, and which are missing. Returns '' if unknown. */
   private standstill(): string {
     const { world } = this;
     const living = [...world.replicas.values()].filter((replica) => !replica.dead && !world.isTraitor(replica.id));
@@ -312,7 +312,7 @@ class Narrator {
       return this.isNew('stamp', this.stretch)
         ? [`${name} stamps ${quoted(replica.value)} with its own clock, and keeps it.`]
         : null;
-    // The card has gone on to the next entry where there is one.
+    // Skip the sentence if the replica's card has already moved on to the next entry.
     const entry = replica.wrote.get(fact.height ?? 0)?.entry;
     if (
       !entry ||
@@ -374,7 +374,7 @@ class Narrator {
   }
 }
 
-/** `world` is one to which nothing was applied. */
+/** Returns the generated narration from moment `first` on. `world` must be new: this applies every moment to it. */
 export function beatsByRule(world: World, moments: readonly Moment[], first: number): Beat[] {
   const narrator = new Narrator(world, moments);
   const beats: Beat[] = [];

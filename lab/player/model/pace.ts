@@ -1,5 +1,5 @@
-// From real time to time that one can follow. A sentence is read first; then its messages fly, in the order of their
-// causes, each for the same time whatever it took in truth.
+// Maps the time of the run to playback time that a viewer can follow. Each sentence appears first. Its messages then
+// move in causal order, each for about the same time, regardless of its real latency.
 import type { Flight, Moment } from './moments';
 
 const FLIGHT = 1150;
@@ -10,20 +10,20 @@ const AFTER_A_ROUND = 260;
 const REST = 900;
 
 export interface Beat {
-  /** Of the moment with which it begins. */
+  /** The index of the moment at which this sentence of the narration appears. */
   index: number;
   say: string;
-  /** An icon above the time bar. */
+  /** The name of the icon that marks this sentence above the time bar. */
   mark?: string | undefined;
   start: number;
 }
 
 const wordsIn = (beat: Beat): number => beat.say.split(/\s+/).length;
-/** Before anything moves, and in all. */
+/** How long a sentence is shown before its messages start to move (`toBegin`), and at least in total (`toRead`). */
 const toBegin = (beat: Beat): number => Math.min(3600, 700 + 120 * wordsIn(beat));
 export const toRead = (beat: Beat): number => 900 + 290 * wordsIn(beat);
 
-/** Sets when each moment from `first` on, each flight and each beat is shown. Gives the length of the show. */
+/** Assigns playback positions to the moments from `first` on, their flights and the beats. Returns the total length. */
 export function pace(moments: Moment[], first: number, beats: Beat[], eager: boolean): number {
   const beatAt = new Map(beats.map((beat) => [beat.index, beat]));
   const lastSent = new Map<number, Flight>();

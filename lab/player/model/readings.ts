@@ -8,13 +8,13 @@ export interface Reading {
   /** The replica whose clock was read. */
   clock: Party;
   value: string;
-  /** The true time, the time that the clock showed, and the replica's own bound on the difference. */
+  /** `t`: the true time. `shows`: the clock's reading. `error`: the replica's own bound on the difference. */
   t: number;
   shows: number;
   error: number;
 }
 
-/** Must match the replica that serves a client in lab/run/naive_store.cpp. */
+/** Returns the replica that serves a client. This must match the choice in lab/run/naive_store.cpp. */
 export const homeOf = (run: Run, client: Party): Party => (client - FIRST_CLIENT) % run.n;
 
 /** Returns the readings among the first `applied` moments of a show. */

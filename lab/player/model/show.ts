@@ -1,4 +1,4 @@
-// A run, made ready to be watched: its moments at their times, its sentences, its end.
+// A Show is a run prepared for playback: its moments with their playback positions, its narration and its verdict.
 import type { Lesson, Run } from '../data';
 import { beatsByCues } from './cues';
 import { endingOf } from './ending';
@@ -13,7 +13,7 @@ import type { Beat } from './pace';
 import { Timeouts } from './timeouts';
 import { World } from './world';
 
-/** How many of `items`, which are in order, are at or before `limit`. */
+/** Returns how many of the sorted `items` have a time at or before `limit`. */
 function countUpTo<T>(items: readonly T[], timeOf: (item: T) => number, limit: number): number {
   let [low, high] = [0, items.length];
   while (low < high) {
@@ -35,13 +35,13 @@ export class Show {
   readonly beats: Beat[];
   readonly length: number;
   readonly ending: Ending;
-  /** The lesson's own words tell it. */
+  /** True if the narration is the lesson's script, and false if it is generated (narrator.ts). */
   readonly scripted: boolean;
-  /** Of each moment: the latest time of the run that has been shown with it. */
+  /** For each moment, the latest time of the run that playback has reached by then. Unlike `t`, it never decreases. */
   private readonly reached: number[] = [];
   private world: World;
 
-  /** `changed`: the run is no longer the lesson's, which then only sets the stage. */
+  /** If `changed` is true, the run differs from the lesson's, so the lesson supplies the layout but not the script. */
   constructor(
     readonly run: Run,
     readonly lesson: Lesson | null,
@@ -71,7 +71,7 @@ export class Show {
     this.beats = own ?? beatsByRule(new World(run, this.entries), this.moments, first);
     this.length = pace(this.moments, first, this.beats, !lesson?.ask);
     this.flights = this.moments.flatMap((moment) => (moment.type === 'send' && moment.at >= 0 ? [moment.flight] : []));
-    // What is still under way when time stops would hang in the air.
+    // Give a landing time to messages that are still in flight at the end, or they would freeze on the screen.
     for (const flight of this.flights) if (flight.lands < 0) flight.lands = Math.min(flight.leaves + 1150, this.length);
     for (const moment of this.moments)
       this.reached.push(Math.max(moment.t, this.reached[this.reached.length - 1] ?? 0));
@@ -84,7 +84,7 @@ export class Show {
     if (own && logicalClockOf(lesson)) this.ending = { ...this.ending, kind: 'safe', head: 'What this clock can tell' };
   }
 
-  /** The same object as last time when going forward; do not keep it. */
+  /** Returns the state at playback position `at`. Do not keep the result: later calls may modify the same object. */
   worldAt(at: number): World {
     const count = countUpTo(this.moments, (moment) => moment.at, at);
     if (count < this.world.applied) this.world = new World(this.run, this.entries);
@@ -96,7 +96,7 @@ export class Show {
     return this.beats[countUpTo(this.beats, (beat) => beat.start, at) - 1];
   }
 
-  /** Of the run, in ms. */
+  /** Converts a playback position to a time of the run, in ms. */
   timeAt(at: number): number {
     const count = countUpTo(this.moments, (moment) => moment.at, at);
     const [before, after] = [this.moments[count - 1], this.moments[count]];
@@ -105,7 +105,7 @@ export class Show {
     return from + ((this.reached[count] ?? from) - from) * ((at - before.at) / (after.at - before.at));
   }
 
-  /** Where the show has reached a time of the run. */
+  /** Converts a time of the run to a playback position. */
   placeOf(t: number): number {
     const next = this.moments[countUpTo(this.reached, (reached) => reached, t - 0.0005)];
     return next ? Math.max(0, next.at) : this.length;

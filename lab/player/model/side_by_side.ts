@@ -8,7 +8,7 @@ import type { Beat } from './pace';
 import { Show } from './show';
 import { isPerson } from './words';
 
-/** The messages of one kind that the client sends to the replicas, or they to the client, at the same time. */
+/** One arrow stands for all copies of a request or reply that pass between the client and the replicas at one time. */
 export interface Arrow {
   kind: 'request' | 'retry' | 'reply';
   sent: number;
@@ -41,7 +41,7 @@ interface Passage extends Beat {
   clientOnly: boolean;
 }
 
-/** Copies of a message are sent within this many milliseconds. */
+/** Messages that are sent within this many milliseconds of each other count as copies of one message. */
 const TOGETHER_MS = 5;
 const BEFORE_MOVING = 1200;
 const AFTER_MOVING = 1200;

@@ -62,7 +62,7 @@ export class Timeouts {
   private noteComplaint({ t, from: who, view: next }: Message): void {
     const view = next - 1;
     const silence = t - (this.lastRestart(who, view % this.run.n, t) ?? t);
-    // No detector suspects the primary before half of the configured time. An earlier complaint has another cause.
+    // No failure detector fires before half of the configured timeout, so an earlier PRE-VOTE has another cause.
     if (silence < this.configured / 2 || this.fired.some((fact) => fact.who === who && fact.view === view)) return;
     const ms = Math.abs(silence - this.configured) <= TICK_MS ? this.configured : silence;
     this.fired.push({ what: 'timeout', t, who, view, ms });

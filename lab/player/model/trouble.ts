@@ -1,4 +1,4 @@
-// What was done to somebody, in a sentence.
+// Describes injected faults, and their removal, in sentences for the narration.
 import { CLIENTS } from '../data';
 import type { Fact, FactOf, Party, Run } from '../data';
 import { lostVotesOf, VOTES_LOST } from './lost_votes';
@@ -69,7 +69,7 @@ export function diskInWords(fault: string): string {
   return words[fault.split('=')[0] ?? ''] ?? 'fails';
 }
 
-/** `facts`: those of one kind at one moment. */
+/** Returns one sentence for `facts`, which must have the same kind and time, or null if that kind is not narrated. */
 export function troubleSentence(world: World, facts: readonly Fact[]): Sentence | null {
   const [fact] = facts;
   if (!fact) return null;

@@ -1,10 +1,10 @@
-// Names, lists and numbers as they are said. In a sentence **this** is bold.
+// Formats names, lists and numbers for the narration. In a sentence, **double asterisks** mark bold text.
 import { CLIENTS, FIRST_CLIENT, FIRST_TWIN, STORE } from '../data';
 import type { Party, Run } from '../data';
 
 export const isReplica = (id: Party): boolean => id < STORE;
 export const isPerson = (id: Party): boolean => id >= FIRST_CLIENT;
-/** A twin signs with the key of its replica. */
+/** Returns the replica ID that a vote counts for. A twin signs with its replica's key, so both are one voter. */
 export const voterOf = (id: Party): number => id % FIRST_TWIN;
 export const numberOf = (id: Party): string => (id >= FIRST_TWIN ? `${voterOf(id)}′` : String(id));
 export const personIndex = (run: Run, id: Party): number => id - FIRST_CLIENT - run.callers;
@@ -15,7 +15,7 @@ export function nameOf(run: Run, id: Party): string {
   return id === CLIENTS ? 'A client' : (run.people[personIndex(run, id)] ?? 'A client');
 }
 
-/** Within a sentence. */
+/** Like nameOf(), but for the middle of a sentence: only the names of people stay capitalized. */
 export function called(run: Run, id: Party): string {
   return isPerson(id) ? nameOf(run, id) : nameOf(run, id).toLowerCase();
 }
@@ -27,7 +27,7 @@ export function listed(words: readonly string[]): string {
 export const ascending = (ids: Iterable<number>): number[] => [...new Set(ids)].sort((a, b) => a - b);
 export const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
-/** "replica 2", "replicas 1 and 2" */
+/** Returns, for example, "replica 2" or "replicas 1 and 2". */
 export function replicas(ids: Iterable<Party>): string {
   const all = ascending(ids);
   return `replica${all.length === 1 ? '' : 's'} ${listed(all.map(numberOf))}`;
@@ -43,7 +43,7 @@ export function duration(ms: number): string {
   return size < 999.5 ? `${String(Math.round(size))} ms` : `${String(Math.round(size / 100) / 10)} s`;
 }
 
-/** Somebody's text in a sentence: its stars are stars. */
+/** Quotes text from a run. A word joiner after each asterisk keeps `**` from being rendered as bold. */
 export const quoted = (text: string): string => `“${text.replaceAll('*', '*\u2060')}”`;
 
 export const brief = (text: string, most = 8): string => {
@@ -51,5 +51,5 @@ export const brief = (text: string, most = 8): string => {
   return letters.length > most ? `${letters.slice(0, most - 1).join('')}…` : text;
 };
 
-/** What a wall clock shows. Any beginning will do; with this one a slow clock shows no negative time. */
+/** Formats a wall clock reading. The arbitrary offset of 60 s keeps a slow clock from showing a negative time. */
 export const clockFace = (ms: number): string => `${((60_000 + ms) / 1000).toFixed(3)} s`;

@@ -1,4 +1,5 @@
-// What is so after some moments: in truth, and as far as each one knows. Going back is applying them again.
+// The state of a run after some of its moments: the global state, and each participant's local state. Moments cannot be
+// undone, so rewinding replays them into a new World.
 import { CLIENTS, FIRST_CLIENT, FIRST_TWIN } from '../data';
 import type { Breach, Fact, FactOf, Party, Place, Run } from '../data';
 import type { Entries, Entry } from './entries';
@@ -12,7 +13,7 @@ export interface Vote extends Place {
   view: number;
   sure?: Place | undefined;
 }
-/** By voter; solid: that voter has seen enough votes itself. */
+/** Maps each voter to its vote for one entry: 'plain' is a prepare vote, and 'solid' is a commit vote. */
 export type Tally = Map<number, 'plain' | 'solid'>;
 
 /** The entries that a replica has accepted, by height. The replica may have committed some of them since. */
@@ -37,9 +38,9 @@ class AcceptedEntries extends Map<number, { entry: Entry; view: number; prepared
 export class Replica {
   dead = false;
   frozen = false;
-  /** What reached it while it stood still. */
+  /** The messages that arrived while the replica was frozen. It processes them when it wakes up. */
   unread: Flight[] = [];
-  /** In plain words, and as a scenario has it; empty: it does not. */
+  /** The replica's Byzantine behaviour in plain words (`lies`) and in scenario syntax (`fault`). Empty if honest. */
   lies = '';
   fault = '';
   caught = false;
@@ -54,7 +55,7 @@ export class Replica {
   disk = '';
   votes: Vote[] = [];
   offered = new Set<string>();
-  /** Whom it told of which block. */
+  /** For each block, the participants to which this replica has sent a proposal or a vote for it. */
   told = new Map<string, Set<Party>>();
   accepted = new AcceptedEntries();
   height = 0;
@@ -66,12 +67,12 @@ export class Replica {
 }
 
 export class Person {
-  /** What was asked last, and what came of it. */
+  /** The client's latest request (`errand`), and its result once there is one (`told`). */
   errand: FactOf<'asks'> | undefined;
   told: FactOf<'told'> | undefined;
-  /** Who gave which answer to it. */
+  /** For each distinct reply to the latest request, the replicas that sent it. */
   answers = new Map<string, Set<Party>>();
-  /** Of the lock that this person believes to hold. */
+  /** The fencing token of the lock that this client assumes it holds, or 0. The lock may have expired since. */
   token = 0;
   read = '';
 
@@ -89,10 +90,10 @@ export class Person {
 export class World {
   readonly replicas = new Map<Party, Replica>();
   readonly people = new Map<Party, Person>();
-  /** All that were sent, which nobody inside can see. */
+  /** All votes that were sent, whether or not they arrived. No participant has this global view. */
   readonly votes: Vote[] = [];
   readonly links = new Map<string, FactOf<'link'>>();
-  /** The newest that an honest replica is in. */
+  /** The highest view that any honest replica has entered. */
   view = 0;
   leader = 0;
   lock: FactOf<'lock'> | undefined;
@@ -102,7 +103,7 @@ export class World {
   lostVotes: LostVotes[] = [];
   breach: Breach | undefined;
   applied = 0;
-  /** The entries that are on the table in each view. */
+  /** For each view, the entries that were proposed or voted for in it. */
   private readonly open = new Map<number, Set<Entry>>();
 
   constructor(
@@ -122,7 +123,7 @@ export class World {
     else if (moment.flight.r !== null) this.arrive(moment.flight);
   }
 
-  // ---- Questions
+  // ---- Queries
 
   isTraitor(id: Party): boolean {
     return Boolean(this.replicas.get(id)?.lies) || (isReplica(id) && this.run.twins.includes(voterOf(id)));
@@ -134,7 +135,10 @@ export class World {
     return this.links.get(`${end(from)}>${end(to)}`) ?? lost?.link;
   }
 
-  /** The place that a replica is about to fill, or filled last; each story that is told of it. */
+  /**
+   * Returns the competing entries at the height that the replica's card shows. That is the height of an agreement
+   * violation, or else the next height that the replica has to commit, or else the last one that it committed.
+   */
   table(replica: Replica): Entry[] {
     const broken =
       this.breach?.property === 'agreement' && replica.wrote.has(this.breach.height) ? this.breach.height : 0;
@@ -146,7 +150,7 @@ export class World {
     return stories.sort((a, b) => a.shape.localeCompare(b.shape));
   }
 
-  /** What a replica has counted. */
+  /** Returns the votes for `entry` that the replica has received or cast itself. */
   tally(replica: Replica, entry: Entry): Tally {
     const alone = this.entries.at(entry.height).every((other) => other === entry || other.view !== entry.view);
     const follows = (place: Place): boolean =>
@@ -154,13 +158,16 @@ export class World {
     return tallyOf(replica.votes, replica.wrote.get(entry.height)?.view ?? replica.view, entry, follows);
   }
 
-  /** All votes of a view, whoever got them. */
+  /** Returns all votes for `entry` that were sent in `view`, whether or not they arrived. */
   cast(view: number, entry: Entry): Tally {
     const alone = this.entries.at(entry.height).every((other) => other === entry || other.view !== entry.view);
     return tallyOf(this.votes, view, entry, () => alone);
   }
 
-  /** Of broken agreement: who counted whose votes for what, and who is in both counts. */
+  /**
+   * Explains an agreement violation. `counts` has each conflicting entry, a replica that committed it, and the voters
+   * that this replica counted. `twice` lists the replicas that voted for both entries in one view.
+   */
   cause(): { counts: { replica: Replica; entry: Entry; voters: number[] }[]; twice: number[] } {
     const counts: ReturnType<World['cause']>['counts'] = [];
     for (const id of this.breach?.property === 'agreement' ? this.breach.replicas : []) {
@@ -191,13 +198,13 @@ export class World {
     if (!sender || flight.refused === true || (!isVote && flight.kind !== 'PROPOSE')) return;
     const entry = this.entries.get(flight.block);
     if (entry) this.open.set(flight.view, (this.open.get(flight.view) ?? new Set<Entry>()).add(entry));
-    // A primary tells a replica of a block by proposing it. Its votes may go to others.
+    // For a block's own primary, only proposals count as `told`, because its votes may go to other replicas.
     if (!isVote || (entry?.view ?? flight.view) % this.run.n !== voterOf(sender.id))
       sender.told.set(flight.block, (sender.told.get(flight.block) ?? new Set<Party>()).add(flight.to));
     if (!this.isTraitor(sender.id) && flight.view > sender.view)
       this.enter(sender, flight.view, flight.view % this.run.n);
     if (!isVote) sender.offered.add(flight.block);
-    // Where nobody lies a proposal is its leader's vote.
+    // In the crash fault model, a proposal also counts as the primary's vote.
     if (isVote || this.run.model === 'crash') {
       const vote = voteOf(flight);
       sender.votes.push(vote);
@@ -265,7 +272,7 @@ export class World {
     Object.assign(person, { errand: fact, told: undefined, answers: new Map() });
   }
 
-  /** Once every replica has lost its log, the cluster starts again from nothing. */
+  /** Erases a crashed replica's state. Once every replica has lost its log, the cluster restarts empty in view 0. */
   private loseUnsyncedData(replica: Replica): void {
     Object.assign(replica, emptyDisk(), { view: 0, leader: 0 });
     if ([...this.replicas.values()].some((each) => each.height + each.accepted.size > 0)) return;
@@ -280,7 +287,7 @@ export class World {
 
   private write(replica: Replica, fact: FactOf<'wrote'>): void {
     const height = fact.height ?? replica.height + 1;
-    // A real process tells the height alone: the entry is the one that it has most votes for.
+    // A real process reports only the height, so assume that it committed the entry for which it has the most votes.
     const likeliest = [...this.entries.at(height)].sort(
       (a, b) => this.tally(replica, b).size - this.tally(replica, a).size,
     )[0];
@@ -365,7 +372,7 @@ function voteOf({ from, view, height, block, sure }: Flight): Vote {
   return { voter: voterOf(from), view, height, block, sure };
 }
 
-/** A vote for a later entry is one for those before it, where it `follows` from them. */
+/** Counts the votes for `entry` in `view`. A vote for a later block counts too if that block `follows` from `entry`. */
 function tallyOf(votes: readonly Vote[], view: number, entry: Entry, follows: (place: Place) => boolean): Tally {
   const covers = (place: Place): boolean =>
     place.block === entry.block || (place.height > entry.height && follows(place));

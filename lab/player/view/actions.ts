@@ -1,4 +1,4 @@
-// "Do something to it": each button is a step of a scenario (docs/experiments/scenarios.md).
+// The "Do something to it" tab. Each button adds steps to the scenario (docs/experiments/scenarios.md).
 import type { FactOf, Party, Run, Step } from '../data';
 import type { Lab } from '../lab';
 import { defaultLie, hasWrite, readToLieAbout, requestsAfter } from '../model/betrayal';
@@ -60,7 +60,7 @@ class Actions {
     return `${nameOf(this.world.run, about)}: ${text.toLowerCase()}`;
   }
 
-  /** The requests that follow the playback position. On real processes, an action follows all of them. */
+  /** The client requests after the playback position. Empty on real processes, where an action comes after them all. */
   private get comingRequests(): FactOf<'asks'>[] {
     const { playback, real } = this.lab;
     return playback && !real ? requestsAfter(playback.show.run, playback.show.timeAt(playback.at)) : [];
@@ -84,7 +84,7 @@ class Actions {
     return this.button(text, about, () => [{ key, value }]);
   }
 
-  /** Which line, and which way. */
+  /** Returns the controls for connection faults: the other end, the direction, and a button for each fault. */
   lines(who: Party, to?: Party): HTMLElement {
     const { run } = this.world;
     const end = isReplica(who) ? String(voterOf(who)) : 'clients';
@@ -127,7 +127,7 @@ class Actions {
     );
   }
 
-  /** Real processes have no `split` step, and a split would have to place each twin. */
+  /** False on real processes, which have no `split` step, and with twins, since a split must give each a side. */
   private get canSplit(): boolean {
     const { run } = this.world;
     return !this.lab.real && run.twins.length === 0 && run.n > 1;
@@ -142,7 +142,7 @@ class Actions {
     return button;
   }
 
-  /** Separates a replica, and the replicas and people that are ticked, from all others. */
+  /** Returns the controls that partition replica `id`, and the ticked replicas and clients, from all others. */
   private partition(id: number): Child {
     const { run, people, split, links } = this.world;
     const others = [...[...Array(run.n).keys()].filter((other) => other !== id), ...people.keys()].map((party) => ({
@@ -166,7 +166,10 @@ class Actions {
     return controls;
   }
 
-  /** In the playground, a liar without a request to answer gets a read. Writes are left to the viewer. */
+  /**
+   * Makes a replica Byzantine. In the playground, if it lies to clients and no request follows, a read is added for it
+   * to lie about. A write is never added; a notice asks the user for one.
+   */
   private async betray(id: number, behaviour: string, steps: Step[]): Promise<void> {
     const { lab, comingRequests } = this;
     const { run } = this.world;

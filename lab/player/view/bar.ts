@@ -46,7 +46,7 @@ export class Bar {
     refresh(byId('marks'), lab.version, () => {
       for (const id of ['back', 'play', 'forward', 'jump', 'track']) byId(id).toggleAttribute('disabled', lab.asking);
       track.max = String(Math.ceil(show.length));
-      // They would give the answer away.
+      // Hide the marks while the question is open, because they would give the answer away.
       return !lab.asking && this.marks(playback);
     });
     const t = Math.max(0, show.timeAt(at));
@@ -67,7 +67,7 @@ export class Bar {
     );
   }
 
-  /** This future's above the bar; below it the other one's, from where they part. */
+  /** Returns the event icons: this future's above the bar, and the other future's (since the last change) below. */
   private marks({ show }: Playback): HTMLElement[] {
     const { lab } = this;
     const room = byId('marks').clientWidth;

@@ -1,4 +1,4 @@
-// What stands on each one's card. With `eyes` it is only what that one can know.
+// The content of each participant's card. If `eyes` is set, cards show only what that participant can know.
 import type { Party } from '../data';
 import { LABEL_MAX } from '../model/entries';
 import type { Entry } from '../model/entries';
@@ -18,14 +18,14 @@ import { timer } from './timeouts';
 export interface Card {
   classes: string;
   content: Child;
-  /** What changes with the time of the run alone. */
+  /** Updates the parts that change with the run's time `t` between events, such as clocks and countdowns. */
   tick?: (t: number) => void;
 }
 
 export const tag = (label: string, shape: string, solid = false): HTMLElement =>
   h('span', { class: classes('tag', shape, solid && 'solid'), title: label }, brief(label));
 
-/** One place a voter, always the same one. */
+/** Draws a row of `n` vote slots. Each voter always has the same slot. */
 export function slots(n: number, tally: Tally, guilty: readonly number[] = []): HTMLElement {
   const slot = (voter: number): HTMLElement =>
     h(
@@ -113,7 +113,7 @@ export function replicaCard(show: Show, world: World, replica: Replica, eyes: Pa
   const [countdown, count] = drawsTimeouts(show.lesson) ? timer(show, replica) : [];
   const face = h('span', { class: 'face' });
   const written = replica.wrote.get(world.breach?.height ?? replica.height)?.entry;
-  // The writes that the value has replaced within its own block, if they fit.
+  // If the block holds several writes and they fit, also show those that the current value overwrote.
   const fits = written?.label.endsWith(` → ${replica.value}`) && written.label.length <= LABEL_MAX;
   const earlier = written && fits && !traitor ? written.requests.slice(0, -1) : [];
   const shape =

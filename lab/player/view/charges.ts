@@ -1,4 +1,4 @@
-// A card statement. Each write that the cluster executes is one charge, and the number in its value is the amount.
+// A credit card statement. Each write that the cluster executes is a charge, and the number in its value is the amount.
 import type { Show } from '../model/show';
 import { counted } from '../model/words';
 import { classes, h } from './dom';

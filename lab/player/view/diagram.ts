@@ -13,9 +13,9 @@ import { icon } from './icons';
 import { stampMarks } from './logical_clocks';
 
 const [TOP, BOTTOM, LEFT, RIGHT, NAMES] = [34, 30, 14, 30, 58];
-/** The share of its way that is drawn of a lost message, or of one whose fate the sender cannot see. */
+/** The fraction of an arrow that is drawn for a lost message, or in the sender's view, which cannot see the arrival. */
 const CUT_SHORT = 0.55;
-/** More heartbeats than this are drawn faintly, so that they do not hide the other messages. */
+/** With more heartbeats than this, all are drawn faintly, so that they do not hide the other messages. */
 const DENSE = 120;
 const lowWindow = matchMedia('(max-height: 820px) and (min-width: 961px)');
 const LETTER_WIDTH = 6.6;
@@ -64,7 +64,7 @@ const isVisible = (moment: Moment, eyes: Party | null): boolean => {
   return eyes === null || (moment.type === 'send' ? from === eyes : to === eyes && r !== null);
 };
 
-/** The geometry and the items of one show from one point of view. */
+/** The layout and the drawn items of one show's diagram, as participant `eyes` sees it (in full if null). */
 class Sheet {
   readonly lanes: Party[];
   readonly axis: Axis;
@@ -97,7 +97,7 @@ class Sheet {
       if (moment.type === 'fact') return this.markOf(moment.fact) || moment.fact.what === 'told' ? [moment.t] : [];
       return moment.type === 'breach' ? [moment.t] : [moment.flight.t, this.endOf(moment.flight)];
     });
-    // Where timeouts are the subject, durations must be drawn to scale.
+    // Lessons on timeouts or logical clocks need a linear axis, so that durations are drawn to scale.
     const round = drawsTimeouts(show.lesson) || stamped ? null : this.round;
     this.axis = new Axis(times, round, width - NAMES - LEFT - RIGHT);
     this.items = [...this.scale(), ...this.heartbeats(), ...this.phases(), ...this.events(), ...stampMarks(show, this)];
@@ -163,7 +163,7 @@ class Sheet {
     });
   }
 
-  /** The heartbeats that do not cross the stage. */
+  /** Returns arrows for the heartbeats that are not animated on the stage. events() draws the animated ones. */
   private heartbeats(): Item[] {
     const { show, eyes } = this;
     const [first, last] = [this.axis.knots[0]?.t ?? 0, this.axis.knots[this.axis.knots.length - 1]?.t ?? 0];

@@ -1,4 +1,4 @@
-// Building elements. Nothing that comes from a run is ever read as markup: only text nodes and attributes.
+// Helpers that build DOM elements. Data from a run becomes only text nodes and attributes, and is never parsed as HTML.
 export type Child = Node | string | null | undefined | false | readonly Child[];
 type Attributes = Record<string, string | number | boolean | undefined | (() => void)>;
 
@@ -16,7 +16,7 @@ function grown<T extends Element>(element: T, attributes: Attributes, children: 
   return element;
 }
 
-/** A function among the attributes listens to the event of that name. */
+/** Creates an HTML element. An attribute whose value is a function becomes a listener for the event of that name. */
 export function h<Tag extends keyof HTMLElementTagNameMap>(
   tag: Tag,
   attributes: Attributes = {},
@@ -41,13 +41,13 @@ export function byId(id: string): HTMLElement {
 
 export const classes = (...names: (string | false | undefined)[]): string => names.filter(Boolean).join(' ');
 
-/** A sentence, with **this** in bold. */
+/** Renders a sentence, with the text between **double asterisks** in bold. */
 export const rich = (text: string): Child => text.split('**').map((part, i) => (i % 2 === 1 ? h('b', {}, part) : part));
 export const plain = (text: string): string => text.replaceAll('**', '');
 
 const drawn = new WeakMap<Element, string>();
 
-/** Builds the content anew when `state` is another than last time. The focus stays with the control of the same name. */
+/** Rebuilds the element's content if `state` has changed since the last call. Focus is restored by control name. */
 export function refresh(element: Element, state: unknown, build: () => Child): void {
   const key = JSON.stringify(state);
   if (drawn.get(element) === key) return;

@@ -72,7 +72,7 @@ function conclusion(lab: Lab): Child {
   return [lesson && summaryOf(lesson), nextChapter(lab)];
 }
 
-/** Compares the student's run, which violates safety, with its replay. */
+/** Compares the student's run, which violates safety, with its replay with the rule on. */
 function judgement(lab: Lab, playback: Playback, future: Future, replay: Show): Child {
   const objection = objectionTo(future.show.run, replay.run);
   const play = (show: Show) => (): void => {

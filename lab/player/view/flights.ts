@@ -1,4 +1,4 @@
-// Messages on their way. A vote flies into the place where it is counted; what is lost ends half way.
+// Animates the messages in flight. A vote flies to its slot on the receiver's card, and a lost message stops halfway.
 import type { Party, Run } from '../data';
 import type { Flight } from '../model/moments';
 import { isFalseAnswer } from '../model/narrator';
@@ -10,7 +10,7 @@ import type { Point } from './layout';
 
 export interface Geometry {
   centre(id: Party): Point | undefined;
-  /** Where the way from somebody to a point leaves the card. */
+  /** Returns the point at which a line from the centre of `id`'s card to `towards` leaves the card. */
   border(id: Party, towards: Point): Point;
   slot(id: Party, block: string, voter: number): Point | undefined;
   width: number;
@@ -30,7 +30,7 @@ const WORDS: Record<string, string> = {
   other: '…',
 };
 
-/** Its words, and the classes that say how it looks. */
+/** Returns a message's label and its CSS classes. A false reply is marked as a lie only if `truth` is set. */
 export function looksOf(world: World, flight: Flight, truth: boolean): [string, string] {
   const entry = world.entries.get(flight.block);
   const value = brief(entry?.label ?? flight.says, 12);
@@ -108,14 +108,14 @@ export class Air {
     root.append(this.wires, this.bodies);
   }
 
-  /** Cards have moved, or they are others. */
+  /** Removes all drawn messages. Call it when the layout of the cards or the point of view has changed. */
   clear(): void {
     this.drawn.clear();
     this.wires.replaceChildren();
     this.bodies.replaceChildren();
   }
 
-  /** `rearranged`: what stands on the cards has changed. */
+  /** If `rearranged` is true, the cards' content has changed, so the routes of all messages are computed again. */
   draw(show: Show, world: World, at: number, eyes: Party | null, geometry: Geometry, rearranged: boolean): void {
     const isSeen = (flight: Flight): boolean =>
       eyes === null || flight.from === eyes || (flight.to === eyes && flight.r !== null);
@@ -126,7 +126,7 @@ export class Air {
       body.remove();
       this.drawn.delete(flight);
     }
-    // All that is measured comes before all that is changed.
+    // Do all DOM measurements before any DOM change, to avoid repeated layouts.
     const routes = [...flying]
       .filter((flight) => rearranged || !this.drawn.has(flight))
       .map((flight) => [flight, routeOf(flight, geometry)] as const);
@@ -144,7 +144,7 @@ export class Air {
     }
     for (const [flight, drawn] of this.drawn) {
       const passed = (at - flight.leaves) / (flight.lands - flight.leaves);
-      // Who sent it cannot see that it is lost.
+      // Show a loss only in the global view, because the sender cannot see that its message is lost.
       const isLost = flight.r === null && eyes === null;
       const eased = still.matches ? 0.62 : passed * passed * (3 - 2 * passed);
       const share = isLost ? Math.min(eased, LOST_AT) : eased;
@@ -186,7 +186,7 @@ function routeOf(flight: Flight, geometry: Geometry): [Point, Point] | null {
   if (!start || !end) return null;
   const slot = flight.kind === 'VOTE' ? geometry.slot(flight.to, flight.block, voterOf(flight.from)) : undefined;
   if (slot) return [geometry.border(flight.from, slot), slot];
-  // Traffic keeps to the right, so that two who talk to each other do not collide.
+  // Shift the route to its right, so that messages in opposite directions do not overlap.
   const [from, to] = [geometry.border(flight.from, end), geometry.border(flight.to, start)];
   const far = Math.hypot(end[0] - start[0], end[1] - start[1]) || 1;
   const aside = ([x, y]: Point): Point => [x + (13 * (start[1] - end[1])) / far, y + (13 * (end[0] - start[0])) / far];

@@ -7,14 +7,14 @@ import { byId, download, h, refresh } from './dom';
 import type { Child } from './dom';
 import { icon } from './icons';
 
-/** The page as it came, before anything was drawn into it. */
+/** A copy of the page as it was loaded, before any rendering. share() uses it as a template. */
 const pristine = document.documentElement.cloneNode(true) as HTMLElement;
 
 async function share(lab: Lab, chapter: Chapter): Promise<void> {
   const before = lab.earlier[lab.earlier.length - 1];
   let shared: Chapter = { name: chapter.name, title: chapter.title, variants: chapter.variants };
   if (lab.future && (lab.isChanged || !lab.future.show.run.simulated)) {
-    // The lesson's words are not about these runs; its stage is theirs.
+    // The lesson's script does not describe these runs, so drop it and keep only the lesson's layout.
     const lesson = lab.lesson && {
       ...lab.lesson,
       ask: '',

@@ -1,6 +1,6 @@
 import { svg } from './dom';
 
-/** On a square of 20; what begins with "F" is filled. */
+/** The SVG paths of each icon, on a 20 by 20 grid. A path with the prefix "F" is filled. */
 const PATHS: Record<string, string[]> = {
   play: ['FM6 4v12l10-6z'],
   stop: ['FM6 4h2v12H6zM12 4h2v12h-2z'],

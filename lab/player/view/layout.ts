@@ -1,4 +1,4 @@
-// Where everybody stands: replicas in a ring and people beside it, or in rows where there is no room for that.
+// Positions the cards on the stage: replicas in a ring with clients beside it, or in rows if a ring does not fit.
 import { STORE } from '../data';
 import type { Party } from '../data';
 
@@ -7,20 +7,20 @@ export type Point = readonly [x: number, y: number];
 export interface Layout {
   places: Map<Party, Point>;
   ring: { centre: Point; rx: number; ry: number } | null;
-  /** That the stage needs; null: what it has. */
+  /** The height in pixels that the stage needs, or null if the layout adapts to the stage's height. */
   height: number | null;
-  /** Of replicas' cards. */
+  /** The size of the replicas' cards. */
   size: 'full' | 'tight' | 'dots';
 }
 
 export interface Needs {
-  /** The run has a partition. In a rectangle, its wall would cut off the clients from their own side. */
+  /** Forces a ring, for a run with a partition. In a rectangle, the wall would separate clients from their own side. */
   ring: boolean;
-  /** The first two clients use replicas 0 and 1, which must then be the nearest. */
+  /** True if the first two clients use replicas 0 and 1, which must then be placed nearest to the clients. */
   pairs: boolean;
 }
 
-/** Reverses the direction, so that replica 1 follows replica 0 on the clients' side. */
+/** Reverses the order after replica 0, so that replicas 0 and 1 are both on the clients' side. */
 const besideClients = (replicas: Party[]): Party[] => [...replicas.slice(0, 1), ...replicas.slice(1).reverse()];
 
 function aroundStore(people: Party[], width: number, height: number, narrow: boolean): Layout {
@@ -30,7 +30,7 @@ function aroundStore(people: Party[], width: number, height: number, narrow: boo
   return { places, ring: null, height: narrow ? 510 : null, size: 'full' };
 }
 
-/** Clockwise, as in the ring: down the right side and up the left. */
+/** For a narrow stage: two columns of replicas, clockwise as in the ring (down the right side and up the left). */
 function inRows(replicas: Party[], people: Party[], width: number, size: Layout['size']): Layout {
   const places = new Map<Party, Point>();
   const x = (column: number): number => width * (0.25 + column / 2);
@@ -73,8 +73,8 @@ function inRectangle(
 }
 
 /**
- * For a stage that is too low for a ring: five to seven replicas in two rows, clockwise. A seventh stands between two
- * people, or else at the right end. Returns null if the stage is too narrow.
+ * For a stage that is too low for a ring: five to seven replicas in two rows, clockwise. A seventh replica goes between
+ * the clients if there are two, or else at the right end. Returns null if the stage is too narrow.
  */
 function inTwoRows(replicas: Party[], people: Party[], width: number, height: number): Layout | null {
   const [top, bottom] = [Math.max(104, height / 2 - 130), Math.min(height - 70, height / 2 + 170)];
@@ -114,7 +114,7 @@ function inRing(replicas: Party[], people: Party[], width: number, height: numbe
       replicas.length === 1 ? centre : [centre[0] + rx * Math.sin(angle), centre[1] - ry * Math.cos(angle)],
     );
   }
-  // Above and below the replica that stands on the left.
+  // Place the clients above and below the leftmost replica.
   const far = replicas.length > 4 ? (tall / 2 - 72) / Math.max(ry, 180) : 0.86;
   const spots =
     replicas.length === 1 && people.length === 1 ? [0] : people.length <= 2 ? [-far, far] : [-1.1, 1.1, -0.62, 0.62, 0];

@@ -90,7 +90,7 @@ function timeCell(event: StampedEvent, clock: Clock): HTMLElement {
   return cell(true, 'roughly', `${String(time)} ms,`, `${duration(time - Math.round(event.t)).replace('-', '')} off`);
 }
 
-/** Compares the clocks up to the lesson's own. A column stays empty until its events are among the first `count`. */
+/** Compares the clocks in CLOCKS up to the lesson's. A column is empty until its events are among the first `count`. */
 export function clockTable(show: Show, count: number): Child {
   const events = eventsOf(show);
   const { causal, concurrent } = examplePairs(events);

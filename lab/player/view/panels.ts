@@ -1,4 +1,4 @@
-// Below the sentence: what nobody inside can see, futures side by side, and what can be set.
+// The panels below the narration: the global vote count, the comparison of futures or variants, and the settings.
 import type { Future, Lab } from '../lab';
 import { logicalClockOf } from '../model/logical_clocks';
 import type { Show } from '../model/show';
@@ -14,7 +14,7 @@ const section = (name: string, ...content: Child[]): HTMLElement => h('section',
 
 function votes(world: World, over: boolean): Child {
   const { run } = world;
-  // Of the place that most is told of; at the end, of the one that was fought over.
+  // Show the height with the most competing entries. At the end of playback, show the first contested height, if any.
   const contested = over
     ? world.votes.find((vote) => world.entries.at(vote.height).filter((entry) => entry.view === vote.view).length > 1)
     : undefined;
@@ -62,7 +62,7 @@ function futureRow(name: string, show: Show | undefined, current: boolean, click
   );
 }
 
-/** The time of the first message that is another, or has another fate. */
+/** Returns the send time of the first message whose content or delivery differs between two runs, if there is one. */
 export function partingOf(one: Show, other: Show): number | undefined {
   const same = (i: number): boolean => JSON.stringify(one.run.messages[i]) === JSON.stringify(other.run.messages[i]);
   const index = [...Array(Math.max(one.run.messages.length, other.run.messages.length)).keys()].find((i) => !same(i));

@@ -10,14 +10,14 @@ import { costPanel, costRows } from './timeouts';
 export class Pictures {
   private readonly diagram = new Diagram(byId('diagram'));
   private show: Show | undefined;
-  /** Counts the shows, so that two runs never share a drawing. */
+  /** Incremented for each new show. It is part of the redraw keys, so that one run never reuses another's drawing. */
   private shows = 0;
   private width = 0;
 
   /** `fallback`: the pictures of a scenario that has no lesson. */
   constructor(private readonly fallback: readonly string[]) {}
 
-  /** To be called when the page's size has changed. */
+  /** Makes the next draw() compute the layout again. Call it when the page's size has changed. */
   forget(): void {
     this.show = undefined;
   }
@@ -29,7 +29,7 @@ export class Pictures {
     const world = show.worldAt(at);
     if (!byId('log').hidden) refresh(byId('log'), [this.shows, world.applied, eyes], () => logTable(world, eyes));
     if (byId('costs').hidden) return;
-    // No participant can tell whether a replaced primary was alive.
+    // No participant can tell whether a replaced primary was alive, so only the global view shows that row.
     const rows = costRows(world, show.timeAt(at)).slice(eyes === null ? 0 : world.people.has(eyes) ? 1 : 2);
     refresh(byId('costs'), rows, () => costPanel(rows));
   }

@@ -6,7 +6,7 @@ import { byId, classes, h, refresh, svg } from './dom';
 import type { Child } from './dom';
 import { icon } from './icons';
 
-/** Horizontal positions in percent: the two lifelines, and the place where lost or unseen messages end. */
+/** The positions of the two lifelines in percent. Lost or unseen messages end at the fraction MIDWAY between them. */
 const CLIENT_X = 14;
 const CLUSTER_X = 76;
 const MIDWAY = 0.6;
@@ -138,7 +138,7 @@ export function drawSideBySide(lab: Lab, show: SideBySide, at: number): void {
   const root = byId('columns');
   const passage = show.passageAt(at);
   const clientOnly = passage?.clientOnly ?? false;
-  // The question is asked over the picture that the client sees.
+  // While the question is open, show everything that the client has observed by the end of the passage.
   const now = lab.asking && passage?.clientOnly ? passage.to : show.timeAt(at);
   const frame = new Frame(show, now, clientOnly);
   const column = ({ name }: Column, i: number): HTMLElement =>

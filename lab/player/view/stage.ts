@@ -1,4 +1,4 @@
-// The stage: cards, the lines between them, and the messages above both.
+// The stage is the main drawing area: the participants' cards, their connections, and the messages in flight.
 import { CLIENTS, STORE } from '../data';
 import type { Party } from '../data';
 import { homeOf } from '../model/readings';
@@ -16,7 +16,7 @@ import type { Layout, Point } from './layout';
 import { partitionWall } from './partition';
 import { storeCard } from './store';
 
-/** Somebody, or the line between two. */
+/** The user's selection: participant `who`, or the connection between `who` and `to`. */
 export type Choice = { who: Party; to?: Party };
 
 /** Returns the replica to which a client sends its requests. */
@@ -34,13 +34,13 @@ export class Stage implements Geometry {
   private state = '';
   private eyes: Party | null = null;
 
-  /** `touchable`: lines can be chosen, too. */
+  /** If `touchable` is true, the user can select connections as well as cards. */
   constructor(
     private readonly choose: (choice: Choice) => void,
     private readonly touchable: boolean,
   ) {}
 
-  /** To be called when its size has changed. */
+  /** Makes the next draw() compute the layout again. Call it when the stage's size has changed. */
   forget(): void {
     this.layout = undefined;
   }
@@ -168,7 +168,7 @@ export class Stage implements Geometry {
       : null;
   }
 
-  /** On what is seen of the line between two cards. */
+  /** Places a label at the fraction `share` of the visible line between two cards. Returns null if it is too short. */
   private label(from: Party, to: Party, share: number, text: string, style: string): SVGElement | null {
     const [start, end] = [this.centre(from), this.centre(to)];
     if (!start || !end) return null;
@@ -220,7 +220,7 @@ export class Stage implements Geometry {
         );
       }
     }
-    // What broke the promise stays: who told whom what.
+    // After an agreement violation, draw its cause: which entry each double voter endorsed to which replica.
     const { counts, twice } = world.cause();
     for (const { replica, entry } of this.eyes === null ? counts : []) {
       for (const voter of twice) {
@@ -228,7 +228,7 @@ export class Stage implements Geometry {
         labels.push(this.label(voter, replica.id, 0.22, entry.label, `${entry.shape} solid`));
       }
     }
-    // Where the lines are drawn, they are the ring.
+    // Draw the ellipse only if the connection lines, which already outline the ring, are not drawn.
     const around =
       ring && !(this.touchable && this.eyes === null)
         ? svg('ellipse', { class: 'ring', cx: ring.centre[0], cy: ring.centre[1], rx: ring.rx, ry: ring.ry })

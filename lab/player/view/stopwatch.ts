@@ -1,10 +1,10 @@
-// The primary's silence as one backup replica measures it, beside what two readings of its wall clock would give.
+// Compares how long a backup replica has waited for a heartbeat by its monotonic clock and by its wall clock.
 import type { Show } from '../model/show';
 import { clockFace, duration, replicas } from '../model/words';
 import { classes, h } from './dom';
 import type { Child } from './dom';
 
-/** Follows the first backup replica whose clock is changed, until the silence in which that happens ends. */
+/** Shows the first backup replica whose clock is changed. The watch stops at its next heartbeat or its timeout. */
 export function stopwatchPicture(show: Show, at: number): Child {
   const { run, timeouts } = show;
   const step = run.facts.find((fact) => fact.what === 'skew' && fact.who !== 0);

@@ -1,4 +1,4 @@
-// The card that stands for all replicas in a lesson with `stage = "store"`: the value, the lock and its lease.
+// The card that represents all replicas in a lesson with `stage = "store"`. It shows the value, the lock and its lease.
 import type { FactOf } from '../data';
 import { usesTokens } from '../model/moments';
 import type { Show } from '../model/show';

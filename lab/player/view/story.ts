@@ -1,4 +1,4 @@
-// The words beside the stage: the question, the one sentence, the end.
+// The text beside the stage: the lesson's question, the current sentence of the narration, and the final verdict.
 import type { Lesson } from '../data';
 import { ALL_VARIANTS } from '../lab';
 import type { Lab } from '../lab';
@@ -102,7 +102,7 @@ function whatNext(lab: Lab, playback: Playback): Child {
     });
   const variants = current?.variants ?? [];
   const hasOverview = Boolean(current?.overview) && lab.data.mode !== 'report';
-  // After the runs side by side, watching them one by one is optional.
+  // If the lesson has shown its variants side by side, do not prompt the viewer to watch each one.
   const unseen = hasOverview ? -1 : variants.findIndex((_, i) => i !== lab.variant && !lab.results.has(i));
   const isDetail = hasOverview && lab.variant !== ALL_VARIANTS;
   const isLast = (unseen < 0 || lab.variant === variants.length - 1) && !isDetail;
@@ -179,7 +179,7 @@ function notes(lab: Lab): Child {
   ];
 }
 
-/** The text, and how it looks. */
+/** Returns the text to show beside the stage, and its CSS class. */
 function saying(lab: Lab, playback: Playback): [string, string] {
   const { show, at } = playback;
   if (lab.asking) return [lab.lesson?.scene ?? '', 'scene'];
@@ -208,7 +208,7 @@ export function drawStory(lab: Lab, playback: Playback): void {
       ),
     h('p', {}, rich(text)),
   ]);
-  // Controls are built anew only for a reason: somebody may be using them.
+  // Rebuild the controls only when a state that affects them changes, because the user may be using them.
   const replica = chosen && world.replicas.get(chosen.who);
   const reasons = doing
     ? [replica?.dead, replica?.lies, replica?.skew, replica?.disk, world.breach]

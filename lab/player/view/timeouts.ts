@@ -1,4 +1,4 @@
-// The countdown on a backup replica's card, and the two costs of a timeout.
+// The countdown on a backup replica's card, and the panel of a timeout's costs: needless view changes and client wait.
 import type { Show } from '../model/show';
 import { costsOf, isLongWait } from '../model/timeouts';
 import type { Replica, World } from '../model/world';
@@ -6,7 +6,7 @@ import { counted, duration, nameOf } from '../model/words';
 import { classes, h } from './dom';
 import type { Child } from './dom';
 
-/** Returns the element, and the function that sets it to a time of the run. */
+/** Returns the countdown element, and a function that updates it for a given time of the run. */
 export function timer(show: Show, replica: Replica): [HTMLElement, (t: number) => void] {
   const [text, bar] = [h('span'), h('i')];
   const element = h('div', { class: 'timer' }, text, h('div', {}, bar));
