@@ -22,7 +22,7 @@ struct Fixture {
 
     // An envelope of `operations` puts with fresh sequence numbers, to `keys` different keys.
     [[nodiscard]] Bytes next_envelope(std::size_t operations, std::size_t keys);
-    // The next block of a chain, with `envelopes` of them.
+    // Returns the next block of the chain, with `envelopes` envelopes from next_envelope().
     [[nodiscard]] consensus::BlockPtr next_block(std::size_t envelopes, std::size_t operations,
                                                  std::size_t keys = 100'000);
     // The next block of the chain, with one envelope, at the newest cluster feature version.

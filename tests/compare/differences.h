@@ -1,23 +1,21 @@
-// Where etcd and this store differ on purpose, in one place: what the comparison translates, allows for or leaves out.
+// The intended differences between etcd and LoyalKV, which the differential test translates, tolerates or skips.
 // docs/reference/etcd-compatibility.md lists them for users.
 //
 // Translated (translation.cpp):
-//   revisions        an empty etcd is at revision 1, this store at 0: revisions count changes here. An etcd that was
-//                    emptied and compacted is at a later one
-//   bounds           "from the first key" is an empty key here and the key "\0" there; "to the end" is an empty end
-//   here
-//                    and the end "\0" there. An end that is the byte 0 is before every key here, as any other end
-//                    would be
-//   count            beside items it is theirs here, and of the whole range there: a page costs what it shows
-//   lease ids        counted here unless the client chooses one; etcd takes the same number from the client
-//   delete           of an absent key is `not found` here, and "deleted 0" there; no revision in either
-//   revoke           tells how many keys went; etcd does not
-//   cas              is a transaction of one comparison there
-//   put with a ttl   is a grant and a put there; within a transaction it is not asked for
-// Allowed for, or left out: below (fences and times are taken from operations, histories and locks are left out).
-// Not asked for: fences, locks, histories, reads as of a time, which etcd lacks; reads as of revision 0, which are bad
-// input here and the present there; limits of size and number, the time that leases take and the history's end, which
-// are tested apart.
+//   revisions        An empty etcd is at revision 1, or later once emptied and compacted. LoyalKV starts at 0.
+//   bounds           "From the first key" is an empty key in LoyalKV and "\0" in etcd. "To the end" is an empty range
+//                    end in LoyalKV and "\0" in etcd. LoyalKV treats the range end "\0" as an ordinary bound.
+//   count            LoyalKV counts the returned items, so a page's cost depends only on its size. etcd counts the
+//                    whole range.
+//   lease ids        LoyalKV assigns sequential IDs unless the client chooses one. The test gives etcd the same ID.
+//   delete           For an absent key, LoyalKV returns `not found` and etcd "deleted 0". Neither adds a revision.
+//   revoke           LoyalKV returns the number of deleted keys; etcd does not.
+//   cas              In etcd, this is a transaction with one comparison.
+//   put with a ttl   In etcd, this is a lease grant and a put. It is not tested inside transactions.
+// Tolerated or skipped: see the functions below (fences and times are stripped; histories and locks are skipped).
+// Not compared: fences, locks, histories and reads as of a time, which etcd lacks; reads at revision 0, which LoyalKV
+// rejects and etcd treats as current; and size and count limits, lease timing and history retention, which have their
+// own tests.
 #pragma once
 
 #include <optional>
@@ -26,16 +24,16 @@
 
 namespace loyal::compare {
 
-// What of an operation both stores know, with times to live of which nothing passes while the test runs; nothing when
-// etcd knows none of it.
+// Reduces `operation` to the features that both stores support, and lengthens TTLs so that no lease expires during the
+// test. Returns nullopt if etcd has no equivalent.
 [[nodiscard]] std::optional<kvstore::Operation> in_common(kvstore::Operation operation);
 
-// A branch that would be refused for several reasons: the answer is that of the first operation here, while etcd looks
-// at leases before it looks at revisions. Both refuse.
+// Returns true if `operation` could be rejected for several reasons. Both stores then reject it, but the errors may
+// differ: LoyalKV reports the first failing operation, while etcd checks leases before revisions.
 [[nodiscard]] bool may_have_several_reasons(const kvstore::Operation& operation);
 
-// A branch that puts a key and deletes it by a range to the end, or in a later inner transaction: refused here as any
-// other overlap is; etcd 3.4 does not see these, and executes it.
+// Returns true if a transaction branch puts a key and also deletes it, by an open-ended range or in a later nested
+// transaction. LoyalKV rejects this like any other overlap; etcd 3.4 misses the overlap and executes the branch.
 [[nodiscard]] bool overlaps_unseen(const kvstore::Operation& operation);
 
 }  // namespace loyal::compare

@@ -1,4 +1,4 @@
-// etcd's JSON gateway (api-reference "gRPC gateway" of etcd 3.4) over one connection that is kept.
+// A client for etcd's JSON gateway ("gRPC gateway" in the etcd 3.4 API reference), on one persistent connection.
 #pragma once
 
 #include <cstdint>
@@ -16,8 +16,8 @@ class EtcdClient {
     EtcdClient(const EtcdClient&) = delete;
     EtcdClient& operator=(const EtcdClient&) = delete;
 
-    // The answer to POST /v3/`method`; a refusal is one, too, and has an "error". Throws std::runtime_error when the
-    // connection breaks, or nothing comes in time, or what comes is no JSON.
+    // Returns the response to POST /v3/`method`. An error response is also returned, and has an "error" field. Throws
+    // std::runtime_error if the connection breaks, the request times out, or the response is not JSON.
     [[nodiscard]] nlohmann::json call(std::string_view method, const nlohmann::json& request);
 
  private:

@@ -1,4 +1,4 @@
-// A real etcd of one member, in a temporary folder and on 127.0.0.1, that ends with its object.
+// Runs a real single-member etcd on 127.0.0.1, in a temporary directory. The destructor kills it.
 #pragma once
 
 #include <cstdint>
@@ -14,23 +14,24 @@ namespace loyal::compare {
 
 class EtcdProcess {
  public:
-    // The program, as PATH finds it; nothing when it is not installed.
+    // Returns the path of the etcd executable in PATH, or nullopt if it is not installed.
     [[nodiscard]] static std::optional<std::filesystem::path> installed();
 
-    // Starts it and returns when it answers. Throws std::runtime_error, with its log, when it does not.
+    // Starts etcd and waits until it responds. Throws std::runtime_error with etcd's log if it does not.
     EtcdProcess();
     [[nodiscard]] std::uint16_t port() const { return port_; }
-    // As it says it, such as "3.4.23".
+    // Returns the version that etcd reports, such as "3.4.23".
     [[nodiscard]] std::string version() const;
 
  private:
-    // False: it ended, because somebody else took its port.
+    // Returns false if etcd exited because another process took its port.
     bool start(const std::filesystem::path& program, int attempt);
     [[nodiscard]] bool answers() const;
 
     kvstore::test::TemporaryDirectory directory_;
     std::uint16_t port_ = 0;
-    std::unique_ptr<system_test::Process> process_;  // ends before the folder goes
+    // Declared last, so etcd is killed before its directory is removed.
+    std::unique_ptr<system_test::Process> process_;
 };
 
 }  // namespace loyal::compare

@@ -1,5 +1,5 @@
-// One state machine of this store and one etcd that start empty and are told the same. Whatever they answer differently
-// is thrown as Difference, with everything that both were told before it.
+// Pair sends the same operations to a LoyalKV state machine and to etcd, both initially empty. If their responses
+// differ, it throws a Difference that lists all requests so far.
 #pragma once
 
 #include <nlohmann/json.hpp>
@@ -20,13 +20,13 @@ class Pair {
     // Empties the etcd.
     Pair(EtcdClient& etcd, kvstore::StateMachineOptions options);
 
-    // An operation of in_common (differences.h).
+    // Applies `operation` to both stores and compares the responses. It must come from in_common() (differences.h).
     void apply(const kvstore::Operation& operation);
-    // The same of what changes nothing, answered without being ordered.
+    // Like apply(), for a read-only query, which LoyalKV serves without ordering it.
     void ask(const kvstore::Query& query);
-    // All keys, as they are and as of `revision`, and all leases with their keys. Unordered.
+    // Compares all keys, both now and at `revision`, and all leases with their keys, using ask().
     void compare_everything(kvstore::Revision revision);
-    // This store's data goes to its disk, and is read from there afterwards; nobody should notice.
+    // Flushes LoyalKV's state, so that later reads come from disk. This must not change any response.
     void flush() { store_.flush(); }
     void restart() {
         flush();
@@ -34,7 +34,7 @@ class Pair {
     }
 
     [[nodiscard]] kvstore::Revision revision() { return store_->revision(); }
-    // Since the beginning.
+    // The numbers of operations applied and of responses compared so far.
     [[nodiscard]] std::uint64_t operations() const { return operations_; }
     [[nodiscard]] std::uint64_t answers() const { return answers_; }
 
@@ -45,7 +45,7 @@ class Pair {
 
     EtcdClient& etcd_;
     kvstore::test::Machine store_;
-    kvstore::Revision empty_;  // translation.h
+    kvstore::Revision empty_;  // etcd's revision when both stores were empty (translation.h).
     kvstore::LeaseId next_lease_{1};
     std::string told_;
     std::uint64_t operations_ = 0;

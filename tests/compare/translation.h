@@ -1,5 +1,5 @@
-// What an operation is in etcd's words, and what the two answers are in common ones: JSON objects that are equal when
-// the answers mean the same (differences.h). Keys and values in base64, revisions as this store counts them.
+// Translates operations into etcd requests, and both stores' responses into JSON objects that are equal if the
+// responses are equivalent (differences.h). Keys and values are in base64, and revisions use LoyalKV's numbering.
 #pragma once
 
 #include <nlohmann/json.hpp>
@@ -14,11 +14,10 @@ struct EtcdRequest {
     std::string method;  // such as "kv/put"
     nlohmann::json body;
 };
-// More than one when etcd needs several; the last one's answer is the operation's. `next_lease` is the id that a lease
-// gets that is granted by it. The operation is one of in_common (differences.h), otherwise std::logic_error.
+// Returns the etcd requests for `operation`; the response to the last one is its result. `next_lease` is the ID for a
+// lease that it grants. Throws std::logic_error unless `operation` comes from in_common() (differences.h).
 //
-// `empty` is etcd's revision at which both stores were empty: 1 when it is new, later when it was emptied. It is this
-// store's 0.
+// `empty` is the etcd revision that corresponds to LoyalKV's revision 0: 1 for a new etcd, higher for an emptied one.
 [[nodiscard]] std::vector<EtcdRequest> to_etcd(const kvstore::Operation& operation, kvstore::LeaseId next_lease,
                                                kvstore::Revision empty);
 
@@ -26,7 +25,7 @@ struct EtcdRequest {
                                           kvstore::Revision empty);
 [[nodiscard]] nlohmann::json said_by_us(const kvstore::Operation& operation, const kvstore::Outcome& outcome);
 
-// A refusal in common words, and whether an answer is one.
+// refused() builds an error response in the common JSON form, and is_refusal() recognizes one.
 [[nodiscard]] nlohmann::json refused(kvstore::Status status);
 [[nodiscard]] bool is_refusal(const nlohmann::json& said);
 

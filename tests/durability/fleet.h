@@ -1,6 +1,6 @@
-// Fleet: a cluster of real loyald processes, each with a data folder wherever a part of the test wants it (a disk of
-// its own, say) and with variables of its own (a library that kills). Asked through the client library. All processes
-// end with this object, and with the thread that made it however that ends. Single-threaded but for `open_client`.
+// Fleet runs a cluster of real loyald processes and queries them through the client library. Each can have its own data
+// directory (on a separate disk, say) and environment (to preload the kill switch, say). The processes are killed when
+// the Fleet is destroyed or the thread that created it exits. Only `open_client` is thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -29,10 +29,10 @@ struct FleetOptions {
     std::uint64_t checkpoint_interval = 64;
     std::uint64_t history_revisions = limits::history_revisions_default;
     std::uint64_t log_quota_bytes = 0;
-    // As the defaults, but that a primary stays until it is deposed.
+    // The default timers, except that periodic rotation of the primary is off.
     std::uint64_t heartbeat_ms = 50, order_latency_ms = 50, progress_min_ms = 400, tenure_ms = 0,
                   recovery_rotation_ms = 10'000;
-    // Where the data folder of a replica goes; empty: below the cluster's folder.
+    // Returns a replica's data directory. If unset, the data directories are inside the cluster directory.
     std::function<std::filesystem::path(std::uint16_t)> data;
 };
 
@@ -43,7 +43,7 @@ class Fleet {
     // The state format of all clusters of this run. Set it before the first one is created.
     static inline consensus::StateFormat state_format = config::InitOptions().state_format;
 
-    // Throws std::runtime_error when the cluster cannot be made: nothing can be tested then.
+    // Throws std::runtime_error if the cluster cannot be created.
     Fleet(const std::filesystem::path& directory, FleetOptions options);
     ~Fleet();
     Fleet(const Fleet&) = delete;
@@ -55,28 +55,28 @@ class Fleet {
 
     void start(std::uint16_t id, const Environment& environment = {});
     void start_all();
-    // SIGKILL, or it has ended already. Its exit code is in `last_exit`.
+    // Sends SIGKILL and waits for the process to exit. It is not an error if the process has already exited.
     void kill(std::uint16_t id);
-    // SIGTERM; false when it had to be killed, or did not end with 0.
+    // Sends SIGTERM. Returns true only if the process exits with code 0 within `limit`.
     [[nodiscard]] bool stop(std::uint16_t id, std::chrono::seconds limit = std::chrono::seconds(20));
     [[nodiscard]] bool running(std::uint16_t id) const;
-    // Waits for its end. Exit code, 128 + signal, or -1 when it had to be killed for the time.
+    // Waits for the process to exit. Returns its exit code, 128 + signal, or -1 if it was killed after `limit`.
     int wait_for_end(std::uint16_t id, std::chrono::seconds limit);
     [[nodiscard]] pid_t pid(std::uint16_t id) const;
-    // The last lines that it wrote, of the running or the last process.
+    // Returns the last lines of output of the replica's most recently reaped process.
     [[nodiscard]] std::string last_words(std::uint16_t id, std::size_t lines = 5) const;
 
     [[nodiscard]] std::unique_ptr<client::Client> open_client(const std::string& name, std::uint64_t timeout_ms,
                                                               bool fail_fast = false) const;
-    // One object a replica as in `status -w json`; null for who does not answer.
+    // Returns one object per replica, as in `status -w json`, or null for a replica that does not respond.
     [[nodiscard]] std::vector<nlohmann::json> status();
     [[nodiscard]] std::optional<std::uint16_t> primary();
-    // All that run have executed the same height to the same state, and do not move; empty: they have. Otherwise why
-    // not: a difference of states at one height is told at once, whatever the time.
+    // Waits until all running replicas stay at the same height with the same state. Returns an empty string on success,
+    // and otherwise the reason. Different states at the same height are reported immediately.
     [[nodiscard]] std::string settle(std::chrono::milliseconds limit = std::chrono::seconds(30));
-    // One line about all replicas, for a report of what went wrong.
+    // Returns a one-line summary of all replicas, for failure reports.
     [[nodiscard]] std::string describe();
-    // What replicas can prove against each other; -1 for who could not be asked.
+    // Returns the number of proofs of misbehavior that each replica holds, or -1 for one that does not respond.
     [[nodiscard]] std::vector<int> proofs();
     [[nodiscard]] Result<std::string> control(std::uint16_t id, const std::string& line);
 
@@ -86,7 +86,7 @@ class Fleet {
     FleetOptions options_;
     std::filesystem::path loyald_;
     std::map<std::uint16_t, std::unique_ptr<system_test::Process>> processes_;
-    std::map<std::uint16_t, std::string> words_;  // of those that ended
+    std::map<std::uint16_t, std::string> words_;  // The output of each replica's last reaped process.
     std::unique_ptr<client::Client> operator_;
 };
 

@@ -1,4 +1,4 @@
-// Single bits of the data files of a replica that is stopped: anywhere, or in a record of any table.
+// Chooses and flips single bits in a stopped replica's data files, either anywhere or inside a record.
 #pragma once
 
 #include <cstdint>
@@ -12,15 +12,15 @@ struct FlipPlace {
     std::filesystem::path file;
     std::uint64_t offset = 0;
     std::uint8_t bit = 0;
-    std::string table;  // of the record that it is in; empty: chosen without looking
+    std::string table;  // The table of the affected record; empty if anywhere() chose the bit.
 };
 
-// Each throws std::runtime_error when a file cannot be read or written.
-// Log and state alike; of the state up to the last page that any transaction had: behind it are holes.
+// These functions throw std::runtime_error if a file cannot be read or written.
+// Picks a bit in any log or state file. It skips the sparse part of a state file, after the last page ever used.
 [[nodiscard]] FlipPlace anywhere(const std::filesystem::path& data, std::mt19937_64& random);
-// In the key or the value of some record of the `turn`-th table that holds any: all tables have their turn.
+// Picks a bit in the key or value of a random record. Successive values of `turn` cycle through the non-empty tables.
 [[nodiscard]] FlipPlace in_record(const std::filesystem::path& data, std::uint64_t turn, std::mt19937_64& random);
-// A second time it is as before.
+// Flips the bit. A second call restores it.
 void flip(const FlipPlace& place);
 
 }  // namespace loyal::durability

@@ -1,4 +1,4 @@
-// A replica's HTTP port, asked as a monitoring system would: no client library, no waiting for who is down.
+// Queries a replica's HTTP port as a monitoring system would, without the client library or retries.
 #pragma once
 
 #include <cstdint>
@@ -7,11 +7,11 @@
 
 namespace loyal::durability {
 
-// The body of GET `path` from 127.0.0.1:`port`; empty when there is no answer within two seconds.
+// Returns the body of GET `path` from 127.0.0.1:`port`, or an empty string if there is no response within 20 seconds.
 [[nodiscard]] std::string http_get(std::uint16_t port, const std::string& path);
 // The value of a metric without labels.
 [[nodiscard]] std::optional<double> metric(std::uint16_t port, const std::string& name);
-// /health says that it serves.
+// Returns true if /health reports the status "ok".
 [[nodiscard]] bool serves(std::uint16_t port);
 
 }  // namespace loyal::durability

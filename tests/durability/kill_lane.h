@@ -1,6 +1,6 @@
-// KillLane: one cluster on which kill points are tried one after the other: a small fixed workload runs, a replica dies
-// at one of its calls that write or sync a file, starts again, and what was acknowledged is there. Several lanes may
-// run at once, each on a thread of its own.
+// KillLane tests crash points one at a time on one cluster. It runs a small fixed workload, kills a replica at a chosen
+// file write or sync, restarts it, and checks that all acknowledged writes survive. Several lanes can run concurrently,
+// each on its own thread.
 #pragma once
 
 #include <array>
@@ -20,12 +20,12 @@ namespace loyal::durability {
 enum class KillRole {
     backup,
     primary,
-    starting,  // away for a moment: it executes blocks again, and fetches some
-    fetching,  // away for so long that the others have forgotten those blocks: it fetches the state
+    starting,  // Restarting after a short outage: it re-executes blocks and fetches a few.
+    fetching,  // Restarting after its peers truncated the blocks that it missed: it needs a state transfer.
 };
 
-// At the n-th call of its kind, counted from a cluster at rest, or from the start of the process. Of its kind, because
-// what threads do beside each other has no order: a rare call would be met by chance only.
+// A crash point is the n-th file call of one kind, counted from an idle cluster or from process start. Each kind is
+// counted separately because threads interleave unpredictably, so a single count would hit rare calls only by chance.
 struct KillPoint {
     KillRole role = KillRole::backup;
     KillHow how = KillHow::before;
@@ -36,10 +36,10 @@ struct KillPoint {
 using CallCounts = std::array<std::uint64_t, file_calls>;
 
 struct KillSums {
-    std::uint64_t points = 0, covered = 0;  // covered: the process died of it, at the call with that number
+    std::uint64_t points = 0, covered = 0;  // `covered` counts the points at which the process died as expected.
     std::uint64_t operations = 0, acknowledged = 0, lost = 0, violations = 0, proofs = 0;
-    std::uint64_t syncs_after = 0;                 // of a file whose sync had failed
-    std::map<std::string, std::uint64_t> by_kind;  // "log sync" and so on
+    std::uint64_t syncs_after = 0;                 // Syncs of a file after its sync had failed.
+    std::map<std::string, std::uint64_t> by_kind;  // Points hit per kind of call, such as "log sync".
     std::vector<std::string> troubles;
 
     KillSums& operator+=(const KillSums& more);
@@ -47,14 +47,14 @@ struct KillSums {
 
 class KillLane {
  public:
-    // Makes a cluster below the folder and waits until it is at rest.
+    // Creates a cluster in `directory` and waits until it is idle.
     explicit KillLane(const std::filesystem::path& directory);
     KillLane(const KillLane&) = delete;
     KillLane& operator=(const KillLane&) = delete;
 
-    // How many points there are: calls of one workload, or of one start, that nothing disturbs.
+    // Returns the number of crash points: the file calls of each kind in one fault-free workload or startup.
     [[nodiscard]] CallCounts count(KillRole role);
-    // The workload goes on for as long as it takes to get to the call, so every point is met.
+    // Tests one crash point. The workload is extended, up to a limit, until the replica reaches that call.
     [[nodiscard]] KillSums attempt(const KillPoint& point);
 
  private:
@@ -62,12 +62,12 @@ class KillLane {
     void note(const std::string& trouble);
     [[nodiscard]] std::uint16_t choose(KillRole role);
     [[nodiscard]] lab::Operation put(std::size_t i);
-    // Several writes in a row were not done: a trouble, which says how the replicas are, and nothing more is waited
-    // for.
+    // Returns true after several consecutive writes have failed. put() has then recorded the replicas' status as a
+    // failure, and the workload stops.
     [[nodiscard]] bool stuck() const;
-    // Every other replica is started anew, so that none keeps blocks for the victim, who fetched from them before.
+    // Restarts all other replicas, so that none still retains blocks for `victim` because of an earlier fetch.
     void let_peers_forget(std::uint16_t victim);
-    // Killed, and started again after the others went on without it; what they did is added to the operations.
+    // Kills `victim` and runs writes that it misses, appending them to `operations`. The caller restarts it.
     void go_away(std::uint16_t victim, KillRole role, std::vector<lab::Operation>& operations);
     void await_start(std::uint16_t victim);
     void change_view();
@@ -78,8 +78,8 @@ class KillLane {
     std::vector<std::unique_ptr<SwitchFile>> switches_;
     std::unique_ptr<client::Client> client_;
     std::uint64_t rounds_ = 0;
-    std::size_t unanswered_ = 0;  // writes in a row
-    KillSums sums_;               // of the point that is tried
+    std::size_t unanswered_ = 0;  // Consecutive writes that were not acknowledged.
+    KillSums sums_;               // The results of the current crash point.
 };
 
 }  // namespace loyal::durability

@@ -1,6 +1,6 @@
-// LoadRound: concurrent callers on keys of their own while something bad happens to the replicas, and then the
-// judgement: every acknowledged write can be read (linearizably), every key's history is linearizable, no write took
-// effect twice. The load, the history and the checkers are the lab's and the simulator's.
+// LoadRound runs concurrent callers on a fresh set of keys while a test injects faults. It then checks that a
+// linearizable read finds every acknowledged write, that each key's history is linearizable, and that no write took
+// effect twice. It reuses the load generator, history and checkers of the lab and the simulator.
 #pragma once
 
 #include <atomic>
@@ -17,22 +17,22 @@
 namespace loyal::durability {
 
 struct RoundCounts {
-    std::uint64_t acknowledged = 0;  // writes
-    std::uint64_t refused = 0;       // surely not applied
+    std::uint64_t acknowledged = 0;  // Acknowledged writes.
+    std::uint64_t refused = 0;       // Definitely not applied.
     std::uint64_t unknown = 0;
     std::uint64_t reads = 0;
-    std::uint64_t lost = 0;        // acknowledged, and not there
-    std::uint64_t violations = 0;  // of linearizability and of execution once
+    std::uint64_t lost = 0;        // Acknowledged writes that are missing.
+    std::uint64_t violations = 0;  // Violations of linearizability or at-most-once execution.
     std::uint64_t undecided = 0;
     std::vector<std::string> texts;
 
     RoundCounts& operator+=(const RoundCounts& more);
 };
 
-// Keys and what was read of them at the end of their round: they must stay so.
+// The value of each key at the end of its round, which must not change afterwards.
 using Kept = std::map<std::string, std::string>;
 
-// Pure. Public so that a test can show that it finds what is wrong.
+// Checks a recorded round, without side effects. It is public so that a test can show that it detects violations.
 [[nodiscard]] RoundCounts judge_round(const lab::Record& record);
 
 class LoadRound {
@@ -45,7 +45,7 @@ class LoadRound {
     LoadRound& operator=(const LoadRound&) = delete;
 
     [[nodiscard]] std::uint64_t answered() const { return load_->counts().ok; }
-    // Ends the load, reads every key back and judges. Adds what it read to `kept`.
+    // Stops the load, reads every key back and checks the history. Adds the values read to `kept`.
     [[nodiscard]] RoundCounts finish(Kept& kept);
 
  private:
@@ -59,7 +59,7 @@ class LoadRound {
     std::thread pump_;
 };
 
-// Reads all of them again, through a quorum; one text for each that is not as it was.
+// Rereads all keys in `kept` through a quorum, and returns one message for each key that has changed.
 [[nodiscard]] std::vector<std::string> compare(const Fleet& fleet, const Kept& kept);
 
 }  // namespace loyal::durability

@@ -1,5 +1,5 @@
-// The parts of the durability test. Each makes its clusters below `directory`, says what it did and what it measured,
-// and leaves nothing behind. Single-threaded: one at a time.
+// The parts of the durability test. Each creates its clusters in `directory`, reports its actions and measurements, and
+// cleans up. Run only one at a time.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +10,7 @@
 namespace loyal::durability {
 
 struct Settings {
-    bool full = false;  // the figures of the documentation, not CI's few
+    bool full = false;  // Run at the scale of the documented figures, instead of the short CI run.
     std::uint64_t seed = 1;
     std::filesystem::path directory;
 };

@@ -1,4 +1,4 @@
-// PoweredFleet: a Fleet whose replicas have a disk each, an ext4 in an image, which can lose power with them.
+// PoweredFleet is a Fleet in which each replica has its own ext4 disk image, so that a test can simulate power cuts.
 // Single-threaded.
 #pragma once
 
@@ -13,14 +13,14 @@ namespace loyal::durability {
 
 class PoweredFleet {
  public:
-    // Makes and mounts the disks below the folder; starts nobody. The error says why that cannot be done here.
+    // Creates and mounts the disks in `directory`, but starts no replica. On failure, the error gives the reason.
     [[nodiscard]] static Result<std::unique_ptr<PoweredFleet>> make(const std::filesystem::path& directory);
     ~PoweredFleet();
     PoweredFleet(const PoweredFleet&) = delete;
     PoweredFleet& operator=(const PoweredFleet&) = delete;
 
     [[nodiscard]] Fleet& fleet() { return *fleet_; }
-    // From now on its disk takes nothing; the process lives on.
+    // Cuts power to the replica's disk, so that all further writes fail. The process keeps running.
     [[nodiscard]] Result<void> cut(std::uint16_t id) const { return disks_[id].cut(); }
     // The disk is checked and mounted again. Expects the process to have ended.
     [[nodiscard]] Result<void> power_back(std::uint16_t id) const;

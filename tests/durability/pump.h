@@ -1,5 +1,5 @@
-// Pump: as many puts at a time as it is told, one after the other, for figures: no history. Thread-safe inside; made
-// and ended by one thread.
+// Pump keeps `width` writes in flight for measurements, and records no history. It synchronizes internally, but one
+// thread must both create and destroy it.
 #pragma once
 
 #include <atomic>
@@ -17,7 +17,7 @@ class Pump {
  public:
     // The i-th operation; called on the client's thread.
     using Next = std::function<kvstore::Operation(std::uint64_t)>;
-    // Starts at once; ends after `count` operations (0: never).
+    // Starts immediately, and stops after `count` operations (0 means no limit).
     Pump(std::unique_ptr<client::Client> client, std::size_t width, std::uint64_t count, Next next);
     ~Pump();
     Pump(const Pump&) = delete;
@@ -27,7 +27,7 @@ class Pump {
     [[nodiscard]] std::uint64_t failed() const { return failed_; }
     // Waits until all `count` have ended.
     void wait();
-    // No more; waits for what is under way.
+    // Stops submitting operations, and waits for those in flight.
     void stop();
 
  private:
@@ -45,7 +45,7 @@ class Pump {
     std::atomic<std::uint64_t> done_{0}, failed_{0};
 };
 
-// A key of 64 bytes and a value of 256, of the i-th record; `round` tells its versions apart.
+// Return the 64-byte key and the 256-byte value of record `i`. Each `round` gives a different value.
 [[nodiscard]] Bytes bulk_key(std::uint64_t i);
 [[nodiscard]] Bytes bulk_value(std::uint64_t i, std::uint64_t round);
 

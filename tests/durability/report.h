@@ -1,5 +1,5 @@
-// Report: what the parts of the durability test measured, as lines for people, and a count of checks for the script
-// that runs it. Single-threaded.
+// Report prints the durability test's measurements as readable lines, and counts the checks for the script that runs
+// the test. Single-threaded.
 #pragma once
 
 #include <chrono>
@@ -16,7 +16,7 @@ class Report {
     // A figure or a remark; shown at once, so that a long run can be watched.
     void line(std::string_view text);
     void check(bool ok, std::string_view text);
-    // Something cannot be done on this machine: neither passed nor failed, and never silent.
+    // Reports a check that cannot run on this machine. It counts as neither passed nor failed.
     void skip(std::string_view why);
 
     [[nodiscard]] std::uint64_t failed() const { return failed_; }

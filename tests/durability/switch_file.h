@@ -1,4 +1,5 @@
-// SwitchFile: the test's end of a KillSwitch, one a replica. Single-threaded; the replica may use it meanwhile.
+// SwitchFile is the test's side of one replica's KillSwitch. Only one test thread may use it, but the replica can
+// access the switch concurrently.
 #pragma once
 
 #include <filesystem>
@@ -17,10 +18,10 @@ class SwitchFile {
     SwitchFile& operator=(const SwitchFile&) = delete;
 
     [[nodiscard]] KillSwitch& get() const { return *static_cast<KillSwitch*>(memory_); }
-    // At the n-th call from now on, of that kind or of all.
+    // Triggers the fault at the n-th call from now, counting calls of kind `only` (all calls by default).
     void arm(std::uint64_t n, KillHow how, FileCall only = file_calls) const;
     void disarm() const { get().at = 0; }
-    // Has a replica load the library, and obey this switch.
+    // Returns the environment variables that make a replica preload the library and use this switch.
     [[nodiscard]] Environment environment() const;
 
  private:

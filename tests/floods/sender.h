@@ -28,7 +28,7 @@ struct Sender {
     const crypto::KeyFile* replica_key;  // Null if the sender is only a client.
     const crypto::KeyFile& client_key;
     double seconds;                  // How long the prepared writes should last before they repeat.
-    std::chrono::minutes expiry{5};  // Of the envelopes.
+    std::chrono::minutes expiry{5};  // The lifetime of the envelopes.
     consensus::Membership membership = cluster.membership();
 
     [[nodiscard]] consensus::ReplicaIndex self() const {

@@ -1,5 +1,6 @@
-// Makes false proofs out of valid ones: bits and bytes changed, cut, lengthened, moved, spliced between two, fields
-// exchanged. Mostly with the checksum and the length made right again, as who forges a proof would. A seed decides.
+// Forges proofs from valid ones by changing bits and bytes, truncating, extending, moving bytes, splicing two proofs or
+// swapping fields. It usually fixes the checksum and length afterwards, as a forger would. The seed determines the
+// output.
 #pragma once
 
 #include <random>
@@ -9,19 +10,19 @@
 
 namespace loyal::mutations {
 
-// The file with its length field and checksum as its content wants them; as it is when it is too short for that.
+// Returns `file` with its length field and checksum recomputed, or unchanged if it is too short to have them.
 [[nodiscard]] Bytes with_fresh_checksum(Bytes file);
 
 class ProofMutator {
  public:
-    // Both outlive it.
+    // `proofs` and `keys` must outlive this object.
     ProofMutator(const std::vector<Bytes>& proofs, const std::vector<Bytes>& keys, std::uint64_t seed);
-    // May come to be one of the valid ones again.
+    // Returns the next mutated proof, which can by chance equal a valid one.
     [[nodiscard]] Bytes next();
 
  private:
     [[nodiscard]] std::size_t below(std::size_t end) { return end == 0 ? 0 : random_() % end; }
-    // As often of a state as of an operation, whatever there is more of.
+    // Picks state proofs and operation proofs with equal probability, however many there are of each.
     [[nodiscard]] const Bytes& any_proof() {
         const std::vector<std::size_t>& kind =
             operations_.empty() || (below(2) == 0 && !states_.empty()) ? states_ : operations_;
@@ -33,7 +34,7 @@ class ProofMutator {
     void lengthen(Bytes& file);
     void move(Bytes& file);
     void splice(Bytes& file);
-    // Of the same kind, as typed values.
+    // Decodes `file` and replaces fields with those of another proof of the same kind.
     void exchange(Bytes& file);
     void exchange(proof::SignedReceipt& into, const proof::SignedReceipt& from);
     void exchange(kvstore::StateProof& into, const kvstore::StateProof& from);
@@ -41,7 +42,7 @@ class ProofMutator {
 
     const std::vector<Bytes>& proofs_;
     const std::vector<Bytes>& keys_;
-    std::vector<std::size_t> operations_, states_;  // places in proofs_
+    std::vector<std::size_t> operations_, states_;  // Indexes into `proofs_`.
     std::mt19937_64 random_;
 };
 

@@ -1,6 +1,6 @@
-// Valid proofs of all kinds, made in process by what makes them in replicas, and the truth that they are compared with:
-// a chain of blocks, a state machine over a store in memory, its checkpoints, and the keys of four replicas. The same
-// every time. Used by loyal-mutations and by the fuzz target of proofs.
+// Generates valid proofs of every kind with the replicas' own code, and keeps the ground truth to check them against: a
+// chain of blocks, an in-memory state machine, its checkpoints, and the keys of four replicas. It is deterministic.
+// loyal-mutations and the proof fuzz target use it.
 #pragma once
 
 #include <map>
@@ -26,11 +26,11 @@ class ProofWorld {
 
     [[nodiscard]] const proof::ProofVerifier& verifier() const { return *verifier_; }
     [[nodiscard]] const std::vector<Bytes>& proofs() const { return proofs_; }  // whole files
-    // Keys that are in no state, but in a bucket with others or with none; and keys that are in one.
+    // Returns keys that exist, and absent keys whose bucket either holds other keys or is empty.
     [[nodiscard]] const std::vector<Bytes>& keys() const { return keys_; }
 
-    // Why what a proof file says must not be believed, although it verifies; empty when it is true and the only proof
-    // of it by these signers.
+    // For a proof that passed verification, returns why it should have been rejected. Returns an empty string if its
+    // claim is true and `file` is the only encoding of that claim by these signers.
     [[nodiscard]] std::string objection(ByteView file, const proof::Proof& proof, const proof::Proven& proven) const;
 
  private:
@@ -61,10 +61,10 @@ class ProofWorld {
     std::vector<Bytes> keys_;
 
     // ---- The truth
-    std::set<Bytes> operations_;  // claim_of each, without signers
+    std::set<Bytes> operations_;  // The claim of each executed operation, without signers.
     std::map<consensus::Height, std::map<Bytes, Bytes>> states_;
     std::map<consensus::Height, kvstore::StateFacts> facts_;
-    std::map<Claim, Bytes> by_claim_;  // with signers
+    std::map<Claim, Bytes> by_claim_;  // The valid proof file for each claim, including its signers.
 };
 
 }  // namespace loyal::mutations

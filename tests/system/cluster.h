@@ -16,25 +16,25 @@ namespace loyal::system_test {
 
 class ClusterOfProcesses {
  public:
-    // `init`: further options of `cluster init`. Ports are free ones.
+    // `init` holds extra options for `loyal cluster init`. The cluster uses free ports.
     explicit ClusterOfProcesses(const std::vector<std::string>& init = {});
     ~ClusterOfProcesses();  // stops everything and removes the folder
     ClusterOfProcesses(const ClusterOfProcesses&) = delete;
     ClusterOfProcesses& operator=(const ClusterOfProcesses&) = delete;
 
     [[nodiscard]] const std::filesystem::path& directory() const { return directory_; }
-    // A path beside the cluster for files of the test.
+    // Returns a path for a test's own file, next to the cluster directory.
     [[nodiscard]] std::string path(const std::string& name) const { return (scratch_ / name).string(); }
 
-    // Fails the test unless a quorum serves.
+    // Starts the cluster. Fails the test unless a quorum is serving afterwards.
     void up(const std::vector<std::string>& options = {});
     Ran down(const std::vector<std::string>& options = {}) const;
 
-    // `loyal --cluster FOLDER WORDS...`
+    // Runs `loyal --cluster DIRECTORY WORDS...`.
     Ran loyal(const std::vector<std::string>& words, const std::string& input = "",
               std::chrono::seconds limit = std::chrono::seconds(60)) const;
     [[nodiscard]] std::unique_ptr<Process> start_loyal(const std::vector<std::string>& words) const;
-    // In the foreground, as a supervisor would start it.
+    // Starts one replica in the foreground, as a process supervisor would.
     [[nodiscard]] std::unique_ptr<Process> start_loyald(int id) const;
 
     [[nodiscard]] nlohmann::json status() const;
@@ -47,12 +47,12 @@ class ClusterOfProcesses {
     [[nodiscard]] pid_t pid_of(int id) const;
     void kill(int id) const;
 
-    // The value, or "<exit code>" when it could not be read.
+    // Returns the key's value, or "<exit code>" if the read fails.
     [[nodiscard]] std::string get(const std::string& key) const;
     [[nodiscard]] std::string log_of(int id) const;
     // Waits for `text` to appear in the replica's log, which is written asynchronously.
     [[nodiscard]] bool logs(int id, const std::string& text) const;
-    // For a failure's message: what the replicas said.
+    // Returns the logs of all replicas, for use in a failure message.
     [[nodiscard]] std::string all_logs() const;
 
  private:

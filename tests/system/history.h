@@ -1,5 +1,5 @@
-// What can be said against a history of puts and gets with distinct values (contract, "History files") in linear time:
-// each violation found here is one of linearizability, though not every violation is found.
+// A fast, incomplete linearizability checker for histories of gets and of puts with distinct values. Every violation
+// that it reports is real, but it can miss some.
 #pragma once
 
 #include <cstdint>
@@ -15,9 +15,9 @@ namespace loyal::system_test {
 struct HistoryOp {
     bool is_put = false;
     std::string key;
-    std::string value;  // put: what; get: what came, or "" for nothing
+    std::string value;  // The value written or read; "" if a get found no key.
     bool acknowledged = false;
-    bool failed = false;  // surely not applied
+    bool failed = false;  // True if the operation was definitely not applied.
     std::uint64_t call_ns = 0;
     std::uint64_t return_ns = 0;
 };
@@ -31,10 +31,11 @@ class History {
     // The longest time without an acknowledged write between `from_ns` and the last call of a put.
     [[nodiscard]] std::uint64_t longest_silence_ns(std::uint64_t from_ns) const;
     [[nodiscard]] std::uint64_t first_return_ns() const;
-    // Whether `value` may be what `key` holds at `now_ns`, after everything was called: empty if so, else why not.
+    // Checks whether a read of `key` that starts at `now_ns`, after all recorded calls, may return `value`. Returns an
+    // empty string if so, and otherwise describes the violation.
     [[nodiscard]] std::string objection_to(const std::string& key, const std::string& value,
                                            std::uint64_t now_ns) const;
-    // The same for every get of the history itself.
+    // Checks every acknowledged get in the history in the same way, and returns the violations.
     [[nodiscard]] std::vector<std::string> objections() const;
     [[nodiscard]] std::vector<std::string> keys() const;
     [[nodiscard]] std::size_t size() const { return ops_.size(); }
@@ -44,10 +45,10 @@ class History {
                                         std::uint64_t return_ns) const;
 
     std::vector<HistoryOp> ops_;
-    std::map<std::string, std::vector<const HistoryOp*>> puts_;  // of a key
+    std::map<std::string, std::vector<const HistoryOp*>> puts_;  // Indexed by key.
 };
 
-// CLOCK_MONOTONIC, as histories have it.
+// Reads CLOCK_MONOTONIC, the clock that history files use.
 [[nodiscard]] std::uint64_t monotonic_ns();
 
 // The value of `loyal bench --seconds` for a load that runs until the test stops it.

@@ -1,5 +1,5 @@
-// Real processes for the system tests: started with posix_spawn, waited for through pidfds, always with a limit, and
-// ended by pid. Nothing of a test outlives it.
+// Child processes for the system tests. They are awaited through pidfds, always with a timeout, and killed by PID, so
+// that none outlives its test.
 #pragma once
 
 #include <sys/types.h>
@@ -33,7 +33,7 @@ class Process {
     Process(const Process&) = delete;
     Process& operator=(const Process&) = delete;
 
-    // Waits for its end, at most `limit`; after that it is killed.
+    // Waits for the process to exit, and kills it if that takes longer than `limit`.
     Ran finish(std::chrono::seconds limit = std::chrono::seconds(60));
     void signal(int number) const;
     [[nodiscard]] pid_t pid() const { return pid_; }
@@ -53,14 +53,14 @@ class Process {
 // Sends SIGKILL to a process that need not be a child, and waits until it is gone.
 void kill_and_wait(pid_t pid);
 
-// Asks again and again, a little apart, until it says yes or the time is over.
+// Polls `condition` until it is true. Returns false if `limit` expires first.
 [[nodiscard]] bool eventually(const std::function<bool()>& condition,
                               std::chrono::seconds limit = std::chrono::seconds(30));
 
 // Returns the seed of randomized tests: the value of LOYAL_TEST_SEED, or 1 if that variable is not set.
 [[nodiscard]] std::uint32_t test_seed();
 
-// The folder of this program, where loyal and loyald are, too.
+// Returns the directory of this executable, which also contains loyal and loyald.
 [[nodiscard]] std::filesystem::path program_directory();
 
 }  // namespace loyal::system_test

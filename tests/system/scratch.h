@@ -1,13 +1,13 @@
-// The folder for everything that this program makes: clusters, files, temporary files of the commands that it runs. It
-// goes with the program. Should the program be killed (a time limit), the replicas whose clusters are below it are
-// killed, too: `loyal cluster up` makes them nobody's children, so they would stay for ever.
+// The scratch directory holds everything that the test program creates: clusters, files, and the temporary files of its
+// commands. When the program exits or is killed (by a timeout, say), a watchdog kills the replicas under the directory
+// and removes it. `loyal cluster up` daemonizes replicas, so they would otherwise run forever.
 #pragma once
 
 #include <filesystem>
 
 namespace loyal::system_test {
 
-// Made, and watched over, at the first call. Throws std::runtime_error when it cannot be.
+// The first call creates the directory and starts the watchdog. Throws std::runtime_error if that fails.
 [[nodiscard]] const std::filesystem::path& scratch_directory();
 
 }  // namespace loyal::system_test

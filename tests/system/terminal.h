@@ -1,4 +1,4 @@
-// A process on a terminal of its own (a pseudo terminal): what a person would type, and what a person would see.
+// Runs a process on its own pseudo-terminal, so that a test can type input and check what a user would see.
 #pragma once
 
 #include <sys/types.h>
@@ -17,17 +17,17 @@ class Terminal {
     Terminal(const Terminal&) = delete;
     Terminal& operator=(const Terminal&) = delete;
 
-    // As from the keyboard: "\r" is Enter, "\x03" Ctrl-C, "\x04" Ctrl-D, "\t" Tab.
+    // Sends keystrokes: "\r" is Enter, "\x03" Ctrl-C, "\x04" Ctrl-D, "\t" Tab.
     void type(const std::string& keys);
-    // Waits until `text` has appeared behind what earlier calls found; false when it does not within `limit`.
+    // Waits until `text` appears in the output after the previous match. Returns false if it does not within `limit`.
     [[nodiscard]] bool shows(const std::string& text, std::chrono::seconds limit = std::chrono::seconds(20));
-    // Its exit code, 128 + signal, or -1 when it does not end within `limit`.
+    // Waits for the process to exit. Returns its exit code, 128 + signal, or -1 on timeout.
     [[nodiscard]] int finish(std::chrono::seconds limit = std::chrono::seconds(20));
-    // Everything so far, byte for byte.
+    // Returns the raw output received so far.
     [[nodiscard]] const std::string& screen() const { return screen_; }
 
  private:
-    // False at the end of what comes.
+    // Appends new output to `screen_`. Returns false once the process has closed the terminal.
     bool receive(std::chrono::milliseconds limit);
 
     pid_t pid_ = -1;

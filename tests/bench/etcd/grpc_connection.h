@@ -15,7 +15,7 @@ namespace loyal::etcd_load {
 
 struct CallResult {
     bool ok = false;
-    std::size_t body_bytes = 0;  // of the answer, with the five bytes before the message
+    std::size_t body_bytes = 0;  // The response size, including gRPC's five-byte message prefix.
     std::string message;         // empty unless the call asked for Response::keep
 };
 
@@ -29,21 +29,21 @@ class GrpcConnection {
     // Called from receive() with the size of each complete message of a stream.
     using OnMessage = std::function<void(std::size_t bytes)>;
 
-    // To 127.0.0.1.
+    // Connects to `port` on 127.0.0.1.
     GrpcConnection(std::uint16_t port, Done done);
     ~GrpcConnection();
     GrpcConnection(const GrpcConnection&) = delete;
     GrpcConnection& operator=(const GrpcConnection&) = delete;
 
     [[nodiscard]] int socket() const { return link_; }
-    // `path` is "/package.Service/Method". Leaves with the next send().
+    // Queues a call for the next send(). `path` is "/package.Service/Method".
     void call(std::string_view path, const std::string& message, std::size_t caller,
               Response response = Response::discard);
     // Sends one message on a stream that stays open in both directions. receive() throws if the server closes it.
     void open_stream(std::string_view path, const std::string& message, OnMessage on_message);
-    // Takes what has arrived.
+    // Reads and processes the data that has arrived.
     void receive();
-    // Sends what the socket takes; false: something is left, to be sent once the socket takes more.
+    // Writes as much as the socket accepts. Returns false if data remains; call it again when the socket is writable.
     [[nodiscard]] bool send();
 
  private:
@@ -77,11 +77,11 @@ class GrpcConnection {
     std::string in_, out_;
     std::size_t out_sent_ = 0;
     std::unordered_map<std::uint32_t, Call> calls_;
-    std::deque<std::uint32_t> held_back_;  // streams whose body waits for the other side to take more
+    std::deque<std::uint32_t> held_back_;  // Streams whose body is blocked by HTTP/2 flow control.
     std::uint32_t next_stream_ = 1;
     std::int64_t window_, stream_window_;
     std::size_t received_ = 0;  // bytes in DATA frames that no WINDOW_UPDATE has returned yet
-    std::string known_path_;    // which it remembers with the headers that are always the same
+    std::string known_path_;    // The first call's path, which the server keeps in its HPACK table.
 };
 
 }  // namespace loyal::etcd_load

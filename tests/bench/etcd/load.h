@@ -11,7 +11,7 @@
 namespace loyal::etcd_load {
 
 struct Target {
-    std::vector<std::uint16_t> ports;  // of 127.0.0.1; connections are spread over them
+    std::vector<std::uint16_t> ports;  // etcd's ports on 127.0.0.1. Connections are spread over them.
     std::size_t connections_max = 1;   // each one is a client, like an identity of `loyal bench`
     // If not 0, the keys are divided into ranges of this many keys, and each read returns one range.
     std::uint64_t list_keys = 0;

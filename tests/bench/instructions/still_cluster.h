@@ -1,5 +1,5 @@
-// StillCluster: replicas and one client's session in one thread. Messages arrive a turn later, over encrypted links;
-// the clock moves only when nothing else does.
+// StillCluster runs replicas and one client session in a single thread. Messages pass through encrypted connections and
+// arrive in the next turn. The clock advances only when everything is idle.
 #pragma once
 
 #include <cstdint>
@@ -16,12 +16,12 @@ namespace loyal::instructions {
 
 class StillCluster {
  public:
-    // Made in `directory`, which is the caller's to remove. Throws std::runtime_error when anything fails.
+    // Creates the cluster in `directory`, which the caller must remove. Throws std::runtime_error on failure.
     StillCluster(const std::filesystem::path& directory, std::size_t replicas, consensus::FaultModel model);
     ~StillCluster();
 
-    // So many callers that each write so many keys one after the other, as those of `loyal bench` do. Returns when all
-    // writes are answered; throws when one is not applied.
+    // Runs `callers` concurrent callers that each write `writes` keys in sequence, as in `loyal bench`. Returns once
+    // all writes have completed, and throws if one is not applied.
     void write(std::size_t callers, std::size_t writes, std::size_t value_bytes = 256);
 
  private:
@@ -45,7 +45,7 @@ class StillCluster {
     std::vector<std::unique_ptr<Wire>> to_replicas_, to_client_;
     std::vector<std::unique_ptr<StillReplica>> replicas_;
     client::Session session_;
-    std::vector<std::function<void()>> arriving_;  // in the next turn
+    std::vector<std::function<void()>> arriving_;  // The deliveries of the next turn.
     std::uint64_t now_ms_ = 1'800'000'000'000;
     std::uint64_t next_key_ = 0;
     std::size_t unanswered_ = 0, still_turns_ = 0;

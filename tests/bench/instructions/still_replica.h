@@ -1,6 +1,6 @@
-// StillReplica: one replica without threads, sockets and time of its own, so that two runs of it do the same work to
-// the instruction, or nearly: the production node, verifier, log, state and encrypted links of `loyald`, one batch at a
-// time. What the threads of a replica do is done here one after the other.
+// StillReplica is a replica without threads, sockets or a real clock, so that two runs execute almost exactly the same
+// number of instructions. It uses the production node, verifier, log, state and encryption of `loyald`. The work of a
+// real replica's threads runs sequentially, one batch at a time.
 #pragma once
 
 #include <deque>
@@ -17,12 +17,12 @@
 
 namespace loyal::instructions {
 
-// The one client has the same link to every replica.
+// The connection ID of the only client, which is the same on every replica.
 inline constexpr replica::LinkId client_link = 1;
 
 class StillReplica final : private replica::NodePort {
  public:
-    struct Outbox {  // frames, in order
+    struct Outbox {  // Callbacks that receive the outgoing frames in order.
         std::function<void(consensus::ReplicaIndex to, ByteView frame)> to_peer;
         std::function<void(ByteView frame)> to_client;
     };
@@ -37,7 +37,7 @@ class StillReplica final : private replica::NodePort {
         client_frames_.emplace_back(client, std::move(frame));
     }
     void tick() { node_.tick(); }
-    // Handles what has arrived and what was on its way to log and state, as one batch.
+    // Processes the received frames and the pending log and state work as one batch.
     void run(std::uint64_t now_ms);
     [[nodiscard]] bool idle() const {
         return peer_frames_.empty() && client_frames_.empty() && to_log_.empty() && to_state_.empty();
@@ -77,7 +77,7 @@ class StillReplica final : private replica::NodePort {
     std::deque<std::pair<consensus::ClientId, Bytes>> client_frames_;
     std::vector<consensus::Persist> to_log_;
     std::deque<std::function<void()>> to_state_;
-    std::uint64_t operations_ = 0;  // since the state was last written
+    std::uint64_t operations_ = 0;  // Operations executed since the state was last written.
 };
 
 }  // namespace loyal::instructions

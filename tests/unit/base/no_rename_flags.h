@@ -1,4 +1,4 @@
-// While one of these lives, renames with flags fail in this program as they do on NFS.
+// While an instance exists, every rename with flags in this process fails, as it does on NFS.
 #pragma once
 
 namespace loyal::test {

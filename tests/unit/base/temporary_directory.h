@@ -11,8 +11,8 @@
 
 namespace loyal::test {
 
-// A folder of its own, gone at the end of the test. In memory where the system has such a place and TMPDIR names no
-// other: init syncs hundreds of small files.
+// A temporary directory that the destructor removes. It is in /dev/shm if that is writable and TMPDIR is not set,
+// because initializing a cluster syncs hundreds of small files.
 class TemporaryDirectory {
  public:
     TemporaryDirectory() {

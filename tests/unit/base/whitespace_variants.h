@@ -1,4 +1,4 @@
-// The forms in which a text file comes back from secret stores, templates and editors.
+// Generates the whitespace and byte order mark changes that secret stores, templates and editors make to a text file.
 #pragma once
 
 #include <string>

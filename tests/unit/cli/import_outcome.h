@@ -59,7 +59,8 @@ inline std::string from_file(std::string_view text, const Dialect& told = {}, co
     return outcome_of(MemoryFile(text).descriptor(), name, told);
 }
 
-// "<key|value>" for each record and the warnings, or the refusal; the same from a file and from a pipe.
+// Returns "<key|value>" for each record followed by the warnings, or else the error message. Also checks that reading
+// from a file and from a pipe gives the same result.
 inline std::string read(std::string_view text, const Dialect& told = {}, const std::string& name = "file") {
     Pipe pipe(text);
     pipe.in = FileHandle();

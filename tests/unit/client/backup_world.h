@@ -1,5 +1,5 @@
-// A cluster in memory for the tests of backups: a state, the certificate of its checkpoint with real signatures, and
-// replicas that answer at once, honestly or not.
+// An in-memory cluster for backup tests: a state, its checkpoint certificate with real signatures, and correct or
+// Byzantine replicas that respond immediately.
 #pragma once
 
 #include <functional>
@@ -36,7 +36,7 @@ class Snapshot {
              std::uint64_t revision = 0);
 
     [[nodiscard]] const consensus::CheckpointProof& proof() const { return proof_; }
-    // A replica's word for it, when it was asked for and is no checkpoint.
+    // Returns one replica's signature of the state root, as sent for an on-demand snapshot (not a checkpoint).
     [[nodiscard]] kvstore::SnapshotProof word_of(ReplicaIndex replica) const;
     [[nodiscard]] Result<consensus::StateChunk> answer(const consensus::StateRequest& request) const;
     // The state, if it has format 2.
@@ -65,7 +65,7 @@ class Snapshot {
     consensus::CheckpointProof proof_;
 };
 
-// Answers on the thread that asks.
+// A Source that invokes its callbacks synchronously, on the caller's thread.
 class MemorySource final : public Source {
  public:
     explicit MemorySource(std::size_t replicas) : current(replicas) {}
@@ -80,13 +80,13 @@ class MemorySource final : public Source {
     void snapshot(ReplicaIndex replica, Height from, OnCheckpoint done) override;
 
     std::size_t withheld_proofs = 0;  // The number of further responses that lack their checkpoint's proof.
-    Height kept;                      // 0: it cannot be asked for
+    Height kept;                      // What keep_state() returns. 0 means that no snapshot can be requested.
     std::function<void()> on_keep;
     std::function<void(ReplicaIndex, kvstore::SnapshotProof&)> spoil_word;
-    std::function<std::uint32_t(ReplicaIndex)> looked_at;  // how far it is with the snapshot
-    std::vector<std::shared_ptr<const Snapshot>> current;  // by replica; null: no checkpoint
+    std::function<std::uint32_t(ReplicaIndex)> looked_at;  // Returns a replica's snapshot progress, in buckets.
+    std::vector<std::shared_ptr<const Snapshot>> current;  // Per replica; null if it has no checkpoint.
     std::map<ReplicaIndex, Error> unreachable;
-    // May alter what a replica answers.
+    // Hooks that let a test tamper with a replica's responses.
     std::function<void(ReplicaIndex, const consensus::StateRequest&, consensus::StateChunk&)> spoil;
     std::function<void(ReplicaIndex, consensus::CheckpointProof&)> spoil_proof;
     std::function<void(std::size_t answered)> before_part;

@@ -1,5 +1,5 @@
-// A Session and four replicas at a distance, in virtual time. The model has a round trip to each replica, an uplink of
-// the client, and an uplink over which the primary forwards each envelope to three peers.
+// Simulates a Session and four remote replicas in virtual time. It models the round-trip time to each replica, the
+// client's uplink, and the uplink over which the primary forwards each envelope to three peers.
 #pragma once
 
 #include <array>
@@ -14,7 +14,7 @@ namespace loyal::client::test {
 class DistantCluster {
  public:
     using RoundTrips = std::array<std::uint64_t, 4>;
-    // What the session is told about the handshakes: nothing, the real round trips, or those of a nearby proxy.
+    // The round-trip times that the session sees in its handshakes: none, the real ones, or those to a nearby proxy.
     enum class Handshake : std::uint8_t { unknown, real, near };
 
     explicit DistantCluster(const RoundTrips& round_trips_ms, Handshake handshake = Handshake::real);
@@ -35,7 +35,7 @@ class DistantCluster {
     std::optional<std::size_t> ignores_reads;  // A replica that responds only to probes.
     bool primary_rejects = false;              // If true, it rejects every envelope, and orders it nevertheless.
     std::uint64_t read_delay_ms = 0;           // How long a read waits for a commit.
-    // How much later than that a replica responds to a read. Probes are not delayed.
+    // Returns a replica's extra response delay for reads, on top of `read_delay_ms`. Probes are not delayed.
     std::function<std::uint64_t(std::size_t replica)> late_ms = [](std::size_t) { return 0; };
     std::size_t result_bytes = 10;
     struct Response {
@@ -68,7 +68,7 @@ class DistantCluster {
     void order(const consensus::Envelope& envelope);
     void reply(std::size_t replica, const consensus::Envelope& envelope);
     void on_read(std::size_t replica, const wire::Read& request);
-    // Occupies the line that is free from `free_us`, and returns the time at which `bytes` have left.
+    // Queues `bytes` on a network link that is busy until `free_us`, and returns the time when they have been sent.
     std::uint64_t occupy(std::uint64_t& free_us, std::size_t bytes) const;
 
     std::multimap<std::uint64_t, std::function<void()>> events_;

@@ -1,5 +1,5 @@
-// Replicas on 127.0.0.1, each a real listening socket with real handshakes and frames, that agree among themselves by
-// sharing one variable. For tests of the client's transport; consensus is tested elsewhere.
+// Fake replicas on 127.0.0.1 for tests of the client's transport. Sockets, handshakes and frames are real, but the
+// replicas share one variable instead of running consensus.
 #pragma once
 
 #include <chrono>
@@ -15,13 +15,13 @@ class LoopbackCluster {
     explicit LoopbackCluster(std::size_t n = 4);
     ~LoopbackCluster();
 
-    // The key that the replicas know, or another one.
+    // Returns client options with a key that the replicas accept, or with an unknown key if `known_key` is false.
     [[nodiscard]] ClientOptions options(bool known_key = true) const;
-    void stop(std::size_t replica);   // closes its links and its socket
-    void start(std::size_t replica);  // on the same port
+    void stop(std::size_t replica);   // Closes the replica's connections and its listening socket.
+    void start(std::size_t replica);  // Restarts the replica on the same port.
     void cut_links(std::size_t replica);
     void set_knows_client(std::size_t replica, bool knows);  // Also closes the replica's connections.
-    void set_silent(bool silent);                            // takes everything, answers no write or read
+    void set_silent(bool silent);                            // Silent replicas accept requests but never respond.
     // Delays everything that the replicas send, except for TCP's own handshake.
     void set_delay(std::chrono::milliseconds delay);
     // Makes the replicas send their WELCOME with the second handshake frame, and not again.

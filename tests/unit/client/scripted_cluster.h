@@ -1,4 +1,4 @@
-// A Session and replicas that do what the test says: their answers are made here, honestly or not.
+// A Session with scripted replicas: the test constructs each response, which may be correct or Byzantine.
 #pragma once
 
 #include <map>
@@ -32,7 +32,7 @@ class ScriptedCluster {
                              const crypto::Signer* signer = nullptr);
 
     // ---- The client's side
-    std::size_t write(kvstore::Operation operation);  // index into `writes`
+    std::size_t write(kvstore::Operation operation);  // Returns the operation's index in `writes`.
     std::size_t read(kvstore::Query query, std::optional<ReplicaIndex> stale_from = {});
     std::vector<std::optional<WriteResult>> writes;
     std::vector<std::optional<ReadResult>> reads;
@@ -59,14 +59,14 @@ class ScriptedCluster {
     void deliver(std::size_t from, const wire::ReplicaMessage& message);
     void reply(std::size_t from, const consensus::Envelope& envelope, const kvstore::Outcome& outcome, bool full = true,
                std::uint64_t view = 0);
-    // The same outcome for every operation of the envelope.
+    // Sends the same outcome for every operation in the envelope.
     void reply_all_operations(std::size_t from, const consensus::Envelope& envelope,
                               kvstore::Status status = kvstore::Status::ok, std::uint64_t height = 10,
                               std::uint64_t wall_ms = cluster_wall_ms + 1);
     void refuse(std::size_t from, const consensus::Envelope& envelope, wire::RefusalCode code);
     void refuse_read(std::size_t from, const wire::Read& read, wire::RefusalCode code);
     [[nodiscard]] static Bytes value_result(std::string_view key, std::string_view value);
-    // With Status::ok, and with any other.
+    // answer_read() responds with Status::ok; answer_query() can respond with any status.
     void answer_read(std::size_t from, const wire::Read& read, const Bytes& result, std::uint64_t executed,
                      std::uint64_t lock, bool full = true);
     void answer_query(std::size_t from, const wire::Read& read, const kvstore::QueryAnswer& answer,

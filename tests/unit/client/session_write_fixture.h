@@ -11,7 +11,7 @@ namespace loyal::client::test {
 
 class ClientSessionWrite : public testing::Test {
  protected:
-    // Connects everybody, writes one key, and gives the envelope that went to the primary.
+    // Connects all replicas, writes one key, and returns the envelope that the session sent to the primary.
     consensus::Envelope launched(std::uint64_t view = 0) {
         cluster.connect_all(view);
         index = cluster.write(put("k"));

@@ -15,7 +15,7 @@ inline crypto::PublicKey key_of(std::uint8_t number) {
     return crypto::Identity::from_seed(seed).public_key();
 }
 
-// Four replicas with the keys 1 to 4, two clients with the keys 101 and 102.
+// Returns a cluster of `n` replicas with key_of(1) to key_of(n), and two clients with key_of(101) and key_of(102).
 inline Cluster sample_cluster(std::size_t n = 4, consensus::StateFormat format = tested_format()) {
     Cluster cluster;
     cluster.instance = instance_with(format, "00112233445566778899aabbccddeeff");
@@ -35,7 +35,7 @@ inline Cluster sample_cluster(std::size_t n = 4, consensus::StateFormat format =
     return cluster;
 }
 
-// The first occurrence of `from`, which must be there.
+// Replaces the first occurrence of `from` with `to`. Throws if `text` does not contain `from`.
 inline std::string replaced(std::string text, const std::string& from, const std::string& to) {
     const auto place = text.find(from);
     if (place == std::string::npos) {

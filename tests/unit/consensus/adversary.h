@@ -1,5 +1,5 @@
-// A traitor that signs whatever may help it, and random schedules around it, over the production core. Same seed, same
-// schedule.
+// Runs the production consensus core under random schedules, against Byzantine replicas that sign any message that may
+// help them. The seed determines the schedule.
 #pragma once
 
 #include <cstdint>
@@ -18,12 +18,13 @@ struct Chaos {
     std::uint64_t window = 8;
     std::vector<std::string> rules_off;
     int views = 6;
-    std::size_t turns = 3;                                    // at most so many proposals a view
-    bool must_recover = true;                                 // afterwards everybody executes one more operation
-    std::function<void(const TestCluster&)> afterwards = {};  // shown the cluster when all is over
-    std::optional<std::size_t> traitors = {};                 // fb, unless it is given
-    std::uint64_t checkpoint_interval = 0;                    // C: roots come late, states are lost and fetched
-    std::size_t losses_at_once = 0;                           // disks are lost while fewer replicas are amnesiac
+    std::size_t turns = 3;     // The maximum number of proposals per view.
+    bool must_recover = true;  // If true, all correct replicas must execute a final operation.
+    std::function<void(const TestCluster&)> afterwards = {};  // Inspects the cluster after the run.
+    std::optional<std::size_t> traitors = {};  // The number of Byzantine replicas; the default is Quorum::fb.
+    // If not 0, the run also delays state roots, and loses and transfers states.
+    std::uint64_t checkpoint_interval = 0;
+    std::size_t losses_at_once = 0;  // The limit on simultaneous amnesiacs; 0 disables disk loss.
 };
 
 struct Verdict {
@@ -32,9 +33,9 @@ struct Verdict {
     std::string why;
     std::uint64_t height = 0;
     std::uint64_t view = 0;
-    std::uint64_t transfers = 0;  // of states
-    std::uint64_t losses = 0;     // of disks
-    std::uint64_t recovered = 0;  // of them
+    std::uint64_t transfers = 0;  // Completed state transfers.
+    std::uint64_t losses = 0;     // Disks lost.
+    std::uint64_t recovered = 0;  // Disk losses from which the replica recovered.
 };
 
 [[nodiscard]] Verdict run_chaos(const Chaos& chaos, std::uint64_t seed);

@@ -1,4 +1,5 @@
-// Four founders, three approvers of whom two have to agree, and whatever their keys can sign.
+// A fixture for membership changes: four initial members, three approvers (two must agree by default), and helpers that
+// sign approvals and certificates with their keys.
 #pragma once
 
 #include <algorithm>
@@ -37,7 +38,7 @@ class Epochs {
         signatures.learn(signer);
         return signers_.emplace(signer.public_key(), signer).first->first;
     }
-    // With another key for replica 2.
+    // Returns the next epoch's configuration, in which replica 2 has a new key.
     [[nodiscard]] Roster next() {
         Roster roster = membership.roster().successor();
         roster.members.at(2).key = new_key();
@@ -50,7 +51,7 @@ class Epochs {
                                          ByteView content) const {
         return signers_.at(in.replicas.at(place.value)).sign(signed_bytes(in.context, domain, content));
     }
-    // By the first q members.
+    // Returns a certificate signed by the first q members of `in`, where q is the quorum size.
     [[nodiscard]] Certificate certificate(const Membership& in, CertKind kind, View view, const Header& target) const {
         Certificate made{kind, view, target, {}, {}};
         const BlockRef block{target.height, header_id(in.context, target)};
@@ -60,7 +61,7 @@ class Epochs {
         }
         return made;
     }
-    // After `edit` of its block, as the members of the newest epoch would certify it.
+    // Returns an epoch-change certificate from the newest epoch's members. `edit` may alter the header before signing.
     [[nodiscard]] Handover handover(Decision decision, const std::function<void(Header&)>& edit = {}) const {
         Handover made{{}, std::move(decision), {}};
         made.last.view = first_view_of(membership.epoch());

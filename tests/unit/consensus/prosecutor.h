@@ -1,5 +1,5 @@
-// A prosecutor who heard everything that a run put on the wire and tries to convict anybody of anything: every pair of
-// statements of one signer, with every path of headers between them. What it finds against a correct replica is a bug.
+// Prosecutor collects every message of a run and tries to build evidence against every replica, from each pair of
+// statements by one signer and each chain of headers between them. Valid evidence against a correct replica is a bug.
 #pragma once
 
 #include <map>
@@ -13,13 +13,13 @@ namespace loyal::consensus::test {
 
 class Prosecutor {
  public:
-    // The verifier outlives it.
+    // `verifier` must outlive this object.
     explicit Prosecutor(const MessageVerifier& verifier) : verifier_(verifier) {}
 
     void hear(const PeerMessage& message);
-    // Everything that check_evidence accepts.
+    // Returns all the evidence that can be built from the messages and that check_evidence() accepts.
     [[nodiscard]] std::vector<Evidence> convictions() const;
-    // Every signed statement heard, in the form in which evidence carries it.
+    // Returns every signed statement collected, encoded as it would be in evidence.
     [[nodiscard]] std::vector<Bytes> statements() const;
     [[nodiscard]] std::vector<Bytes> headers() const;
 
@@ -34,7 +34,7 @@ class Prosecutor {
     const MessageVerifier& verifier_;
     std::map<crypto::Digest, Header> headers_;
     std::map<crypto::Digest, BlockPtr> blocks_;
-    // Of each signer, by what was said.
+    // The collected messages, indexed by signer and then by content.
     std::map<ReplicaIndex, std::map<Bytes, Vote>> votes_;
     std::map<ReplicaIndex, std::map<Bytes, ViewChange>> changes_;
     std::map<ReplicaIndex, std::map<Bytes, NewView>> new_views_;

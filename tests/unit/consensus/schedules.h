@@ -1,6 +1,6 @@
-// Building blocks of directed schedules (docs/internals/protocol/pitfalls.md), and the proof that a rule matters: each
-// schedule runs twice, once with every rule, where nothing may go wrong, and once without the rule it is about, where
-// it must.
+// Building blocks for hand-written schedules (docs/internals/protocol/pitfalls.md). To show that a protocol rule is
+// necessary, a schedule runs twice: it must be harmless with all rules enabled, and cause a violation with that rule
+// disabled.
 #pragma once
 
 #include <functional>
@@ -12,7 +12,7 @@
 
 namespace loyal::consensus::test {
 
-// True: the schedule ended in what the rule forbids. TestCluster::Unsafe counts as true.
+// A schedule returns true if it caused the violation that the rule prevents. Throwing TestCluster::Unsafe also counts.
 using Schedule = std::function<bool(const std::vector<std::string>& rules_off)>;
 // EXPECTs that the schedule is harmless with every rule and harmful without `rules`.
 void expect_rule_matters(const Schedule& schedule, const std::vector<std::string>& rules);
@@ -29,40 +29,42 @@ template <class Message>
 }
 [[nodiscard]] bool among(const Packet& packet, const Members& members);
 [[nodiscard]] bool from_to(const Packet& packet, std::size_t from, std::size_t to);
-[[nodiscard]] bool is_prepare_vote(const Packet& packet);  // without a commit head
+[[nodiscard]] bool is_prepare_vote(const Packet& packet);  // True for a vote that does not also commit a block.
 [[nodiscard]] bool is_commit_vote(const Packet& packet);
 
-// Drops everything under way.
+// Drops all packets in flight.
 void cut(TestCluster& cluster);
-// `replica` hears nothing until its timers make it promise a higher view. What it sends stays in the bag.
+// Ticks `replica` until it times out and promises a higher view. In the Byzantine model, it also receives supporting
+// pre-votes. Its VIEW-CHANGE stays undelivered in `cluster.bag`.
 void time_out(TestCluster& cluster, std::size_t replica);
-// Replicas `members` promise `view`, with the help of the traitor's VIEW-CHANGE (a lie: it has no lock). Nothing but
-// their VIEW-CHANGEs is delivered, and those only among them.
+// Makes `members` promise `view`, helped by a VIEW-CHANGE in which `traitor` claims to have no lock. Only pre-votes and
+// VIEW-CHANGEs are delivered, and only among `members`.
 void promise(TestCluster& cluster, const Members& members, View view, std::size_t traitor = 3);
-// The same without a traitor.
+// Like promise(), but without help from a Byzantine replica.
 void promise_alone(TestCluster& cluster, const Members& members, View view);
-// The traitor leads `view`: a NEWVIEW from the members' VIEW-CHANGEs and its own (no lock), given to the members.
+// Sends `members` a NEWVIEW for `view` from `traitor`, built from their VIEW-CHANGEs and its own, which has no lock.
 void lead(TestCluster& cluster, const Members& members, View view, std::size_t traitor = 3);
-// The traitor votes, for each member by itself, for whatever that member prepared, and commits it too.
+// Sends each member a vote from `traitor` for the block that this member prepared. With `commit`, it is a commit vote.
 void echo(TestCluster& cluster, const Members& members, bool commit, std::size_t traitor = 3);
-// Delivers among the members, the traitor echoing, until they commit what they have.
+// Delivers packets among `members` and calls echo() for 20 rounds, so that they commit their pending blocks.
 void settle(TestCluster& cluster, const Members& members, std::size_t traitor = 3);
-// View change of `members` to `view` without the others, then a block with `text` is committed there.
+// Moves `members` to `view` without the other correct replicas, then commits a block with `text` in that view.
 void go_on_without(TestCluster& cluster, const Members& members, View view, const std::string& text,
                    std::size_t traitor = 3);
 
-// n = 4, R3 a traitor: block "b" is committed and executed at R0 only; R1 holds a lock on it; R2 knows nothing.
-// `valid` says whether R3's signatures are good.
+// For n = 4 with replica 3 Byzantine: commits and executes block "b" on replica 0 only. Replica 1 is locked on the
+// block, and replica 2 has not seen it. If `valid` is false, replica 3's votes have invalid signatures.
 BlockRef commit_at_r0_only(TestCluster& cluster, bool valid = true);
-// The leader's next block reaches everybody in `to` and is prepared; no vote is delivered.
+// Makes `primary` propose a block with `text`, and delivers it only to `to`, which prepare it. No vote is delivered.
 BlockRef propose_to(TestCluster& cluster, std::size_t primary, const Members& to, const std::string& text,
                     std::uint64_t seq = 1);
-// Delivers the prepare votes for the members' heads to each other (commit heads stay in the bag).
+// Delivers the prepare votes among `members`. Commit votes stay undelivered.
 void exchange_prepare_votes(TestCluster& cluster, const Members& members);
 
 [[nodiscard]] Shape shape_of(const std::vector<std::string>& rules_off, std::set<std::size_t> traitors = {3});
 // Votes that `replica` sent in `view`, newest last.
 [[nodiscard]] std::vector<Vote> votes_of(const TestCluster& cluster, std::size_t replica, View view);
-[[nodiscard]] BlockPtr block_of(const TestCluster& cluster, const BlockRef& ref);  // as somebody proposed it
+// Finds the block among the proposals sent so far. Returns null if there is none.
+[[nodiscard]] BlockPtr block_of(const TestCluster& cluster, const BlockRef& ref);
 
 }  // namespace loyal::consensus::test

@@ -1,5 +1,5 @@
-// What happens to states in random schedules with checkpoints: roots that come late, states that are lost, transfers,
-// and traitors that offer checkpoints. Part of run_chaos.
+// Injects state faults into the random schedules of run_chaos() when checkpoints are enabled: delayed state roots, lost
+// states, state transfers, and checkpoints offered by Byzantine replicas.
 #pragma once
 
 #include <random>
@@ -11,16 +11,16 @@ namespace loyal::consensus::test {
 
 class StateTrouble {
  public:
-    // References outlive the object.
+    // The arguments must outlive this object.
     StateTrouble(TestCluster& cluster, std::mt19937_64& random, const std::vector<std::size_t>& honest)
         : cluster_(cluster), random_(random), honest_(honest) {}
 
-    void disturb();  // once a round
-    void heal();     // whoever waits for a root or for a state gets it
-    // What a traitor claims in the header of a block on `parent`, to `replica`.
+    void disturb();  // Injects random faults. Call it once per round.
+    void heal();     // Completes the pending root computations and state transfers.
+    // Returns the checkpoint root, true or forged, that a Byzantine primary sends to `replica` in a child of `parent`.
     [[nodiscard]] StateRoot claim(std::size_t replica, const BlockRef& parent);
-    // Throws TestCluster::Unsafe when a quorum certified a root that is not the state's, or a replica whose state is in
-    // order thinks that it is not.
+    // Throws TestCluster::Unsafe if a quorum certified a wrong state root, or if a correct replica reports that its
+    // state has diverged.
     void check() const;
     [[nodiscard]] std::uint64_t transfers() const { return transfers_; }
 

@@ -1,5 +1,5 @@
-// A TestCluster in which time passes by itself: a network that delays and loses what a test says, clients that send at
-// a rate or wait for their answers, and cores that tick. For schedules about timers.
+// A TestCluster driven by a virtual clock, for tests of timers. The cores tick, the network delays or drops packets as
+// the test specifies, and clients generate open-loop or closed-loop load.
 #pragma once
 
 #include <cstdint>
@@ -16,31 +16,34 @@ class TimedCluster {
  public:
     explicit TimedCluster(const Shape& shape) : cluster(shape) {}
 
-    // Each envelope goes to `to`. Open loop: one every `every_ms`. Closed loop: each of `callers` sends its next one
-    // when R`watcher` has executed the last.
+    // Each envelope is submitted to all replicas in `to`. Open loop: one envelope every `every_ms`. Closed loop: each
+    // of the `callers` submits its next envelope once replica `watcher` has executed its previous one.
     struct Load {
         std::uint64_t every_ms = 0;
         std::size_t callers = 0;
         Members to;
         std::size_t watcher = 0;
-        std::size_t bytes = 0;  // of an envelope, at least
+        std::size_t bytes = 0;  // The minimum size of a closed-loop envelope.
     };
     Load load;
-    // Delay of a packet in ms; none: it is lost. Absent: nothing is.
+    // Returns a packet's delay in ms, or nullopt to drop it. If unset, all packets arrive immediately.
     std::function<std::optional<std::uint64_t>(const Packet&)> network;
-    Members down;               // these neither tick nor hear
-    bool reports_calm = false;  // True if the replicas exchange the reports of rule H8, as nodes do once per second.
+    Members down;  // These replicas do not tick, send or receive.
+    // If true, replicas exchange calm_since_ms() once per second, as real nodes do (rule H8).
+    bool reports_calm = false;
 
-    // Gives the one-way delay between two replicas. Sets `network` to it, and lets the cores measure the round trips.
+    // A Geography returns the one-way delay between two replicas. place() applies it to `network` and reports the
+    // round-trip times to the cores.
     using Geography = std::function<std::uint64_t(std::size_t, std::size_t)>;
     void place(const Geography& one_way_ms);
 
     void run(std::uint64_t ms);
-    // True as soon as `done`, at most after `ms`.
+    // Runs until `done` returns true. Returns false if `ms` pass first.
     bool run_until(const std::function<bool()>& done, std::uint64_t ms);
     [[nodiscard]] std::uint64_t now_ms() const { return now_ms_; }
-    [[nodiscard]] bool all_in(View view) const;  // who is up has entered it and wants no other
-    [[nodiscard]] View highest_view() const;     // promised by anybody
+    // True if every live replica is in `view`, with no view change pending.
+    [[nodiscard]] bool all_in(View view) const;
+    [[nodiscard]] View highest_view() const;  // The highest view that any replica has promised.
     [[nodiscard]] std::uint64_t executed_envelopes(std::size_t replica);
 
     TestCluster cluster;

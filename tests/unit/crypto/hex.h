@@ -25,7 +25,7 @@ std::array<std::uint8_t, size> array_from_hex(std::string_view text) {
     return result;
 }
 
-// A seed that differs from that of every other number.
+// Returns a key seed that is unique to `number`.
 inline std::array<std::uint8_t, 32> seed_of(std::uint8_t number) {
     std::array<std::uint8_t, 32> seed{};
     seed.fill(number);

@@ -1,4 +1,4 @@
-// A replica among four, with real keys, whose fault model is under test.
+// A fixture for testing the Byzantine behavior injected into one of four replicas. It uses real keys.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -23,7 +23,7 @@ class ByzantineFaultInjectorTest : public ::testing::Test {
         }
         membership_.context.cluster_id = crypto::digest_of("test", view_of("faults"));
         std::array<std::uint8_t, 32> seed{};
-        seed[28] = 251;  // the one whose client id begins with 0700: tests name it by that
+        seed[28] = 251;  // This seed gives a client ID that begins with 0700, which tests refer to.
         seed[29] = 162;
         seed[31] = 9;
         client_key_ = std::make_unique<crypto::Identity>(crypto::Identity::from_seed(seed));
@@ -45,13 +45,13 @@ class ByzantineFaultInjectorTest : public ::testing::Test {
         EXPECT_TRUE(made.has_value()) << made.error().message;
         return std::move(*made);
     }
-    // The key of a fellow traitor.
+    // Makes replica `id` an accomplice, so that the injected fault can also sign with its key.
     void share_key_of(std::uint16_t id) {
         std::array<std::uint8_t, 32> seed{};
         seed[0] = static_cast<std::uint8_t>(id);
         accomplices_[replica(id)] = std::make_shared<crypto::Identity>(crypto::Identity::from_seed(seed));
     }
-    // A block of its view's leader with one envelope for each name.
+    // Returns a block signed by the primary of `view`, with one envelope for each of `keys`.
     [[nodiscard]] consensus::BlockPtr block(std::uint64_t height, const crypto::Digest& parent,
                                             const std::vector<std::string>& keys, std::uint64_t view = 0) const {
         const auto primary = static_cast<std::uint16_t>(view % n);
@@ -77,7 +77,7 @@ class ByzantineFaultInjectorTest : public ::testing::Test {
         return *consensus::make_block(membership_.context, header,
                                       sign_as(primary, consensus::SignDomain::propose, id.view()), body);
     }
-    // One put of `key`.
+    // Returns a signed envelope with one put of `key`.
     [[nodiscard]] consensus::Envelope envelope(const std::string& key, std::uint64_t seq) const {
         consensus::EnvelopeContent content;
         content.key = client_key_->public_key();
@@ -122,7 +122,7 @@ class ByzantineFaultInjectorTest : public ::testing::Test {
     [[nodiscard]] crypto::Signature sign_as(std::uint16_t id, consensus::SignDomain domain, ByteView content) const {
         return keys_[id].sign(consensus::signed_bytes(membership_.context, domain, content));
     }
-    // All that a replica does of its own accord in so many ticks of 10 ms.
+    // Ticks `fault` `ticks` times, 10 ms apart, and returns the messages that it sends unprompted.
     [[nodiscard]] static std::vector<faults::PeerSend> actions(faults::FaultModel& fault, std::uint64_t ticks) {
         std::vector<faults::PeerSend> all;
         for (std::uint64_t i = 1; i <= ticks; ++i) {

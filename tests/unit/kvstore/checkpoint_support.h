@@ -1,5 +1,5 @@
-// Replicas with checkpoints in state format 2: a chain of blocks with random operations, a state machine and its
-// checkpoints over a store in memory, and what the state must be, computed without any of that machinery's digests.
+// Helpers for checkpoint tests in state format 2: a chain of blocks with random operations, a state machine with
+// checkpoints on an in-memory store, and an independent computation of the expected state and its root.
 #pragma once
 
 #include <rapidcheck.h>
@@ -14,7 +14,7 @@
 
 namespace loyal::kvstore::test {
 
-// begin <= value < end, all equally likely also in a property's first, small cases.
+// Returns a random value in [begin, end). The distribution is uniform even in RapidCheck's first, small test cases.
 template <class T>
 T pick(T begin, T end) {
     return *rc::gen::resize(rc::kNominalSize, rc::gen::inRange<T>(begin, end));
@@ -36,7 +36,7 @@ inline StateMachineOptions machine_with_checkpoints() {
     return options;
 }
 
-// Every record of a store, sorted; contents without links and seals.
+// All records of a store, sorted by table and key. The contents omit predecessor hashes and checksums.
 using Records = std::map<std::pair<StateTable, Bytes>, Bytes>;
 inline Records records_of(const MemoryStore& store) {
     Records records;
@@ -50,7 +50,7 @@ inline Records records_of(const MemoryStore& store) {
     return records;
 }
 
-// From nothing but the definition in state_digest.h.
+// Computes the state root directly from the definition in state_digest.h, as a reference.
 inline crypto::Digest root_of(const Records& records) {
     std::map<Bucket, std::map<LeafName, crypto::Digest>> by_bucket;
     for (const auto& [key, content] : records) {
@@ -80,8 +80,8 @@ inline crypto::Digest root_of(const Records& records) {
     return level.empty() ? crypto::Digest{} : level.begin()->second;
 }
 
-// Blocks that put and delete few keys, lease and lock, from sessions that come and go; the same chain for every replica
-// of a test. On demand some of them ask for a snapshot.
+// A lazily generated chain that all replicas of a test share. Its blocks hold puts and deletes of a few keys, leases
+// and locks, from several sessions. With `with_snapshots`, some blocks also request a snapshot.
 class Chain {
  public:
     explicit Chain(bool with_snapshots = false) : with_snapshots_(with_snapshots) {}
@@ -92,7 +92,7 @@ class Chain {
         }
         return blocks_[height - 1];
     }
-    // What the state holds after `height`.
+    // Returns the expected records after executing the block at `height`.
     const Records& records(std::uint64_t height) {
         for (std::uint64_t next = reference_->executed().value + 1; next <= height; ++next) {
             must(reference_->execute(*at(next)));
@@ -150,7 +150,7 @@ class Chain {
     std::map<std::uint64_t, Records> records_;
 };
 
-// A replica that executes a chain, writes back and takes checkpoints as its test says.
+// A replica that executes a Chain. The test controls when it flushes its state and computes checkpoints.
 class CheckpointedReplica {
  public:
     explicit CheckpointedReplica(Chain& chain) : chain_(chain) { open(); }
@@ -189,7 +189,7 @@ class CheckpointedReplica {
         while (must(checkpoints_->work(records_max))) {
         }
     }
-    // Everything at a checkpoint, through the parts in which it is served, each checked against the root.
+    // Reads all records of a checkpoint as state transfer would, and verifies the tree and its leaves against the root.
     Records served(const StateRoot& at) const {
         Records records;
         const auto top = must(checkpoints_->subtree(at.height, 0));

@@ -1,4 +1,4 @@
-// A consensus log in a folder of its own, and records to put into it.
+// A consensus log in a temporary directory, and helpers that build log records.
 #pragma once
 
 #include "kvstore/log/file_log_records.h"
@@ -48,7 +48,7 @@ inline consensus::VotingState voting_for(const consensus::BlockPtr& prep, const 
 
 class Log {
  public:
-    enum class In { store, files };  // tests can damage what is in a store
+    enum class In { store, files };  // The backend. Only `store` (LMDB) supports tamper().
     Log() { open(); }
     explicit Log(LogOptions options) : options_(options) { open(); }
     explicit Log(In where) : where_(where) { open(); }
@@ -69,7 +69,7 @@ class Log {
         close();
         open();
     }
-    // Some line of the damage that was found has this in it.
+    // Returns true if a line of the log's corruption report contains `part`.
     [[nodiscard]] bool damage_names(const std::string& part) const {
         const auto lines = log_->damage();
         return std::any_of(lines.begin(), lines.end(),
@@ -87,7 +87,7 @@ class Log {
     }
     [[nodiscard]] LmdbStore& store() { return *store_; }
     [[nodiscard]] const std::filesystem::path& directory() const { return directory_.path(); }
-    // Changes the store below the log.
+    // Modifies the underlying store directly, bypassing the log.
     template <class Change>
     void tamper(Change change) {
         auto txn = must(store_->begin_write());

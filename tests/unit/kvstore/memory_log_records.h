@@ -1,4 +1,4 @@
-// LogRecords in memory. Tests stop, refuse and damage what it holds.
+// An in-memory LogRecords that lets tests block writes, fail writes and corrupt records.
 #pragma once
 
 #include <functional>
@@ -12,7 +12,7 @@ namespace loyal::kvstore::test {
 
 class MemoryLogRecords final : public LogRecords {
  public:
-    // `before_write` may wait, or refuse a write; `on_prepare` is what prepare() does.
+    // `before_write` runs before each write, and may block or fail it. prepare() calls `on_prepare`.
     explicit MemoryLogRecords(std::function<Result<void>()> before_write = {}, std::function<void()> on_prepare = {})
         : before_write_(std::move(before_write)), on_prepare_(std::move(on_prepare)) {}
 

@@ -1,5 +1,5 @@
-// A Store in memory whose whole content is a value: a test keeps the state after any commit, puts it back as a crash
-// would, and changes single records behind the program's back.
+// An in-memory Store whose contents can be copied. A test can save the state after any commit, restore it to simulate a
+// crash, and modify individual records directly.
 #pragma once
 
 #include <map>
@@ -27,7 +27,7 @@ class MemoryStore final : public Store {
         return {};
     }
     std::uint64_t used_bytes() const override { return 0; }
-    // What a power failure may leave: the state after any commit since the last synced one, or before all of them.
+    // Simulates a power failure by undoing up to `lost` of the most recent unsynced commits.
     void crash(std::size_t lost) {
         while (lost-- > 0 && !commits.empty()) {
             tables = std::move(commits.back());
@@ -38,11 +38,11 @@ class MemoryStore final : public Store {
 
     Tables tables;
     std::vector<Tables> commits;  // the state before each lazy commit since the last synced one
-    // The commit after so many fails, and nothing of it is applied.
+    // If set, this many commits succeed, and the next one fails with disk_full and is not applied.
     std::optional<std::size_t> commits_left;
 
  private:
-    // Reads see what is there; writes go to it at once and are taken back unless committed.
+    // A transaction works directly on the store's tables, and its destructor rolls back any uncommitted writes.
     class Txn final : public WriteTxn {
      public:
         explicit Txn(MemoryStore& store) : store_(store) {}
@@ -101,7 +101,7 @@ class MemoryStore final : public Store {
         }
 
         MemoryStore& store_;
-        std::optional<Tables> before_;  // once something was written and is not committed
+        std::optional<Tables> before_;  // The rollback copy, set while there are uncommitted writes.
     };
 };
 

@@ -40,7 +40,7 @@ class TemporaryDirectory {
     std::filesystem::path path_;
 };
 
-// The value of a Result, or the end of the test with its error.
+// Returns the value of `result`, or fails the test by throwing its error.
 template <class T>
 T must(Result<T> result) {
     if (!result) {
@@ -125,7 +125,7 @@ inline CompareAndSet cas(std::string_view key, std::optional<std::string> expect
     return operation;
 }
 
-// A block on `parent`, or on genesis.
+// Returns a child of `parent`, or of the genesis block if `parent` is null.
 inline consensus::BlockPtr block_on(const consensus::BlockPtr& parent,
                                     const std::vector<consensus::Envelope>& envelopes, std::uint64_t wall_ms,
                                     consensus::View view = consensus::View(0),
@@ -146,7 +146,8 @@ inline consensus::BlockPtr block_on(const consensus::BlockPtr& parent,
     return must(consensus::make_block(context, header, {}, body));
 }
 
-// Returns an empty block that states `elapsed_ms`. If `wall_ms` has not passed the parent's, the timestamp counts on.
+// Returns an empty block whose timestamp reports `elapsed_ms` of elapsed time. If `wall_ms` is not after the parent's
+// time, the timestamp's logical counter advances instead.
 inline consensus::BlockPtr block_stating(const consensus::BlockPtr& parent, std::uint64_t wall_ms,
                                          std::uint64_t elapsed_ms) {
     const consensus::BlockPtr plain = block_on(parent, {}, wall_ms);
@@ -155,7 +156,7 @@ inline consensus::BlockPtr block_stating(const consensus::BlockPtr& parent, std:
     return must(consensus::make_block(test_context(), header, {}, plain->body));
 }
 
-// Few enough sessions to fill them all in one block.
+// The session limit is low enough for one block to reach it.
 inline constexpr std::size_t sessions_max = 256;
 inline constexpr std::size_t operations_max = 3 * limits::session_window;
 inline StateMachineOptions two_clients(std::vector<std::string> rules_off = {}) {
@@ -170,13 +171,13 @@ inline StateMachineOptions two_clients(std::vector<std::string> rules_off = {}) 
     options.formats = StateFormats::always(tested_format());
     return options;
 }
-// For a test of what only one state format does.
+// Returns `options` fixed to one state format, for tests that are specific to that format.
 inline StateMachineOptions in_format(StateFormat format, StateMachineOptions options = two_clients()) {
     options.formats = StateFormats::always(format);
     return options;
 }
 
-// A state machine over LMDB in a folder of its own that executes blocks of a growing chain.
+// A state machine on LMDB in a temporary directory. It builds a chain of blocks and executes them.
 class Machine {
  public:
     explicit Machine(StateMachineOptions options = two_clients()) : options_(std::move(options)) { open(); }
@@ -185,7 +186,7 @@ class Machine {
         store_ = open_kv(directory_.path(), options_.formats.newest());
         machine_ = must(StateMachine::open(*store_, options_));
     }
-    // What a crash of the process leaves: the store.
+    // Simulates a process crash and restart: only what was flushed to the store survives.
     void reopen() {
         machine_.reset();
         store_.reset();
@@ -203,7 +204,7 @@ class Machine {
         now_ms_ = std::max(now_ms_, wall_ms);
         return execute(block_on(chain_.empty() ? nullptr : chain_.back(), envelopes, wall_ms));
     }
-    // Executes an empty block whose timestamp is `gap_ms` later, and that states `elapsed_ms`.
+    // Executes an empty block `gap_ms` after the previous one, which reports `elapsed_ms` of elapsed time.
     ExecutedBlock pass(std::uint64_t gap_ms, std::uint64_t elapsed_ms) {
         return execute(block_stating(chain_.back(), now_ms_ += gap_ms, elapsed_ms));
     }

@@ -1,4 +1,4 @@
-// An event loop that a test runs until what it waits for has happened, and raw TCP clients of 127.0.0.1.
+// A fixture with an event loop that a test runs until a condition holds, and raw TCP clients for 127.0.0.1.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -18,7 +18,7 @@ class LoopTest : public ::testing::Test {
  protected:
     using Socket = boost::asio::ip::tcp::socket;
 
-    // False when it did not happen in time.
+    // Runs the loop until `happened` returns true. Returns false on timeout.
     bool until(const std::function<bool()>& happened, std::chrono::milliseconds limit = std::chrono::seconds(20)) {
         const auto deadline = std::chrono::steady_clock::now() + limit;
         while (!happened()) {
@@ -39,7 +39,7 @@ class LoopTest : public ::testing::Test {
         boost::system::error_code ignored;  // the other side may have closed already
         boost::asio::write(socket, boost::asio::buffer(bytes), ignored);
     }
-    // Everything that arrives until the other side closes; the loop goes on meanwhile.
+    // Runs the loop until the peer closes `socket`, appending the received bytes to `got`. Returns false on timeout.
     bool closed(Socket& socket, std::string* got = nullptr) {
         bool done = false;
         std::function<void()> read = [&] {

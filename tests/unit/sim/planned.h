@@ -1,4 +1,4 @@
-// Plans for tests, in the words of the lab: planned(300 * ms, "kill", "0").
+// Builds a scheduled fault from the lab's command syntax, for example planned(300 * ms, "kill", "0").
 #pragma once
 
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-// Runs with traitors, for the tests of behaviours in a whole cluster.
+// A fixture that simulates a whole cluster in which some replicas have Byzantine behaviors.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -18,7 +18,7 @@ class SimByzantineReplicaTest : public ::testing::Test {
         std::uint16_t replica;
         std::string fault;
     };
-    // Timers, network, disks and workload of the seed; nothing goes wrong but what the traitors do.
+    // Returns a scenario whose only faults are the `traitors`. `seed` determines timers, network, disks and workload.
     [[nodiscard]] static Scenario betrayed(std::uint64_t seed, std::size_t n, const std::vector<Traitor>& traitors,
                                            consensus::FaultModel model = consensus::FaultModel::byzantine) {
         Mix mix;
@@ -45,7 +45,7 @@ class SimByzantineReplicaTest : public ::testing::Test {
         }
         return scenario;
     }
-    // One of the others is away for a while and has to catch up.
+    // Partitions `replica` from the others between 200 ms and 900 ms, so that it has to catch up.
     static void leave_behind(Scenario& scenario, std::uint16_t replica) {
         scenario.plan.push_back({200 * ms, SimFault{SimFault::Kind::partition, 0, 0, std::uint32_t{1} << replica}});
         scenario.plan.push_back(planned(900 * ms, "net", "heal"));
@@ -53,7 +53,7 @@ class SimByzantineReplicaTest : public ::testing::Test {
     [[nodiscard]] static RunNumbers contained(const Scenario& scenario) {
         const RunResult result = run_scenario(scenario);
         EXPECT_TRUE(result.passed) << describe(scenario) << result.failure;
-        // Everything that was asked, and more than what is asked once the faults are over.
+        // Every operation must complete, and there must be more than the final ones sent after the faults end.
         EXPECT_EQ(result.numbers.completed, 1U) << describe(scenario);
         EXPECT_GT(result.numbers.done, scenario.workload.clients * scenario.workload.last_operations);
         EXPECT_EQ(result.numbers.disagreed, 0U);

@@ -1,5 +1,5 @@
-// What was committed, and replicas that tell watches of it: WatchHubs over a list of changes, with an executor that
-// answers in order, one step after the other.
+// Helpers for watch tests: a committed history of changes, and a WatchHub that serves it through a fake executor. The
+// executor handles requests in order, one step at a time.
 #pragma once
 
 #include <deque>
@@ -17,9 +17,9 @@ namespace loyal::test {
 // The log of changes that all replicas execute, in blocks.
 class Committed {
  public:
-    // A change of `key`; empty value: deleted.
+    // Records a put of `key`, or a delete if `value` is empty.
     void change(const std::string& key, const std::string& value);
-    // The changes since the last block.
+    // Groups the changes since the previous block into a new block.
     void block();
 
     struct Block {
@@ -28,7 +28,7 @@ class Committed {
     };
     [[nodiscard]] const std::vector<Block>& blocks() const { return blocks_; }
     [[nodiscard]] std::vector<kvstore::Change> all() const;
-    // Of the first `count` blocks.
+    // Returns one page of the changes that match `query` in the first `count` blocks.
     [[nodiscard]] kvstore::ChangePage page(std::size_t count, const kvstore::ChangeQuery& query,
                                            kvstore::Revision compacted) const;
     [[nodiscard]] kvstore::Revision revision(std::size_t count) const;
@@ -41,7 +41,7 @@ class Committed {
 };
 
 [[nodiscard]] bool covers(const wire::Watch& watch, const Bytes& key);
-// What such a watch is to be told of them.
+// Returns those of `changes` that `watch` should receive.
 [[nodiscard]] std::vector<kvstore::Change> matching(const std::vector<kvstore::Change>& changes,
                                                     const wire::Watch& watch);
 
@@ -76,10 +76,10 @@ class HubWorld final : public replica::WatchPort, public replica::WatchScheduler
     }
     void throttled(const consensus::Principal& principal) override { throttles.push_back(principal); }
 
-    // Executes the next block; false: there is none.
+    // Executes the next block. Returns false if there is none.
     bool execute();
     void execute_all();
-    // Answers the next read of the history; false: there is none.
+    // Responds to the oldest pending history read. Returns false if there is none.
     bool answer_read();
     void answer_reads();
     void tick(std::uint64_t ms = 10) { hub.tick(now_ms += ms); }
@@ -94,7 +94,7 @@ class HubWorld final : public replica::WatchPort, public replica::WatchScheduler
         }
         return found;
     }
-    // All that was told, of a watch; fails the test where a run does not continue the one before.
+    // Returns all changes sent to a watch. Fails the test if a batch does not start where the previous one ended.
     [[nodiscard]] std::vector<kvstore::Change> changes_told(std::uint64_t link, wire::WatchId id) const;
 
     struct Read {

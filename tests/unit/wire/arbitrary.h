@@ -31,7 +31,7 @@ namespace loyal::wire::test {
 [[nodiscard]] kvstore::Outcome any_outcome();
 [[nodiscard]] ReplicaMessage any_replica_message();
 
-// Field by field, through everything that they point to.
+// These functions compare two messages field by field, following pointers.
 [[nodiscard]] bool same(const consensus::PeerMessage& a, const consensus::PeerMessage& b);
 [[nodiscard]] bool same(const ClientMessage& a, const ClientMessage& b);
 [[nodiscard]] bool same(const ReplicaMessage& a, const ReplicaMessage& b);

@@ -1,5 +1,5 @@
-// Generates a chain of blocks from a seed: every kind of operation, from valid and invalid senders, with any envelope
-// header, now and then at the limits of size and count, and under execution rules that rise at random heights.
+// Generates a chain of blocks from a seed. It covers every kind of operation, valid and invalid senders, arbitrary
+// envelope headers, and occasionally the size and count limits. The cluster feature version rises at random heights.
 #pragma once
 
 #include <map>

@@ -71,7 +71,8 @@ class Consortium {
     StorageUsage usage(char admin) {
         return test::must(decode_usage_report(ask(admin, UsageQuery{}).result)).organizations.at(0);
     }
-    // Executes one empty block `ms` after the previous one. A long jump states no time, as after a step of the clocks.
+    // Executes one empty block `ms` after the previous one. If `ms` exceeds counted_gap_ms_max, the block reports no
+    // elapsed time, as after a wall clock step.
     void jump(std::uint64_t ms) {
         if (ms <= limits::lease_step_ms_max) {
             machine.execute_at({}, machine.now_ms() + ms);
@@ -79,7 +80,7 @@ class Consortium {
             machine.pass(ms, ms <= counted_gap_ms_max ? ms : 0);
         }
     }
-    // Executes empty blocks for `ms`, close enough together for the time to count.
+    // Advances time by `ms`, with empty blocks that are close enough together for all of it to count as elapsed.
     void wait(std::uint64_t ms) {
         for (; ms > counted_gap_ms_max; ms -= counted_gap_ms_max) {
             jump(counted_gap_ms_max);

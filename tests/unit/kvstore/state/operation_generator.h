@@ -1,5 +1,5 @@
-// Random operations and queries that have something to do with each other, for RapidCheck properties. Whoever wants
-// other kinds of them, or other keys, adds them here, so that every comparison of the data model gets them.
+// Generates random operations and queries that interact with each other, for RapidCheck properties. Add new kinds of
+// operations or keys here, so that every differential test of the data model covers them.
 #pragma once
 
 #include <rapidcheck.h>
@@ -19,23 +19,23 @@ T pick(std::initializer_list<T> from) {
 inline bool maybe() {
     return *rc::gen::arbitrary<bool>();
 }
-// From 0; small in small test cases.
+// Returns a value in [0, most], which is small in RapidCheck's small test cases.
 inline std::uint64_t up_to(std::uint64_t most) {
     return *rc::gen::inRange<std::uint64_t>(0, most + 1);
 }
-// From 0, below `cases`; all are as likely in every test case. Shrinks to 0.
+// Returns a value in [0, cases), uniformly distributed at every test size. It shrinks to 0.
 inline std::uint64_t one_of(std::uint64_t cases) {
     return *rc::gen::resize(rc::kNominalSize, rc::gen::inRange<std::uint64_t>(0, cases));
 }
 
 class OperationGenerator {
  public:
-    // `revision` is that of the store whose operations they are to be, at any time.
+    // `revision` must return the current revision of the store that will execute the operations.
     explicit OperationGenerator(std::function<Revision()> revision) : revision_of_store_(std::move(revision)) {}
 
     [[nodiscard]] Operation operation() const;
     [[nodiscard]] Query query() const;
-    // From 1 to one that is not there yet.
+    // Returns a revision from 1 to the current revision + 2, so it may be a future revision.
     [[nodiscard]] Revision revision() const;
 
  private:

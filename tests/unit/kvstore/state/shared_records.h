@@ -99,7 +99,7 @@ class SharedRecords : public Consortium {
     std::vector<std::string> keys_below(std::string_view prefix) {
         return keys_of(machine.read({bytes_of(prefix), end_of_prefix(view_of(prefix))}));
     }
-    // Returns the seal of the key's newest stored version, which may be a tombstone.
+    // Returns the Seal (flags, author and approvers) of the key's newest stored version, which may be a tombstone.
     Seal seal_of(std::string_view key) {
         machine.flush();
         const auto engine = tree_engine(machine.store(), {});

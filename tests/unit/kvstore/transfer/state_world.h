@@ -1,5 +1,4 @@
-// States in memory for the tests of state transfer: checkpoints that serve, a builder, an old state, and peers that
-// lie.
+// In-memory fakes for state transfer tests: checkpoints to serve from, a state builder, and an outdated local state.
 #pragma once
 
 #include <algorithm>
@@ -35,7 +34,7 @@ inline kvstore::Salt test_salt() {
     return kvstore::salt_of(crypto::digest_of("test cluster", {}));
 }
 
-// A whole state: what correct replicas agree on.
+// A complete state with its digest tree, as correct replicas would hold it.
 class MemoryState {
  public:
     void put(const std::string& key, const std::string& value) {
@@ -83,7 +82,7 @@ inline MemoryState sample_state(std::size_t keys, const std::string& flavour = "
     return state;
 }
 
-// Serves the states that it was given.
+// Serves the states registered with keep() as checkpoints.
 class MemoryCheckpoints final : public kvstore::Checkpoints {
  public:
     void keep(std::uint64_t height, MemoryState* state) {
@@ -136,7 +135,7 @@ class MemoryCheckpoints final : public kvstore::Checkpoints {
     std::vector<StateRoot> roots_;
 };
 
-// What StateBuilder promises, in memory. `durable` outlives builders, as a store does.
+// An in-memory StateBuilder. Its `Store` outlives the builder, as a store on disk would.
 class MemoryBuilder final : public kvstore::StateBuilder {
  public:
     struct Store {
@@ -196,7 +195,7 @@ class MemoryBuilder final : public kvstore::StateBuilder {
         }
         return {};
     }
-    std::function<void()> settling;  // called while it does
+    std::function<void()> settling;  // If set, settle() calls it.
     [[nodiscard]] Result<void> finish() override {
         kvstore::DigestTree tree;
         for (Bucket bucket = 0; bucket < kvstore::buckets; ++bucket) {
@@ -220,7 +219,7 @@ class MemoryBuilder final : public kvstore::StateBuilder {
     StateRoot target_;
 };
 
-// An old state of the own.
+// The fetching replica's own outdated state, whose records the transfer can reuse.
 class MemoryLocal final : public kvstore::LocalState {
  public:
     explicit MemoryLocal(MemoryState* state = nullptr) : state_(state) {}
@@ -228,7 +227,7 @@ class MemoryLocal final : public kvstore::LocalState {
         if (state_ == nullptr) {
             return {};
         }
-        (void)state_->root(0);  // brings it up to date
+        (void)state_->root(0);  // Updates the digest tree.
         return {state_->subtree(index)};
     }
     [[nodiscard]] std::vector<std::vector<Leaf>> leaves(Bucket bucket) override {

@@ -86,7 +86,7 @@ inline std::vector<Change> without_organizations(std::vector<Change> changes) {
 }
 
 inline void expect_same_block(const ExecutedBlock& actual, const ExecutedBlock& expected) {
-    EXPECT_EQ(actual.digest, expected.digest);  // It covers all responses.
+    EXPECT_EQ(actual.digest, expected.digest);  // The digest covers all responses.
     EXPECT_TRUE(without_organizations(*actual.changes) == without_organizations(*expected.changes));
 }
 

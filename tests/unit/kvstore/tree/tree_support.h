@@ -23,14 +23,16 @@ inline Result<void> release_tree_roots(Store& store, consensus::Height below) {
     });
 }
 
-// Returns `count` ascending keys of 420 bytes whose hashes end a node on each of the lowest three levels, or on none.
+// Returns `count` ascending keys of 420 bytes. If `end_nodes` is true, each key's hash causes a node boundary on all of
+// the lowest three tree levels, and otherwise on none of them.
 inline std::vector<std::string> chosen_keys(StateTable table, std::size_t count, bool end_nodes) {
     std::vector<std::string> keys;
     for (std::uint64_t number = 1'000'000; keys.size() < count; ++number) {
         const std::string key = std::to_string(number) + std::string(413, '.');
         const auto is_as_wanted = [&](std::size_t level) {
             NodeBuilder node(level);
-            (void)node.add(Bytes{0}, Bytes(2'500));  // At this size, the next key's hash decides.
+            // At this node size, the next key's hash decides whether the node ends.
+            (void)node.add(Bytes{0}, Bytes(2'500));
             return node.add(tree_key(table, view_of(key)), {}) == end_nodes;
         };
         if (is_as_wanted(0) && is_as_wanted(1) && is_as_wanted(2)) {
@@ -40,7 +42,7 @@ inline std::vector<std::string> chosen_keys(StateTable table, std::size_t count,
     return keys;
 }
 
-// The nodes and versions in a store, or those that some roots need.
+// A set of tree nodes and versions: either all that a store holds, or those reachable from its roots.
 struct TreeContents {
     std::set<std::uint64_t> nodes;
     std::set<ChangeId> versions;
@@ -59,7 +61,7 @@ struct TreeContents {
         return contents;
     }
 
-    // Throws if a node or a version is missing, or does not have the digest by which it is named.
+    // Collects what is reachable from the roots. Throws if a node or version is missing or has the wrong digest.
     static TreeContents needed_in(Store& store) {
         TreeContents contents;
         const auto txn = must(store.begin_read());

@@ -27,7 +27,7 @@ inline SharedBytes frame(std::string_view text) {
     return std::make_shared<const Bytes>(bytes_of(text));
 }
 
-// A caller whose every byte the test may choose.
+// A client that performs the real handshake and can then send arbitrary bytes.
 class Caller {
  public:
     Caller(boost::asio::io_context& loop, const config::Cluster& cluster, std::uint8_t key, crypto::LinkRole role,
@@ -92,10 +92,11 @@ class Caller {
     wire::SecureChannel channel_;
     std::array<std::uint8_t, 16'384> buffer_{};
     bool reading_ = true;
-    std::shared_ptr<int> here_ = std::make_shared<int>(0);  // a callback may come when the caller is gone
+    // Lets a late callback detect that this object was destroyed.
+    std::shared_ptr<int> here_ = std::make_shared<int>(0);
 };
 
-// One end of the peers' network, with a kernel-picked port.
+// One replica's peer transport, with a record of its events. The kernel picks its port.
 struct Peer {
     Peer(boost::asio::io_context& loop, config::Cluster the_cluster, std::uint16_t id,
          PeerTransportOptions options = {})
@@ -131,7 +132,7 @@ struct Peer {
 
 class PeerTransportTest : public test::LoopTest {
  protected:
-    // Replica 3 listens; replica 0 knows where.
+    // Starts replica 3's listener, and puts its port into `cluster_` so that replica 0 can dial it.
     void start(PeerTransportOptions options = {}) {
         crypto::initialize();
         cluster_ = config::test::sample_cluster();
@@ -146,7 +147,7 @@ class PeerTransportTest : public test::LoopTest {
         }
     }
     void TearDown() override {
-        // Sockets say goodbye before the objects behind their callbacks are gone.
+        // Close the sockets and drain their callbacks before destroying the objects that the callbacks use.
         for (auto* peer : {caller_.get(), callee_.get()}) {
             if (peer != nullptr) {
                 peer->transport.stop();
@@ -167,7 +168,7 @@ class PeerTransportTest : public test::LoopTest {
     std::unique_ptr<Caller> call(std::uint8_t key, crypto::LinkRole role = crypto::LinkRole::replica) {
         return std::make_unique<Caller>(loop_, cluster_, key, role, cluster_.replicas[3].public_key, port_);
     }
-    // The transport still takes a well-behaved replica.
+    // Checks that the transport still accepts a connection from a correct replica.
     void still_alive() {
         const auto good = call(2);
         EXPECT_TRUE(until([&] { return good->up; }));

@@ -1,5 +1,5 @@
-// A cluster of nodes without I/O for directed tests: what a node asks of its port waits until the test lets it go on.
-// The executor is a stand-in that answers each operation of an envelope with a chosen result.
+// A cluster of nodes without I/O, for hand-written schedules. Each request that a node makes to its NodePort is queued
+// until the test processes it. A fake executor returns a fixed result for each envelope.
 #pragma once
 
 #include <deque>
@@ -130,7 +130,7 @@ struct Port final : NodePort {
     std::deque<Admit> admits;
     std::deque<Read> reads;
     std::vector<consensus::ServeCommitted> serves;
-    std::string organization = "a";  // Of every client.
+    std::string organization = "a";  // The organization that all clients belong to.
     std::vector<std::pair<consensus::Principal, consensus::Resource>> throttles;
     std::vector<std::string> notes;
     std::vector<consensus::Accuse> accusations;
@@ -139,7 +139,7 @@ struct Port final : NodePort {
 struct World {
     explicit World(std::size_t n, consensus::FaultModel model = consensus::FaultModel::byzantine,
                    std::vector<std::string> rules_off = {},
-                   const std::vector<std::vector<consensus::Setting>>& settings = {})  // of each replica
+                   const std::vector<std::vector<consensus::Setting>>& settings = {})  // Per replica.
         : cluster(n, model), ports(n), disconnected(n, false) {
         for (std::size_t i = 0; i < n; ++i) {
             NodeOptions options;
@@ -154,7 +154,7 @@ struct World {
         }
     }
 
-    // Every two replicas have a link now.
+    // Connects every pair of replicas.
     void link_all() {
         for (std::size_t i = 0; i < nodes.size(); ++i) {
             for (std::size_t j = 0; j < nodes.size(); ++j) {
@@ -172,7 +172,7 @@ struct World {
             nodes[i]->persisted(id);
         }
     }
-    // As the executor would: a digest that depends on the block, a short outcome for each operation.
+    // Fakes the execution of the next block, with a digest derived from the block ID and one outcome per envelope.
     void execute_one(std::size_t i) {
         const consensus::BlockPtr block = ports[i].blocks.front();
         ports[i].blocks.pop_front();
@@ -196,13 +196,13 @@ struct World {
             nodes[i]->admitted(one.link, std::move(one.envelope), {});
         }
     }
-    // What is not committed yet goes to who asks; these tests need no more.
+    // Responds to each fetch request with only the uncommitted blocks, which is enough for these tests.
     void serve_all(std::size_t i) {
         for (const consensus::ServeCommitted& request : std::exchange(ports[i].serves, {})) {
             nodes[i]->served(request.to, request.tail);
         }
     }
-    // Lets everything go on, `rounds` times, except for replicas that are cut off.
+    // Processes all queued work and delivers messages, `rounds` times. Disconnected replicas exchange no messages.
     void settle(int rounds = 12, bool execute = true) {
         for (int round = 0; round < rounds; ++round) {
             for (std::size_t i = 0; i < nodes.size(); ++i) {

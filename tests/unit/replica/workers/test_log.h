@@ -1,4 +1,4 @@
-// A consensus log in memory whose disk waits, is full or is broken when a test says so.
+// An in-memory consensus log with which a test can simulate a stalled, full or failing disk.
 #pragma once
 
 #include <atomic>
@@ -20,7 +20,7 @@ class TestLog {
     [[nodiscard]] kvstore::ConsensusLog& operator*() { return *log_; }
     [[nodiscard]] kvstore::ConsensusLog* operator->() { return log_.get(); }
 
-    // Writes wait until it is over.
+    // hold(true) blocks all writes until hold(false) is called.
     void hold(bool on) {
         {
             const std::lock_guard lock(mutex_);
@@ -32,7 +32,7 @@ class TestLog {
         const std::lock_guard lock(mutex_);
         refusal_ = std::move(error);
     }
-    // So long it takes to make the next write ready.
+    // Sets how long the log takes to prepare for the next write.
     void prepare_for(std::chrono::milliseconds time) { prepare_for_ = time; }
     [[nodiscard]] int prepared() const { return prepared_; }
     [[nodiscard]] int writes() const {
@@ -40,7 +40,7 @@ class TestLog {
         return writes_;
     }
 
-    // A committed chain; the block of height h is record h.
+    // Appends and commits a chain of `count` blocks. The block at height h is log record h.
     void commit_blocks(std::size_t count) {
         std::vector<consensus::Persist> group(1);
         const auto chain = kvstore::test::chain_on(nullptr, count);

@@ -11,7 +11,7 @@
 
 namespace loyal::replica::test {
 
-// Stands in for the loop: waits until the bell rings.
+// Replaces the event loop in tests: it sleeps until a worker signals `bell`.
 class Waiter {
  public:
     Doorbell bell{[this] {
@@ -19,7 +19,7 @@ class Waiter {
         rung_ = true;
         ready_.notify_all();
     }};
-    // Collects from `inbox` until there are `count`.
+    // Takes items from `inbox` until it has at least `count`, or 20 s have passed.
     template <class T>
     std::vector<T> collect(Inbox<T>& inbox, std::size_t count) {
         std::vector<T> result;
