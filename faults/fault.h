@@ -1,4 +1,4 @@
-// Fault describes a fault that an experiment injects into a replica: Byzantine behaviour, a crash, a pause, or a
+// Fault describes a fault that an experiment injects into a replica: Byzantine behavior, a crash, a pause, or a
 // problem with its network, clock or disk. The server (loyald), the command-line tool (`loyal`), lab scenarios and the
 // simulator all use this one description. Each component that can receive faults has an apply() function. The types
 // here are plain values, and the functions have no side effects.
@@ -15,11 +15,11 @@
 namespace loyal::faults {
 
 struct Behaviour {
-    std::string name;      // Name of the Byzantine behaviour, such as "equivocate". behaviours() lists all names.
-    std::string argument;  // The behaviour's argument, such as "1,2" in "mute-to=1,2". Empty if there is none.
+    std::string name;      // Name of the Byzantine behavior, such as "equivocate". behaviours() lists all names.
+    std::string argument;  // The behavior's argument, such as "1,2" in "mute-to=1,2". Empty if there is none.
     friend bool operator==(const Behaviour&, const Behaviour&) = default;
 };
-// A fault that makes a replica Byzantine. It has at least one behaviour. The behaviours form a chain, in which each one
+// A fault that makes a replica Byzantine. It has at least one behavior. The behaviors form a chain, in which each one
 // processes the messages that the previous one passed on.
 struct Lies {
     std::vector<Behaviour> behaviours;
@@ -89,7 +89,7 @@ struct Pause {
 
 // Clears all injected faults of one category. It does not repair data that injected bit rot has already corrupted.
 struct Mend {
-    // The category of faults to clear. `behaviour` covers both Byzantine behaviours and crashes.
+    // The category of faults to clear. `behaviour` covers both Byzantine behaviors and crashes.
     enum class Part : std::uint8_t { behaviour, links, clock, disk };
     Part part = Part::behaviour;
     friend bool operator==(const Mend&, const Mend&) = default;
@@ -97,32 +97,32 @@ struct Mend {
 
 using Fault = std::variant<Mend, Lies, Crash, Links, Clock, Disk, Pause>;
 
-// ---- Byzantine behaviours (implemented in traitors/)
+// ---- Byzantine behaviors (implemented in traitors/)
 
-// Extra support that a Byzantine behaviour needs from the process or simulator that hosts it.
+// Extra support that a Byzantine behavior needs from the process or simulator that hosts it.
 enum class Special : std::uint8_t {
     none,
-    // The behaviour signs on behalf of colluding replicas, so it needs their private keys (FaultContext::accomplices).
+    // The behavior signs on behalf of colluding replicas, so it needs their private keys (FaultContext::accomplices).
     needs_keys,
-    // The behaviour takes effect when the replica restarts, so the fault must persist across restarts.
+    // The behavior takes effect when the replica restarts, so the fault must persist across restarts.
     acts_at_restart,
 };
-// Static description of a Byzantine behaviour, used for help texts, validation and documentation.
+// Static description of a Byzantine behavior, used for help texts, validation and documentation.
 struct BehaviourInfo {
     std::string_view name;
-    // Placeholder for the argument, such as "IDS" or "OFFSET". It is empty if the behaviour takes no argument, and in
+    // Placeholder for the argument, such as "IDS" or "OFFSET". It is empty if the behavior takes no argument, and in
     // square brackets if the argument is optional.
     std::string_view argument;
-    std::string_view what;  // One-line description of the Byzantine behaviour, shown by --help.
+    std::string_view what;  // One-line description of the Byzantine behavior, shown by --help.
     // A short non-technical description for lab reports, worded to follow a subject such as "Replica 2". If it is
     // empty, the --help description is used instead.
     std::string_view plain = {};
-    // An example of the behaviour's argument. Set only if the argument is required and is not a list of replica IDs.
+    // An example of the behavior's argument. Set only if the argument is required and is not a list of replica IDs.
     std::string_view example = {};
     Special special = Special::none;
 };
 [[nodiscard]] const std::vector<BehaviourInfo>& behaviours();
-// Returns true if `fault` includes a Byzantine behaviour that has the given requirement, for example one that needs the
+// Returns true if `fault` includes a Byzantine behavior that has the given requirement, for example one that needs the
 // keys of colluding replicas.
 [[nodiscard]] bool has(const Fault& fault, Special special);
 
@@ -131,7 +131,7 @@ struct BehaviourInfo {
 //     fault none
 //     fault crash-stop [--after 5s]
 //     fault crash-recovery [--every 10s] [--down 3s]
-//     fault [byzantine] BEHAVIOUR...      equivocate, mute-to=1,2, corrupt-bits=0.001, ...
+//     fault [byzantine] BEHAVIOR...       equivocate, mute-to=1,2, corrupt-bits=0.001, ...
 //     net heal
 //     net to=IDS|all|clients [drop=0.3] [delay=20ms] [jitter=5ms] [duplicate=0.1] [reorder=0.1] [rate=65536] [cut]
 //     net to=requests ...                 the same settings, applied to incoming client requests

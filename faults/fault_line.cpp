@@ -48,7 +48,7 @@ Result<std::uint64_t> duration_up_to(std::string_view text, std::uint64_t ms_max
     return ms;
 }
 
-// ---- Byzantine behaviours and crashes
+// ---- Byzantine behaviors and crashes
 
 std::vector<std::string_view> fault_names() {
     std::vector<std::string_view> names = {"none", "crash-stop", "crash-recovery", "byzantine"};

@@ -21,7 +21,7 @@
 
 namespace loyal::faults {
 
-// What a Byzantine behaviour knows about its replica and cluster. All referenced objects must outlive the model.
+// What a Byzantine behavior knows about its replica and cluster. All referenced objects must outlive the model.
 // `signer` is the replica's raw key, without the signing guard that stops a correct replica from signing conflicting
 // messages.
 struct FaultContext {
@@ -29,20 +29,20 @@ struct FaultContext {
     consensus::ReplicaIndex self;
     const crypto::Signer& signer;
     std::uint64_t seed = 0;
-    // The private keys of the other Byzantine replicas that collude with this one. Empty unless the behaviour is
+    // The private keys of the other Byzantine replicas that collude with this one. Empty unless the behavior is
     // `collude`.
     std::map<consensus::ReplicaIndex, std::shared_ptr<const crypto::Signer>> accomplices;
-    // The cluster's minimum progress timeout and heartbeat interval, for behaviours that delay messages until just
+    // The cluster's minimum progress timeout and heartbeat interval, for behaviors that delay messages until just
     // before a timeout.
     std::uint64_t progress_min_ms = 400;
     std::uint64_t heartbeat_ms = 50;
-    // Maps the client names in cluster.toml to client IDs, for behaviours that target specific clients. Clients can be
+    // Maps the client names in cluster.toml to client IDs, for behaviors that target specific clients. Clients can be
     // given by ID without this map.
     std::map<std::string, consensus::ClientId> client_names = {};
-    // The replica's message verifier; may be null. The message-fuzzing behaviour (`mutate`) uses it to select altered
+    // The replica's message verifier; may be null. The message-fuzzing behavior (`mutate`) uses it to select altered
     // messages that peers will accept.
     const consensus::MessageVerifier* verifier = nullptr;
-    // Input bytes from a fuzzer. If set, the message-fuzzing behaviour (`mutate`) takes its decisions from these bytes
+    // Input bytes from a fuzzer. If set, the message-fuzzing behavior (`mutate`) takes its decisions from these bytes
     // instead of the random seed.
     std::optional<ByteView> script = {};
     // The time after which the cluster ends a view for a recovering replica (protocol rule A4).
@@ -66,7 +66,7 @@ class FaultModel {
  public:
     virtual ~FaultModel() = default;
     // Returns the text form of the fault, as to_string() returns it. Only the combined model that make_fault()
-    // returns has a name; the models of the individual behaviours inside it return an empty string.
+    // returns has a name; the models of the individual behaviors inside it return an empty string.
     [[nodiscard]] virtual std::string name() const { return {}; }
 
     // ---- Outgoing messages
@@ -110,7 +110,7 @@ class FaultModel {
     }
 };
 
-// Creates the model that implements a Byzantine fault, by chaining the fault's behaviours in order. Returns a null
+// Creates the model that implements a Byzantine fault, by chaining the fault's behaviors in order. Returns a null
 // pointer for any other kind of fault, because those are applied elsewhere. The errors are:
 // - Errc::invalid_argument: an argument does not fit this cluster, such as an unknown replica ID or a colluding replica
 //   whose key is missing from `context`.

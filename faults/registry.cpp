@@ -1,4 +1,4 @@
-// The registry of Byzantine behaviours, and the chain that combines several of them into one FaultModel.
+// The registry of Byzantine behaviors, and the chain that combines several of them into one FaultModel.
 #include <algorithm>
 #include <array>
 
@@ -13,7 +13,7 @@ constexpr std::array kinds{
 #undef BEHAVIOUR
 };
 
-// Combines behaviours so that each one processes the messages that the previous one passed on.
+// Combines behaviors so that each one processes the messages that the previous one passed on.
 class Chain final : public FaultModel {
  public:
     Chain(std::string name, std::vector<std::unique_ptr<FaultModel>> links)
@@ -45,7 +45,7 @@ class Chain final : public FaultModel {
     }
     [[nodiscard]] bool from_peer(consensus::ReplicaIndex from, const consensus::PeerMessage& message) override {
         bool heard = true;
-        for (const auto& link : links_) {  // every behaviour sees the message, even if one drops it
+        for (const auto& link : links_) {  // every behavior sees the message, even if one drops it
             heard = link->from_peer(from, message) && heard;
         }
         return heard;

@@ -1,4 +1,4 @@
-// Trigger describes what must happen before a Byzantine behaviour first acts. `loyal fault report` shows it for a
+// Trigger describes what must happen before a Byzantine behavior first acts. `loyal fault report` shows it for a
 // replica that has not acted yet.
 #pragma once
 
@@ -12,7 +12,7 @@ struct Trigger {
     bool needs_straggler = false;  // True if the event needs a correct replica that falls behind.
 };
 
-// Returns the default for an unknown behaviour.
+// Returns the default for an unknown behavior.
 [[nodiscard]] Trigger trigger_of(std::string_view behaviour);
 
 }  // namespace loyal::faults

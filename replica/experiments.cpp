@@ -82,7 +82,7 @@ Result<void> add_accomplices(const faults::Fault& fault, const Host& host, fault
             const auto id = static_cast<std::size_t>(std::strtoul(std::string(word).c_str(), nullptr, 10));
             const config::ReplicaEntry* accomplice = host.cluster().replica(static_cast<std::uint16_t>(id));
             if (accomplice == nullptr || id == host.entry().id) {
-                continue;  // the behaviour itself says what is wrong with it
+                continue;  // the behavior itself says what is wrong with it
             }
             const std::filesystem::path path = host.cluster().replica_key_path(static_cast<std::uint16_t>(id));
             Result<crypto::KeyFile> key = crypto::read_key_file(path);

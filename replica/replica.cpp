@@ -199,7 +199,7 @@ KeeperOptions Replica::keeper_options() const {
     return result;
 }
 
-// Runs before the node is built: a behaviour that forgets votes does so before the core sees the log.
+// Runs before the node is built: a behavior that forgets votes does so before the core sees the log.
 Result<std::unique_ptr<ActionRecorder>> Replica::first_model() {
     const faults::Fault fault = TRY(faults::parse_fault(options_.fault));
     auto model = TRY(make_fault_model(fault, host_, verifier_, self_));

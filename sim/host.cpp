@@ -12,7 +12,7 @@ using consensus::ReplicaIndex;
 
 namespace {
 
-// Behaviours are drawn with replica indices, but their arguments are replica IDs.
+// Behaviors are drawn with replica indices, but their arguments are replica IDs.
 faults::Fault with_numbers(faults::Fault fault, const consensus::Membership& membership) {
     auto* lies = std::get_if<faults::Lies>(&fault);
     for (std::size_t i = 0; lies != nullptr && i < lies->behaviours.size(); ++i) {

@@ -421,7 +421,7 @@ struct LoadShape {
     std::size_t value_bytes = 100;
     std::uint32_t reads_percent = 0;
     std::uint64_t pause_ms = 0;  // The client's pause after a response.
-    // The Byzantine behaviours of the replica `faulty`, `fault_off` if that replica is down, or empty for no fault.
+    // The Byzantine behaviors of the replica `faulty`, `fault_off` if that replica is down, or empty for no fault.
     std::string fault;
     std::uint16_t faulty = 0;
     std::size_t faulty_count = 1;     // The number of consecutive replicas that get the fault, starting with `faulty`.

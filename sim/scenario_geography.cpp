@@ -128,7 +128,7 @@ bool has_near_quorum(const Geography& geography, const Scenario& s) {
     return false;
 }
 
-// Creates the behaviours once, because only they can check their arguments against the cluster.
+// Creates the behaviors once, because only they can check their arguments against the cluster.
 Result<void> check_load_fault(const Mix& mix) {
     const LoadShape& load = mix.load;
     const auto what = TRY(parse_load_fault(load.fault));

@@ -52,7 +52,7 @@ Result<std::string> line_with_files(FaultOptions options) {
     return line_of(options);
 }
 
-// Checks the rules of a traitor file, and the behaviours that take replica IDs as their argument: each ID must exist,
+// Checks the rules of a traitor file, and the behaviors that take replica IDs as their argument: each ID must exist,
 // and only a group of colluders may include the faulty replica itself.
 Answer<void> check_named(const faults::Fault& fault, MemberNumber traitor, const ReplicaNumbers& replicas) {
     const auto* lies = std::get_if<faults::Lies>(&fault);
@@ -91,7 +91,7 @@ bool is_faulty(const std::string& fault) {
     return first.starts_with("byzantine") || first.starts_with("crash");
 }
 
-// Prints a note if a behaviour has no effect yet, because none of the replicas that got it is the primary.
+// Prints a note if a behavior has no effect yet, because none of the replicas that got it is the primary.
 void note_inactive_behaviours(const Operator& admin, const faults::Lies& lies, const FaultOptions& options,
                               const ReplicaNumbers& ids) {
     std::vector<std::string_view> inactive;
@@ -234,7 +234,7 @@ Answer<Exit> list_faults(const Globals& globals) {
     return Exit::done;
 }
 
-// Returns the list of all Byzantine behaviours, for --help.
+// Returns the list of all Byzantine behaviors, for --help.
 std::string known_behaviours(std::string_view indent) {
     std::string text;
     for (const faults::BehaviourInfo& each : faults::behaviours()) {
@@ -246,7 +246,7 @@ std::string known_behaviours(std::string_view indent) {
            "\nIDS is a comma-separated list of replica IDs. CLIENTS is all (the default) or a comma-separated list of "
            "client names or ID prefixes. SHARE is a fraction of the timeout, from 0 to 10 (default: 0.8). An "
            "argument in square brackets is optional. Without IDS, collude joins the replicas that it is given to.\n"
-           "\nFor a behaviour of your own, give script=FILE.toml or just FILE.toml. `loyal fault fields --help` shows "
+           "\nFor a behavior of your own, give script=FILE.toml or just FILE.toml. `loyal fault fields --help` shows "
            "how to write that file.\n";
 }
 
@@ -267,12 +267,12 @@ void add_fault_set(CLI::App& group, CommandContext& context) {
     // tests/bench/versus/parts/traitors.py parses the indented lines after "of which there are:".
     command->footer(command->get_footer() +
                     "\n\nFaults:\n  none\n  crash-stop [--after 5s]\n  crash-recovery [--every 10s] [--down 3s]\n"
-                    "  byzantine BEHAVIOUR..., of which there are:\n" +
+                    "  byzantine BEHAVIOR..., of which there are:\n" +
                     known_behaviours("    "));
     command->add_option("id", options->replicas, replicas_help)->required();
     command
         ->add_option("fault", options->words,
-                     "Fault or Byzantine behaviours to inject, from the list below; none clears them")
+                     "Fault or Byzantine behaviors to inject, from the list below; none clears them")
         ->check(completed_faults({"none", "crash-stop", "crash-recovery", "byzantine"}))
         ->required()
         ->expected(-1);
@@ -299,14 +299,14 @@ void add_traitor(CLI::App& app, CommandContext& context) {
                     "  loyal get greeting --responses    # replica 2 returns hello, and is outvoted\n"
                     "  loyal traitor 2 none\n"
                     "  loyal cluster down\n\n"
-                    "Instead of a behaviour, you can give a crash:\n"
+                    "Instead of a behavior, you can give a crash:\n"
                     "  crash-stop [--after 5s]\n  crash-recovery [--every 10s] [--down 3s]\n\n"
-                    "Behaviours (those that begin with \"as primary\" have no effect on a backup replica):\n{2}",
+                    "Behaviors (those that begin with \"as primary\" have no effect on a backup replica):\n{2}",
                     command->get_footer(), experiments_directory, known_behaviours("  ")));
     command->add_option("id", options->replicas, replicas_help)->required();
     command
-        ->add_option("behaviour", options->words,
-                     "One or more behaviours from the list below, or none to make the replica correct again")
+        ->add_option("behavior", options->words,
+                     "One or more behaviors from the list below, or none to make the replica correct again")
         ->check(completed_faults({"none", "crash-stop", "crash-recovery"}))
         ->required()
         ->expected(-1);
@@ -318,7 +318,7 @@ void add_traitor(CLI::App& app, CommandContext& context) {
 
 void add_fault_commands(CLI::App& app, CommandContext& context) {
     CLI::App* group = add_command(app, "fault",
-                                  "Inject crashes or Byzantine behaviour\n"
+                                  "Inject crashes or Byzantine behavior\n"
                                   "It requires a cluster created with --experiments",
                                   "loyal fault set 0 equivocate\n  loyal fault list\n  loyal fault clear");
     group->require_subcommand(1);
@@ -333,7 +333,7 @@ void add_fault_commands(CLI::App& app, CommandContext& context) {
     options->replicas = "all";
     CLI::App* clear = add_command(*group, "clear",
                                   "Clear all injected faults\n"
-                                  "That includes crashes, Byzantine behaviour, and network, clock and disk faults",
+                                  "That includes crashes, Byzantine behavior, and network, clock and disk faults",
                                   "loyal fault clear\n  loyal fault clear 2");
     clear->add_option("id", options->replicas, fmt::format("{} (default: all)", replicas_help));
     when_chosen(clear, context, [&context, options] { return clear_faults(context.globals, *options); });

@@ -1,4 +1,4 @@
-// Choices supplies the random decisions of `mutate`, the Byzantine behaviour that sends randomly altered messages. The
+// Choices supplies the random decisions of `mutate`, the Byzantine behavior that sends randomly altered messages. The
 // decisions come from a seed or from a fuzzer's input. With a fuzzer, changing one input byte changes one decision.
 #pragma once
 

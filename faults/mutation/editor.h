@@ -1,4 +1,4 @@
-// Editor makes one random edit to a message, for the Byzantine behaviour that sends altered messages (`mutate`). It
+// Editor makes one random edit to a message, for the Byzantine behavior that sends altered messages (`mutate`). It
 // knows the types of the message's fields (fields.h) but not the rules of the protocol.
 #pragma once
 

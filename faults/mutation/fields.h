@@ -1,5 +1,5 @@
 // Exposes a message as a flat list of all its fields, including nested ones, so that the message-fuzzing Byzantine
-// behaviour (`mutate`) can edit any of them. The list is derived from the message definitions (fields.cpp). A new field
+// behavior (`mutate`) can edit any of them. The list is derived from the message definitions (fields.cpp). A new field
 // or message kind therefore appears automatically, or causes a compile error if its type is not supported.
 #pragma once
 

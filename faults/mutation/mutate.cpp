@@ -1,4 +1,4 @@
-// The Byzantine behaviour `mutate`, which generates attacks instead of following a script. It records the messages that
+// The Byzantine behavior `mutate`, which generates attacks instead of following a script. It records the messages that
 // the replica sends and receives, edits arbitrary fields (editor.h), and sends the resulting mutants to clients and to
 // any subset of the replicas. A mutant may replace the original message, precede or follow it, or be sent later.
 //

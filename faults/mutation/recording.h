@@ -1,5 +1,5 @@
 // Recording keeps a bounded sample of the messages that a replica has sent and received. The message-fuzzing Byzantine
-// behaviour (`mutate`) picks from this sample both the messages to alter and new values for their fields.
+// behavior (`mutate`) picks from this sample both the messages to alter and new values for their fields.
 #pragma once
 
 #include <array>

@@ -1,4 +1,4 @@
-// The Byzantine behaviour `script`, which applies the rules of a user's traitor file (script_rules.h) to every message
+// The Byzantine behavior `script`, which applies the rules of a user's traitor file (script_rules.h) to every message
 // that the replica sends. Each rule processes what the previous one passed on.
 #include <algorithm>
 #include <utility>

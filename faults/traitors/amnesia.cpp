@@ -1,4 +1,4 @@
-// The Byzantine behaviour `amnesia`: at every restart, the replica discards its votes, its lock and its promises. It
+// The Byzantine behavior `amnesia`: at every restart, the replica discards its votes, its lock and its promises. It
 // keeps its view and its executed state, so it rejoins immediately. It may then vote for a second block in the same
 // view, and it reports no lock in the next view change. This shows why votes and promises must be durable before they
 // are sent (pitfalls 2, 3 and 10 in docs/internals/protocol/pitfalls.md).

@@ -1,4 +1,4 @@
-// Parsers for the argument of a Byzantine behaviour, the text after '=' as in `mute-to=1,2`. They fail with
+// Parsers for the argument of a Byzantine behavior, the text after '=' as in `mute-to=1,2`. They fail with
 // Errc::invalid_argument and a message that states the expected syntax. They have no side effects and are internal to
 // faults/.
 #pragma once
@@ -32,7 +32,7 @@ namespace loyal::faults {
 [[nodiscard]] Result<std::int64_t> parse_offset_ms(std::string_view text);
 // Parses a probability that is greater than 0 and at most 1.
 [[nodiscard]] Result<double> parse_probability(std::string_view text);
-// Parses how long a Byzantine behaviour delays messages. `text` is a multiple of the timeout, from 0 to 10, and the
+// Parses how long a Byzantine behavior delays messages. `text` is a multiple of the timeout, from 0 to 10, and the
 // result is a percentage: "0.5" yields 50. The default, for empty text, is 80, which leaves just enough time for two
 // rounds of votes before the timeout expires.
 [[nodiscard]] Result<std::uint64_t> parse_share_percent(std::string_view text);

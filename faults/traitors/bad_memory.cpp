@@ -1,4 +1,4 @@
-// The behaviour `bad-memory`: a correct replica with a single memory error. One bit flips in the execution digest of
+// The behavior `bad-memory`: a correct replica with a single memory error. One bit flips in the execution digest of
 // the first block that it executes after the fault is set. The replica must detect the divergence from the first
 // certified header that carries that block's digest (S1), stop serving, and fetch the state from its peers.
 #include "faults/traitors/behaviours.h"

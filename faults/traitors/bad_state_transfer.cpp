@@ -1,4 +1,4 @@
-// The Byzantine behaviour `bad-state-transfer`: misleads replicas that are catching up. It claims to be far ahead, so
+// The Byzantine behavior `bad-state-transfer`: misleads replicas that are catching up. It claims to be far ahead, so
 // that lagging replicas fetch from it, and then responds in one of three modes:
 //   corrupt    sends blocks that were never committed, invalid certificates, or header chains with a gap;
 //   withhold   sends no response, or only the proof without the blocks;

@@ -1,4 +1,4 @@
-// The Byzantine behaviour `bad-view-change`: attacks the view change, using only the replica's key and the messages
+// The Byzantine behavior `bad-view-change`: attacks the view change, using only the replica's key and the messages
 // that it has seen. It sends:
 // - VIEW-CHANGE messages for views far in the future, and conflicting ones for the same view;
 // - VIEW-CHANGE messages with a false lock: on an uncertified block, from a view that has not started, or on a false

@@ -1,4 +1,4 @@
-// The registration interface for Byzantine behaviours. To add a behaviour, add a line to list.inc and create a file in
+// The registration interface for Byzantine behaviors. To add a behavior, add a line to list.inc and create a file in
 // this directory that defines a FaultModel and its BehaviourKind:
 //
 //     namespace { class Lazy final : public FaultModel { ... }; }
@@ -18,12 +18,12 @@ namespace loyal::faults {
 
 struct BehaviourKind {
     BehaviourInfo info;
-    // Creates the behaviour. `argument` is the text after '='. Fails with Errc::invalid_argument if the argument is
+    // Creates the behavior. `argument` is the text after '='. Fails with Errc::invalid_argument if the argument is
     // invalid.
     Result<std::unique_ptr<FaultModel>> (*make)(const FaultContext& context, const std::string& argument) = nullptr;
-    // Checks only the syntax of the behaviour's argument, so it needs no information about the cluster. May be null.
+    // Checks only the syntax of the behavior's argument, so it needs no information about the cluster. May be null.
     Result<void> (*check)(const std::string& argument) = nullptr;
-    Trigger trigger = {};  // The default suits a behaviour that acts even in an idle cluster.
+    Trigger trigger = {};  // The default suits a behavior that acts even in an idle cluster.
 };
 
 namespace traitors {
@@ -34,7 +34,7 @@ namespace traitors {
 extern const BehaviourKind script;
 }  // namespace traitors
 
-// Creates a Byzantine behaviour of type `Model` that takes no argument. Use it as the `make` function of a
+// Creates a Byzantine behavior of type `Model` that takes no argument. Use it as the `make` function of a
 // BehaviourKind.
 template <class Model>
 Result<std::unique_ptr<FaultModel>> make(const FaultContext& context, const std::string& /*argument*/) {
@@ -45,7 +45,7 @@ Result<std::unique_ptr<FaultModel>> make(const FaultContext& context, const std:
     }
 }
 
-// Returns the behaviour with the given name, or null if there is none.
+// Returns the behavior with the given name, or null if there is none.
 [[nodiscard]] const BehaviourKind* find_behaviour(std::string_view name);
 
 }  // namespace loyal::faults

@@ -1,4 +1,4 @@
-// The Byzantine behaviour `censor`: ignores one victim and serves all other requests normally. As primary, the replica
+// The Byzantine behavior `censor`: ignores one victim and serves all other requests normally. As primary, the replica
 // never proposes the victim's envelopes, and as a backup replica it does not forward them. It also drops the victim's
 // reads. Only the fairness timeout (T5) and the other replicas' responses help the victim. The victim is either a
 // client (client:NAME or client:HEX) or all keys with a given prefix (key:PREFIX, or just PREFIX).

@@ -1,9 +1,9 @@
-// The Byzantine behaviour `clock-lie`: shifts the replica's wall clock by a fixed offset. Its proposals carry
+// The Byzantine behavior `clock-lie`: shifts the replica's wall clock by a fixed offset. Its proposals carry
 // timestamps in the past or future, and it considers the timestamps of other primaries out of bounds (H2). It reports
 // the same wrong time to clients and in clock probes. Its readings are consistent with each other, so peers must
 // exclude them with Marzullo's algorithm.
 //
-// The behaviour `train-estimates` lies with the timing of the clock probes instead of their content, in order to
+// The behavior `train-estimates` lies with the timing of the clock probes instead of their content, in order to
 // distort its peers' estimates of the round trip and the rate (W1).
 #include <limits>
 #include <map>

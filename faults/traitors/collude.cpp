@@ -1,4 +1,4 @@
-// The Byzantine behaviour `collude`: a group of replicas that share their keys and try to fork the chain. When the
+// The Byzantine behavior `collude`: a group of replicas that share their keys and try to fork the chain. When the
 // primary is in the group, it splits the correct replicas into two sides and proposes a different chain to each. Every
 // colluder immediately sends each side prepare and commit votes for that side's chain, earlier than a correct replica
 // could. The colluders exchange no messages, because each can derive the second side's block from the primary's block

@@ -1,4 +1,4 @@
-// The Byzantine behaviour `corrupt-bits`: flips each bit of the messages to peers independently with probability P. The
+// The Byzantine behavior `corrupt-bits`: flips each bit of the messages to peers independently with probability P. The
 // bits flip before the connection encrypts and authenticates the message, as they would with faulty hardware at the
 // sender.
 #include <cmath>

@@ -1,4 +1,4 @@
-// The Byzantine behaviour `double-vote`: votes for two blocks at the same view and height. For each real vote, half of
+// The Byzantine behavior `double-vote`: votes for two blocks at the same view and height. For each real vote, half of
 // the peers receive a correctly signed conflicting vote instead, and one peer in four receives both. If the peer itself
 // voted for a different block, the conflicting vote is for that block, which helps an equivocating primary on both
 // sides. Otherwise it is for a block that does not exist. A peer that votes for a different block than this replica

@@ -1,4 +1,4 @@
-// The Byzantine behaviour `equivocate`: as primary, proposes two correctly signed blocks for the same view and height.
+// The Byzantine behavior `equivocate`: as primary, proposes two correctly signed blocks for the same view and height.
 // This is the attack that PBFT's prepare phase defends against. Some backup replicas, chosen randomly for each view,
 // receive the second block and the primary's vote for it. Each side sees a consistent chain, because the second blocks
 // are chained to each other. Occasionally the primary also sends its vote for the other side, so that correct replicas

@@ -1,4 +1,4 @@
-// The Byzantine behaviour `fair-weather`: participates only while it is not needed. It follows the protocol while all
+// The Byzantine behavior `fair-weather`: participates only while it is not needed. It follows the protocol while all
 // other replicas are healthy. As soon as one of them is silent, lagging or changing views, so that a quorum may depend
 // on this replica, it sends only heartbeats.
 #include <algorithm>

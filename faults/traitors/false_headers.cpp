@@ -1,4 +1,4 @@
-// Two Byzantine behaviours in which the primary proposes correctly signed blocks with a false header. All peers receive
+// Two Byzantine behaviors in which the primary proposes correctly signed blocks with a false header. All peers receive
 // the same false block and the primary's vote for it. A correct replica checks the header against its own state and
 // rejects the block, which leads to a view change.
 //
@@ -7,7 +7,7 @@
 // nothing but a comparison of the roots reveals the lie.
 //
 // `wrong-execution`: the replica's state machine computes wrong results. Clients receive wrong outcomes and values,
-// which are identical at all replicas with this behaviour. The headers that it proposes carry a wrong digest of the
+// which are identical at all replicas with this behavior. The headers that it proposes carry a wrong digest of the
 // executed state. As a backup replica it votes correctly: if it compared headers with its wrong digests, it would
 // reject every block and be effectively silent, which is a weaker attack. With the argument `twice`, it only
 // repeats an envelope in each of its blocks, as if the envelope should execute twice.

@@ -1,4 +1,4 @@
-// The Byzantine behaviour `feed-slowly`: tries to keep a lagging replica from fetching blocks from other peers. It
+// The Byzantine behavior `feed-slowly`: tries to keep a lagging replica from fetching blocks from other peers. It
 // sends that replica one old block at a time, more often than heartbeats, so the victim always makes a little progress.
 // Each request gets one block after a delay, and further blocks are sent unsolicited. Once a replica has fallen far
 // behind, the Byzantine replica stops voting, so that a quorum may depend on the victim.

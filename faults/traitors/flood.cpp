@@ -1,4 +1,4 @@
-// The Byzantine behaviour `flood`: sends useless messages that cost the receiver a signature check, a lookup, a disk
+// The Byzantine behavior `flood`: sends useless messages that cost the receiver a signature check, a lookup, a disk
 // read or a response. The rate is limited so that a demonstration does not overload its host: messages_per_tick
 // messages per tick across all peers (3,200 per second with 10 ms ticks), each at most about 1 KiB.
 #include "faults/traitors/behaviours.h"

@@ -1,4 +1,4 @@
-// The Byzantine behaviour `forge`: impersonates other replicas and clients. It forges votes, proposals, VIEW-CHANGE and
+// The Byzantine behavior `forge`: impersonates other replicas and clients. It forges votes, proposals, VIEW-CHANGE and
 // NEWVIEW messages, commit certificates and client requests, based on the blocks currently in progress. Once per
 // heartbeat it sends every peer one forgery, cycling through the kinds. It holds only its own key, so a forgery is
 // signed with that key or has no valid signature.

@@ -1,4 +1,4 @@
-// The Byzantine behaviour `hoard-lock`: hides a lock and reveals it in a later view change. As primary, the replica
+// The Byzantine behavior `hoard-lock`: hides a lock and reveals it in a later view change. As primary, the replica
 // sends each block to just enough peers to form a quorum with itself, sends a conflicting block to the rest, and
 // withholds its votes. It is then the only replica that can prove that the block was prepared. It stays out of the next
 // view change, but sends its VIEW-CHANGE with the lock to all peers in advance of every later one. A block that the

@@ -1,4 +1,4 @@
-// The Byzantine behaviour `last-minute`: follows the protocol but delays messages until just before the peers'
+// The Byzantine behavior `last-minute`: follows the protocol but delays messages until just before the peers'
 // timeouts. Votes and view-change messages are delayed by most of the minimum progress timeout. Responses are delayed
 // by most of a heartbeat interval, until the requester is about to try another peer. Requests, heartbeats and clock
 // probes are not delayed.

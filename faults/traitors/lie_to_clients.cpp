@@ -1,8 +1,8 @@
-// The Byzantine behaviour `lie-to-clients`: follows the protocol with its peers but sends false responses to all or
+// The Byzantine behavior `lie-to-clients`: follows the protocol with its peers but sends false responses to all or
 // selected clients. It returns wrong outcomes for writes; stale, altered or missing values for reads; and misleading
 // hints about the view and time. Every such response is well-formed and carries a matching digest, so a client detects
 // it only by comparing the responses of f+1 replicas (P2, R3). Its state proofs hide or alter keys. A false response
-// depends only on the true one, so all replicas with this behaviour agree with each other, which is the worst case for
+// depends only on the true one, so all replicas with this behavior agree with each other, which is the worst case for
 // f faulty replicas. As an exception, a few reads get an altered result under the true digest (R6).
 #include <map>
 

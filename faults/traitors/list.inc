@@ -1,5 +1,5 @@
-// Lists every Byzantine behaviour by the name of its BehaviourKind, one per line. Help texts use this order. The
-// simulator also picks behaviours from this list, so adding or moving a line changes the run that a seed produces.
+// Lists every Byzantine behavior by the name of its BehaviourKind, one per line. Help texts use this order. The
+// simulator also picks behaviors from this list, so adding or moving a line changes the run that a seed produces.
 BEHAVIOUR(silent)
 BEHAVIOUR(mute_to)
 BEHAVIOUR(equivocate)

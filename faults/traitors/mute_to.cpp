@@ -1,4 +1,4 @@
-// The Byzantine behaviour `mute-to`: sends no messages to the selected peers and behaves correctly towards the rest.
+// The Byzantine behavior `mute-to`: sends no messages to the selected peers and behaves correctly towards the rest.
 // The affected peers must learn the cluster's progress from other replicas, and must not disrupt the cluster by
 // repeatedly treating a working replica as failed.
 #include "faults/traitors/arguments.h"

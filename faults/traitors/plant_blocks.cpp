@@ -1,4 +1,4 @@
-// The Byzantine behaviour `plant-blocks`: tries to fill its peers' memory with blocks that are never evicted. Some of
+// The Byzantine behavior `plant-blocks`: tries to fill its peers' memory with blocks that are never evicted. Some of
 // its votes refer to an unknown block instead of the proposed one. A peer that fetches that block, to check whether the
 // primary equivocated, receives a correctly signed block at a height that the chain will never reach.
 #include <algorithm>

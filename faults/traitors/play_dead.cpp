@@ -1,4 +1,4 @@
-// The Byzantine behaviour `play-dead`: participates normally, but its heartbeats claim that it is not participating and
+// The Byzantine behavior `play-dead`: participates normally, but its heartbeats claim that it is not participating and
 // receives nothing from its peers. The protocol ignores these heartbeat fields, so the attack targets only the status
 // and health reports that operators see.
 #include "faults/traitors/behaviours.h"

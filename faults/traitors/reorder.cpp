@@ -1,4 +1,4 @@
-// The Byzantine behaviour `reorder`, a form of front-running: as primary, the replica holds envelopes for one heartbeat
+// The Byzantine behavior `reorder`, a form of front-running: as primary, the replica holds envelopes for one heartbeat
 // interval and proposes them in reverse order of arrival. A client that observes another client's request can thus be
 // served first. This violates no guarantee and leaves no evidence: no request is lost, concurrent requests have no
 // defined order, and the real-time order of completed requests is preserved.

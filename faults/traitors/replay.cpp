@@ -1,4 +1,4 @@
-// The Byzantine behaviour `replay`: resends old messages from any view, both its own and those received from peers, to
+// The Byzantine behavior `replay`: resends old messages from any view, both its own and those received from peers, to
 // random peers. It keeps a uniform sample of all messages since the fault was set (reservoir sampling; Vitter,
 // TOMS'85), so messages from old views can reappear however long it runs.
 #include "faults/traitors/behaviours.h"

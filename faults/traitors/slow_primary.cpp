@@ -1,9 +1,9 @@
-// The Byzantine behaviour `slow-primary`: as primary, the replica proposes as slowly as the timeouts allow (see
+// The Byzantine behavior `slow-primary`: as primary, the replica proposes as slowly as the timeouts allow (see
 // Aardvark, NSDI'09, and Prime, DSN'08). It delays each proposal by most of the progress timeout but sends heartbeats
 // on time. To keep peers from obtaining the block earlier, it also delays its votes for the block and omits the block
 // from heartbeats and fetch responses.
 //
-// The behaviour `announce-blocks` withholds its blocks in the same way, but announces each one immediately, as a
+// The behavior `announce-blocks` withholds its blocks in the same way, but announces each one immediately, as a
 // correct primary does with a large block (H2). The block follows late or never.
 #include <algorithm>
 #include <array>

@@ -1,4 +1,4 @@
-// The Byzantine behaviour `stale-reads`: responds to each read with the result that it returned the first time it saw
+// The Byzantine behavior `stale-reads`: responds to each read with the result that it returned the first time it saw
 // the same query, as if it served reads from an old snapshot. The response carries the current height and lock and a
 // digest that matches the old result. A query that it has not seen before gets the correct result.
 #include <deque>

@@ -1,4 +1,4 @@
-// Helpers shared by the Byzantine behaviours: signing arbitrary messages, tracking the current view, and building a
+// Helpers shared by the Byzantine behaviors: signing arbitrary messages, tracking the current view, and building a
 // second, conflicting chain of blocks. This header is internal to faults/.
 #pragma once
 
@@ -12,7 +12,7 @@
 
 namespace loyal::faults {
 
-// Hashes a 64-bit value with splitmix64 (Steele, Lea, Flood, OOPSLA'14). Behaviours draw their random numbers from this
+// Hashes a 64-bit value with splitmix64 (Steele, Lea, Flood, OOPSLA'14). Behaviors draw their random numbers from this
 // fixed function, so that a seed gives the same results on every platform.
 [[nodiscard]] constexpr std::uint64_t mix(std::uint64_t value) {
     value += 0x9E3779B97F4A7C15ULL;

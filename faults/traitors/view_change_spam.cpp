@@ -1,9 +1,9 @@
-// The Byzantine behaviour `view-change-spam`: on every tick, sends all peers a valid VIEW-CHANGE for one of the next
+// The Byzantine behavior `view-change-spam`: on every tick, sends all peers a valid VIEW-CHANGE for one of the next
 // views, and in the crash fault model also a pre-vote. These messages alone cause no view change, which needs requests
 // from f+1 replicas (V1). But with f such replicas, a timeout at one correct replica is enough, so a brief delay can
 // get a correct primary replaced.
 //
-// The behaviour `usurp` tries to shorten the turns of the other primaries while it takes part normally. It complains
+// The behavior `usurp` tries to shorten the turns of the other primaries while it takes part normally. It complains
 // about each of them (V1), and poses as a recovering replica just when that can end the view (A4).
 #include "faults/traitors/behaviours.h"
 #include "faults/traitors/tools.h"
@@ -39,7 +39,7 @@ class ViewChangeSpam final : public FaultModel {
 
  private:
     // Builds a VIEW-CHANGE with the last lock that the core reported, or with no lock. Omitting a lock is provable
-    // misbehaviour (E4), but is also harmless.
+    // misbehavior (E4), but is also harmless.
     [[nodiscard]] ViewChange demand(View view) const {
         ViewChange message;
         message.lock = {consensus::LockView(), genesis_};

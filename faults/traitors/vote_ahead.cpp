@@ -1,4 +1,4 @@
-// The Byzantine behaviour `vote-ahead`: tries to make correct replicas commit a block that they cannot prove to a peer.
+// The Byzantine behavior `vote-ahead`: tries to make correct replicas commit a block that they cannot prove to a peer.
 // As primary, the replica sends one block to the smallest group that can lock it. It then proposes more than a window
 // of invented blocks on top, and votes to commit the last of them. That vote completes a quorum for the first block,
 // but is too far ahead of it for a certificate's path (N6).

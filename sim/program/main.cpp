@@ -312,7 +312,7 @@ void add_load_options(CLI::App& app, LoadShape& load) {
     add("--reads", load.reads_percent, "percentage of the operations that are reads", 0, 100);
     add("--pause", load.pause_ms, "the client's pause after a response, in ms", 0, 60'000);
     app.add_option("--fault", load.fault,
-                   "With --mix load: Byzantine behaviours of a replica, such as slow-primary, or off if it is down");
+                   "With --mix load: Byzantine behaviors of a replica, such as slow-primary, or off if it is down");
     add("--faulty", load.faulty, "the replica that gets the fault", 0, 30);
     add("--faulty-count", load.faulty_count, "number of replicas that get the fault, from --faulty upwards", 1, 31);
     add("--fault-seconds", load.fault_seconds, "the time at which the fault is cleared; 0 means never", 0, 3'600);

@@ -1,4 +1,4 @@
-// A simulated cluster of four replicas, one of which has the behaviour `mutate`. The first two input bytes choose the
+// A simulated cluster of four replicas, one of which has the behavior `mutate`. The first two input bytes choose the
 // schedule (a seed of `loyal-sim --mix mutate`), and the rest are the mutator's decisions. Its messages carry valid
 // signatures, so they pass through the verifier, the node and the core of the correct replicas. All safety checks of
 // the simulator apply.

@@ -11,7 +11,7 @@ namespace {
 
 using testing::HasSubstr;
 
-// An argument of the right form for each behaviour that takes one.
+// An argument of the right form for each behavior that takes one.
 const std::map<std::string, std::vector<std::string>>& arguments() {
     static const std::map<std::string, std::vector<std::string>> all{
         {"mute-to", {"1", "1,2", "3,1,2"}},

@@ -1,4 +1,4 @@
-// The behaviour `mutate` and its parts (faults/mutation/).
+// The behavior `mutate` and its parts (faults/mutation/).
 #include <numeric>
 #include <set>
 

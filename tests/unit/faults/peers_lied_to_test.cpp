@@ -1,4 +1,4 @@
-// What leaves the traitor towards its peers differs from what its honest core said, in the way that the behaviour says.
+// What leaves the traitor towards its peers differs from what its honest core said, in the way that the behavior says.
 #include <set>
 
 #include "fault_fixture.h"
