@@ -3,7 +3,7 @@ loyal_waits_more_than_it_computes()
 # `loyal` is the command-line client and cluster tool. Everything but main() is in libraries, so that tests can link it.
 
 # loyal_cli_core: the parser, and the commands that script/demo runs.
-file(GLOB core_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} records/*.cpp terminal/*.cpp)
+file(GLOB core_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} formats/*.cpp terminal/*.cpp)
 list(APPEND core_sources command.cpp
     cluster/cluster_command.cpp cluster/cluster_removal.cpp cluster/cluster_reset.cpp cluster/cluster_status.cpp
     cluster/gateway_control.cpp cluster/init_options.cpp cluster/log_view.cpp cluster/peer_status.cpp

@@ -71,8 +71,8 @@ lab/attack          : kvstore wire lab/plan lab/judge lab/run lab/report
 lab/sweep           : lab/plan lab/judge lab/run lab/report
 cli                 : base crypto consensus kvstore net config faults health client lab
 cli/terminal        :
-cli/records         : cli/terminal
-cli/data            : cli cli/terminal cli/records
+cli/formats         : cli/terminal
+cli/data            : cli cli/terminal cli/formats
 cli/cluster         : cli cli/terminal cli/data
 cli/keyring         : cli cli/terminal
 cli/lock            : cli cli/terminal
@@ -80,7 +80,7 @@ cli/members         : cli cli/terminal cli/data cli/cluster
 cli/bench           : cli cli/terminal
 cli/experiment      : cli cli/terminal cli/cluster cli/bench
 cli/console         : cli cli/terminal cli/data cli/cluster cli/members cli/bench cli/experiment
-cli/shell           : cli cli/terminal cli/records
+cli/shell           : cli cli/terminal cli/formats
 cli/demo            : cli cli/terminal cli/cluster cli/console cli/experiment cli/shell
 """
 

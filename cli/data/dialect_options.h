@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cli/command.h"
-#include "cli/records/record.h"
+#include "cli/formats/record.h"
 
 namespace loyal::cli {
 

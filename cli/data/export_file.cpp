@@ -10,8 +10,8 @@
 
 #include <fmt/format.h>
 
-#include "cli/records/export_format.h"
-#include "cli/records/line_reader.h"
+#include "cli/formats/export_format.h"
+#include "cli/formats/line_reader.h"
 
 namespace loyal::cli {
 

@@ -10,7 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/files.h"
-#include "cli/records/record.h"
+#include "cli/formats/record.h"
 #include "cli/terminal/failure.h"
 
 namespace loyal::cli {

@@ -25,7 +25,7 @@
 #include "cli/data/import_state.h"
 #include "cli/data/transfer_progress.h"
 #include "cli/data/write_pipeline.h"
-#include "cli/records/record_input.h"
+#include "cli/formats/record_input.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/keyring_option.h"

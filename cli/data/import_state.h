@@ -12,7 +12,7 @@
 #include <optional>
 #include <string>
 
-#include "cli/records/record_format.h"
+#include "cli/formats/record_format.h"
 #include "cli/terminal/failure.h"
 #include "crypto/digest.h"
 

@@ -3,7 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/limits.h"
-#include "cli/records/record_format.h"
+#include "cli/formats/record_format.h"
 
 namespace loyal::cli {
 

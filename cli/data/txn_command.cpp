@@ -19,7 +19,7 @@
 #include "cli/data/item_text.h"
 #include "cli/data/txn_script.h"
 #include "cli/data/undecryptable_values.h"
-#include "cli/records/line_reader.h"
+#include "cli/formats/line_reader.h"
 #include "cli/terminal/shell_quote.h"
 #include "client/recipes/whole_txn.h"
 #include "crypto/token_key.h"

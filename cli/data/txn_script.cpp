@@ -10,7 +10,7 @@
 
 #include "base/arguments/empty_arguments.h"
 #include "base/limits.h"
-#include "cli/records/encoding.h"
+#include "cli/formats/encoding.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/connection.h"
 #include "cli/terminal/model_arguments.h"

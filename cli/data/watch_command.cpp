@@ -14,7 +14,7 @@
 #include "cli/data/item_text.h"
 #include "cli/data/key_range.h"
 #include "cli/data/undecryptable_values.h"
-#include "cli/records/record_format.h"
+#include "cli/formats/record_format.h"
 #include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/interrupt.h"
 

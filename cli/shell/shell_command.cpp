@@ -17,7 +17,7 @@
 
 #include "base/files.h"
 #include "cli/command.h"
-#include "cli/records/encoding.h"
+#include "cli/formats/encoding.h"
 #include "cli/shell/completion.h"
 #include "cli/shell/line_editor.h"
 #include "cli/terminal/bytes_argument.h"

@@ -2,7 +2,7 @@
 #include <map>
 
 #include "base/limits.h"
-#include "cli/records/export_format.h"
+#include "cli/formats/export_format.h"
 #include "tests/unit/cli/import_outcome.h"
 
 namespace loyal::cli::record_input_test {

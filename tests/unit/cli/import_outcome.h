@@ -6,7 +6,7 @@
 #include <gmock/gmock.h>
 #include <rapidcheck/gtest.h>
 
-#include "cli/records/record_input.h"
+#include "cli/formats/record_input.h"
 #include "tests/unit/cli/memory_file.h"
 
 namespace loyal::cli::record_input_test {

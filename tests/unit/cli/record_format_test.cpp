@@ -1,4 +1,4 @@
-#include "cli/records/record_format.h"
+#include "cli/formats/record_format.h"
 
 #include <unistd.h>
 
@@ -7,7 +7,7 @@
 #include <rapidcheck/gtest.h>
 
 #include "base/limits.h"
-#include "cli/records/line_reader.h"
+#include "cli/formats/line_reader.h"
 #include "client/client.h"
 #include "crypto/identity.h"
 #include "tests/unit/cli/memory_file.h"

@@ -1,5 +1,5 @@
 // Files as people have them: what is read from each, and what is asked.
-#include "cli/records/record_input.h"
+#include "cli/formats/record_input.h"
 
 #include <map>
 

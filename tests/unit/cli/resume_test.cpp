@@ -12,8 +12,8 @@
 #include "cli/data/export_file.h"
 #include "cli/data/import_state.h"
 #include "cli/data/transfer_progress.h"
-#include "cli/records/export_format.h"
-#include "cli/records/line_reader.h"
+#include "cli/formats/export_format.h"
+#include "cli/formats/line_reader.h"
 #include "crypto/identity.h"
 
 namespace loyal::cli {

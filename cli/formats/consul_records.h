@@ -1,0 +1,29 @@
+// Reads the entries of `consul kv export` and of Consul's HTTP API (/v1/kv/?recurse). Their keys are plain text, and
+// their values are base64, or null if empty.
+#pragma once
+
+#include <string>
+
+#include "cli/formats/json_tree.h"
+#include "cli/formats/record.h"
+
+namespace loyal::cli {
+
+class ConsulRecords {
+ public:
+    // Returns true if the object has the fields key, value and flags.
+    [[nodiscard]] static bool is_entry(const JsonNode& object);
+
+    // Converts an object for which is_entry() is true.
+    [[nodiscard]] Answer<Record> take(const JsonNode& entry);
+    [[nodiscard]] bool has_entries() const { return has_entries_; }
+    // If there were any entries, sets the format in `reading` and adds warnings about what was not imported.
+    void describe(Reading& reading) const;
+
+ private:
+    bool has_entries_ = false;
+    std::string scope_;  // the partition and namespace of the entries so far
+    LineTally flagged_, locked_;
+};
+
+}  // namespace loyal::cli

@@ -1,0 +1,186 @@
+#include "cli/formats/format_detection.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "cli/formats/env_lines.h"
+#include "cli/formats/etcdctl_lines.h"
+#include "cli/formats/file_names.h"
+#include "cli/formats/record_format.h"
+#include "cli/formats/table_rows.h"
+
+namespace loyal::cli {
+
+namespace {
+
+bool has_any_of(std::string_view text, std::string_view characters) {
+    return text.find_first_of(characters) != std::string_view::npos;
+}
+
+// Returns true if the line assigns to a name without lowercase letters, as environment variables usually have.
+bool assigns_variable(std::string_view line) {
+    const std::string_view name = assigned_name(line);
+    return !name.empty() && std::none_of(name.begin(), name.end(), [](char c) { return c >= 'a' && c <= 'z'; });
+}
+
+bool is_all_tsv_records(const TextFile& text) {
+    Answer<LineReader> lines = text.lines();
+    while (lines) {
+        const Answer<std::optional<std::string_view>> line = lines->next();
+        if (!line || !*line) {
+            return line.has_value();
+        }
+        if (!read_record(**line, RecordFormat::tsv)) {
+            break;
+        }
+    }
+    return false;
+}
+
+bool parses_as_csv(const TextFile& text, RowSyntax syntax) {
+    const auto parses_with = [&](char delimiter) {
+        syntax.delimiter = delimiter;
+        return read_rows(text, syntax, [](const TableRow&) { return Answer<void>(); }).has_value();
+    };
+    return parses_with(',') || parses_with(';');
+}
+
+// Returns true if `told` has an option that applies to tables and not to .env files.
+bool rules_out_env(Dialect told) {
+    told.quotes = told.escapes = told.comments = std::nullopt;
+    return told.speaks_of_table();
+}
+
+// Releases 0.1.0 and 0.2.0 export TSV to a file named *.csv or *.env. This function decides between TSV and the format
+// of the name (`named`) for a file that is valid TSV but whose first line also fits `named`.
+FileFormat tsv_or_named(const TextFile& text, FileFormat named, Reading& reading) {
+    if (named == FileFormat::env) {
+        reading.warnings.emplace_back(
+            "every line has one tab, so the file is read as TSV; otherwise give --format env");
+    } else if (parses_as_csv(text, {})) {
+        reading.warnings.emplace_back("the file is read as CSV; if `loyal export` wrote it as TSV, give --format tsv");
+        return named;
+    }
+    return FileFormat::tsv;
+}
+
+Answer<FileFormat> guessed_format(const TextFile& text, const std::string& name, const std::string& line,
+                                  const Dialect& told, Reading& reading) {
+    std::optional<FileFormat> format = format_by(name, line, {});
+    const bool table_or_env = format == FileFormat::csv || format == FileFormat::env;
+    if (const auto extension = unsupported_extension(name); extension && table_or_env) {
+        return refuse_input(
+            fmt::format("{} files are not supported; convert the file to JSON or CSV, or give --format "
+                        "env if it has only NAME=VALUE lines, or --format csv if it is a table",
+                        *extension));
+    }
+    if (table_or_env && has_any_of(line, "\t") && is_all_tsv_records(text)) {
+        return tsv_or_named(text, *format, reading);
+    }
+    if (format == FileFormat::env && format_of_name(name) != FileFormat::env &&
+        parses_as_csv(text,
+                      {.quotes = told.quotes.value_or(true), .trim = told.trim.value_or(false), .comments = true})) {
+        format = FileFormat::csv;  // Rejected below, unless an option confirms it.
+    }
+    if (format == FileFormat::env) {
+        reading.warnings.emplace_back(
+            "the input is assumed to be a .env file of NAME=VALUE lines; give --format env to confirm that, or another "
+            "--format");
+    } else if (format == FileFormat::csv && !assigned_name(line).empty()) {
+        if (format_of_name(name) != FileFormat::csv && !rules_out_env(told)) {
+            return refuse_in_line(text.lines_before + 1,
+                                  "the input could be NAME=VALUE lines, or a table whose keys contain =; give --format "
+                                  "env or --format csv");
+        }
+        reading.warnings.emplace_back(
+            "the file is read as CSV whose keys contain =; if it has NAME=VALUE lines, give --format env");
+    }
+    if (format) {
+        return *format;
+    }
+    if (looks_like_etcdctl_lines(text)) {
+        return FileFormat::etcdctl;
+    }
+    return refuse_in_line(
+        text.lines_before + 1,
+        "no tab, comma or semicolon between key and value; give --delimiter for another delimiter, --skip N to "
+        "skip title lines, or --format etcdctl if keys and values are on separate lines");
+}
+
+Answer<void> check_options_apply(FileFormat format, const Dialect& told) {
+    const bool needs_table = format == FileFormat::env ? rules_out_env(told) : told.speaks_of_table();
+    if (needs_table && format != FileFormat::tsv && format != FileFormat::csv) {
+        return refuse_input(
+            fmt::format("the input is read as {}, so table options such as --columns do not apply; remove them, or "
+                        "give --format csv",
+                        format == FileFormat::env ? "a .env file" : "JSON or etcdctl output"));
+    }
+    return {};
+}
+
+}  // namespace
+
+std::string first_line_in(LineReader lines) {
+    std::string comment;
+    for (auto line = lines.next(); line && *line; line = lines.next()) {
+        if (is_blank_line(**line)) {
+            continue;
+        }
+        // A line with a tab may be a record of an export, in which # is an ordinary character.
+        if (!starts_as_comment(**line) || has_any_of(**line, "\t")) {
+            return std::string(**line);
+        }
+        if (comment.empty()) {
+            comment = **line;
+        }
+    }
+    return comment;
+}
+
+std::optional<FileFormat> format_by(const std::string& name, std::string_view line, const Dialect& told) {
+    if (told.delimiter && told.format.value_or(FileFormat::tsv) == FileFormat::tsv) {
+        return *told.delimiter == '\t' ? FileFormat::tsv : FileFormat::csv;
+    }
+    if (told.format) {
+        return told.format;
+    }
+    const std::optional<FileFormat> named = format_of_name(name);
+    if (named == FileFormat::jsonl || named == FileFormat::json) {
+        return named;
+    }
+    const bool named_csv = named == FileFormat::csv;
+    const bool has_tab = has_any_of(line, "\t");
+    const bool opens = line.find_first_of("{[") == line.find_first_not_of(' ') && !line.empty();
+    if (opens && !named_csv && (!has_tab || detect_format(name, line) == RecordFormat::jsonl)) {
+        return FileFormat::json;
+    }
+    const bool assigns = !assigned_name(line).empty();
+    if (named == FileFormat::env && (!has_tab || assigns || starts_as_comment(line))) {
+        return FileFormat::env;
+    }
+    const std::string_view before_tab = line.substr(0, line.find('\t'));
+    const bool tab_in_quotes = named_csv && (before_tab.find(",\"") != std::string_view::npos ||
+                                             before_tab.find(";\"") != std::string_view::npos);
+    if (line.empty() || (has_tab && !tab_in_quotes)) {
+        return FileFormat::tsv;
+    }
+    const bool has_delimiter = has_any_of(line, ",;");
+    if (assigns && (!has_delimiter || (!named_csv && assigns_variable(line)))) {
+        return FileFormat::env;
+    }
+    return named_csv || has_delimiter ? std::optional(FileFormat::csv) : std::nullopt;
+}
+
+Answer<FileFormat> format_of_file(const TextFile& text, const std::string& name, const Dialect& told,
+                                  Reading& reading) {
+    Chunks chunks(text);
+    const std::string head(TRY(chunks.next()));
+    const std::string line = first_line_in(LineReader(-1, head));
+    const std::optional<FileFormat> given = told.format || told.delimiter ? format_by(name, line, told) : std::nullopt;
+    const FileFormat format = TRY(given ? Answer<FileFormat>(*given) : guessed_format(text, name, line, told, reading));
+    TRY(check_options_apply(format, told));
+    return format;
+}
+
+}  // namespace loyal::cli

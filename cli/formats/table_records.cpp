@@ -1,0 +1,227 @@
+#include "cli/formats/table_records.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "cli/formats/csv_record.h"
+#include "cli/formats/encoding.h"
+#include "cli/formats/header_row.h"
+#include "cli/formats/record_format.h"
+#include "cli/formats/table_rows.h"
+
+namespace loyal::cli {
+
+namespace {
+
+// Chooses comma or semicolon, whichever splits all rows into the same number of columns. If neither does, it chooses
+// the one that parses more rows, so that the user sees the more relevant error.
+Answer<char> delimiter_of(const TextFile& text, RowSyntax syntax) {
+    std::uint64_t first_line = 0;
+    syntax.comments = syntax.comments.value_or(true);
+    const auto reach_of = [&](char delimiter) {
+        std::uint64_t rows = 0;
+        syntax.delimiter = delimiter;
+        const Answer<LineTally> read = read_rows(text, syntax, [&](const TableRow& row) {
+            first_line = ++rows == 1 ? row.line : first_line;
+            return Answer<void>();
+        });
+        return read && rows > 0 ? UINT64_MAX : rows;
+    };
+    const std::uint64_t comma = reach_of(',');
+    const std::uint64_t semicolon = reach_of(';');
+    if (comma == UINT64_MAX && semicolon == UINT64_MAX) {
+        return refuse_in_line(first_line, "the delimiter could be a comma or a semicolon; give --delimiter ',' or ';'");
+    }
+    return semicolon > comma ? ';' : ',';
+}
+
+Answer<std::size_t> column_named(const TableRow& header, const std::string& name) {
+    const auto has_name = [&](const std::string& field) { return is_named(field, name); };
+    const auto count = std::count_if(header.fields.begin(), header.fields.end(), has_name);
+    if (count != 1) {
+        return refuse_input(
+            fmt::format("{} column is named \"{}\"; --columns accepts the names in this row, or numbers from 1 to {}",
+                        count == 0 ? "no" : "more than one", name, header.fields.size()));
+    }
+    return static_cast<std::size_t>(std::find_if(header.fields.begin(), header.fields.end(), has_name) -
+                                    header.fields.begin());
+}
+
+class TableRecords {
+ public:
+    TableRecords(const Dialect& dialect, const RowSyntax& syntax, const OnRecord& on_record)
+        : dialect_(dialect), syntax_(syntax), on_record_(on_record) {}
+
+    [[nodiscard]] Answer<void> take(const TableRow& row) {
+        if (first_line_ == 0) {
+            first_line_ = row.line;
+            TRY(choose_columns(row));
+            if (has_header_) {
+                return {};
+            }
+        }
+        const std::string& key = row.fields[key_];
+        const std::string& value = row.fields[value_];
+        TRY(check_other_columns(row));
+        // With other columns before the key, the row's first quote says nothing about the key.
+        const bool deliberate = row.deliberate && key_ == 0;
+        TRY(deliberate ? Answer<void>() : check_fields(key, value, row.line));
+        header_signs_.take(key, value);
+        ++records_;
+        if (is_padded(value) && !deliberate) {
+            padded_.see(row.line);
+        }
+        if (is_marked_cell(key) || is_marked_cell(value)) {
+            marked_.see(row.line);
+        }
+        if ((key == "#" || key.starts_with("# ")) && (!deliberate || value.empty())) {
+            hash_keys_.see(row.line);
+        }
+        Bytes key_bytes = TRY(bytes_in(key, "key"));
+        Bytes value_bytes = TRY(bytes_in(value, "value"));
+        return checked_record(std::move(key_bytes), std::move(value_bytes)).and_then(on_record_);
+    }
+
+    [[nodiscard]] Answer<Reading> finish(const LineTally& comments) {
+        if (!dialect_.header && !has_header_ && header_signs_.may_be_header()) {
+            return refuse_in_line(first_line_, header_signs_.question());
+        }
+        if (!dialect_.trim && 2 * padded_.count > records_) {
+            return refuse_in_line(
+                padded_.first_line,
+                "most values have leading or trailing spaces; give --trim to remove them, or --no-trim to keep them");
+        }
+        reading_.as = {fmt::format("a table with a {} between columns", delimiter_name(syntax_.delimiter)),
+                       has_header_ ? "a header row" : "no header row",
+                       syntax_.quotes ? "quotes removed" : "quotes kept",
+                       dialect_.escapes.value_or(false) ? "backslash escapes decoded" : "backslashes kept"};
+        warn_of_guesses(comments);
+        return reading_;
+    }
+
+ private:
+    void warn_of_guesses(const LineTally& comments) {
+        if (!dialect_.header && !has_header_ && header_signs_.resembles_header()) {
+            reading_.warn({1, first_line_}, "this line is imported as a record, although " + header_signs_.question());
+        }
+        if (!dialect_.comments) {
+            reading_.warn(comments, fmt::format("lines that start with # are skipped as comments ({} in all); give "
+                                                "--no-comments to import them",
+                                                comments.count));
+            reading_.warn(hash_keys_, "the key starts with # but is imported; remove the row if it is a comment");
+        }
+        if (!dialect_.apostrophes) {
+            reading_.warn(marked_, unmarks() ? "cells such as '=1+1 and 'base64:... are decoded, as `loyal export` "
+                                               "writes them; give --no-apostrophes to import them unchanged"
+                                             : "the apostrophe of a cell such as '=1+1 is imported as data; give "
+                                               "--apostrophes to remove it");
+        }
+    }
+
+    // An export keeps its header row when a spreadsheet saves it again, but its delimiter may become a semicolon.
+    [[nodiscard]] bool unmarks() const {
+        return dialect_.apostrophes.value_or(has_header_ && named_ && dialect_.columns.empty() &&
+                                             syntax_.delimiter != '\t');
+    }
+
+    [[nodiscard]] Answer<Bytes> bytes_in(const std::string& field, std::string_view what) const {
+        if (is_marked_cell(field) && unmarks()) {
+            Bytes bytes = TRY(unmarked_cell(field));
+            return dialect_.escapes.value_or(false) ? unescape(text_of(bytes), what) : std::move(bytes);
+        }
+        return dialect_.escapes.value_or(false) ? unescape(field, what) : bytes_of(field);
+    }
+
+    [[nodiscard]] Answer<std::size_t> column_of(const TableRow& first, const std::string& word) {
+        for (std::size_t column = 0; column < first.fields.size(); ++column) {
+            if (word == std::to_string(column + 1)) {
+                return column;
+            }
+        }
+        named_ = true;
+        return column_named(first, word);
+    }
+
+    [[nodiscard]] Answer<void> choose_columns(const TableRow& first) {
+        std::vector<std::string> columns = dialect_.columns;
+        named_ = dialect_.header.value_or(true) && column_named(first, "key") && column_named(first, "value");
+        if (columns.empty() && named_) {
+            columns = {"key", "value"};
+        }
+        if (!columns.empty()) {
+            key_ = TRY(column_of(first, columns.front()));
+            value_ = TRY(column_of(first, columns.back()));
+        }
+        has_header_ = dialect_.header.value_or(named_);
+        return {};
+    }
+
+    [[nodiscard]] Answer<void> check_other_columns(const TableRow& row) {
+        if (!dialect_.columns.empty() || !reading_.warnings.empty()) {
+            return {};
+        }
+        for (std::size_t column = 0; column < row.fields.size(); ++column) {
+            if (column == key_ || column == value_ || row.fields[column].empty()) {
+                continue;
+            }
+            if (!named_) {
+                return refuse_input(
+                    fmt::format("there are {} columns; select the key and value columns by name or number, "
+                                "as in --columns 1,{}",
+                                row.fields.size(), column + 1));
+            }
+            reading_.warnings = {fmt::format("line {}: columns other than key and value are ignored", row.line)};
+        }
+        return {};
+    }
+
+    [[nodiscard]] Answer<void> check_fields(const std::string& key, const std::string& value,
+                                            std::uint64_t line) const {
+        if (key.starts_with(utf8_mark)) {
+            return refuse_input(
+                "unexpected byte order mark, probably from concatenating two files; import each file separately");
+        }
+        if (!dialect_.header && is_header_row(key, value)) {
+            return refuse_input(
+                has_header_ ? "the header row is repeated; remove this line, or give --header to import it as a record"
+                            : fmt::format("found a header row after other rows; give --skip {} to skip those rows, or "
+                                          "--no-header to import all rows",
+                                          line - 1));
+        }
+        if (!dialect_.trim && is_padded(key)) {
+            return refuse_input(
+                "the key has leading or trailing spaces; give --trim to remove them, or --no-trim to keep them");
+        }
+        return {};
+    }
+
+    const Dialect& dialect_;
+    const RowSyntax& syntax_;
+    const OnRecord& on_record_;
+    std::size_t key_ = 0;  // key_ and value_ are column indexes
+    std::size_t value_ = 1;
+    bool named_ = false;  // true if the columns were selected by their names in the first row
+    bool has_header_ = false;
+    std::uint64_t records_ = 0;
+    std::uint64_t first_line_ = 0;
+    LineTally padded_;  // values with leading or trailing spaces
+    LineTally marked_, hash_keys_;
+    HeaderSigns header_signs_;
+    Reading reading_;
+};
+
+}  // namespace
+
+Answer<Reading> read_table(const TextFile& text, const Dialect& dialect, const OnRecord& on_record) {
+    RowSyntax syntax{dialect.delimiter.value_or(','), dialect.quotes.value_or(true), dialect.trim.value_or(false),
+                     dialect.comments, dialect.header.value_or(false)};
+    if (!dialect.delimiter) {
+        syntax.delimiter = TRY(delimiter_of(text, syntax));
+    }
+    TableRecords records(dialect, syntax, on_record);
+    const LineTally comments = TRY(read_rows(text, syntax, [&](const TableRow& row) { return records.take(row); }));
+    return records.finish(comments);
+}
+
+}  // namespace loyal::cli

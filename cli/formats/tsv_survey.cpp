@@ -1,0 +1,272 @@
+#include "cli/formats/tsv_survey.h"
+
+#include <algorithm>
+#include <cctype>
+
+#include <fmt/format.h>
+
+#include "cli/formats/encoding.h"
+#include "cli/formats/record_format.h"
+#include "cli/terminal/terminal_text.h"
+
+namespace loyal::cli {
+
+namespace {
+
+constexpr std::size_t nowhere = std::string_view::npos;
+
+// Returns the byte at `at`, or 0 if `at` is out of range, including an index that wrapped below zero.
+unsigned char byte_at(std::string_view text, std::size_t at) {
+    return at < text.size() ? static_cast<unsigned char>(text[at]) : 0;
+}
+
+// Returns true if the invalid UTF-8 byte at `at` looks like a letter in a legacy encoding: it is next to ASCII text, or
+// starts a run of similar bytes.
+bool stands_as_letter(std::string_view field, std::size_t at) {
+    const auto is_text = [&](std::size_t i) {
+        return std::isalnum(byte_at(field, i)) != 0 || byte_at(field, i) == ' ';
+    };
+    const auto is_high = [&](std::size_t i) { return byte_at(field, i) >= 0x80 && byte_at(field, i) < 0xFE; };
+    return is_high(at) &&
+           (is_text(at - 1) || is_text(at + 1) || (is_high(at + 1) && is_high(at + 2) && is_high(at + 3)));
+}
+
+// Returns true if the backslash at `at` follows a drive letter, as in C:\temp.
+bool follows_drive(std::string_view field, std::size_t at) {
+    return byte_at(field, at - 1) == ':' && std::isalpha(byte_at(field, at - 2)) != 0 &&
+           std::isalnum(byte_at(field, at - 3)) == 0 && byte_at(field, at + 1) != '\\' &&
+           std::isalnum(byte_at(field, at + 2)) != 0;
+}
+
+std::size_t closing_quote_in(std::string_view field, std::size_t from) {
+    std::size_t at = field.find('"', from);
+    while (at != nowhere && byte_at(field, at + 1) == '"') {
+        at = field.find('"', at + 2);
+    }
+    return at;
+}
+
+void warn_of(TsvVerdict& verdict, std::uint64_t line, std::string_view what) {
+    verdict.warnings.push_back(fmt::format("line {}: {}", line, what));
+}
+
+}  // namespace
+
+void TsvSurvey::see(Sign& sign) const {
+    sign.see(number_);
+}
+
+void TsvSurvey::take(std::string_view line, std::uint64_t number, bool terminated) {
+    if (is_blank_line(line)) {
+        return;
+    }
+    number_ = number;
+    if (!in_quotes_ && starts_as_comment(line)) {
+        if (line.find('\t') == nowhere) {
+            see(comment_);
+            return;
+        }
+        see(hash_key_);
+    }
+    if (head_.size() < Chunks::bytes_max) {
+        head_.append(line).push_back('\n');
+    }
+    see(rows_);
+    if (terminated) {
+        see(line.ends_with('\r') ? crlf_ : lf_);
+    } else if (line.find('\r') != nowhere) {
+        see(cr_);
+    }
+    line.remove_suffix(line.ends_with('\r') ? 1 : 0);
+    const auto tabs = std::count(line.begin(), line.end(), '\t');
+    if (tabs != 1) {
+        see(tabs == 0 ? narrow_ : wide_);
+    }
+    const std::string_view key = line.substr(0, line.find('\t'));
+    const std::string_view value = line.substr(std::min(key.size() + 1, line.size()));
+    if (key <= last_key_) {
+        see(unsorted_);
+    }
+    last_key_ = key;
+    header_signs_.take(key, value);
+    if (is_header_row(key, value)) {
+        see(header_);
+    }
+    for (std::size_t begin = 0; begin < line.size();) {
+        const std::string_view field = line.substr(begin, line.find('\t', begin) - begin);
+        look_at_bytes(field);
+        look_at_quotes(field, begin == 0);
+        look_at_backslashes(field);
+        begin += field.size() + 1;
+    }
+}
+
+void TsvSurvey::look_at_bytes(std::string_view field) {
+    for (std::size_t at = 0; at < field.size(); ++at) {
+        const unsigned char byte = byte_at(field, at);
+        if (byte < ' ') {
+            see(control_);
+        } else if (byte < 0x80) {
+            continue;
+        } else if (const std::size_t length = utf8_length(field.substr(at)); length > 0) {
+            see(utf8_);
+            at += length - 1;
+        } else if (stands_as_letter(field, at)) {
+            if (!legacy_) {
+                legacy_field_ = field;
+            }
+            see(legacy_);
+        }
+    }
+}
+
+void TsvSurvey::look_at_quotes(std::string_view field, bool is_key) {
+    if (field.find('"') == nowhere) {
+        return;
+    }
+    const std::size_t end = closing_quote_in(field, in_quotes_ ? 0 : 1);
+    if ((!in_quotes_ && !field.starts_with('"')) || (end != nowhere && end != field.size() - 1)) {
+        see(bare_quote_);
+        in_quotes_ = false;
+        return;
+    }
+    if (in_quotes_ || end == nowhere) {
+        see(long_quote_);
+        see(quoted_);
+        in_quotes_ = end == nowhere;
+        return;
+    }
+    see(quoted_);
+    if (is_key) {
+        see(quoted_key_);
+    }
+    if (field.find('"', 1) != end) {
+        see(doubled_quote_);
+    } else if (field.find_first_of(",;") == nowhere) {
+        see(needless_quotes_);
+    }
+}
+
+void TsvSurvey::look_at_backslashes(std::string_view field) {
+    const std::size_t first = field.find('\\');
+    if (first == nowhere) {
+        return;
+    }
+    const bool can_be_escaped = unescape(field, "").has_value();
+    if (!can_be_escaped) {
+        see(bad_escape_);
+    }
+    if (follows_drive(field, first)) {
+        see(windows_path_);
+    } else if (can_be_escaped) {
+        see(escape_);
+    }
+}
+
+Answer<void> TsvSurvey::judge_bytes(TsvVerdict& verdict) const {
+    if (legacy_.count > utf8_.count) {
+        return refuse_in_line(legacy_.first_line,
+                              ask_for_encoding(legacy_field_) + "; to import the bytes unchanged, give --exact");
+    }
+    if (legacy_) {
+        warn_of(verdict, legacy_.first_line, "bytes that are not valid UTF-8 are imported unchanged");
+    }
+    if (crlf_ && (unsorted_ || crlf_.count >= lf_.count)) {
+        return refuse_in_line(crlf_.first_line,
+                              fmt::format("this line ends with CRLF, but line {} ends with LF; make the line endings "
+                                          "consistent, or give --exact if the carriage return is part of the value",
+                                          lf_.first_line));
+    }
+    if (crlf_) {
+        warn_of(verdict, crlf_.first_line,
+                "most lines do not end with CRLF, so this carriage return is imported as part of the value");
+    }
+    return {};
+}
+
+Answer<void> TsvSurvey::judge_quotes(TsvVerdict& verdict, bool saved) const {
+    const bool all_well_formed = !bare_quote_ && !in_quotes_;
+    if ((long_quote_ && (narrow_ || wide_ || (crlf_ && all_well_formed))) || (cr_ && (quoted_ || bare_quote_))) {
+        verdict.quotes = true;
+        return {};
+    }
+    if (!quoted_) {
+        return {};
+    }
+    if (all_well_formed && (quoted_key_.count + header_.count >= rows_.count || (saved && !needless_quotes_))) {
+        verdict.quotes = true;
+    } else if (saved || (all_well_formed && (doubled_quote_ || long_quote_))) {
+        return refuse_in_line(quoted_.first_line,
+                              "the quotes could be spreadsheet quoting or part of the data; give --quotes to remove "
+                              "them, or --no-quotes to keep them");
+    } else if (all_well_formed) {
+        warn_of(verdict, quoted_.first_line, "quotes are imported as part of the data; give --quotes to remove them");
+    }
+    return {};
+}
+
+Answer<void> TsvSurvey::judge_backslashes(TsvVerdict& verdict, bool saved) const {
+    const bool paths_alone = windows_path_ && !escape_;
+    if (verdict.quotes || (bad_escape_ && (saved || paths_alone)) || (saved && !escape_)) {
+        verdict.escapes = false;
+    } else if (saved || paths_alone) {
+        return refuse_in_line((paths_alone ? windows_path_ : escape_).first_line,
+                              R"(a backslash could be literal, as in a path, or start an escape (\t, \n or \\); )"
+                              "give --no-escapes to keep backslashes, or --escapes to decode them");
+    } else if (windows_path_ || (escape_ && (unsorted_ || rows_.count == 1))) {
+        warn_of(verdict, (windows_path_ ? windows_path_ : escape_).first_line,
+                R"(\t, \n and \\ are decoded as tab, newline and backslash; give --no-escapes to keep them unchanged)");
+    }
+    return {};
+}
+
+Answer<TsvVerdict> TsvSurvey::verdict(const Dialect& told) const {
+    const auto in_first_row = [this](const Sign& sign) { return sign && sign.first_line == rows_.first_line; };
+    // Control characters indicate binary data, in which apparent quotes and line endings are probably data too.
+    const bool binary = static_cast<bool>(control_);
+    const bool other_ends = !lf_ && (cr_ || crlf_.count > (binary ? 1U : 0U));
+    const bool has_header =
+        told.header.value_or(header_ && (unsorted_ || (in_first_row(header_) && !binary && rows_.count > 1)));
+    const bool saved = other_ends || has_header || in_first_row(wide_) || !told.encoding.empty();
+    const bool is_text = saved || !binary;
+
+    TsvVerdict verdict;
+    verdict.quotes = told.quotes.value_or(false);
+    verdict.escapes = told.escapes.value_or(true);
+    if (is_text && !told.quotes) {
+        TRY(judge_quotes(verdict, saved));
+    }
+    if (is_text && !told.escapes) {
+        TRY(judge_backslashes(verdict, saved));
+    }
+    verdict.plain = !saved && !verdict.quotes && verdict.escapes && told.columns.empty() &&
+                    !told.trim.value_or(false) && !comment_ && !told.comments.value_or(false) &&
+                    !told.apostrophes.value_or(false);
+    if (verdict.plain && hash_key_ && !told.comments) {
+        warn_of(verdict, hash_key_.first_line,
+                "a line that starts with # and contains a tab is imported as a record; give --comments to skip it");
+    }
+    if (verdict.plain && is_text) {
+        TRY(judge_bytes(verdict));
+    }
+    if (verdict.plain && !told.header && header_) {
+        warn_of(verdict, header_.first_line,
+                "this line is imported as a record, although it may be a header row; give --skip N to skip the first N "
+                "lines");
+    } else if (verdict.plain && !told.header &&
+               (header_signs_.may_be_header() || (unsorted_ && header_signs_.resembles_header()))) {
+        warn_of(verdict, rows_.first_line, "this line is imported as a record, although " + header_signs_.question());
+    }
+    return verdict;
+}
+
+bool TsvSurvey::reads_back() const {
+    const Answer<TsvVerdict> untold = verdict({});
+    const std::string_view head = head_;
+    const bool begins_as_another = head.starts_with("sep=") ||
+                                   !encoding_of(head.substr(0, Chunks::bytes_max)).value_or("no text").empty() ||
+                                   detect_format("", head.substr(0, head.find('\n'))) != RecordFormat::tsv;
+    return !begins_as_another && untold && untold->plain;
+}
+
+}  // namespace loyal::cli

@@ -1,0 +1,70 @@
+// Decides whether a TSV file was written by `loyal export` or by a spreadsheet, because the two must be read
+// differently:
+// - In an export, a backslash starts an escape. Carriage returns, quotes and invalid UTF-8 are ordinary data.
+// - In a spreadsheet's file, a backslash is ordinary data. Carriage returns end lines, quotes enclose fields, and
+//   invalid UTF-8 indicates a legacy encoding.
+// The whole file is usually enough to tell them apart. If it is not, the user must choose with an option. This code
+// does no I/O.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cli/formats/header_row.h"
+#include "cli/formats/record.h"
+
+namespace loyal::cli {
+
+struct TsvVerdict {
+    // True if the file is plain TSV as written by `loyal export`. False if it must be read as a spreadsheet table.
+    bool plain = true;
+    bool quotes = false;
+    bool escapes = true;
+    std::vector<std::string> warnings;
+};
+
+class TsvSurvey {
+ public:
+    // Examines the next line, given without its newline. `terminated` is false if the line had no newline.
+    void take(std::string_view line, std::uint64_t number, bool terminated = true);
+    // Decides, from the lines examined so far, how the TSV file should be read. `told` holds the format options that
+    // the user gave. Fails if the file is ambiguous and those options do not settle it.
+    [[nodiscard]] Answer<TsvVerdict> verdict(const Dialect& told) const;
+    // Returns true if the TSV lines examined so far are unambiguous: `loyal import`, without any format options, would
+    // restore their keys and values byte for byte.
+    [[nodiscard]] bool reads_back() const;
+
+ private:
+    using Sign = LineTally;
+    void see(Sign& sign) const;
+    void look_at_bytes(std::string_view field);
+    void look_at_quotes(std::string_view field, bool is_key);
+    void look_at_backslashes(std::string_view field);
+
+    [[nodiscard]] Answer<void> judge_bytes(TsvVerdict& verdict) const;
+    // These two functions decide whether quotes and backslashes are syntax or data. `saved` is true if there are signs
+    // that an editor or a spreadsheet saved the file.
+    [[nodiscard]] Answer<void> judge_quotes(TsvVerdict& verdict, bool saved) const;
+    [[nodiscard]] Answer<void> judge_backslashes(TsvVerdict& verdict, bool saved) const;
+
+    std::uint64_t number_ = 0;
+    std::string last_key_;
+    std::string legacy_field_;  // The first field that appears to be in a legacy (non-UTF-8) encoding.
+    std::string head_;
+    bool in_quotes_ = false;
+    HeaderSigns header_signs_;
+    Sign rows_, unsorted_, header_;
+    // Counters for the rows with fewer than two columns (`narrow_`) and with more than two (`wide_`).
+    Sign narrow_, wide_;
+    // Counters for the lines that start with #: those without a tab (`comment_`) and the others (`hash_key_`).
+    Sign comment_, hash_key_;
+    Sign lf_, crlf_, cr_;
+    Sign control_, utf8_, legacy_;
+    Sign quoted_, quoted_key_, doubled_quote_, needless_quotes_, bare_quote_;
+    Sign long_quote_;  // Counts the quoted fields that contain a tab or a line break.
+    Sign escape_, bad_escape_, windows_path_;
+};
+
+}  // namespace loyal::cli
