@@ -18,20 +18,20 @@ class RefusalLogLimiter {
 
     [[nodiscard]] bool is_new(const std::string& who, const std::string& why, Clock::time_point now) {
         if (lines_ >= lines_max && now - begun_ >= period) {
-            said_.clear();
+            logged_.clear();
             lines_ = 0;
         }
-        if (lines_ >= lines_max || !said_[who].insert(why).second) {
+        if (lines_ >= lines_max || !logged_[who].insert(why).second) {
             return false;
         }
         begun_ = lines_ == 0 ? now : begun_;
         ++lines_;
         return true;
     }
-    void well(const std::string& who) { said_.erase(who); }
+    void well(const std::string& who) { logged_.erase(who); }
 
  private:
-    std::map<std::string, std::set<std::string>> said_;
+    std::map<std::string, std::set<std::string>> logged_;
     std::size_t lines_ = 0;
     Clock::time_point begun_;
 };

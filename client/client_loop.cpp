@@ -746,11 +746,11 @@ void Client::State::welcomed(ReplicaIndex replica, const wire::Welcome& welcome)
         epoch_is_news = epoch_is_news && !cached;
     }
     for (std::uint16_t place = 0; in_doubt && place < links.size(); ++place) {
-        const auto& said = far_ends[place].welcome;
-        if (links[place]->is_up() && (!said || consensus::epoch_of(said->view) <= membership.epoch())) {
+        const auto& peer_welcome = far_ends[place].welcome;
+        if (links[place]->is_up() && (!peer_welcome || consensus::epoch_of(peer_welcome->view) <= membership.epoch())) {
             admit_to_session(ReplicaIndex(place));
-            if (said) {
-                session.receive(ReplicaIndex(place), *said, now_ms());
+            if (peer_welcome) {
+                session.receive(ReplicaIndex(place), *peer_welcome, now_ms());
             }
         }
     }

@@ -182,17 +182,17 @@ std::optional<Height> equal_height_conflict(const Vote& one, const Vote& other) 
 }
 
 bool hides_prepare(const ViewChange& change, const Vote& vote) {
-    const auto said = std::tuple(change.last_prep.view, change.last_prep.block.height);
+    const auto reported = std::tuple(change.last_prep.view, change.last_prep.block.height);
     const auto voted = std::tuple(vote.view, vote.prep.height);
     return vote.view < change.new_view &&
-           (said < voted || (said == voted && change.last_prep.block.id != vote.prep.id));
+           (reported < voted || (reported == voted && change.last_prep.block.id != vote.prep.id));
 }
 
 bool hides_commit(const ViewChange& change, const Vote& vote) {
-    const auto said = std::tuple(change.lock.view, change.lock.block.height);
+    const auto reported = std::tuple(change.lock.view, change.lock.block.height);
     const auto voted = std::tuple(LockView(vote.view), vote.com.height);
     return vote.has_commit() && vote.view < change.new_view &&
-           (said < voted || (said == voted && change.lock.block.id != vote.com.id));
+           (reported < voted || (reported == voted && change.lock.block.id != vote.com.id));
 }
 
 Result<EvidenceSubject> subject_of(const Evidence& evidence) {

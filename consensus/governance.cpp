@@ -16,8 +16,8 @@ bool Governance::replaces_another(const Proposal& proposal, Hlc now) const {
 }
 
 bool Proposal::is_ready(const crypto::PublicKey& key, Hlc at) const {
-    const Readiness* said = readiness(key);
-    return said != nullptr && said->until >= at;
+    const Readiness* declared = readiness(key);
+    return declared != nullptr && declared->until >= at;
 }
 
 }  // namespace loyal::consensus

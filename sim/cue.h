@@ -38,8 +38,9 @@ struct ScriptedOperation {
                         {"token", static_cast<double>(kind == Kind::fenced_put ? token : 0)}};
         return fact;
     }
-    [[nodiscard]] Fact ended(const char* outcome, const std::string& said, std::uint64_t token) const {
-        return {"told", party(), {{"outcome", outcome}, {"value", said}}, {{"token", static_cast<double>(token)}}};
+    [[nodiscard]] Fact ended(const char* outcome, const std::string& result_value, std::uint64_t token) const {
+        return {
+            "told", party(), {{"outcome", outcome}, {"value", result_value}}, {{"token", static_cast<double>(token)}}};
     }
     [[nodiscard]] std::uint16_t party() const { return static_cast<std::uint16_t>(first_client + client); }
 };

@@ -58,7 +58,7 @@ void note_batch(Observer& observer, TimeUs now, std::uint16_t from, const consen
     Fact fact{"batch", from, {{"block", replica::short_id(propose->block->id)}}};
     std::size_t number = 0;
     for (const consensus::Envelope& envelope : propose->block->envelopes) {
-        fact.texts[fmt::format("request{}", ++number)] = replica::summarize(envelope).says;
+        fact.texts[fmt::format("request{}", ++number)] = replica::summarize(envelope).excerpt;
     }
     observer.noted(now, fact);
 }

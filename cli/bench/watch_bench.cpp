@@ -61,7 +61,7 @@ class WatchBench {
     [[nodiscard]] Answer<void> write(client::Client& writer, const std::function<void(const std::string&)>& progress,
                                      const std::atomic<bool>& stop) {
         const auto begun = BenchClock::now();
-        auto said = begun;
+        auto last_progress_at = begun;
         std::size_t number = 0;
         for (; number < writes_.size() - 1 && !stop; ++number) {
             const auto due = begun + std::chrono::duration_cast<BenchClock::duration>(
@@ -82,8 +82,8 @@ class WatchBench {
             put.value = bytes_of(value);
             writer.write(std::move(put),
                          [this, number](const client::WriteResult& result) { on_written(number, result); });
-            if (BenchClock::now() - said > std::chrono::seconds(1)) {
-                said = BenchClock::now();
+            if (BenchClock::now() - last_progress_at > std::chrono::seconds(1)) {
+                last_progress_at = BenchClock::now();
                 const std::lock_guard lock(mutex_);
                 progress(fmt::format("{:5.1f} s  {} written  {} delivered  {} failed", seconds_since(begun),
                                      report_.written, report_.told, report_.failed + report_.unknown));

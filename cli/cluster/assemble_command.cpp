@@ -185,29 +185,31 @@ Answer<config::Cluster> load_checked_cluster(const std::filesystem::path& path) 
 }
 
 Answer<config::Description> check_described(const config::Cluster& cluster, const std::string& file) {
-    const config::Description said = TRY(config::load_description(file).map_error(input_failure_of));
+    const config::Description described = TRY(config::load_description(file).map_error(input_failure_of));
     const auto is_client = [&cluster](const std::string& name, const crypto::PublicKey& key, std::uint8_t rights) {
         return std::any_of(cluster.clients.begin(), cluster.clients.end(), [&](const auto& each) {
             return each.name == name && each.public_key == key && (each.rights & rights) == rights;
         });
     };
-    const auto is_it = [&said](const config::ReplicaEntry& each) {
-        return each.public_key == said.key && each.name == said.name &&
-               said.address == consensus::Address{each.advertise, each.peer_port, each.client_port, each.http_port};
+    const auto is_it = [&described](const config::ReplicaEntry& each) {
+        return each.public_key == described.key && each.name == described.name &&
+               described.address ==
+                   consensus::Address{each.advertise, each.peer_port, each.client_port, each.http_port};
     };
     const auto& founders = cluster.founded().replicas;
-    const bool fits = said.is_client() ? is_client(said.name, said.key, 0)
-                                       : std::any_of(founders.begin(), founders.end(), is_it) &&
-                                             (!said.admin_key || is_client(config::admin_name_of(said.name),
-                                                                           *said.admin_key, config::right_admin));
+    const bool fits = described.is_client()
+                          ? is_client(described.name, described.key, 0)
+                          : std::any_of(founders.begin(), founders.end(), is_it) &&
+                                (!described.admin_key || is_client(config::admin_name_of(described.name),
+                                                                   *described.admin_key, config::right_admin));
     if (!fits) {
         return refuse(
             Exit::integrity, "not_authentic",
             fmt::format(
                 "the cluster file does not list {} with the keys and address given in {}; do not use this cluster file",
-                said.name, file));
+                described.name, file));
     }
-    return said;
+    return described;
 }
 
 void print_charter(const Globals& globals, const config::Cluster& cluster, const Json& more, const std::string& last) {

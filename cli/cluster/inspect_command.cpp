@@ -38,7 +38,7 @@ constexpr std::size_t scrubbed_at_once = 4096;
 
 // ---- Checks that run in a child process and return their findings as one JSON document
 
-void say_structure(const kvstore::StoreCheck& check, Json& found) {
+void report_structure_damage(const kvstore::StoreCheck& check, Json& found) {
     kvstore::StoreCheck looking = check;
     looking.look_only = true;
     const auto wrong = kvstore::check_store_here(looking);
@@ -103,7 +103,7 @@ Json look_at_log(const fs::path& directory, const config::Cluster& cluster) {
     Json found{{"damage", Json::array()}};
     if (kvstore::has_released_log(directory)) {
         const auto tables = kvstore::ConsensusLog::log_tables();
-        say_structure({directory, tables, {}}, found);
+        report_structure_damage({directory, tables, {}}, found);
         const auto store = kvstore::open_read_only(directory, tables);
         return store ? look_at_records(std::make_unique<kvstore::StoreLogRecords>(**store), cluster, std::move(found))
                      : found;
@@ -181,7 +181,8 @@ Json look_at_state(const fs::path& directory, const config::Cluster& cluster) {
     const consensus::StateFormats formats = cluster.membership().state_formats();
     const auto tables = kvstore::StateMachine::state_tables(formats.newest());
     // A replica may have stopped before it learned of a conversion, and then has no tables for format 3.
-    say_structure({directory, kvstore::StateMachine::state_tables(formats.at(consensus::Height(0))), {}}, found);
+    report_structure_damage({directory, kvstore::StateMachine::state_tables(formats.at(consensus::Height(0))), {}},
+                            found);
     auto store = kvstore::open_read_only(directory, tables);
     if (store) {
         if (const auto format = kvstore::stored_format(**store, formats)) {
@@ -197,11 +198,11 @@ Json look_at_state(const fs::path& directory, const config::Cluster& cluster) {
 
 // Runs `look` in a child process and returns its findings. If the child crashes, the crash is reported as corruption.
 Answer<Json> ask_child(const std::function<Json()>& look) {
-    std::string said;
-    const auto end = TRY(kvstore::run_in_child([&](const kvstore::Say& say) { say(look().dump()); },
-                                               [&](std::string_view line) { said = line; })
+    std::string child_output;
+    const auto end = TRY(kvstore::run_in_child([&](const kvstore::SendLine& send_line) { send_line(look().dump()); },
+                                               [&](std::string_view line) { child_output = line; })
                              .map_error(failure_of));
-    Json found = Json::parse(said, nullptr, false);
+    Json found = Json::parse(child_output, nullptr, false);
     if (found.is_discarded() || !found.is_object()) {
         found = Json{{"damage", {"the inspection subprocess " + end.how}}};
     }

@@ -41,7 +41,7 @@ Json proof_json(const HeldEvidence& held, const CommandLines& commands) {
 // Returns one sentence for each way in which the collected evidence may be incomplete.
 Json gaps_json(const CollectedEvidence& found) {
     Json gaps = Json::array();
-    for (const auto& [replica, response] : found.said) {
+    for (const auto& [replica, response] : found.reported) {
         if (response.failure) {
             gaps.push_back(fmt::format("Replica {} sent no list of evidence: {}", replica,
                                        display_text(response.failure->message)));

@@ -168,19 +168,19 @@ Answer<Exit> compact(const Globals& globals, const CompactOptions& options) {
     return print_replicas(globals, replicas, std::move(document));
 }
 
-void note_defragmentation(SpaceProgress& progress, const Json& said) {
-    const std::uint64_t bytes = json_unsigned(said, "db_bytes").value_or(0);
+void note_defragmentation(SpaceProgress& progress, const Json& response) {
+    const std::uint64_t bytes = json_unsigned(response, "db_bytes").value_or(0);
     progress.failures = 0;
-    progress.is_done = said.contains("done") && said["done"] == true;
+    progress.is_done = response.contains("done") && response["done"] == true;
     progress.result = {{"db_bytes", bytes}};
     progress.state = progress.is_done ? fmt::format("defragmented; the state takes {:.1f} MiB",
                                                     static_cast<double>(bytes) / (1U << 20U))
                                       : "defragmenting";
 }
 
-void note_clock_step(SpaceProgress& progress, const Json& said) {
-    const std::uint64_t ms = json_unsigned(said, "stepped_ms").value_or(0);
-    const std::uint64_t back_ms = json_unsigned(said, "stepped_back_ms").value_or(0);
+void note_clock_step(SpaceProgress& progress, const Json& response) {
+    const std::uint64_t ms = json_unsigned(response, "stepped_ms").value_or(0);
+    const std::uint64_t back_ms = json_unsigned(response, "stepped_back_ms").value_or(0);
     progress.is_done = true;
     progress.result = {{"stepped_ms", ms}, {"stepped_back_ms", back_ms}};
     progress.state = ms != 0        ? fmt::format("stepped its clock forward by {} s", ms / 1'000)

@@ -17,28 +17,28 @@ namespace {
 
 void take_answer(const consensus::Membership& members, MemberNumber replica, const std::string& text,
                  CollectedEvidence& all) {
-    EvidenceResponse& said = all.said[replica];
+    EvidenceResponse& reported = all.reported[replica];
     const Json document = Json::parse(bounded_json(text), nullptr, false);
     if (document.is_discarded() || !document.is_object() || !document.contains("evidence") ||
         !document["evidence"].is_array()) {
-        said.failure = Failure{Exit::integrity, "bad_answer", "the response is not a list of evidence"};
+        reported.failure = Failure{Exit::integrity, "bad_answer", "the response is not a list of evidence"};
         return;
     }
     const auto number = [&](const char* name) {
         return document.contains(name) && document[name].is_number_unsigned() ? document[name].get<std::uint64_t>()
                                                                               : std::uint64_t{0};
     };
-    said.held = number("held");
-    said.omitted = number("omitted");
+    reported.held = number("held");
+    reported.omitted = number("omitted");
     for (const Json& each : document["evidence"]) {
         const Answer<Evidence> evidence = evidence_of_json(each);
         if (!evidence) {
-            said.unproven.push_back(evidence.error().message);
+            reported.unproven.push_back(evidence.error().message);
             continue;
         }
         const auto culprit = consensus::convict(members, crypto::Ed25519Verifier(), *evidence);
         if (!culprit) {
-            said.unproven.push_back(culprit.error().message);
+            reported.unproven.push_back(culprit.error().message);
             continue;
         }
         HeldEvidence& held = all.proofs[consensus::evidence_id(*evidence).hex()];
@@ -69,7 +69,7 @@ Answer<CollectedEvidence> collect(client::Client& client, const config::Cluster&
         if (answer) {
             take_answer(members, replica, *answer, all);
         } else {
-            last = all.said[replica].failure = failure_of(answer.error());
+            last = all.reported[replica].failure = failure_of(answer.error());
             ++failed;
         }
     }

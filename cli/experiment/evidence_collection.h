@@ -26,7 +26,7 @@ struct EvidenceResponse {  // the response of one replica
 };
 struct CollectedEvidence {
     std::map<std::string, HeldEvidence> proofs;  // by evidence ID
-    std::map<MemberNumber, EvidenceResponse> said;
+    std::map<MemberNumber, EvidenceResponse> reported;
     consensus::Epoch epoch;  // the cluster's current epoch
 };
 

@@ -53,31 +53,31 @@ Answer<CollectedEvidence> inquire(const Globals& globals) {
 
 Json replicas_json(const CollectedEvidence& found) {
     Json list = Json::array();
-    for (const auto& [replica, said] : found.said) {
+    for (const auto& [replica, reported] : found.reported) {
         list.push_back(Json{{"id", replica},
-                            {"reachable", !said.failure.has_value()},
-                            {"held", said.failure ? Json() : Json(said.held)},
-                            {"omitted", said.failure ? Json() : Json(said.omitted)},
-                            {"unproven", said.unproven},
-                            {"error", said.failure ? Json(said.failure->message) : Json()}});
+                            {"reachable", !reported.failure.has_value()},
+                            {"held", reported.failure ? Json() : Json(reported.held)},
+                            {"omitted", reported.failure ? Json() : Json(reported.omitted)},
+                            {"unproven", reported.unproven},
+                            {"error", reported.failure ? Json(reported.failure->message) : Json()}});
     }
     return list;
 }
 
 void warn(const CollectedEvidence& found) {
-    for (const auto& [replica, said] : found.said) {
-        if (said.failure) {
-            print_error(
-                fmt::format("warning: could not get evidence from replica {}: {}\n", replica, said.failure->message));
+    for (const auto& [replica, reported] : found.reported) {
+        if (reported.failure) {
+            print_error(fmt::format("warning: could not get evidence from replica {}: {}\n", replica,
+                                    reported.failure->message));
         }
-        if (!said.unproven.empty()) {
+        if (!reported.unproven.empty()) {
             print_error(
                 fmt::format("warning: replica {} returned {} invalid proof(s), which are not shown; first error: {}\n",
-                            replica, said.unproven.size(), said.unproven.front()));
+                            replica, reported.unproven.size(), reported.unproven.front()));
         }
-        if (said.omitted > 0) {
+        if (reported.omitted > 0) {
             print_error(fmt::format("warning: replica {} holds {} more proof(s) than fit in one response\n", replica,
-                                    said.omitted));
+                                    reported.omitted));
         }
     }
 }

@@ -65,11 +65,11 @@ class LabDisplay {
         if (progress.phase != phase_) {
             phase_ = progress.phase;
             if (!terminal_) {
-                say(fmt::format("{:6.2f} s  -- {}", progress.at_s, phase_));
+                print_line(fmt::format("{:6.2f} s  -- {}", progress.at_s, phase_));
             }
         }
         if (!progress.news.empty()) {
-            say(fmt::format("{:6.2f} s  {}", progress.at_s, progress.news));
+            print_line(fmt::format("{:6.2f} s  {}", progress.at_s, progress.news));
         }
         if (line_.due()) {
             line_.show(live_line(progress, terminal_width()));
@@ -78,7 +78,7 @@ class LabDisplay {
     void clear() { line_.clear(); }
 
  private:
-    void say(const std::string& text) {
+    void print_line(const std::string& text) {
         line_.clear();
         print_error(text + "\n");
     }

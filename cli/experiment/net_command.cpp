@@ -123,14 +123,14 @@ Answer<Exit> show(const Globals& globals) {
             rows.push_back({fmt::format("{} -> all", question.replica), "unreachable"});
             continue;
         }
-        const auto said = nlohmann::json::parse(bounded_json(told->front().answer), nullptr, false);
+        const auto response = nlohmann::json::parse(bounded_json(told->front().answer), nullptr, false);
         const auto faults = faults_of_answer(question.replica, told->front().answer);
         // Client requests get a row only while a fault applies to them.
         const NetLink heard{question.replica, std::nullopt, true};
         const bool with_requests = faults && faults->contains(heard) && !faults->at(heard).none();
-        for (std::size_t i = 0; faults && i < said["links"].size() + (with_requests ? 1 : 0); ++i) {
-            const bool is_heard = i == said["links"].size();
-            const auto& each = is_heard ? said["requests"] : said["links"][i];
+        for (std::size_t i = 0; faults && i < response["links"].size() + (with_requests ? 1 : 0); ++i) {
+            const bool is_heard = i == response["links"].size();
+            const auto& each = is_heard ? response["requests"] : response["links"][i];
             const std::string words = each["fault"].get<std::string>();
             const bool to_peer = !is_heard && !each["to"].is_string();
             const NetLink link{question.replica, to_peer ? std::optional(each["to"].get<MemberNumber>()) : std::nullopt,

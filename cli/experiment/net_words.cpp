@@ -100,12 +100,12 @@ std::vector<Order> orders_for(const NetFaults& all) {
 }
 
 std::optional<NetFaults> faults_of_answer(MemberNumber from, const std::string& json) {
-    const nlohmann::json said = nlohmann::json::parse(bounded_json(json), nullptr, false);
-    if (!said.is_object() || !said.contains("links") || !said["links"].is_array()) {
+    const nlohmann::json response = nlohmann::json::parse(bounded_json(json), nullptr, false);
+    if (!response.is_object() || !response.contains("links") || !response["links"].is_array()) {
         return std::nullopt;
     }
     NetFaults faults;
-    for (const nlohmann::json& each : said["links"]) {
+    for (const nlohmann::json& each : response["links"]) {
         const bool sound = each.is_object() && each.contains("to") && each.contains("fault") &&
                            (each["to"].is_number_unsigned() || each["to"] == "clients") && each["fault"].is_string();
         const auto fault =
@@ -117,7 +117,7 @@ std::optional<NetFaults> faults_of_answer(MemberNumber from, const std::string& 
         faults[{from, to}] = *fault;
     }
     // Release 0.1.0 does not report faults on client requests.
-    if (const auto heard = said.find("requests"); heard != said.end()) {
+    if (const auto heard = response.find("requests"); heard != response.end()) {
         const bool sound = heard->is_object() && heard->contains("fault") && (*heard)["fault"].is_string();
         const auto fault = faults::parse_link_fault(sound ? (*heard)["fault"].get<std::string>() : "?");
         if (!fault) {

@@ -249,16 +249,16 @@ Answer<std::vector<Told>> Operator::give(const std::vector<Order>& orders, Reach
     std::ranges::for_each(waiting, [](const auto& each) { each.second.wait(); });
     const auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms_);
     for (auto& [order, answer] : waiting) {
-        Result<std::string> said = answer.get();
+        Result<std::string> response = answer.get();
         // A replica in a crash loop can go down between its status response and the command.
-        while (reach != Reach::all && is_unanswered(said) && Clock::now() < deadline) {
+        while (reach != Reach::all && is_unanswered(response) && Clock::now() < deadline) {
             std::this_thread::sleep_for(look_again_after);
-            said = send_admin_command(*connection_.client, order).get();
+            response = send_admin_command(*connection_.client, order).get();
         }
-        if (said) {
-            told.push_back({order.replica, std::move(*said)});
+        if (response) {
+            told.push_back({order.replica, std::move(*response)});
         } else {
-            failed.emplace_back(order, said.error());
+            failed.emplace_back(order, response.error());
         }
     }
     if (!failed.empty()) {

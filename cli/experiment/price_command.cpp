@@ -139,11 +139,11 @@ Answer<std::vector<lab::Costs>> Measurement::costs() {
             return refuse(Exit::not_applied, "unavailable",
                           fmt::format("replica {} is unreachable: {}", status.replica.value, status.why));
         }
-        const Result<lab::Costs> said = lab::costs_of_status(health::parse_status(status));
-        if (!said) {
-            return tl::unexpected<Failure>(failure_of(said.error()));
+        const Result<lab::Costs> replica_costs = lab::costs_of_status(health::parse_status(status));
+        if (!replica_costs) {
+            return tl::unexpected<Failure>(failure_of(replica_costs.error()));
         }
-        all.push_back(*said);
+        all.push_back(*replica_costs);
     }
     return all;
 }

@@ -41,8 +41,8 @@ class ActivityFields {
         }
         return ids;
     }
-    [[nodiscard]] ReturnedResult result(const char* digest, const char* says) const {
-        return {number("request"), number("at_ms"), text(digest), text(says)};
+    [[nodiscard]] ReturnedResult result(const char* digest, const char* excerpt) const {
+        return {number("request"), number("at_ms"), text(digest), text(excerpt)};
     }
 
  private:

@@ -17,7 +17,7 @@ using ReplicaSet = std::set<MemberNumber>;
 
 struct ReturnedResult {
     std::uint64_t request = 0, at_ms = 0;
-    std::string digest, says;
+    std::string digest, excerpt;
 };
 
 struct TraitorActivity {
@@ -27,7 +27,7 @@ struct TraitorActivity {
         ReplicaSet peers;
     };
     struct Version {
-        std::string id, says;
+        std::string id, excerpt;
         ReplicaSet to;
     };
     struct FalseProposal {

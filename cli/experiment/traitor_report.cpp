@@ -178,20 +178,20 @@ ReplicaSet TraitorSection::senders_of(const ReturnedResult& result) const {
 
 // A replica may have sent only the digest of a result that another reply holds in full.
 std::string TraitorSection::content_of(const ReturnedResult& result) const {
-    std::string says = result.says;
+    std::string excerpt = result.excerpt;
     for (const auto& [id, replica] : cluster_.replicas) {
         for (const ReturnedResult& each : replica.results) {
-            if (says.empty() && each.digest == result.digest) {
-                says = each.says;
+            if (excerpt.empty() && each.digest == result.digest) {
+                excerpt = each.excerpt;
             }
         }
     }
-    return says;
+    return excerpt;
 }
 
 std::string TraitorSection::name_of(const ReturnedResult& result) const {
-    const std::string says = content_of(result);
-    return says.empty() ? "result " + result.digest : fmt::format("{} ({})", says, result.digest);
+    const std::string excerpt = content_of(result);
+    return excerpt.empty() ? "result " + result.digest : fmt::format("{} ({})", excerpt, result.digest);
 }
 
 // Returns the two most frequent actions. Actions on proposals and votes come first, because they concern consensus.
@@ -285,17 +285,18 @@ void TraitorSection::add_proposal(const TraitorActivity::FalseProposal& proposal
         const std::string letter(1, static_cast<char>('A' + sent.size()));
         letters[version.id] = letter;
         sent.push_back(fmt::format("block {} ({}{}) to {}", letter, version.id,
-                                   version.says.empty() ? "" : ", " + version.says, replicas_phrase(version.to)));
+                                   version.excerpt.empty() ? "" : ", " + version.excerpt, replicas_phrase(version.to)));
         recipients.insert(version.to.begin(), version.to.end());
         const ReplicaSet voters = voters_of(proposal.height, version.id);
         observers.insert(voters.begin(), voters.end());
         outcomes.push_back(fmt::format("{} got {} of {} votes needed ({})", letter, voters.size(), cluster_.quorum.q,
                                        replicas_phrase(voters)));
         // Blocks that differ in something other than their operations would look alike.
-        const bool shows_content = !version.says.empty() && std::ranges::count(proposal.versions, version.says,
-                                                                               &TraitorActivity::Version::says) == 1;
+        const bool shows_content =
+            !version.excerpt.empty() &&
+            std::ranges::count(proposal.versions, version.excerpt, &TraitorActivity::Version::excerpt) == 1;
         plain_sent.push_back(fmt::format("{}block {}{} to {}", proposal.versions.size() == 1 ? "a falsified " : "",
-                                         letter, shows_content ? " (" + version.says + ")" : "",
+                                         letter, shows_content ? " (" + version.excerpt + ")" : "",
                                          replicas_phrase(version.to)));
         tallies.push_back(fmt::format("block {} got {}{}", letter, cluster_.missing.empty() ? "" : "at least ",
                                       count_phrase(voters.size(), "vote")));

@@ -53,8 +53,9 @@ std::string roster_text(const Outlook& outlook, std::size_t knowing) {
     const consensus::Quorum quorum = outlook.cluster.membership().quorum();
     std::vector<std::vector<std::string>> rows{{"ID", "NAME", "ADDRESS", "KEY", "ANSWERS"}};
     for (const config::ReplicaEntry& each : outlook.cluster.replicas) {
-        const bool answers = std::any_of(outlook.members.begin(), outlook.members.end(),
-                                         [&](const auto& said) { return said.number == each.id && said.reachable; });
+        const bool answers = std::any_of(outlook.members.begin(), outlook.members.end(), [&](const auto& reported) {
+            return reported.number == each.id && reported.reachable;
+        });
         rows.push_back({std::to_string(each.id), each.stem(), peer_address_of(each), key_prefix(each.public_key),
                         answers ? "yes" : "no"});
     }

@@ -13,9 +13,9 @@ namespace {
 
 // The client library's reason may already start with "not applied"; that prefix is removed so that it appears once.
 std::string definitely_not_applied(std::string_view why) {
-    constexpr std::string_view said = client::not_applied_prefix;
+    constexpr std::string_view prefix = client::not_applied_prefix;
     return fmt::format("definitely not applied: {}. It is safe to try again.",
-                       why.starts_with(said) ? why.substr(said.size()) : why);
+                       why.starts_with(prefix) ? why.substr(prefix.size()) : why);
 }
 
 std::string maybe_applied(const client::Failure& failure) {
@@ -90,8 +90,8 @@ Failure refusal_of(const client::Failure& failure) {
 
 // Returns the failure for a malformed operation, whether the client library or the replicas rejected it.
 Failure invalid_input(std::string_view why) {
-    for (const std::string_view said : {client::not_applied_prefix, client::invalid_prefix}) {
-        why.remove_prefix(why.starts_with(said) ? said.size() : 0);
+    for (const std::string_view prefix : {client::not_applied_prefix, client::invalid_prefix}) {
+        why.remove_prefix(why.starts_with(prefix) ? prefix.size() : 0);
     }
     return {Exit::usage, "bad_input", std::string(why)};
 }

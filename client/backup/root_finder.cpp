@@ -163,7 +163,7 @@ Result<ProvenRoot> RootFinder::snapshot_from(consensus::Height height, std::uint
     Progress progress(replicas(), membership_.quorum().w);
     while (progress.none_for_ms() <= patience_ms) {
         TRY(check_not_canceled(options_.stop));
-        std::vector<kvstore::SnapshotProof> said;  // Each distinct root, with its signatures.
+        std::vector<kvstore::SnapshotProof> candidates;  // Each distinct root, with its signatures.
         std::optional<kvstore::SnapshotProof> agreed;
         const auto take = [&](ReplicaIndex from, const wire::CheckpointAnswer& answer) {
             progress.note(from, std::min(answer.executed, height), answer.looked_at);
@@ -171,11 +171,11 @@ Result<ProvenRoot> RootFinder::snapshot_from(consensus::Height height, std::uint
                 return false;
             }
             const kvstore::SnapshotProof& one = *answer.snapshot;
-            auto same = std::find_if(said.begin(), said.end(), [&](const kvstore::SnapshotProof& each) {
+            auto same = std::find_if(candidates.begin(), candidates.end(), [&](const kvstore::SnapshotProof& each) {
                 return each.root == one.root && each.block == one.block;
             });
-            if (same == said.end()) {
-                same = said.insert(same, kvstore::SnapshotProof{one.block, one.root, {}});
+            if (same == candidates.end()) {
+                same = candidates.insert(same, kvstore::SnapshotProof{one.block, one.root, {}});
             }
             const auto place = std::find_if(same->words.begin(), same->words.end(),
                                             [&](const auto& word) { return !(word.replica < from); });

@@ -21,8 +21,8 @@ Rank rank_in(View view, const BlockRef& block) {
 
 // Returns true if an echoed vote goes beyond the local voting state, comparing by view and then by height. A replica
 // votes for one chain per view, so a different block at the same rank also indicates a lost vote.
-bool beyond(Rank said_rank, const BlockRef& said, Rank own_rank, const BlockRef& own) {
-    return said_rank > own_rank || (said_rank == own_rank && said.id != own.id);
+bool beyond(Rank reported_rank, const BlockRef& reported, Rank own_rank, const BlockRef& own) {
+    return reported_rank > own_rank || (reported_rank == own_rank && reported.id != own.id);
 }
 
 }  // namespace

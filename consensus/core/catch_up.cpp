@@ -492,8 +492,8 @@ bool CatchUp::take_sibling(ReplicaIndex from, const Block& block) {
     }
     Sibling& sibling = siblings_.at(from);
     sibling.has_arrived = true;
-    const bool as_said = block.header.height == sibling.block.height && block.header.view == sibling.view;
-    return (as_said || !setup_.rules.has("N10-wanted")) && !std::exchange(keeps_sibling_, true);
+    const bool matches_expected = block.header.height == sibling.block.height && block.header.view == sibling.view;
+    return (matches_expected || !setup_.rules.has("N10-wanted")) && !std::exchange(keeps_sibling_, true);
 }
 
 bool CatchUp::take_wanted(ReplicaIndex from, const Block& block) {
@@ -502,12 +502,12 @@ bool CatchUp::take_wanted(ReplicaIndex from, const Block& block) {
     if (found == wanted_.end()) {
         return is_kept_sibling;
     }
-    const bool as_said = block.header.height == found->second;
+    const bool matches_expected = block.header.height == found->second;
     wanted_.erase(found);
-    if (as_said) {
+    if (matches_expected) {
         body_source_ = from;
     }
-    return as_said || is_kept_sibling || !setup_.rules.has("N10-wanted");
+    return matches_expected || is_kept_sibling || !setup_.rules.has("N10-wanted");
 }
 
 void CatchUp::log_damaged(const std::vector<BlockRef>& blocks) {

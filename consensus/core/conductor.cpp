@@ -72,9 +72,9 @@ void Core::Conductor::begin() {
         write_batch();
         return;
     }
-    if (const ViewChange* said =
+    if (const ViewChange* view_change =
             view_changes_.restart(voter_.decided(), voter_.lock_certificate(), headers_to_report())) {
-        for (Send& copy : copies_of(*said, PersistId())) {
+        for (Send& copy : copies_of(*view_change, PersistId())) {
             out_.emit(std::move(copy));
         }
     } else if (voter_.in_view() && voter_.led(voter_.entered()) && setup_.rules.has("D3")) {

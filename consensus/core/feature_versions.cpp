@@ -44,14 +44,14 @@ std::uint8_t FeatureVersions::everybody(std::uint64_t tick) const {
 }
 
 std::uint8_t FeatureVersions::witnessed_by(std::size_t count, std::uint64_t tick) const {
-    std::vector<std::uint8_t> said;
-    said.reserve(peers_.size());
+    std::vector<std::uint8_t> versions;
+    versions.reserve(peers_.size());
     for (const MemberIndex member : setup_.members) {
-        said.push_back(setup_.is_self(member) ? everybody(tick) : word_of(member, tick).everybody);
+        versions.push_back(setup_.is_self(member) ? everybody(tick) : word_of(member, tick).everybody);
     }
-    std::sort(said.begin(), said.end(), std::greater<>());
-    LOYAL_ASSERT(count >= 1 && count <= said.size(), "the witnesses must be some of the members");
-    return said[count - 1];
+    std::sort(versions.begin(), versions.end(), std::greater<>());
+    LOYAL_ASSERT(count >= 1 && count <= versions.size(), "the witnesses must be some of the members");
+    return versions[count - 1];
 }
 
 // A new cluster starts at the newest version, whatever a Byzantine replica reports. A later upgrade needs a quorum of
@@ -76,13 +76,13 @@ std::uint8_t FeatureVersions::oldest_at_birth(std::uint64_t tick) const {
     if (setup_.crash_mode || proposed_first_block_ || !setup_.rules.has("N3-birth")) {
         return 0;
     }
-    std::vector<std::uint8_t> said;
-    said.reserve(peers_.size());
+    std::vector<std::uint8_t> versions;
+    versions.reserve(peers_.size());
     for (const Peer& peer : peers_) {
-        said.push_back(tick < peer.counts_until ? std::min(peer.word.own, own()) : own());
+        versions.push_back(tick < peer.counts_until ? std::min(peer.word.own, own()) : own());
     }
-    std::sort(said.begin(), said.end());
-    return said[setup_.quorum.w - 1];
+    std::sort(versions.begin(), versions.end());
+    return versions[setup_.quorum.w - 1];
 }
 
 FeatureVersionStatus FeatureVersions::status(const Header* committed, std::uint64_t tick) const {

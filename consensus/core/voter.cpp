@@ -73,10 +73,10 @@ ReadTarget Voter::read_target() const {
     // A fast-committed block may not be locked anywhere, so wait for this replica's last prepare vote instead. That
     // vote covers every fast commit, even one that this replica has not observed yet. If the log has lost the
     // voted block (A6), its feature version is unknown, so it may have been fast-committed too.
-    const Prepared& said = journal_.durable().prep;
+    const Prepared& durable_prep = journal_.durable().prep;
     const bool is_lost = head().height >= chain_.committed().height && chain_.tree().header(head()) == nullptr;
     if ((on_fast_chain() || (is_lost && !setup_.crash_mode)) && setup_.rules.has("R2-vote")) {
-        return {said.view == vs_.entered ? said.block : base_.block, vs_.entered};
+        return {durable_prep.view == vs_.entered ? durable_prep.block : base_.block, vs_.entered};
     }
     return {vs_.lock.view.is(vs_.entered) ? vs_.lock.block : base_.block, vs_.entered};
 }
@@ -438,10 +438,10 @@ std::optional<Voter::Committed> Voter::next_commit(View view, const std::vector<
         return std::ranges::any_of(proposals, is_named) && tree.find(vote->com.id) == nullptr ? head() : vote->com;
     };
     VoteRefs support = setup_.rules.has("N6") ? votes_.of(view) : votes_.of_all_views();
-    const auto says_nothing_new = [&](const Vote* vote) {
+    const auto is_already_certified = [&](const Vote* vote) {
         return violates("commit-is-new", counted(vote).height <= chain_.certified().height);
     };
-    support.erase(std::remove_if(support.begin(), support.end(), says_nothing_new), support.end());
+    support.erase(std::remove_if(support.begin(), support.end(), is_already_certified), support.end());
     if (support.size() < setup_.quorum.q) {
         return std::nullopt;
     }
@@ -486,27 +486,27 @@ std::optional<Voter::Committed> Voter::next_commit(View view, const std::vector<
 // meantime (N8, pitfalls 3 and 30).
 std::optional<Vote> Voter::next_vote(std::uint64_t tick) {
     const VotingState& durable = journal_.durable();
-    const VotingState& said = setup_.rules.has("D1") ? durable : vs_;
+    const VotingState& vote_state = setup_.rules.has("D1") ? durable : vs_;
     const bool promise_stands = (in_view() && durable.promised == durable.entered) || !setup_.rules.has("N8");
     if (violates("vote-not-halted", chain_.halted()) || violates("vote-not-amnesiac", must_stay_silent()) ||
-        violates("vote-amnesia-ended-durably", said.amnesiac && setup_.rules.has("A2")) ||
+        violates("vote-amnesia-ended-durably", vote_state.amnesiac && setup_.rules.has("A2")) ||
         violates("vote-promise-stands", !promise_stands) ||
-        violates("vote-view-durable", said.entered != vs_.entered) ||
-        violates("vote-head-in-view", said.prep.view != said.entered)) {
+        violates("vote-view-durable", vote_state.entered != vs_.entered) ||
+        violates("vote-head-in-view", vote_state.prep.view != vote_state.entered)) {
         return std::nullopt;
     }
-    if (violates("vote-above-genesis", said.prep.block.height <= setup_.genesis.height) ||
-        violates("vote-blocks-durable", head_damaged_ && !chain_.is_durable(said.prep.block))) {
+    if (violates("vote-above-genesis", vote_state.prep.block.height <= setup_.genesis.height) ||
+        violates("vote-blocks-durable", head_damaged_ && !chain_.is_durable(vote_state.prep.block))) {
         return std::nullopt;
     }
     Vote vote;
-    vote.view = said.entered;
-    vote.prep = said.prep.block;
+    vote.view = vote_state.entered;
+    vote.prep = vote_state.prep.block;
     if (setup_.crash_mode) {
         vote.com = vote.prep;  // Crash mode has a single voting round (rule 8a).
-    } else if (!violates("commit-vote-lock-of-view", !said.lock.view.is(said.entered)) &&
-               said.lock.block.height.value != 0) {
-        vote.com = said.lock.block;
+    } else if (!violates("commit-vote-lock-of-view", !vote_state.lock.view.is(vote_state.entered)) &&
+               vote_state.lock.block.height.value != 0) {
+        vote.com = vote_state.lock.block;
     }
     vote.voter = setup_.options.self;
     LOYAL_ASSERT((vote.view == vs_.entered && in_view()) || !setup_.rules.is_sound(),

@@ -37,7 +37,7 @@ class FairWeather final : public FaultModel {
 
  private:
     struct Peer {
-        consensus::Heartbeat said;
+        consensus::Heartbeat last_heartbeat;
         std::uint64_t heard_ms = 0;
     };
     [[nodiscard]] bool somebody_needs_help() const {
@@ -46,9 +46,9 @@ class FairWeather final : public FaultModel {
             if (peer == peers_.end()) {
                 return now_ms_ > silence_ms_;
             }
-            const consensus::Heartbeat& said = peer->second.said;
-            return said.promised > said.entered || said.entered < own_.entered ||
-                   said.committed.plus(needs_help_blocks) < own_.committed ||
+            const consensus::Heartbeat& last_heartbeat = peer->second.last_heartbeat;
+            return last_heartbeat.promised > last_heartbeat.entered || last_heartbeat.entered < own_.entered ||
+                   last_heartbeat.committed.plus(needs_help_blocks) < own_.committed ||
                    now_ms_ - peer->second.heard_ms > silence_ms_;
         });
     }

@@ -64,8 +64,8 @@ class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
             }
             return;
         }
-        const auto said = parse_untrusted_json<nlohmann::json>(*reply);
-        if (!said.contains("done") || said["done"] != true) {
+        const auto parsed_reply = parse_untrusted_json<nlohmann::json>(*reply);
+        if (!parsed_reply.contains("done") || parsed_reply["done"] != true) {
             ask(replica);
         } else if (++finished_ == quorum_.q) {
             succeed();

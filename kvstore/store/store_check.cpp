@@ -45,7 +45,7 @@ void write_line(int to, std::string_view line) {
 
 // It must not outlive the parent, leave a core file for a fault that is expected, or chatter: LMDB's assertions and
 // the sanitizers' reports go to standard error.
-[[noreturn]] void be_child(int to, pid_t parent, const std::function<void(const Say&)>& work) {
+[[noreturn]] void be_child(int to, pid_t parent, const std::function<void(const SendLine&)>& work) {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (::getppid() != parent) {
         ::_exit(1);
@@ -98,7 +98,7 @@ ChildEnd end_of(int status) {
 
 }  // namespace
 
-Result<ChildEnd> run_in_child(const std::function<void(const Say&)>& work,
+Result<ChildEnd> run_in_child(const std::function<void(const SendLine&)>& work,
                               const std::function<void(std::string_view)>& heard) {
     std::array<int, 2> ends{};
     if (::pipe2(ends.data(), O_CLOEXEC) != 0) {
@@ -140,14 +140,14 @@ Result<std::optional<std::string>> check_store(const StoreCheck& check) {
     Finding damage;
     std::optional<Error> error;
     bool sound = false;
-    const auto work = [&](const Say& say) {
+    const auto work = [&](const SendLine& send_line) {
         StoreCheck inner = check;
-        inner.progress = [&](std::uint64_t records) { say("p " + std::to_string(records)); };
+        inner.progress = [&](std::uint64_t records) { send_line("p " + std::to_string(records)); };
         const auto found = check_store_here(inner);
         if (!found) {
-            say("e " + std::to_string(static_cast<int>(found.error().code)) + " " + found.error().message);
+            send_line("e " + std::to_string(static_cast<int>(found.error().code)) + " " + found.error().message);
         } else {
-            say(*found ? "d " + **found : "ok");
+            send_line(*found ? "d " + **found : "ok");
         }
     };
     const auto heard = [&](std::string_view line) {

@@ -74,7 +74,7 @@ Lesson narration(const std::string& title, const std::string& start, const std::
     lesson.stage = "replicas";
     lesson.book = "value";
     lesson.show = {"log"};
-    lesson.say = {"start: " + without_markup(start)};
+    lesson.narration = {"start: " + without_markup(start)};
     lesson.end = without_markup(end);
     return lesson;
 }
@@ -100,7 +100,7 @@ std::string attack_page(const Attack& attack, const AttackStory& story, const Tr
     runs[0].scenario.variant = change;
     Lesson told = narration(title, fmt::format("{}", fmt::join(story.opening, " ")), story.broken);
     for (const AttackStory::Step& step : story.steps) {
-        told.say.push_back(fmt::format("at {}: {}", in_ms(step.at), without_markup(step.text)));
+        told.narration.push_back(fmt::format("at {}: {}", in_ms(step.at), without_markup(step.text)));
     }
     runs[0].scenario.lesson = told;
     runs[0].verdict.violations = {breach_of(story, broken)};

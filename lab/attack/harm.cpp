@@ -151,7 +151,7 @@ auto sort_of(const Transcript& run, const Deed& event) {
 std::string content_key(const Transcript& run, const Deed& event) {
     if (const Transcript::Message* message = run.message_of(event)) {
         const replica::MessageSummary& summary = message->summary;
-        return fmt::format("{} {} {} {}", summary.view, summary.height, summary.detail, summary.says);
+        return fmt::format("{} {} {} {}", summary.view, summary.height, summary.detail, summary.excerpt);
     }
     if (event.kind == Deed::Kind::completed) {
         const sim::OperationSeen& seen = run.operations[event.item];

@@ -63,7 +63,9 @@ std::string content_text(const consensus::Block& block) {
         return block.envelopes.empty() ? "empty" : counted(block.envelopes.size(), "request");
     }
     const replica::MessageSummary summary = replica::summarize(block.envelopes.front());
-    return summary.is_value ? "write " + value_text(summary.says) : grants_lease(block) ? "a lease grant" : "1 request";
+    return summary.is_value      ? "write " + value_text(summary.excerpt)
+           : grants_lease(block) ? "a lease grant"
+                                 : "1 request";
 }
 
 std::string operation_text(const sim::OperationSeen& seen) {
@@ -166,7 +168,7 @@ std::string Phrases::report(const consensus::ViewChange& change) const {
 std::string Phrases::value_read(const Transcript::Message& response) const {
     const auto has_value = [&](const Transcript::Message& other) {
         return other.read_reply && other.read_reply->digest == response.read_reply.value().digest &&
-               !other.summary.says.empty() && (&other == &response || response.summary.says.empty());
+               !other.summary.excerpt.empty() && (&other == &response || response.summary.excerpt.empty());
     };
     const auto full = std::ranges::find_if(run_.messages, has_value);
     return full != run_.messages.end()
@@ -176,9 +178,9 @@ std::string Phrases::value_read(const Transcript::Message& response) const {
 
 std::string Phrases::message(const Transcript::Message& sent) const {
     const auto other = [&sent](const auto&) {
-        const std::string says =
+        const std::string excerpt =
             readable(std::string_view(sent.summary.kind) == "REFUSAL" ? sent.summary.detail : sent.summary.shown());
-        return fmt::format("a {} message{}", sent.summary.kind, says.empty() ? "" : " (" + says + ")");
+        return fmt::format("a {} message{}", sent.summary.kind, excerpt.empty() ? "" : " (" + excerpt + ")");
     };
     if (!sent.peer) {
         return sent.read_reply ? "the read response " + value_read(sent) : other(sent);

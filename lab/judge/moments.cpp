@@ -23,14 +23,14 @@ bool is_block_id(std::string_view word) {
 void name_values(std::vector<Message>& messages) {
     std::map<std::string, std::string> values;
     for (const Message& message : messages) {
-        if (!message.says.empty()) {
-            values.try_emplace(claim_of(message).block, message.says);
+        if (!message.excerpt.empty()) {
+            values.try_emplace(claim_of(message).block, message.excerpt);
         }
     }
     values.erase("");
     for (Message& message : messages) {
-        if (const auto found = values.find(claim_of(message).block); message.says.empty() && found != values.end()) {
-            message.says = found->second;
+        if (const auto found = values.find(claim_of(message).block); message.excerpt.empty() && found != values.end()) {
+            message.excerpt = found->second;
         }
     }
 }
@@ -50,7 +50,7 @@ void drop_repeats(Record& record) {
         const bool of_client = std::max(message.from, message.to) >= sim::first_client;
         const bool is_read = message.kind.starts_with("READ");
         const int count = ++seen[{message.from, message.to, message.kind, message.view, message.height, message.detail,
-                                  message.says, message.received_s.has_value()}];
+                                  message.excerpt, message.received_s.has_value()}];
         return count > (of_client ? 2 : 1) && !(is_read && record.operations.size() > followable_max / 10);
     });
 }

@@ -89,9 +89,9 @@ struct Message {
     std::uint16_t from = 0, to = 0;
     std::string kind;  // Message type, such as PROPOSE or VOTE.
     std::uint64_t view = 0, height = 0;
-    std::string detail;     // A short summary of the message's other content, such as block ID prefixes or "commit 12".
-    std::string says = {};  // The stored value or the operation result that the message carries, for display.
-    bool refused = false;   // True if the message arrived but the receiver could not decode or verify it.
+    std::string detail;  // A short summary of the message's other content, such as block ID prefixes or "commit 12".
+    std::string excerpt = {};  // The stored value or the operation result that the message carries, for display.
+    bool refused = false;      // True if the message arrived but the receiver could not decode or verify it.
 };
 
 // One client operation. Each becomes a line of history.jsonl.

@@ -153,7 +153,7 @@ Json json_of(const Message& message) {
             {"view", message.view},
             {"height", message.height},
             {"detail", bytes_json(message.detail)},
-            {"says", bytes_json(message.says)},
+            {"says", bytes_json(message.excerpt)},
             {"refused", message.refused}};
 }
 
@@ -274,9 +274,9 @@ PhaseCosts phase_costs_of(const Json& json) {
 
 Json digests_json(const Record& record) {
     Json digests = Json::object();
-    for (const auto& [height, said] : record.digests) {
+    for (const auto& [height, by_replica] : record.digests) {
         Json& at = digests[std::to_string(height)] = Json::object();
-        for (const auto& [replica, digest] : said) {
+        for (const auto& [replica, digest] : by_replica) {
             at[std::to_string(replica)] = bytes_json(digest);
         }
     }
@@ -312,8 +312,8 @@ Record read(const Json& json) {
     record.events = list_of(json.at("events"), event_of);
     record.messages = list_of(json.at("messages"), message_of);
     record.operations = list_of(json.at("operations"), operation_of);
-    for (const auto& [height, said] : json.at("digests").items()) {
-        for (const auto& [replica, digest] : said.items()) {
+    for (const auto& [height, by_replica] : json.at("digests").items()) {
+        for (const auto& [replica, digest] : by_replica.items()) {
             record.digests[number_of(height)][static_cast<std::uint16_t>(number_of(replica))] = bytes_of_json(digest);
         }
     }

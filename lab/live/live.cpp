@@ -147,10 +147,10 @@ WebAnswer Live::post(const std::string& path, const std::string& body) {
         return depth <= depth_max ? true : throw Json::other_error::create(501, "nested too deeply", &so_far);
     };
     try {
-        const Result<Json> said = answer(path, Json::parse(body, shallow));
-        return said ? WebAnswer{200, text_of(*said)}
-                    : WebAnswer{said.error().code == Errc::not_found ? 404U : 422U,
-                                text_of({{"error", said.error().message}})};
+        const Result<Json> response = answer(path, Json::parse(body, shallow));
+        return response ? WebAnswer{200, text_of(*response)}
+                        : WebAnswer{response.error().code == Errc::not_found ? 404U : 422U,
+                                    text_of({{"error", response.error().message}})};
     } catch (const Json::exception& error) {
         return {400, text_of({{"error", std::string("malformed request: ") + error.what()}})};
     }

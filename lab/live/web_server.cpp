@@ -78,8 +78,8 @@ struct Site {
                          "missing or wrong access key; open the full URL that `{}` printed, including the part after #",
                          command));
         }
-        WebAnswer said = post(std::string(request.target()), request.body());
-        return response_of(said.status, "application/json", std::move(said.json));
+        WebAnswer post_response = post(std::string(request.target()), request.body());
+        return response_of(post_response.status, "application/json", std::move(post_response.json));
     }
 };
 

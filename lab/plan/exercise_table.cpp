@@ -20,10 +20,10 @@ toml::array solved_steps(const toml::table& root) {
 }
 
 // Returns the [lesson] overrides that narrate one run of the solution.
-toml::table narration(const toml::table& root, std::string_view say_key, std::string_view end_key) {
+toml::table narration(const toml::table& root, std::string_view narration_key, std::string_view end_key) {
     toml::table lesson{{"say", toml::array()}, {"end", root["exercise"][end_key].value_or("")}};
-    if (const toml::array* say = root["exercise"][say_key].as_array()) {
-        lesson.insert_or_assign("say", *say);
+    if (const toml::array* sentences = root["exercise"][narration_key].as_array()) {
+        lesson.insert_or_assign("say", *sentences);
     }
     return lesson;
 }

@@ -19,7 +19,7 @@ struct Lesson {
     std::size_t right = 0;  // Which of the quiz question's options is the right answer, counted from 1.
     // The narration that the web player shows during the run, in order. Each entry has the form "CUE: sentence". The
     // sentence appears when the event named by CUE occurs.
-    std::vector<std::string> say;
+    std::vector<std::string> narration;
     // Text that explains the lesson's result. The web player shows it when the run has finished playing.
     std::string end;
     std::string result;  // The lesson's result in two or three words, shown when variants of the scenario are compared.

@@ -57,8 +57,8 @@ Lesson read_lesson(const toml::table& table, std::optional<Error>& error) {
             fields.refuse("ask", "needs the field right: the number of the correct option, starting at 1");
         }
     }
-    lesson.say = fields.texts("say");
-    for (const std::string& line : lesson.say) {
+    lesson.narration = fields.texts("say");
+    for (const std::string& line : lesson.narration) {
         if (line.find(": ") == std::string::npos) {
             fields.refuse(
                 "say",

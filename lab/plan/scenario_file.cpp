@@ -255,7 +255,7 @@ class ScenarioParser {
         timers.tenure_ms = fields.number("tenure_ms", 0, timer_ms_max, timers.tenure_ms);
         timers.phi_threshold = fields.real("phi_threshold", 1, 100, timers.phi_threshold);
         if (const auto sound = config::check_timers(timers); !sound) {
-            fields.refuse_as_said(sound.error().message);
+            fields.refuse_verbatim(sound.error().message);
         }
     }
 

@@ -148,7 +148,7 @@ std::vector<const toml::table*> TomlFields::tables(std::string_view key, std::si
     return all;
 }
 
-void TomlFields::refuse_as_said(const std::string& message) {
+void TomlFields::refuse_verbatim(const std::string& message) {
     keep_first_error(error_, own_table(), message);
 }
 

@@ -43,7 +43,7 @@ class TomlFields : public config::TomlReader {
     [[nodiscard]] std::vector<const toml::table*> tables(std::string_view key, std::size_t count_max);
 
     // Records an error whose message already names the table and the field.
-    void refuse_as_said(const std::string& message);
+    void refuse_verbatim(const std::string& message);
 
  private:
     std::optional<Error>& error_;

@@ -111,15 +111,15 @@ void add_samples(const Record& record, std::uint16_t replica, double end_s, std:
         if (sample.replica != replica || !sample.up) {
             continue;
         }
-        const std::string said = sample.fault == "none" ? "" : sample.fault;
-        if (open && open->text != said) {
-            open->to_s = changed_at(said.empty() ? mends : injections, before_s, sample.at_s);
+        const std::string fault_text = sample.fault == "none" ? "" : sample.fault;
+        if (open && open->text != fault_text) {
+            open->to_s = changed_at(fault_text.empty() ? mends : injections, before_s, sample.at_s);
             strips.push_back(*open);
             open.reset();
         }
-        if (!open && !said.empty()) {
+        if (!open && !fault_text.empty()) {
             const double from_s = changed_at(injections, before_s, sample.at_s);
-            open = FaultStrip{from_s, end_s, said, contains(record.traitors, replica)};
+            open = FaultStrip{from_s, end_s, fault_text, contains(record.traitors, replica)};
         }
         before_s = sample.at_s;
     }

@@ -51,7 +51,7 @@ Json played_messages(const Run& run) {
                     {"view", message.view},
                     {"height", message.height},
                     {"block", claim.block},
-                    {"says", readable(message.kind == "REFUSAL" ? message.detail : message.says, word_bytes_max)}};
+                    {"says", readable(message.kind == "REFUSAL" ? message.detail : message.excerpt, word_bytes_max)}};
         if (!claim.commit_block.empty()) {
             one["sure"] = {{"height", claim.commit_height}, {"block", readable(claim.commit_block, word_bytes_max)}};
         }
@@ -196,7 +196,7 @@ Json played_lesson(const Lesson& lesson) {
             {"ask", lesson.ask},
             {"options", lesson.options},
             {"right", lesson.right},
-            {"say", lesson.say},
+            {"say", lesson.narration},
             {"end", lesson.end},
             {"result", lesson.result},
             {"notes", lesson.notes},

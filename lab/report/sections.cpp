@@ -144,9 +144,9 @@ std::string digests_html(const Record& record, std::uint64_t height) {
                             count_text(shown), shown == height ? " ◀ here" : "");
         std::map<std::string, char> letters;  // equal states have equal letters
         for (std::uint16_t id = 0; id < record.n; ++id) {
-            const auto& said = record.digests.at(shown);
-            const auto found = said.find(id);
-            if (found == said.end()) {
+            const auto& by_replica = record.digests.at(shown);
+            const auto found = by_replica.find(id);
+            if (found == by_replica.end()) {
                 text += "<td>–</td>";
                 continue;
             }

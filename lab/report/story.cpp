@@ -18,7 +18,7 @@ namespace {
 
 constexpr std::size_t injections_told = 4;
 
-void say(std::string& paragraph, const std::string& sentence) {
+void append_sentence(std::string& paragraph, const std::string& sentence) {
     if (!sentence.empty()) {
         paragraph += (paragraph.empty() ? "" : " ") + sentence;
     }
@@ -267,7 +267,8 @@ std::string evidence(const Record& record, const Verdict& verdict) {
         for (const std::string& kind : conviction.kinds) {
             kinds.push_back(readable(kind, 16));
         }
-        say(text,
+        append_sentence(
+            text,
             fmt::format(
                 "Replica {} was accused of misbehavior{}: {} {} evidence {} against it, first seen at {}{}, and {}.",
                 culprit, lied(record, culprit) ? "" : ", ALTHOUGH IT WAS A CORRECT REPLICA",
@@ -281,7 +282,8 @@ std::string evidence(const Record& record, const Verdict& verdict) {
     std::copy_if(record.traitors.begin(), record.traitors.end(), std::back_inserter(unproven),
                  [&](std::uint16_t id) { return !first.contains(id); });
     if (!unproven.empty()) {
-        say(text, fmt::format(
+        append_sentence(
+            text, fmt::format(
                       "No replica holds evidence against {}: {}.", replicas_text(unproven),
                       record.fault_model == "crash"
                           ? "in the crash fault model replicas do not sign their votes, so misbehavior cannot be proven"
@@ -294,7 +296,7 @@ std::uint64_t compared_heights(const Record& record) {
     return static_cast<std::uint64_t>(
         std::count_if(record.digests.begin(), record.digests.end(), [&](const auto& entry) {
             return std::count_if(entry.second.begin(), entry.second.end(),
-                                 [&](const auto& said) { return !lied(record, said.first); }) >= 2;
+                                 [&](const auto& replica_digest) { return !lied(record, replica_digest.first); }) >= 2;
         }));
 }
 
@@ -327,11 +329,11 @@ std::string safety(const Record& record, const Verdict& verdict) {
     for (const Violation& violation : verdict.violations) {
         const std::uint64_t count = std::exchange(counts[violation.property], 0);
         if (count > 0) {  // the first of its property stands for the others
-            say(text,
-                fmt::format(
-                    "VIOLATION: {}{}{}", readable(violation.text), violation.text.ends_with('.') ? "" : ".",
-                    count > 1 ? fmt::format(" The checks found {} of this kind.", counted(count - 1, "more violation"))
-                              : ""));
+            append_sentence(text, fmt::format("VIOLATION: {}{}{}", readable(violation.text),
+                                              violation.text.ends_with('.') ? "" : ".",
+                                              count > 1 ? fmt::format(" The checks found {} of this kind.",
+                                                                      counted(count - 1, "more violation"))
+                                                        : ""));
         }
     }
     return text;
@@ -385,19 +387,19 @@ std::string conclusion(const Verdict& verdict) {
         text += ".";
     }
     switch (verdict.outcome) {
-        case Outcome::as_expected: say(text, "The run met this expectation."); break;
-        case Outcome::violated: say(text, "The run did NOT meet this expectation."); break;
+        case Outcome::as_expected: append_sentence(text, "The run met this expectation."); break;
+        case Outcome::violated: append_sentence(text, "The run did NOT meet this expectation."); break;
         case Outcome::inconclusive:
-            say(text, text.empty() ? "The run was inconclusive."
-                                   : "It could not be decided whether the run met this expectation.");
+            append_sentence(text, text.empty() ? "The run was inconclusive."
+                                               : "It could not be decided whether the run met this expectation.");
             break;
     }
     for (const std::string& reason : verdict.reasons) {
-        say(text, capitalised(readable(reason)) + (reason.ends_with('.') ? "" : "."));
+        append_sentence(text, capitalised(readable(reason)) + (reason.ends_with('.') ? "" : "."));
     }
     if (!verdict.waits_for.empty()) {
-        say(text, fmt::format("The scenario depends on a feature that is not implemented yet: {}.",
-                              readable(verdict.waits_for)));
+        append_sentence(text, fmt::format("The scenario depends on a feature that is not implemented yet: {}.",
+                                          readable(verdict.waits_for)));
     }
     return text;
 }
@@ -405,7 +407,7 @@ std::string conclusion(const Verdict& verdict) {
 std::string failures(const Record& record) {
     std::string text;
     for (const std::string& failure : record.failures) {
-        say(text, fmt::format("The run itself had a failure: {}.", readable(failure)));
+        append_sentence(text, fmt::format("The run itself had a failure: {}.", readable(failure)));
     }
     return text;
 }
@@ -414,22 +416,22 @@ std::string failures(const Record& record) {
 
 Story story_of(const Record& record, const Scenario& scenario, const Verdict& verdict) {
     Story story;
-    say(story.seen, who(record, scenario, verdict));
-    say(story.seen, traitors(record));
-    say(story.seen, injections(record));
-    say(story.seen, crashes(record));
-    say(story.seen, gap(record, verdict));
+    append_sentence(story.seen, who(record, scenario, verdict));
+    append_sentence(story.seen, traitors(record));
+    append_sentence(story.seen, injections(record));
+    append_sentence(story.seen, crashes(record));
+    append_sentence(story.seen, gap(record, verdict));
     if (scenario.cluster.store == Store::loyal) {
-        say(story.seen, views(record, scenario));
+        append_sentence(story.seen, views(record, scenario));
     }
-    say(story.seen, record.unfinished ? "" : numbers(verdict));
-    say(story.seen, unanswered(verdict));
-    say(story.because, safety(record, verdict));
-    say(story.because, arithmetic(record, scenario, verdict));
-    say(story.because, evidence(record, verdict));
-    say(story.because, recovery(record, scenario, verdict));
-    say(story.because, conclusion(verdict));
-    say(story.because, failures(record));
+    append_sentence(story.seen, record.unfinished ? "" : numbers(verdict));
+    append_sentence(story.seen, unanswered(verdict));
+    append_sentence(story.because, safety(record, verdict));
+    append_sentence(story.because, arithmetic(record, scenario, verdict));
+    append_sentence(story.because, evidence(record, verdict));
+    append_sentence(story.because, recovery(record, scenario, verdict));
+    append_sentence(story.because, conclusion(verdict));
+    append_sentence(story.because, failures(record));
     return story;
 }
 

@@ -105,8 +105,8 @@ Sample sample_of_status(const health::ReportedStatus& status, double at_s) {
 
 std::vector<HeldProof> proofs_of_answer(const std::string& json) {
     std::vector<HeldProof> all;
-    const Json said = Json::parse(json, nullptr, false);
-    for (const Json& each : list_in(said, "evidence")) {
+    const Json response = Json::parse(json, nullptr, false);
+    for (const Json& each : list_in(response, "evidence")) {
         HeldProof proof;
         proof.id = text_in(each, "id");
         const std::string kind = text_in(each, "kind");
@@ -141,8 +141,8 @@ EvidenceFound examine(const HeldProof& proof, std::uint16_t by, double at_s, con
 Trace trace_of_answer(std::uint16_t replica, const std::string& json,
                       const std::map<std::string, std::uint16_t>& parties) {
     Trace trace;
-    const Json said = Json::parse(json, nullptr, false);
-    if (!said.is_object()) {
+    const Json response = Json::parse(json, nullptr, false);
+    if (!response.is_object()) {
         return trace;
     }
     const auto entry_of = [&trace](const Json& each, bool sent, std::uint16_t self, std::uint16_t peer) {
@@ -157,13 +157,13 @@ Trace trace_of_answer(std::uint16_t replica, const std::string& json,
                           text_in(each, "detail"),
                           text_in(each, "says")};
     };
-    for (const Json& each : list_in(said, "messages")) {
+    for (const Json& each : list_in(response, "messages")) {
         TraceEntry entry = entry_of(each, text_in(each, "dir") == "sent", replica, id_in(each, "peer"));
         if (each.is_object() && !is_background(entry.kind)) {
             trace.entries.push_back(std::move(entry));
         }
     }
-    for (const Json& each : list_in(said, "clients")) {
+    for (const Json& each : list_in(response, "clients")) {
         TraceEntry entry = entry_of(each, true, replica, 0);
         const auto party = parties.find(text_in(each, "client"));
         if (party == parties.end() || is_background(entry.kind)) {
@@ -181,11 +181,11 @@ Trace trace_of_answer(std::uint16_t replica, const std::string& json,
             trace.entries.push_back(std::move(entry));
         }
     }
-    for (const Json& each : list_in(said, "executed")) {
+    for (const Json& each : list_in(response, "executed")) {
         trace.executed.emplace_back(number_in(each, "us"), number_in(each, "height"));
         trace.last_us = std::max(trace.last_us, trace.executed.back().first);
     }
-    trace.more = said.contains("more") && said["more"] == true;
+    trace.more = response.contains("more") && response["more"] == true;
     return trace;
 }
 
@@ -212,7 +212,7 @@ std::vector<Message> messages_of(std::vector<TraceEntry> entries, std::uint64_t 
         }
         under_way[identity].push_back(messages.size());
         messages.push_back(
-            {at_s, std::nullopt, from, to, entry.kind, entry.view, entry.height, entry.detail, entry.says});
+            {at_s, std::nullopt, from, to, entry.kind, entry.view, entry.height, entry.detail, entry.excerpt});
     }
     return messages;
 }

@@ -37,7 +37,7 @@ struct TraceEntry {
     std::uint16_t self = 0, peer = 0;
     std::string kind;
     std::uint64_t view = 0, height = 0;
-    std::string detail, says;
+    std::string detail, excerpt;
 };
 struct Trace {
     // The send and receive events in one replica's message trace.

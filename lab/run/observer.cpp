@@ -70,25 +70,25 @@ struct Observer::Shared {
     };
     std::map<std::uint16_t, Cursor> cursors;
 
-    void take_trace(std::uint16_t replica, Trace said, const RunClock& clock, double asked_s) {
+    void take_trace(std::uint16_t replica, Trace fetched, const RunClock& clock, double asked_s) {
         const auto is_followed = [this](double at_s, double spare_s) {
             return std::any_of(followed.begin(), followed.end(),
                                [&](const auto& time) { return time.first <= at_s && at_s <= time.second + spare_s; });
         };
-        for (TraceEntry& entry : said.entries) {
+        for (TraceEntry& entry : fetched.entries) {
             if (trace.size() < trace_entries_max &&
                 is_followed(clock.seconds_of(entry.at_us * 1'000), entry.sent ? 0 : arrives_within_s)) {
                 trace.push_back(std::move(entry));
             }
         }
-        for (const auto& [us, height] : said.executed) {
+        for (const auto& [us, height] : fetched.executed) {
             if (const double at_s = clock.seconds_of(us * 1'000);
                 facts.size() < trace_entries_max && is_followed(at_s, 0)) {
                 facts.push_back({{"wrote", replica, {}, {{"height", static_cast<double>(height)}}}, at_s});
             }
         }
-        const double last_s = clock.seconds_of((said.last_us + 1) * 1'000);
-        cursors[replica].seen_until_s = said.more ? last_s : std::max(last_s, asked_s);
+        const double last_s = clock.seconds_of((fetched.last_us + 1) * 1'000);
+        cursors[replica].seen_until_s = fetched.more ? last_s : std::max(last_s, asked_s);
     }
 
     void add_event(Event event) {
@@ -103,9 +103,9 @@ struct Observer::Shared {
             digests[sample.executed][sample.replica] = sample.digest;
         }
         for (auto& [height, digest] : std::exchange(sample.recent_digests, {})) {
-            const auto& said = recent[height];
-            const bool differs =
-                std::any_of(said.begin(), said.end(), [&text = digest](const auto& of) { return of.second != text; });
+            const auto& by_replica = recent[height];
+            const bool differs = std::any_of(by_replica.begin(), by_replica.end(),
+                                             [&text = digest](const auto& of) { return of.second != text; });
             recent[height][sample.replica] = std::move(digest);
             if (differs && digests.size() < differences_max) {
                 digests[height].insert(recent[height].begin(), recent[height].end());
@@ -121,8 +121,8 @@ struct Observer::Shared {
         Sample sample = sample_of_status(status, at_s);
         if (sample.up) {
             latest[id] = sample;
-            if (const Result<Costs> said = costs_of_status(status)) {
-                costs[id] = *said;
+            if (const Result<Costs> replica_costs = costs_of_status(status)) {
+                costs[id] = *replica_costs;
             }
             if (const auto counters = counters_of_status(status)) {
                 meter.read(at_s, id, *counters);
@@ -242,11 +242,11 @@ void Observer::ask_traces() {
         const double since_s = std::max({0.0, cursor.seen_until_s, next->first});
         const auto since_us = (clock_.start_ns + static_cast<std::uint64_t>(since_s * 1e9) + 500) / 1'000;
         auto take = [shared = shared_, parties = shared_->parties, clock = clock_, id, now](const auto& answer) {
-            Trace said = answer ? trace_of_answer(id, *answer, parties) : Trace();
+            Trace fetched = answer ? trace_of_answer(id, *answer, parties) : Trace();
             const std::lock_guard guard(shared->mutex);
             shared->cursors[id].asking = false;
             if (answer) {
-                shared->take_trace(id, std::move(said), clock, now);
+                shared->take_trace(id, std::move(fetched), clock, now);
             }
         };
         lock.unlock();
@@ -279,15 +279,15 @@ std::map<std::uint16_t, Sample> Observer::latest() const {
 std::uint16_t Observer::primary() const {
     std::uint64_t view = 0;
     std::uint16_t who = 0;
-    bool said = false;
+    bool has_primary = false;
     for (const auto& [id, sample] : latest()) {
-        if (sample.role == "primary" && (!said || sample.view > view)) {
-            said = true;
+        if (sample.role == "primary" && (!has_primary || sample.view > view)) {
+            has_primary = true;
             view = sample.view;
             who = id;
         }
     }
-    if (said) {
+    if (has_primary) {
         return who;
     }
     const std::lock_guard lock(shared_->mutex);

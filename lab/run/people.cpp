@@ -63,7 +63,7 @@ void People::work(Person& person) {
         guard.unlock();
         const Told told = perform(person, scripted);
         guard.lock();
-        facts_.push_back({scripted.ended(told.outcome, told.said, person.token), clock_.now_s()});
+        facts_.push_back({scripted.ended(told.outcome, told.value, person.token), clock_.now_s()});
         person.script.pop_front();
     }
 }

@@ -45,7 +45,7 @@ class People {
     };
     struct Told {
         const char* outcome;
-        std::string said = {};
+        std::string value = {};
     };
     void work(Person& person);
     [[nodiscard]] Told perform(Person& person, const sim::ScriptedOperation& scripted);

@@ -196,7 +196,7 @@ class Recorder final : public sim::Observer {
         }
         under_way_[seen.id] = record_.messages.size();
         record_.messages.push_back({seconds(now), std::nullopt, seen.from, seen.to, summary.kind, summary.view,
-                                    summary.height, summary.detail, summary.says});
+                                    summary.height, summary.detail, summary.excerpt});
     }
     void received(TimeUs now, std::uint64_t id) override {
         log_.received(now, id);

@@ -185,7 +185,7 @@ void ActionRecorder::proposed(const faults::PeerSend& output) {
     }
     Version& version = found->versions[block.id];
     if (version.to.empty() && !block.envelopes.empty()) {
-        version.says = summarize(output.message).shown();
+        version.excerpt = summarize(output.message).shown();
     }
     version.to.insert(output.to);
     if (found->versions.size() > 1 || block.id != found->original.id) {
@@ -400,7 +400,7 @@ nlohmann::ordered_json ActionRecorder::json() const {
     for (const Proposal& each : false_proposals_) {
         Document versions = Document::array();
         for (const auto& [id, version] : each.versions) {
-            versions.push_back({{"id", short_id(id)}, {"says", version.says}, {"to", ids(version.to)}});
+            versions.push_back({{"id", short_id(id)}, {"says", version.excerpt}, {"to", ids(version.to)}});
         }
         proposals.push_back({{"view", each.view.value},
                              {"height", each.original.height.value},
@@ -412,9 +412,9 @@ nlohmann::ordered_json ActionRecorder::json() const {
                            {"request", each.sent.request},
                            {"at_ms", each.at_ms},
                            {"digest", short_id(each.sent.digest)},
-                           {"says", each.sent.says},
+                           {"says", each.sent.excerpt},
                            {"original_digest", short_id(each.original.digest)},
-                           {"original_says", each.original.says}});
+                           {"original_says", each.original.excerpt}});
     }
     return {{"fault", name()},
             {"behaviours", behaviours_},

@@ -62,7 +62,7 @@ class ActionRecorder final : public faults::FaultModel {
         std::uint64_t number = 0;  // For a client's write, its position in the order of arrival.
     };
     struct Version {
-        std::string says;
+        std::string excerpt;
         std::set<consensus::ReplicaIndex> to;
     };
     // The blocks that the replica sent in place of one that its consensus core proposed.

@@ -22,7 +22,7 @@ struct ClientResult {
     bool is_read = false;
     std::uint64_t request = 0;  // Derived from the client and its request. A client's next process reuses read nonces.
     crypto::Digest digest;
-    std::string says;  // MessageSummary::shown(). Empty if the reply holds only the digest.
+    std::string excerpt;  // MessageSummary::shown(). Empty if the reply holds only the digest.
 };
 // Returns nullopt if the message holds no result. `summary` is that of `message`.
 [[nodiscard]] std::optional<ClientResult> result_in(const consensus::ClientId& client,

@@ -187,7 +187,7 @@ nlohmann::ordered_json ObservationLog::json() {
         results.push_back({{"request", result.request},
                            {"at_ms", at_ms},
                            {"digest", short_id(result.digest)},
-                           {"says", result.says}});
+                           {"says", result.excerpt}});
     }
     const auto add = [&](consensus::ReplicaIndex peer, const char* kind, const Reactions& all) {
         reactions.push_back({{"peer", id_of(peer)},

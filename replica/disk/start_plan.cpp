@@ -202,12 +202,12 @@ StartResult<void> check_state_settings(const config::Cluster& cluster, const fs:
         return {};
     }
     const fs::path state = generation_path(path, *generation);
-    const auto open = [&](const kvstore::Say& say) {
+    const auto open = [&](const kvstore::SendLine& send_line) {
         const auto tables = kvstore::StateMachine::state_tables(setup.checkpoints.formats.newest());
         if (const auto store = kvstore::open_read_only(state, tables)) {
             const auto opened = kvstore::Checkpoints::open(**store, setup.checkpoints);
             if (!opened && opened.error().code == Errc::conflict) {
-                say(opened.error().message);
+                send_line(opened.error().message);
             }
         }
     };

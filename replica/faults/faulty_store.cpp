@@ -63,9 +63,9 @@ class FaultyWrite final : public kvstore::WriteTxn {
     }
     [[nodiscard]] Result<void> erase(TableIndex table, ByteView key) override { return inner_->erase(table, key); }
     [[nodiscard]] Result<void> commit(Durability durability) override {
-        if (Result<void> said = store_.before_commit(durability); !said) {
+        if (Result<void> allowed = store_.before_commit(durability); !allowed) {
             inner_.reset();  // rolled back
-            return said;
+            return allowed;
         }
         return inner_->commit(durability);
     }

@@ -33,7 +33,7 @@ std::string MessageTrace::text_of(const Entry& entry) {
     json["view"] = entry.summary.view;
     json["height"] = entry.summary.height;
     json["detail"] = entry.summary.detail;
-    json["says"] = entry.summary.says;
+    json["says"] = entry.summary.excerpt;
     return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
 }
 

@@ -13,7 +13,7 @@ namespace {
 constexpr std::size_t told_bytes_max = 4'096;  // Larger envelopes and results are not decoded for a summary.
 
 struct Content {
-    std::string says;
+    std::string excerpt;
     bool is_value = false;
 };
 
@@ -67,7 +67,7 @@ Content content_of(const wire::ReadReply& reply) {
 template <class Carrier>
 MessageSummary with_content(MessageSummary summary, const Carrier& carrier) {
     Content content = content_of(carrier);
-    summary.says = std::move(content.says);
+    summary.excerpt = std::move(content.excerpt);
     summary.is_value = content.is_value;
     return summary;
 }
@@ -135,7 +135,7 @@ struct ClientSummarizer {
         if (!reply.outcomes.empty()) {
             const wire::OutcomeReply& last = reply.outcomes.back();
             summary.detail += ", digest " + short_id(last.digest);
-            summary.says = last.outcome ? to_string(last.outcome->status) : "";
+            summary.excerpt = last.outcome ? to_string(last.outcome->status) : "";
         }
         return summary;
     }

@@ -15,11 +15,11 @@ struct MessageSummary {
     std::uint64_t view = 0, height = 0;
     std::string detail = {};  // Readable details of the message, for example "prepare 12 4fd0a81c, commit 11 07ab33e0".
     // The value or operation result that the message carries, for display. May contain arbitrary bytes.
-    std::string says = {};
-    bool is_value = false;  // False if `says` names an operation or a status, such as "read" or "ok".
+    std::string excerpt = {};
+    bool is_value = false;  // False if `excerpt` names an operation or a status, such as "read" or "ok".
 
-    // Returns `says`, in quotes if it is a value.
-    [[nodiscard]] std::string shown() const { return is_value && !says.empty() ? '"' + says + '"' : says; }
+    // Returns `excerpt`, in quotes if it is a value.
+    [[nodiscard]] std::string shown() const { return is_value && !excerpt.empty() ? '"' + excerpt + '"' : excerpt; }
 };
 
 [[nodiscard]] MessageSummary summarize(const consensus::PeerMessage& message);

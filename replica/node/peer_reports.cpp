@@ -96,8 +96,8 @@ bool PeerReports::take(ReplicaIndex from, const consensus::PeerMessage& message,
         return false;
     }
     if (const auto* beat = std::get_if<Heartbeat>(&message)) {
-        peer.said = *beat;
-        peer.said_at_ms = now_ms;
+        peer.last_heartbeat = *beat;
+        peer.heartbeat_at_ms = now_ms;
     } else if (std::holds_alternative<consensus::Recover>(message)) {
         peer.recover_at_ms = now_ms;
     }
@@ -109,13 +109,13 @@ bool PeerReports::hears(std::size_t peer, std::uint64_t now_ms) const {
 }
 
 bool PeerReports::works(std::size_t peer, std::uint64_t now_ms) const {
-    return is_recent(peers_[peer].said_at_ms, now_ms) && peers_[peer].refused.empty();
+    return is_recent(peers_[peer].heartbeat_at_ms, now_ms) && peers_[peer].refused.empty();
 }
 
 consensus::Height PeerReports::committed() const {
     std::vector<consensus::Height> heights;
     for (const Peer& peer : peers_) {
-        heights.push_back(peer.said.committed);
+        heights.push_back(peer.last_heartbeat.committed);
     }
     std::sort(heights.begin(), heights.end(), std::greater<>());
     return heights[state_.quorum.w - 1];
@@ -141,7 +141,7 @@ consensus::ReplicaBits PeerReports::circle_of(const Heartbeat& own, std::uint64_
     std::vector<std::optional<consensus::PeerParticipation>> participations(peers_.size());
     for (std::size_t i = 0; i < peers_.size(); ++i) {
         if (works(i, now_ms)) {
-            participations[i] = participation_of(peers_[i].said);
+            participations[i] = participation_of(peers_[i].last_heartbeat);
         }
     }
     participations[state_.self.value] = participation_of(own);
@@ -180,7 +180,7 @@ PeersView PeerReports::view(std::uint64_t now_ms) const {
         const Peer& peer = peers_[i];
         PeerWord& word = view.words.emplace_back();
         word.silent = peer.refused.empty() && !works(i, now_ms);
-        word.part = works(i, now_ms) ? static_cast<Part>(peer.said.part) : Part::untold;
+        word.part = works(i, now_ms) ? static_cast<Part>(peer.last_heartbeat.part) : Part::untold;
         word.refused = peer.refused;
         word.unlike = peer.unlike;
         word.must_upgrade = peer.must_upgrade;

@@ -83,8 +83,8 @@ class PeerReports {
  private:
     struct Peer {
         // Arrival times of the peer's last message of any kind, of its last heartbeat, and of its last RECOVER.
-        std::optional<std::uint64_t> heard_at_ms, said_at_ms, recover_at_ms;
-        consensus::Heartbeat said;
+        std::optional<std::uint64_t> heard_at_ms, heartbeat_at_ms, recover_at_ms;
+        consensus::Heartbeat last_heartbeat;
         std::string refused, unlike;
         bool must_upgrade = false;
     };

@@ -39,9 +39,9 @@ std::optional<consensus::Envelope> Reconfiguration::tick(std::uint64_t now_ms, b
     if (!keeps_up(now_ms) || !serving || !preparations_.are_complete || now_ms < next_ready_ms_) {
         return std::nullopt;
     }
-    auto said = say_ready(*change);
-    next_ready_ms_ = said ? now_ms + ready_again_heartbeats * beat_ms : 0;
-    return said;
+    auto ready_envelope = make_ready_envelope(*change);
+    next_ready_ms_ = ready_envelope ? now_ms + ready_again_heartbeats * beat_ms : 0;
+    return ready_envelope;
 }
 
 // Sends the executed height from members to non-voters, and from a removed member to the members.
@@ -70,7 +70,7 @@ bool Reconfiguration::keeps_up(std::uint64_t now_ms) {
     return heard >= state_.quorum.q && goal && !is_far(goal->minus(state_.executed_height.value).value);
 }
 
-std::optional<consensus::Envelope> Reconfiguration::say_ready(const consensus::Proposal& change) {
+std::optional<consensus::Envelope> Reconfiguration::make_ready_envelope(const consensus::Proposal& change) {
     const crypto::Signer* key = change.roster.member(key_.public_key()) != nullptr ? &key_ : preparations_.next_key;
     if (key == nullptr || change.roster.member(key->public_key()) == nullptr) {
         return std::nullopt;

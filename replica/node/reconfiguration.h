@@ -40,7 +40,7 @@ class Reconfiguration {
  private:
     void tell_height();
     [[nodiscard]] bool keeps_up(std::uint64_t now_ms);
-    [[nodiscard]] std::optional<consensus::Envelope> say_ready(const consensus::Proposal& change);
+    [[nodiscard]] std::optional<consensus::Envelope> make_ready_envelope(const consensus::Proposal& change);
 
     const NodeState& state_;
     const crypto::Signer& key_;

@@ -37,18 +37,18 @@ tl::unexpected<Error> contradiction(const char* what) {
 
 // Allows one statement per height. Only recent heights are tracked.
 template <class Statement>
-Result<void> allow_once(std::map<consensus::Height, Statement>& said, consensus::Height height,
+Result<void> allow_once(std::map<consensus::Height, Statement>& statements, consensus::Height height,
                         const Statement& statement, std::size_t heights_max) {
-    const auto [before, is_new] = said.try_emplace(height, statement);
+    const auto [before, is_new] = statements.try_emplace(height, statement);
     if (!is_new) {
         return before->second == statement ? Result<void>()
                                            : contradiction("a second, different result for the same height");
     }
-    if (said.size() <= heights_max) {
+    if (statements.size() <= heights_max) {
         return {};
     }
-    const bool too_old = said.begin() == before;
-    said.erase(said.begin());
+    const bool too_old = statements.begin() == before;
+    statements.erase(statements.begin());
     return too_old ? contradiction("a result for a height far below the recently signed ones") : Result<void>();
 }
 

@@ -124,23 +124,23 @@ Finding SigningLedger::sent(const consensus::PeerMessage& message) {
 
 // An amnesiac replica must not send new votes, proposals or view changes (A2). It may resend earlier ones.
 Finding SigningLedger::by_amnesiac(const consensus::PeerMessage& message) const {
-    bool says_something = std::holds_alternative<consensus::PreVoteGrant>(message);
+    bool is_new_statement = std::holds_alternative<consensus::PreVoteGrant>(message);
     if (const auto* vote = std::get_if<Vote>(&message)) {
-        says_something = last_vote_ != *vote;
+        is_new_statement = last_vote_ != *vote;
     } else if (const auto* change = std::get_if<consensus::ViewChange>(&message)) {
-        const auto said = view_changes_.find(change->new_view);
-        says_something = said == view_changes_.end() || said->second != content_of(*change);
+        const auto recorded = view_changes_.find(change->new_view);
+        is_new_statement = recorded == view_changes_.end() || recorded->second != content_of(*change);
     } else if (const auto* view = std::get_if<consensus::NewView>(&message); view && view->leader == self_) {
-        const auto said = new_views_.find(view->view);
-        says_something = said == new_views_.end() || said->second != content_of(*view);
+        const auto recorded = new_views_.find(view->view);
+        is_new_statement = recorded == new_views_.end() || recorded->second != content_of(*view);
     } else if (const auto* propose = std::get_if<consensus::Propose>(&message)) {
         const consensus::Header& header = propose->block->header;
-        const auto said = proposed_.find({header.view, header.height});
+        const auto recorded = proposed_.find({header.view, header.height});
         const bool own = consensus::primary_of(header.view, membership_.replicas.size()) == self_;
-        says_something = own && (said == proposed_.end() || said->second != propose->block->id);
+        is_new_statement = own && (recorded == proposed_.end() || recorded->second != propose->block->id);
     }
-    return says_something ? Finding("it may have lost votes, which a new consensus message could contradict (A2)")
-                          : Finding();
+    return is_new_statement ? Finding("it may have lost votes, which a new consensus message could contradict (A2)")
+                            : Finding();
 }
 
 // A primary proposes one block per view and height (E1), and only after it has durably recorded that it leads the view.
@@ -149,8 +149,8 @@ Finding SigningLedger::on_propose(const consensus::Propose& message) {
     if (consensus::primary_of(header.view, membership_.replicas.size()) != self_) {
         return {};  // The replica is relaying another primary's proposal.
     }
-    const auto [said, first] = proposed_.try_emplace({header.view, header.height}, message.block->id);
-    if (said->second != message.block->id) {
+    const auto [recorded, first] = proposed_.try_emplace({header.view, header.height}, message.block->id);
+    if (recorded->second != message.block->id) {
         return fmt::format("E1: it proposed two blocks in view {} at height {}", header.view.value,
                            header.height.value);
     }
@@ -191,8 +191,8 @@ Finding SigningLedger::on_vote(const Vote& vote) {
 
 Finding SigningLedger::on_view_change(const consensus::ViewChange& message) {
     const crypto::Digest content = content_of(message);
-    const auto [said, first] = view_changes_.try_emplace(message.new_view, content);
-    if (said->second != content) {
+    const auto [recorded, first] = view_changes_.try_emplace(message.new_view, content);
+    if (recorded->second != content) {
         return fmt::format(
             "E7: it sent two different VIEW-CHANGE messages for view {}, which is evidence against it, and may let the "
             "view start from its older lock",
@@ -216,8 +216,8 @@ Finding SigningLedger::on_new_view(const consensus::NewView& message) {
         return {};  // The replica is relaying another primary's NEWVIEW.
     }
     const crypto::Digest content = content_of(message);
-    const auto [said, first] = new_views_.try_emplace(message.view, content);
-    if (said->second != content) {
+    const auto [recorded, first] = new_views_.try_emplace(message.view, content);
+    if (recorded->second != content) {
         return fmt::format("E7: it sent two different NEWVIEW messages for view {}", message.view.value);
     }
     const auto stored = durable_new_views_.find(message.view);

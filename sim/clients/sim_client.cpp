@@ -833,8 +833,8 @@ void SimClient::end_scripted(const client::WriteResult& result, const char* succ
     }
 }
 
-void SimClient::end_scripted(const char* outcome, const std::string& said) {
-    tell(script_.front().ended(outcome, said, held_.token));
+void SimClient::end_scripted(const char* outcome, const std::string& result_value) {
+    tell(script_.front().ended(outcome, result_value, held_.token));
     context_.scheduler.after(ms, [this] {  // not from within the session
         script_.pop_front();
         if (!script_.empty() && !reading_back_) {

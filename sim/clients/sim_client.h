@@ -165,7 +165,7 @@ class SimClient {
     void scripted_get(const ScriptedOperation& scripted);
     void acquire();
     void end_scripted(const client::WriteResult& result, const char* success);
-    void end_scripted(const char* outcome, const std::string& said = {});
+    void end_scripted(const char* outcome, const std::string& result_value = {});
     void tell(const Fact& fact);
 
     std::size_t index_;

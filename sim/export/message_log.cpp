@@ -92,7 +92,7 @@ void MessageLog::write_event(TimeUs now, const InFlight& message, bool is_send) 
                                  R"("view":{},"height":{},"detail":{},"content":{},"clock":{{{}}}}})"
                                  "\n",
                                  event, now, message.number, from, to, summary.kind, summary.view, summary.height,
-                                 json_string(summary.detail), json_string(summary.says), clock));
+                                 json_string(summary.detail), json_string(summary.excerpt), clock));
     }
     if (shiviz_.stream.is_open()) {
         std::string text = fmt::format("{} {} #{} {} {}", event, summary.kind, message.number, is_send ? "to" : "from",

@@ -76,7 +76,7 @@ TEST(LabMessageTraceParser, a_parsed_message_trace_shows_delayed_client_requests
                                         {{"aa", 1003}});
     const std::vector<Message> messages = messages_of(trace.entries, 0);
     ASSERT_EQ(messages.size(), 2U);
-    EXPECT_EQ(std::tuple(messages[0].from, messages[0].to, messages[0].says), std::tuple(1003, 2, "10:00"));
+    EXPECT_EQ(std::tuple(messages[0].from, messages[0].to, messages[0].excerpt), std::tuple(1003, 2, "10:00"));
     EXPECT_DOUBLE_EQ(messages[0].received_s.value_or(0), 0.0015);
     EXPECT_EQ(std::tuple(messages[1].from, messages[1].to, messages[1].received_s.has_value()),
               std::tuple(2, 1003, false));

@@ -453,7 +453,7 @@ TEST(StoreDiskFailure, an_address_space_limit_is_reported_with_its_remedy) {
     const TemporaryDirectory directory;
     std::string said;
     const auto end = must(run_in_child(
-        [&](const Say& say) {
+        [&](const SendLine& say) {
             rlimit limit{std::uint64_t{8} << 30U, std::uint64_t{8} << 30U};
             ::setrlimit(RLIMIT_AS, &limit);
             if (::getrlimit(RLIMIT_AS, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) {

@@ -69,7 +69,7 @@ TEST(LmdbPageIntegrityCheck, the_lmdb_page_check_accepts_every_intact_store) {
 // What a process does with a store that was called sound: reads all, overwrites, erases, adds.
 std::optional<std::string> use_it(const std::filesystem::path& directory, std::uint32_t seed) {
     const auto end = must(run_in_child(
-        [&](const Say&) {
+        [&](const SendLine&) {
             std::mt19937 random(seed);
             const auto store = must(LmdbStore::open({directory / "env", walked_tables, true}));
             for (int round = 0; round < 4; ++round) {

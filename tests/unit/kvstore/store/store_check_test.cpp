@@ -210,17 +210,17 @@ TEST(StoreCheckChildProcess, returns_the_output_of_the_child_and_how_it_exited) 
     std::vector<std::string> lines;
     const auto heard = [&](std::string_view line) { lines.emplace_back(line); };
     auto end = must(run_in_child(
-        [](const Say& say) {
+        [](const SendLine& say) {
             say("one");
             say("two\nlines");
         },
         heard));
     EXPECT_TRUE(end.finished);
     EXPECT_EQ(lines, (std::vector<std::string>{"one", "two lines"}));
-    end = must(run_in_child([](const Say&) { ::raise(SIGKILL); }, heard));
+    end = must(run_in_child([](const SendLine&) { ::raise(SIGKILL); }, heard));
     EXPECT_FALSE(end.finished);
     EXPECT_NE(end.how.find("signal 9"), std::string::npos);
-    end = must(run_in_child([](const Say&) { throw std::runtime_error("no"); }, heard));
+    end = must(run_in_child([](const SendLine&) { throw std::runtime_error("no"); }, heard));
     EXPECT_FALSE(end.finished);
 }
 
