@@ -266,12 +266,12 @@ void Client::state_proof_part(ReplicaId replica, wire::StateProofAsk ask, OnStat
     }
 }
 
-WatchId Client::watch(WatchOptions watched, OnWatch told) {
+WatchId Client::watch(WatchOptions watched, OnWatch on_watch) {
     const WatchId id(state_->next_watch++);
     auto shared = std::make_shared<OnWatch>(
         watched.keys_only
-            ? std::move(told)
-            : state_->encryption.decrypting(id, std::move(told), watched.end && !watched.no_placeholders));
+            ? std::move(on_watch)
+            : state_->encryption.decrypting(id, std::move(on_watch), watched.end && !watched.no_placeholders));
     if (!state_->submit([state = state_.get(), id, watched = std::move(watched), shared]() mutable {
             state->session.watch(id, std::move(watched), state->now_ms(), std::move(*shared));
             state->session.tick(state->now_ms());  // Delivers the notification now if the watch was rejected.

@@ -172,11 +172,11 @@ class Client {
     void state_proof(consensus::ReplicaId replica, Bytes key, OnStateProof done);
     void state_proof_part(consensus::ReplicaId replica, wire::StateProofAsk ask, OnStateProof done);
     // ---- Methods that start and cancel watches
-    // Starts a watch, from now on or from a given revision. The callback `told` receives each change exactly once and
-    // in order. It runs on the client's thread and may be slow, because replicas serve a watch that falls behind from
-    // their history. If the watch terminates, for example on close(), the callback receives a last notification with
-    // the reason.
-    WatchId watch(WatchOptions watched, OnWatch told);
+    // Starts a watch, from now on or from a given revision. The callback `on_watch` receives each change exactly once
+    // and in order. It runs on the client's thread and may be slow, because replicas serve a watch that falls behind
+    // from their history. If the watch terminates, for example on close(), the callback receives a last notification
+    // with the reason.
+    WatchId watch(WatchOptions watched, OnWatch on_watch);
     // Cancels a watch, without a last notification. Notifications that were already being delivered may still arrive.
     void unwatch(WatchId id);
     // Makes a watch that has `progress_ms` report its progress as soon as f+1 replicas have sent it, instead of at that

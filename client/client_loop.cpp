@@ -618,8 +618,8 @@ void Client::State::status(OnStatus done, Timeout timeout) {
 
         void finish() {
             timer.reset();
-            if (const auto tell = std::exchange(done, nullptr)) {
-                tell();
+            if (const auto callback = std::exchange(done, nullptr)) {
+                callback();
             }
         }
     };

@@ -38,9 +38,9 @@ void Session::read_in_order(kvstore::Query query, std::uint64_t now_ms, OnRead d
     reads_.read_in_order(std::move(query), std::move(done), call);
 }
 
-void Session::watch(WatchId id, WatchOptions watched, std::uint64_t now_ms, OnWatch told) {
+void Session::watch(WatchId id, WatchOptions watched, std::uint64_t now_ms, OnWatch on_watch) {
     cluster_.now_is(now_ms);
-    watches_.watch(id, std::move(watched), std::move(told));
+    watches_.watch(id, std::move(watched), std::move(on_watch));
 }
 
 void Session::unwatch(WatchId id, std::uint64_t now_ms) {
@@ -51,7 +51,7 @@ void Session::unwatch(WatchId id, std::uint64_t now_ms) {
 void Session::await_progress(WatchId id, kvstore::Revision revision, std::uint64_t now_ms) {
     cluster_.now_is(now_ms);
     watches_.book().await_progress(id, revision);
-    tell_answers();
+    run_callbacks();
 }
 
 // ---- Events
@@ -66,7 +66,7 @@ void Session::enter_epoch(std::uint64_t now_ms) {
     watches_.book().enter_epoch(cluster_.quorum);
     writes_.enter_epoch();
     reads_.enter_epoch();
-    tell_answers();
+    run_callbacks();
 }
 
 void Session::measured(ReplicaIndex replica, std::uint64_t round_trip_us) {
@@ -95,7 +95,7 @@ void Session::disconnected(ReplicaIndex replica, std::uint64_t now_ms) {
     watches_.disconnected(replica);
     writes_.disconnected(replica);
     reads_.disconnected(replica);
-    tell_answers();
+    run_callbacks();
 }
 
 // A rejection shows the round trip as well as a result does.
@@ -151,7 +151,7 @@ void Session::receive(ReplicaIndex from, const wire::ReplicaMessage& message, st
     } else if (const auto* end = std::get_if<wire::WatchEnd>(&message)) {
         watches_.book().receive(from, *end, now_ms);
     }
-    tell_answers();
+    run_callbacks();
 }
 
 void Session::tick(std::uint64_t now_ms) {
@@ -162,7 +162,7 @@ void Session::tick(std::uint64_t now_ms) {
         watches_.book().set_round_trip(cluster_.distances.distance_ms());
         watches_.book().tick(now_ms);
     }
-    tell_answers();
+    run_callbacks();
 }
 
 void Session::unreachable(std::uint64_t asked_by_ms, const std::string& why, bool denied, std::uint64_t now_ms) {
@@ -173,13 +173,13 @@ void Session::unreachable(std::uint64_t asked_by_ms, const std::string& why, boo
     writes_.fail_unsent(asked_by_ms, why, denied);
     reads_.fail_unheard(asked_by_ms, why, denied);
     watches_.book().fail_unheard(asked_by_ms, why, denied);
-    tell_answers();
+    run_callbacks();
 }
 
 void Session::not_reached(ReplicaIndex replica, const std::string& why, bool denied, std::uint64_t now_ms) {
     cluster_.now_is(now_ms);
     reads_.not_reached(replica, why, denied);
-    tell_answers();
+    run_callbacks();
 }
 
 // ---- Output
@@ -232,7 +232,7 @@ std::vector<Outgoing> Session::take_outgoing() {
     return outgoing;
 }
 
-void Session::tell_answers() {
+void Session::run_callbacks() {
     watches_.follow_history();
     while (outbox_.has_answers() || watches_.book().has_news()) {
         outbox_.tell_answers();
@@ -272,7 +272,7 @@ void Session::close(const std::string& why) {
     reads_.close(why);
     watches_.close(why);
     (void)outbox_.take_messages();
-    tell_answers();
+    run_callbacks();
 }
 
 }  // namespace loyal::client

@@ -45,10 +45,10 @@ class Session {
     // agree on the revision in the result.
     void read_in_order(kvstore::Query query, std::uint64_t now_ms, OnRead done, const CallOptions& call = {});
 
-    // Starts a watch that delivers key changes to the callback `told` until unwatch() is called or the watch fails
+    // Starts a watch that delivers key changes to the callback `on_watch` until unwatch() is called or the watch fails
     // (client/watch.h). The caller chooses `id`, which must be new for every watch. The callback runs inside calls such
     // as receive() or tick().
-    void watch(WatchId id, WatchOptions watched, std::uint64_t now_ms, OnWatch told);
+    void watch(WatchId id, WatchOptions watched, std::uint64_t now_ms, OnWatch on_watch);
     void unwatch(WatchId id, std::uint64_t now_ms);
     void await_progress(WatchId id, kvstore::Revision revision, std::uint64_t now_ms);  // See Client.
 
@@ -92,7 +92,7 @@ class Session {
     void close(const std::string& why);
 
  private:
-    void tell_answers();
+    void run_callbacks();
     void send_probes();
     // Returns false if the message is not the response to a probe.
     [[nodiscard]] bool take_probe_response(consensus::ReplicaIndex from, const wire::ReplicaMessage& message);

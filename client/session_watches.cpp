@@ -16,7 +16,7 @@ SessionWatches::SessionWatches(const SessionOptions& options, ClusterView& clust
       reads_(reads),
       book_(cluster.quorum, {limits::watch_ahead_bytes_max, options_.retry_ms, options_.has_rule("R7")}) {}
 
-void SessionWatches::watch(WatchId id, WatchOptions watched, OnWatch told) {
+void SessionWatches::watch(WatchId id, WatchOptions watched, OnWatch on_watch) {
     std::string wrong;
     const std::size_t longest = std::max(watched.begin.size(), watched.end ? watched.end->size() : std::size_t{0});
     if (longest > limits::tree_key_bytes_max) {
@@ -26,7 +26,7 @@ void SessionWatches::watch(WatchId id, WatchOptions watched, OnWatch told) {
     } else if (watched.from && watched.from->value == 0) {
         wrong = "the start revision is 0; it must be at least 1";
     } else if (book_.size() >= limits::watches_per_link_max) {
-        book_.add(id, std::move(watched), std::move(told), cluster_.now_ms());
+        book_.add(id, std::move(watched), std::move(on_watch), cluster_.now_ms());
         book_.end(id, WatchNews::Ending::too_many, {},
                   "too many watches: a client may have at most " + std::to_string(limits::watches_per_link_max) +
                       " watches; cancel some first");
@@ -35,7 +35,7 @@ void SessionWatches::watch(WatchId id, WatchOptions watched, OnWatch told) {
     const bool from_now = !watched.from;
     if (!wrong.empty() || closed_) {
         watched.from.reset();
-        book_.add(id, std::move(watched), std::move(told), cluster_.now_ms());
+        book_.add(id, std::move(watched), std::move(on_watch), cluster_.now_ms());
         book_.end(id, closed_ ? WatchNews::Ending::closed : WatchNews::Ending::invalid, {},
                   closed_ ? "the session is closed" : wrong);
         return;
@@ -54,10 +54,10 @@ void SessionWatches::watch(WatchId id, WatchOptions watched, OnWatch told) {
             }
         };
         kvstore::Range key{.begin = watched.begin, .keys_only = true};
-        book_.add(id, std::move(watched), std::move(told), cluster_.now_ms());
+        book_.add(id, std::move(watched), std::move(on_watch), cluster_.now_ms());
         return writes_.write(std::move(key), Patience(cluster_.now_ms(), options_), std::move(done));
     }
-    book_.add(id, std::move(watched), std::move(told), cluster_.now_ms());
+    book_.add(id, std::move(watched), std::move(on_watch), cluster_.now_ms());
     if (from_now) {
         to_start_.push_back(id);
     }

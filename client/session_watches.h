@@ -21,7 +21,7 @@ class SessionWatches {
     // The referenced objects must outlive this one.
     SessionWatches(const SessionOptions& options, ClusterView& cluster, SessionWrites& writes, SessionReads& reads);
 
-    void watch(WatchId id, WatchOptions watched, OnWatch told);
+    void watch(WatchId id, WatchOptions watched, OnWatch on_watch);
     // Sends the reads that watches depend on. One read finds the start revision for all new watches. In addition, if
     // replicas denied permission for a watch, a read checks whether the client really lacks that permission.
     void start();

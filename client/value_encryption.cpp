@@ -454,11 +454,11 @@ bool ValueEncryption::prepare_read(const kvstore::Query& query, OnRead& done, co
     return true;
 }
 
-OnWatch ValueEncryption::decrypting(WatchId id, OnWatch told, bool is_range) {
+OnWatch ValueEncryption::decrypting(WatchId id, OnWatch on_watch, bool is_range) {
     if (is_raw_) {
-        return told;
+        return on_watch;
     }
-    return [this, id, is_range, told = std::move(told),
+    return [this, id, is_range, on_watch = std::move(on_watch),
             has_ended = std::make_shared<bool>(false)](const WatchNews& stored) {
         if (*has_ended) {
             return;
@@ -469,18 +469,18 @@ OnWatch ValueEncryption::decrypting(WatchId id, OnWatch told, bool is_range) {
                    (change.previous && crypto::has_encrypted_value_marker(change.previous->value));
         };
         if (std::none_of(stored.changes.begin(), stored.changes.end(), is_affected)) {
-            return told(stored);
+            return on_watch(stored);
         }
         WatchNews news = stored;
         const std::optional<WatchNews> end = decrypt_news(decrypter(is_range), news);
         if (!news.changes.empty()) {
             news.undecryptable = holds_placeholder(news.changes);
-            told(news);
+            on_watch(news);
         }
         if (end) {
             *has_ended = true;
             store_.unwatch(id);
-            told(*end);
+            on_watch(*end);
         }
     };
 }

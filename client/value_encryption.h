@@ -39,9 +39,9 @@ class ValueEncryption {
     void write(kvstore::Operation operation, OnWrite done, const CallOptions& call);
     // Call this before sending `query`. It makes `done` decrypt the result, or else fails the read and returns false.
     [[nodiscard]] bool prepare_read(const kvstore::Query& query, OnRead& done, const CallOptions& call);
-    // Returns a callback that decrypts the notifications of a watch and passes them to `told`. A value that cannot be
-    // decrypted ends the watch of one key. The watch of a range follows set_undecryptable().
-    [[nodiscard]] OnWatch decrypting(WatchId id, OnWatch told, bool is_range = false);
+    // Returns a callback that decrypts the notifications of a watch and passes them to `on_watch`. A value that cannot
+    // be decrypted ends the watch of one key. The watch of a range follows set_undecryptable().
+    [[nodiscard]] OnWatch decrypting(WatchId id, OnWatch on_watch, bool is_range = false);
 
  private:
     class ComparingWrite;

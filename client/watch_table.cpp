@@ -84,7 +84,7 @@ struct WatchTable::Link {
 
 struct WatchTable::Watch {
     WatchOptions options;
-    OnWatch told;
+    OnWatch on_watch;
     bool begun = false, over = false, heard = false;
     // True if replicas denied permission for this watch, and a read is in progress to confirm the denial.
     bool in_doubt = false;
@@ -96,14 +96,14 @@ struct WatchTable::Watch {
     kvstore::ChangeId at;
     std::vector<Stream> streams;
     std::vector<kvstore::Change> held;  // Accepted changes that are held back until their revision is complete.
-    std::uint64_t progress_told_ms = 0;
-    kvstore::ChangeId progress_told;
+    std::uint64_t progress_notified_ms = 0;
+    kvstore::ChangeId progress_notified;
     // The time since which f+1 replicas have been reporting that they compacted the history that this watch needs. It
     // is 0 if there are not that many reports.
     std::uint64_t compacted_since_ms = 0;
     kvstore::Revision awaited;  // See await_progress().
 
-    [[nodiscard]] bool awaits_progress() const { return whole_revision(progress_told) < awaited; }
+    [[nodiscard]] bool awaits_progress() const { return whole_revision(progress_notified) < awaited; }
 };
 
 // ==== Requests and timers
@@ -124,11 +124,11 @@ WatchTable::~WatchTable() = default;
 
 // ---- Adding and removing watches
 
-void WatchTable::add(WatchId id, WatchOptions options, OnWatch told, std::uint64_t now_ms) {
+void WatchTable::add(WatchId id, WatchOptions options, OnWatch on_watch, std::uint64_t now_ms) {
     now_ms_ = now_ms;
     Watch& watch = watches_[id];
     watch.options = std::move(options);
-    watch.told = std::move(told);
+    watch.on_watch = std::move(on_watch);
     watch.asked_ms = now_ms;
     watch.streams.resize(quorum_.n);
     if (watch.options.from) {
@@ -143,12 +143,12 @@ void WatchTable::begin(WatchId id, const ChangeId& after) {
     }
     Watch& watch = found->second;
     watch.begun = true;
-    watch.at = watch.progress_told = after;
-    watch.progress_told_ms = now_ms_;
+    watch.at = watch.progress_notified = after;
+    watch.progress_notified_ms = now_ms_;
     WatchNews news;
     news.kind = WatchNews::Kind::started;
     news.revision = whole_revision(after);
-    tell(id, std::move(news));
+    queue_notification(id, std::move(news));
     for (std::size_t replica = 0; replica < links_.size(); ++replica) {
         ask_later(id, watch.streams[replica], replica, 0);
         ask_due(replica);
@@ -178,7 +178,7 @@ void WatchTable::await_progress(WatchId id, Revision revision) {
     if (!watch.begun) {
         return;
     }
-    tell_progress(id, watch);
+    notify_progress(id, watch);
     if (watch.awaits_progress()) {
         for (Link& link : links_) {
             link.prompt.insert(id);
@@ -203,7 +203,7 @@ void WatchTable::end(WatchId id, WatchNews::Ending ending, Revision revision, st
     news.revision = revision;
     news.why = std::move(why);
     news.rolled_back = rolled_back;
-    tell(id, std::move(news));
+    queue_notification(id, std::move(news));
 }
 
 void WatchTable::fail_unheard(std::uint64_t asked_by_ms, const std::string& why, bool denied) {
@@ -364,7 +364,7 @@ void WatchTable::connected(ReplicaIndex replica, std::uint64_t now_ms) {
             watch.reconnected = 0;
             WatchNews news;
             news.kind = WatchNews::Kind::behind;
-            tell(id, std::move(news));
+            queue_notification(id, std::move(news));
         }
     }
     ask_due(replica.value);
@@ -452,29 +452,29 @@ void WatchTable::tick_watch(WatchId id, Watch& watch) {
         watch.behind = true;
         WatchNews news;
         news.kind = WatchNews::Kind::behind;
-        tell(id, std::move(news));
+        queue_notification(id, std::move(news));
     } else if (live >= quorum_.w) {
         watch.behind = false;
     }
     if (!watch.held.empty()) {
         advance(id, watch);
     }
-    if (watch.options.progress_ms != 0 && now_ms_ >= watch.progress_told_ms + watch.options.progress_ms) {
-        tell_progress(id, watch);
+    if (watch.options.progress_ms != 0 && now_ms_ >= watch.progress_notified_ms + watch.options.progress_ms) {
+        notify_progress(id, watch);
     }
 }
 
 // ---- Notifications
 
-void WatchTable::tell_progress(WatchId id, Watch& watch) {
+void WatchTable::notify_progress(WatchId id, Watch& watch) {
     advance(id, watch);
-    watch.progress_told_ms = now_ms_;
-    if (watch.at > watch.progress_told) {
-        watch.progress_told = watch.at;
+    watch.progress_notified_ms = now_ms_;
+    if (watch.at > watch.progress_notified) {
+        watch.progress_notified = watch.at;
         WatchNews news;
         news.kind = WatchNews::Kind::progress;
         news.revision = whole_revision(watch.at);
-        tell(id, std::move(news));
+        queue_notification(id, std::move(news));
     }
     if (!watch.options.prompt && !watch.awaits_progress()) {
         for (Link& link : links_) {
@@ -483,7 +483,7 @@ void WatchTable::tell_progress(WatchId id, Watch& watch) {
     }
 }
 
-void WatchTable::tell(WatchId id, WatchNews news) {
+void WatchTable::queue_notification(WatchId id, WatchNews news) {
     news_.emplace_back(id, std::move(news));
 }
 
@@ -494,11 +494,11 @@ void WatchTable::tell_news() {
             if (found == watches_.end()) {
                 continue;  // The watch was removed meanwhile.
             }
-            const OnWatch told = found->second.told;  // A copy, because the callback may remove its watch.
+            const OnWatch on_watch = found->second.on_watch;  // A copy, because the callback may remove its watch.
             if (news.kind == WatchNews::Kind::ended) {
                 watches_.erase(found);
             }
-            told(news);
+            on_watch(news);
         }
     }
 }
@@ -614,7 +614,7 @@ void WatchTable::receive(ReplicaIndex from, const wire::WatchEvents& events, std
     note(links_[replica], events.number);
     if (found != watches_.end()) {
         if (Watch& watch = found->second; watch.begun && watch.awaits_progress()) {
-            tell_progress(events.id, watch);
+            notify_progress(events.id, watch);
         } else {
             advance(events.id, watch);
         }
@@ -690,8 +690,8 @@ void WatchTable::receive(ReplicaIndex from, const wire::WatchProgress& progress,
     const ChangeId credible = std::min(link.progress.upto, claims[quorum_.w - 1]);
     for (auto next = link.prompt.begin(); next != link.prompt.end();) {
         const WatchId id = *next++;  // The watch may leave the set.
-        if (Watch& watch = watches_.at(id); watch.progress_told < credible) {
-            watch.progress_told_ms = 0;
+        if (Watch& watch = watches_.at(id); watch.progress_notified < credible) {
+            watch.progress_notified_ms = 0;
             tick_watch(id, watch);
         }
     }
@@ -762,15 +762,15 @@ void WatchTable::advance(WatchId id, Watch& watch) {
     WatchNews news;
     news.changes = std::exchange(watch.held, {});
     settle_position(watch);
-    drop_told(id, watch);
+    drop_delivered(id, watch);
     while (const Change* next = agreed_next(watch)) {
         move_to(watch, next->now.id);
         news.changes.push_back(*next);
-        drop_told(id, watch);
+        drop_delivered(id, watch);
     }
     if (watch.options.whole_revisions) {
         settle_position(watch);
-        drop_told(id, watch);
+        drop_delivered(id, watch);
         const auto rest = std::partition_point(news.changes.begin(), news.changes.end(), [&](const Change& change) {
             return change.now.id.revision <= whole_revision(watch.at);
         });
@@ -779,12 +779,12 @@ void WatchTable::advance(WatchId id, Watch& watch) {
     }
     if (!news.changes.empty()) {
         news.revision = whole_revision(watch.at);
-        tell(id, std::move(news));
+        queue_notification(id, std::move(news));
     }
 }
 
 // Drops buffered changes at or before the watch's position. They were either delivered or forged.
-void WatchTable::drop_told(WatchId id, Watch& watch) {
+void WatchTable::drop_delivered(WatchId id, Watch& watch) {
     for (std::size_t replica = 0; replica < quorum_.n; ++replica) {
         Stream& stream = watch.streams[replica];
         while (!stream.ahead.empty() && stream.ahead.front().now.id <= watch.at) {

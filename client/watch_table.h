@@ -39,7 +39,7 @@ class WatchTable {
 
     // Adds a watch. If the options give a start revision (`from`), the watch starts immediately. Otherwise it waits
     // until the caller has determined the start position and called begin().
-    void add(WatchId id, WatchOptions options, OnWatch told, std::uint64_t now_ms);
+    void add(WatchId id, WatchOptions options, OnWatch on_watch, std::uint64_t now_ms);
     void begin(WatchId id, const kvstore::ChangeId& after);
     void remove(WatchId id);
     void await_progress(WatchId id, kvstore::Revision revision);  // See Client::await_progress().
@@ -99,7 +99,7 @@ class WatchTable {
     void move_to(Watch& watch, const kvstore::ChangeId& confirmed);
     void settle_position(Watch& watch);
     void advance(WatchId id, Watch& watch);
-    void drop_told(WatchId id, Watch& watch);
+    void drop_delivered(WatchId id, Watch& watch);
     [[nodiscard]] const kvstore::Change* agreed_next(const Watch& watch) const;
     void judge_endings(WatchId id, Watch& watch);
     [[nodiscard]] std::size_t endings(const Watch& watch, wire::WatchEndReason reason) const;
@@ -110,8 +110,8 @@ class WatchTable {
     void tick_link(std::size_t replica);
     void look_for_losses(std::size_t replica);
     void tick_watch(WatchId id, Watch& watch);
-    void tell_progress(WatchId id, Watch& watch);
-    void tell(WatchId id, WatchNews news);
+    void notify_progress(WatchId id, Watch& watch);
+    void queue_notification(WatchId id, WatchNews news);
 
     consensus::Quorum quorum_;
     WatchBounds bounds_;

@@ -93,10 +93,10 @@ struct Dialer::Race : std::enable_shared_from_this<Race> {
     }
 
     void finish(Result<Socket> result) {
-        const Done tell = std::exchange(done, nullptr);
+        const Done callback = std::exchange(done, nullptr);
         stop();
-        if (tell) {
-            tell(std::move(result));
+        if (callback) {
+            callback(std::move(result));
         }
     }
 

@@ -105,8 +105,8 @@ struct EpochFetcher::Request : std::enable_shared_from_this<Request> {
         dialer.cancel();
         socket.close(ignored);
         timer.cancel();
-        if (const Done tell = std::exchange(done, nullptr)) {
-            tell(result);
+        if (const Done callback = std::exchange(done, nullptr)) {
+            callback(result);
         }
     }
 

@@ -270,13 +270,13 @@ void Experiments::put_in_force(const faults::Fault& fault, std::unique_ptr<Actio
     crash_timer_.cancel();
     crash_.reset();
     spdlog::warn("event=fault_set fault=\"{}\"", to_string(fault));
-    const auto* crash_told = std::get_if<faults::Crash>(&fault);
-    if (crash_told == nullptr) {
+    const auto* crash_fault = std::get_if<faults::Crash>(&fault);
+    if (crash_fault == nullptr) {
         return;
     }
-    crash_ = *crash_told;
+    crash_ = *crash_fault;
     const std::uint64_t after_ms =
-        crash_told->kind == faults::Crash::Kind::stop ? crash_told->after_ms : crash_told->every_ms;
+        crash_fault->kind == faults::Crash::Kind::stop ? crash_fault->after_ms : crash_fault->every_ms;
     crash_timer_.expires_after(std::max(milliseconds(after_ms), answer_leaves_after));
     crash_timer_.async_wait([this](const boost::system::error_code& error) {
         if (!error && !stopped_) {
@@ -286,13 +286,13 @@ void Experiments::put_in_force(const faults::Fault& fault, std::unique_ptr<Actio
 }
 
 void Experiments::crash() {
-    const faults::Crash told = *crash_;
-    spdlog::warn("event=crash fault=\"{}\"", to_string(told));
+    const faults::Crash crash_fault = *crash_;
+    spdlog::warn("event=crash fault=\"{}\"", to_string(crash_fault));
     drain_log();
-    if (told.kind == faults::Crash::Kind::stop) {
+    if (crash_fault.kind == faults::Crash::Kind::stop) {
         crash_now();
     }
-    crash_and_return(arguments_after_crash(arguments_, to_string(told), told.down_ms));
+    crash_and_return(arguments_after_crash(arguments_, to_string(crash_fault), crash_fault.down_ms));
 }
 
 std::string Experiments::in_force() const {
@@ -357,8 +357,8 @@ Result<std::string> Experiments::obey(const faults::Lies& lies) {
     return set_behaviour(lies);
 }
 
-Result<std::string> Experiments::obey(const faults::Crash& told) {
-    return set_behaviour(told);
+Result<std::string> Experiments::obey(const faults::Crash& crash_fault) {
+    return set_behaviour(crash_fault);
 }
 
 Result<std::string> Experiments::obey(const faults::Links& links) {

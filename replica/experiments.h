@@ -78,7 +78,7 @@ class Experiments final : public Transport {
  private:
     [[nodiscard]] Result<std::string> obey(const faults::Mend& mend);
     [[nodiscard]] Result<std::string> obey(const faults::Lies& lies);
-    [[nodiscard]] Result<std::string> obey(const faults::Crash& told);
+    [[nodiscard]] Result<std::string> obey(const faults::Crash& crash_fault);
     [[nodiscard]] Result<std::string> obey(const faults::Links& links);
     [[nodiscard]] Result<std::string> obey(const faults::Clock& fault);
     [[nodiscard]] Result<std::string> obey(const faults::Disk& fault);

@@ -108,9 +108,9 @@ class Page {
                             "1 for each active health problem, by reason and by what it hinders.",
                             MetricType::Gauge,
                             {}};
-        std::set<std::pair<std::string, std::string_view>> told;  // several peers can give the same
+        std::set<std::pair<std::string, std::string_view>> exported;  // several peers can give the same
         for (const Reason& reason : all) {
-            if (told.emplace(reason.name, name_of(reason.hinders)).second) {
+            if (exported.emplace(reason.name, name_of(reason.hinders)).second) {
                 ClientMetric metric;
                 metric.label.push_back({"reason", reason.name});
                 metric.label.push_back({"hinders", std::string(name_of(reason.hinders))});

@@ -146,9 +146,11 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
       admin_(own_.number(), node_, clients_, sockets_, workers_.background, services_.audit(), evidence_,
              experiments_.get()) {
     data_.recovered.blocks.clear();  // the core holds what it needs of them
-    const auto tell = [this](ByteView question, const std::string& from) { return transition_.answer(question, from); };
-    peers_.answer_strangers(tell);
-    clients_.answer_strangers(tell);
+    const auto epochs_handler = [this](ByteView question, const std::string& from) {
+        return transition_.answer(question, from);
+    };
+    peers_.answer_strangers(epochs_handler);
+    clients_.answer_strangers(epochs_handler);
     progress_.at = std::chrono::steady_clock::now();
     progress_.committed = node_.core_state().committed.height;
 }

@@ -113,7 +113,7 @@ void StorageManager::release_log() {
     const consensus::Height durable(workers_.executor->durable_height());
     // The state's file also holds its checkpoints. A corrupt block may be one that no peer has any more.
     std::uint64_t useful_bytes = disk_use_.total_bytes == 0 ? UINT64_MAX : disk_use_.kv_used_bytes / 2;
-    if (wants_room(disk_use_) || log_damage_told_) {
+    if (wants_room(disk_use_) || log_damage_reported_) {
         useful_bytes = 0;
     }
     supervisor_.release_log(*data_.log, {durable, roomy, is_erasing_, useful_bytes}, monotonic_us() / 1'000);
@@ -197,10 +197,10 @@ void StorageManager::check_disk_space() {
 
 // Reports corrupt and repaired log records. Runs once per second.
 void StorageManager::check_log(const DiskUse& use) {
-    if (!use.log_damaged.empty() || log_damage_told_) {
+    if (!use.log_damaged.empty() || log_damage_reported_) {
         hooks_.begin_input();
         node_.log_damaged(use.log_damaged);
-        log_damage_told_ = !use.log_damaged.empty();
+        log_damage_reported_ = !use.log_damaged.empty();
     }
     alarms_.raise("log_damage", !use.log_damaged.empty(),
                   "some blocks in the consensus log are corrupt, and are being fetched again from the other replicas");

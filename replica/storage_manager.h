@@ -80,8 +80,9 @@ class StorageManager {
     std::uint64_t installs_ = 0;
 
     kvstore::ServeQueue serve_queue_;
-    bool is_erasing_ = false;       // True while a round of erasure is in progress.
-    bool log_damage_told_ = false;  // True if the last call to Node::log_damaged() reported at least one corrupt block.
+    bool is_erasing_ = false;  // True while a round of erasure is in progress.
+    bool log_damage_reported_ =
+        false;  // True if the last call to Node::log_damaged() reported at least one corrupt block.
     kvstore::LogRepairs log_repairs_;
 
     DiskWatch disk_watch_;

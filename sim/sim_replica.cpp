@@ -119,7 +119,7 @@ void SimReplica::crash() {
     state_.close();
     log_.reset();
     unanswered_persists_ = 0;
-    background_scheduled_ = append_scheduled_ = log_damage_told_ = recovery_step_scheduled_ = false;
+    background_scheduled_ = append_scheduled_ = log_damage_reported_ = recovery_step_scheduled_ = false;
     inbox_.clear();
     requests_.clear();
     to_sync_.clear();
@@ -154,8 +154,8 @@ void SimReplica::resume() {
     }
 }
 
-void SimReplica::behave(const faults::Fault& told) {
-    told_ = told;
+void SimReplica::behave(const faults::Fault& new_fault) {
+    configured_fault_ = new_fault;
     if (up()) {
         node_->set_fault(make_fault());
     }
@@ -179,7 +179,7 @@ std::unique_ptr<faults::FaultModel> SimReplica::make_fault() {
                                  context_.scenario.mutation_script,
                                  context_.scenario.core.recovery_rotation_ms};
     context.accomplices.erase(id_);
-    auto made = faults::make_fault(told_.value_or(faults::Mend{}), context);
+    auto made = faults::make_fault(configured_fault_.value_or(faults::Mend{}), context);
     LOYAL_ASSERT(made.has_value(), "the scenario's Byzantine behavior must be valid");
     if (*made == nullptr || !context_.counts_actions) {
         return std::move(*made);
@@ -362,7 +362,7 @@ void SimReplica::wake() {
     const consensus::CoreState status = node_->core_state();
     context_.world.on_step(id_, status);
     watch_log();
-    if (status.halted && !told_) {
+    if (status.halted && !configured_fault_) {
         context_.world.violation(fmt::format("replica {} halted: {}", id_.value, status.halt_reason));
     }
 }
@@ -433,7 +433,7 @@ void SimReplica::receive(LinkId link, const consensus::ClientId& client, wire::C
     } else if (auto* watch = std::get_if<wire::Watch>(&message)) {
         post([this, link, client, asked = std::move(*watch)] { node_->client_watch(link, client, asked); });
     } else if (const auto* unwatch = std::get_if<wire::Unwatch>(&message)) {
-        post([this, link, told = *unwatch] { node_->client_unwatch(link, told); });
+        post([this, link, unwatch_request = *unwatch] { node_->client_unwatch(link, unwatch_request); });
     }
 }
 

@@ -125,7 +125,7 @@ class SimReplica final : private replica::NodePort,
     void pause_until(TimeUs time);
     void resume();
     // Sets or clears the replica's Byzantine behavior. The setting persists across restarts.
-    void behave(const faults::Fault& told);
+    void behave(const faults::Fault& new_fault);
     void slow_disk(std::uint64_t factor) { slow_factor_ = factor == 0 ? 1 : factor; }
     void delay_disk(TimeUs by) { disk_delay_us_ = by; }
     void refuse_writes(bool refuse);  // Simulates a full disk. The setting persists across restarts.
@@ -190,7 +190,9 @@ class SimReplica final : private replica::NodePort,
     // ---- Accessors for the replica's state, which may be called only while its process is running
     [[nodiscard]] const replica::Node& node() const { return *node_; }
     // Returns the replica's configured Byzantine behavior as text, or "none".
-    [[nodiscard]] std::string told() const { return told_ ? to_string(*told_) : "none"; }
+    [[nodiscard]] std::string configured_fault_text() const {
+        return configured_fault_ ? to_string(*configured_fault_) : "none";
+    }
     [[nodiscard]] crypto::Digest digest() const;  // Returns the digest of the state after the last executed block.
     // Returns true if every key, with its value and metadata, matches the reference model.
     [[nodiscard]] bool holds(const ReferenceModel& model) const;
@@ -407,7 +409,7 @@ class SimReplica final : private replica::NodePort,
     std::optional<consensus::StateLost> loss_;  // Why the state was unusable at the last start.
     bool recovery_step_scheduled_ = false;
     bool append_scheduled_ = false;
-    bool log_damage_told_ = false;
+    bool log_damage_reported_ = false;
     std::unique_ptr<replica::Node> node_;
     // Counts the log writes whose completion has not been reported to the replica's Node yet.
     std::size_t unanswered_persists_ = 0;
@@ -421,7 +423,7 @@ class SimReplica final : private replica::NodePort,
     std::uint64_t incarnation_ = 0;
 
     TimeUs paused_until_ = 0;
-    std::optional<faults::Fault> told_;                  // The configured Byzantine behavior, if any.
+    std::optional<faults::Fault> configured_fault_;      // The configured Byzantine behavior, if any.
     const replica::ActionRecorder* recorder_ = nullptr;  // Wraps that behavior in the node, or is null.
     std::optional<std::uint64_t> actions_before_;
     bool writes_refused_ = false;

@@ -132,9 +132,9 @@ bool SimReplica::keep_state() {
 void SimReplica::root_ready(const kvstore::StateRoot& root) {
     context_.trace.event("root", id_.value, root.height.value, brief(root.root));
     context_.world.on_root(id_, root);
-    const auto tell = [this, root] { post([this, root] { node_->checkpoint_ready(root); }); };
+    const auto notify_ready = [this, root] { post([this, root] { node_->checkpoint_ready(root); }); };
     const TimeUs lag_us = context_.scenario.disk.root_lag_us * id_.value;
-    lag_us == 0 ? tell() : after(lag_us, tell);
+    lag_us == 0 ? notify_ready() : after(lag_us, notify_ready);
 }
 
 // Scrubbing also finds corruption in records that no request reads.
@@ -161,8 +161,8 @@ void SimReplica::scrub_log() {
         at = step->next;
     } while (at != 0);
     const std::vector<consensus::BlockRef> damaged = log_->damaged_blocks();
-    if (!damaged.empty() || log_damage_told_) {
-        log_damage_told_ = !damaged.empty();
+    if (!damaged.empty() || log_damage_reported_) {
+        log_damage_reported_ = !damaged.empty();
         context_.trace.event("log-damaged", id_.value, damaged.size(),
                              damaged.empty() ? 0 : damaged.front().height.value);
         post([this, damaged] { node_->log_damaged(damaged); });
@@ -289,7 +289,7 @@ void SimReplica::poll_state() {
     if (driver_) {
         const bool is_erasing = upkeep_->reclaimer().erasing().has_value();
         const std::uint64_t useful_bytes =
-            log_damage_told_ ? 0 : context_.scenario.log_bytes_min * 32 * (id_.value % 3);
+            log_damage_reported_ ? 0 : context_.scenario.log_bytes_min * 32 * (id_.value % 3);
         supervisor_.release_log(
             *log_, {state_.machine->durable_height(), !disk_watch_->refuses_writes(), is_erasing, useful_bytes},
             context_.scheduler.now_ms());

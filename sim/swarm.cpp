@@ -181,7 +181,7 @@ void add(RunNumbers& total, const RunNumbers& one) {
     total.reads_ordered += one.reads_ordered;
     total.reads_large += one.reads_large;
     total.reads_failed += one.reads_failed;
-    total.changes_told += one.changes_told;
+    total.changes_delivered += one.changes_delivered;
     total.view = std::max(total.view, one.view);
     total.crashes += one.crashes;
     total.checkpoint = std::max(total.checkpoint, one.checkpoint);

@@ -16,8 +16,8 @@ double as_double(Number number) {
 
 }  // namespace
 
-void Witness::tell_if_new(const Fact& fact) {
-    Fact& last = told_[{fact.who, fact.what}];
+void Witness::report_if_new(const Fact& fact) {
+    Fact& last = last_reported_[{fact.who, fact.what}];
     if (last != fact) {
         last = fact;
         observer_->noted(scheduler_.now(), fact);
@@ -36,19 +36,19 @@ void Witness::stepped(std::uint16_t who, SimReplica& replica, const consensus::C
                                      : "well"};
     const Seen before = std::exchange(seen_[who], now);
     if (now.promised > before.promised && now.promised > now.entered) {
-        tell_if_new({"gave-up",
-                     who,
-                     {{"why", replica.node().status().last_time_out}},
-                     {{"view", as_double(now.promised.value)}}});
+        report_if_new({"gave-up",
+                       who,
+                       {{"why", replica.node().status().last_time_out}},
+                       {{"view", as_double(now.promised.value)}}});
     }
     if (now.entered != before.entered) {
-        tell_if_new({"entered",
-                     who,
-                     {},
-                     {{"view", as_double(now.entered.value)}, {"leader", as_double(core_state.primary.value)}}});
+        report_if_new({"entered",
+                       who,
+                       {},
+                       {{"view", as_double(now.entered.value)}, {"leader", as_double(core_state.primary.value)}}});
     }
     if (now.state != before.state) {
-        tell_if_new({"state", who, {{"state", now.state}, {"why", std::string(core_state.state_lost)}}});
+        report_if_new({"state", who, {{"state", now.state}, {"why", std::string(core_state.state_lost)}}});
     }
 }
 
@@ -73,8 +73,8 @@ void Witness::sampled(SimReplica& replica) {
     if (view.verdict == replica::ClockVerdict::inside || view.verdict == replica::ClockVerdict::outside) {
         clock.numbers["error"] = in_ms(std::abs(view.offset_us) + view.uncertainty_us);
     }
-    tell_if_new(clock);
-    tell_if_new({"patience", who, {}, {{"ms", as_double(replica.node().status().progress_timeout_ms)}}});
+    report_if_new(clock);
+    report_if_new({"patience", who, {}, {{"ms", as_double(replica.node().status().progress_timeout_ms)}}});
 }
 
 void Witness::committed(const ReferenceModel& model, const std::vector<consensus::ClientId>& clients) {
@@ -91,7 +91,7 @@ void Witness::committed(const ReferenceModel& model, const std::vector<consensus
                 as_double(first_client + (std::find(clients.begin(), clients.end(), holder.client) - clients.begin()));
             fact.numbers["left"] = lease && !lease->leases.empty() ? as_double(lease->leases.front().left_ms) : 0;
         }
-        tell_if_new(fact);
+        report_if_new(fact);
     }
 }
 

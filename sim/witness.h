@@ -28,12 +28,12 @@ class Witness {
         consensus::View entered, promised;
         const char* state = nullptr;
     };
-    void tell_if_new(const Fact& fact);
+    void report_if_new(const Fact& fact);
 
     const Scheduler& scheduler_;
     Observer* observer_;
     std::map<std::uint16_t, Seen> seen_;
-    std::map<std::pair<std::uint16_t, std::string>, Fact> told_;
+    std::map<std::pair<std::uint16_t, std::string>, Fact> last_reported_;
     std::set<std::string> locks_;
 };
 

@@ -81,7 +81,7 @@ void count_client(RunNumbers& numbers, const SimClient& client) {
     numbers.reads_ordered += seen.reads_ordered;
     numbers.reads_large += client.large_reads();
     numbers.reads_failed += seen.reads_failed;
-    numbers.changes_told += client.changes_told();
+    numbers.changes_delivered += client.changes_delivered();
     numbers.slowest_us = std::max(numbers.slowest_us, seen.slowest_us);
 }
 
@@ -417,7 +417,7 @@ void World::sample() {
         ReplicaSample seen;
         seen.replica = name_of(host);
         seen.up = host.up();
-        seen.fault = host.process.told();
+        seen.fault = host.process.configured_fault_text();
         seen.traffic = traffic_at(hosts_, host.address);
         seen.cpu_us = host.cpu.used_us();
         if (seen.up) {

@@ -55,8 +55,8 @@ struct RunNumbers {
     std::uint64_t done = 0;        // Number of operations for which the client got a response.
     std::uint64_t unknown = 0;     // Number of writes with an unknown outcome, usually because the client timed out.
     std::uint64_t reads_fast = 0, reads_ordered = 0, reads_failed = 0;
-    std::uint64_t reads_large = 0;   // Reads whose result only one replica was asked to send (protocol rule R5).
-    std::uint64_t changes_told = 0;  // Number of change events delivered to watches.
+    std::uint64_t reads_large = 0;        // Reads whose result only one replica was asked to send (protocol rule R5).
+    std::uint64_t changes_delivered = 0;  // Number of change events delivered to watches.
     // The highest view number that a replica entered. Views are numbered from 0 again after each membership change.
     std::uint64_t view = 0;
     // Number of view changes in the run, measured as the highest view entered. When the statistics of several runs are

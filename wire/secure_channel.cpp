@@ -53,7 +53,7 @@ struct SecureChannel::State {
     bool failed = false;
     Bytes refusal;
     std::uint8_t refusal_kind = kind_refusal;
-    std::function<Bytes(ByteView)> tell;
+    std::function<Bytes(ByteView)> epochs_handler;
     std::function<std::vector<Bytes>()> greeting;
 
     [[nodiscard]] Result<Received> take(ByteView bytes);
@@ -74,8 +74,8 @@ SecureChannel SecureChannel::responder(const crypto::LinkOptions& options,
     return SecureChannel(std::make_unique<State>(crypto::LinkHandshake::responder(options, std::move(allow)), false));
 }
 
-void SecureChannel::answer_strangers(std::function<Bytes(ByteView)> tell) {
-    state_->tell = std::move(tell);
+void SecureChannel::answer_strangers(std::function<Bytes(ByteView)> epochs_handler) {
+    state_->epochs_handler = std::move(epochs_handler);
 }
 
 void SecureChannel::greet_early(std::function<std::vector<Bytes>()> greeting) {
@@ -102,8 +102,8 @@ Result<void> SecureChannel::State::on_opening_frame(ByteView frame, Received& go
         return fail(key ? Errc::permission : Errc::conflict,
                     "refused by the other side: " + harmless(payload.subspan(payload.empty() ? 0 : 1)));
     }
-    if (kind == kind_epochs && tell) {
-        refusal = tell(payload);
+    if (kind == kind_epochs && epochs_handler) {
+        refusal = epochs_handler(payload);
         refusal_kind = kind_epochs;
         return fail(Errc::not_found, "the peer only requested the epoch-change certificates");
     }

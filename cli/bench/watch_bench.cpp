@@ -30,7 +30,7 @@ double latency_ms(std::uint64_t ns) {
 // The state of one write. Write number N belongs to watch N % watches.
 struct WriteRecord {
     BenchClock::time_point due;
-    bool written = false, told = false;
+    bool written = false, delivered = false;
 };
 
 class WatchBench {
@@ -86,7 +86,7 @@ class WatchBench {
                 last_progress_at = BenchClock::now();
                 const std::lock_guard lock(mutex_);
                 progress(fmt::format("{:5.1f} s  {} written  {} delivered  {} failed", seconds_since(begun),
-                                     report_.written, report_.told, report_.failed + report_.unknown));
+                                     report_.written, report_.delivered, report_.failed + report_.unknown));
             }
         }
         report_.seconds = seconds_since(begun);
@@ -99,7 +99,7 @@ class WatchBench {
     [[nodiscard]] WatchBenchReport report() {
         const std::lock_guard lock(mutex_);
         for (const WriteRecord& write : writes_) {
-            report_.lost += write.written && !write.told ? 1 : 0;
+            report_.lost += write.written && !write.delivered ? 1 : 0;
         }
         return report_;
     }
@@ -122,7 +122,7 @@ class WatchBench {
         if (result.certainty == client::Certainty::done && result.outcome.status == kvstore::Status::ok) {
             ++report_.written;
             write.written = true;
-            missing_ += write.told ? 0 : 1;
+            missing_ += write.delivered ? 0 : 1;
             report_.write_ns.record(since(write));
         } else if (result.certainty == client::Certainty::maybe_applied) {
             ++report_.unknown;
@@ -153,7 +153,7 @@ class WatchBench {
     }
 
     void on_change(std::size_t watch, const kvstore::Change& change) {
-        ++report_.told;
+        ++report_.delivered;
         if (change.now.id <= last_[watch]) {
             ++report_.disordered;
         }
@@ -164,12 +164,12 @@ class WatchBench {
             return;
         }
         WriteRecord& write = writes_[number];
-        report_.repeated += write.told ? 1 : 0;
-        if (!write.told) {
+        report_.repeated += write.delivered ? 1 : 0;
+        if (!write.delivered) {
             missing_ -= write.written ? 1 : 0;
-            report_.told_ns.record(since(write));
+            report_.delivery_ns.record(since(write));
         }
-        write.told = true;
+        write.delivered = true;
         if (open_ == 0 && missing_ == 0) {
             changed_.notify_all();
         }
@@ -220,10 +220,10 @@ std::string watch_bench_text(const WatchBenchPlan& plan, const WatchBenchReport&
         "ms\n",
         plan.watches, report.begun_seconds, report.written, report.seconds,
         static_cast<double>(report.written) / std::max(report.seconds, 1e-9), report.failed, report.unknown,
-        latency_ms(report.write_ns.percentile(50)), latency_ms(report.write_ns.percentile(99)), report.told,
+        latency_ms(report.write_ns.percentile(50)), latency_ms(report.write_ns.percentile(99)), report.delivered,
         report.lost, report.repeated, report.disordered, report.strange, report.behind,
-        latency_ms(report.told_ns.percentile(50)), latency_ms(report.told_ns.percentile(99)),
-        latency_ms(report.told_ns.percentile(99.9)), latency_ms(report.told_ns.max()));
+        latency_ms(report.delivery_ns.percentile(50)), latency_ms(report.delivery_ns.percentile(99)),
+        latency_ms(report.delivery_ns.percentile(99.9)), latency_ms(report.delivery_ns.max()));
 }
 
 std::string watch_bench_json(const WatchBenchPlan& plan, const WatchBenchReport& report) {
@@ -240,14 +240,14 @@ std::string watch_bench_json(const WatchBenchPlan& plan, const WatchBenchReport&
                         {"written", report.written},
                         {"failed", report.failed},
                         {"unknown", report.unknown},
-                        {"told", report.told},
+                        {"told", report.delivered},
                         {"lost", report.lost},
                         {"repeated", report.repeated},
                         {"disordered", report.disordered},
                         {"strange", report.strange},
                         {"behind", report.behind},
                         {"write_latency", latency(report.write_ns)},
-                        {"told_latency", latency(report.told_ns)}};
+                        {"told_latency", latency(report.delivery_ns)}};
     return document.dump() + "\n";
 }
 

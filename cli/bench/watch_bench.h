@@ -28,7 +28,7 @@ struct WatchBenchReport {
     double begun_seconds = 0.0;  // Time that it took to establish all watches, in seconds.
     double seconds = 0.0;        // Time that the benchmark spent sending writes, in seconds.
     std::uint64_t written = 0, failed = 0, unknown = 0;
-    std::uint64_t told = 0;
+    std::uint64_t delivered = 0;
     std::uint64_t lost = 0;        // Number of successful writes whose watch event was never delivered.
     std::uint64_t repeated = 0;    // Number of times that a watch event was delivered a second time.
     std::uint64_t disordered = 0;  // Number of events that a watch delivered out of revision order.
@@ -36,7 +36,7 @@ struct WatchBenchReport {
     std::uint64_t strange = 0;
     // Number of times that a watch fell behind the live events and had to catch up by reading past revisions.
     std::uint64_t behind = 0;
-    Histogram write_ns, told_ns;
+    Histogram write_ns, delivery_ns;
 };
 
 // Runs the watch benchmark and then closes the clients. The watches are distributed evenly over the clients in

@@ -111,7 +111,7 @@ Answer<client::WriteResult> change(client::Client& client, kvstore::Operation op
     return result;
 }
 
-Answer<Exit> tell(const Globals& globals, const client::WriteResult& result, const std::string& text) {
+Answer<Exit> print_auth_result(const Globals& globals, const client::WriteResult& result, const std::string& text) {
     if (globals.format == OutputFormat::json) {
         print_json(write_json(result));
     } else {
@@ -301,7 +301,7 @@ Answer<Exit> add_client(const Globals& globals, const AuthOptions& options) {
     if (rights != 0) {
         done = TRY(change(*connection.client, grant));
     }
-    return tell(
+    return print_auth_result(
         globals, done,
         rights == 0
             ? fmt::format("{} added without permissions; grant some with `loyal auth grant`", options.client)
@@ -313,7 +313,7 @@ Answer<Exit> add_client(const Globals& globals, const AuthOptions& options) {
 Answer<Exit> remove_client(const Globals& globals, const AuthOptions& options) {
     Connection connection = TRY(connect_as_admin(globals));
     const client::WriteResult done = TRY(change(*connection.client, kvstore::ClientRemove{options.client}));
-    return tell(globals, done, fmt::format("{} removed", options.client));
+    return print_auth_result(globals, done, fmt::format("{} removed", options.client));
 }
 
 template <class Right>
@@ -328,7 +328,7 @@ Answer<Exit> change_right(const Globals& globals, const AuthOptions& options, st
     right.rights = *rights;
     Connection connection = TRY(connect_as_admin(globals));
     const client::WriteResult done = TRY(change(*connection.client, std::move(right)));
-    return tell(
+    return print_auth_result(
         globals, done,
         fmt::format("{}: {} {} on {}", options.client, verb, rights_text(*rights), place_text(prefix, options.form)));
 }
@@ -340,10 +340,10 @@ Answer<Exit> limit_guest(const Globals& globals, const std::string& guest, const
     }
     Connection connection = TRY(connect_as_admin(globals));
     const client::WriteResult done = TRY(change(*connection.client, limit));
-    return tell(globals, done,
-                fmt::format("{}: the storage limit below this organization's prefixes is now {}",
-                            guest.empty() ? kvstore::guest_without_organization : std::string_view(guest),
-                            limit.bytes ? quota_text(*limit.bytes) : "the default"));
+    return print_auth_result(globals, done,
+                             fmt::format("{}: the storage limit below this organization's prefixes is now {}",
+                                         guest.empty() ? kvstore::guest_without_organization : std::string_view(guest),
+                                         limit.bytes ? quota_text(*limit.bytes) : "the default"));
 }
 
 void add_prefix(CLI::App* command, AuthOptions& options) {

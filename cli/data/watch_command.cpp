@@ -98,7 +98,7 @@ class WatchPrinter {
             case WatchNews::Kind::changes:
                 for (const kvstore::Change& change : news.changes) {
                     show(change);
-                    if (arguments_.limit != 0 && ++told_ == arguments_.limit) {
+                    if (arguments_.limit != 0 && ++events_printed_ == arguments_.limit) {
                         return finish({});
                     }
                 }
@@ -207,7 +207,7 @@ class WatchPrinter {
     OutputFormat format_;
     UndecryptableValues undecryptable_;
     AuthorColumn author_column_;
-    std::uint64_t told_ = 0;
+    std::uint64_t events_printed_ = 0;
     std::mutex mutex_;
     std::condition_variable ended_;
     std::atomic<bool> over_ = false;

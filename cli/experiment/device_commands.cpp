@@ -26,7 +26,8 @@ std::string line_of(const char* device, const DeviceOptions& options) {
     return fmt::format("{} {}{}{}", device, options.verb, options.value.empty() ? "" : "=", options.value);
 }
 
-Answer<Exit> tell(const Globals& globals, const char* device, const std::string& replicas, const std::string& line) {
+Answer<Exit> send_device_command(const Globals& globals, const char* device, const std::string& replicas,
+                                 const std::string& line) {
     // Validate the command before connecting, so that syntax errors are reported even without a cluster.
     const auto command = faults::parse_control(line, 1);
     if (!command) {
@@ -40,10 +41,10 @@ Answer<Exit> tell(const Globals& globals, const char* device, const std::string&
     }
     const bool pauses = std::string_view(device) == "pause";
     const std::string pause_warning = pauses ? fault_warning(admin, ids) : "";
-    const std::vector<Told> told = TRY(admin.give(orders));
+    const std::vector<AdminResponse> responses = TRY(admin.give(orders));
     Json list = Json::array();
     std::string text;
-    for (const Told& each : told) {
+    for (const AdminResponse& each : responses) {
         list.push_back(Json{{"id", each.replica}, {device, each.answer}});
         text += fmt::format("replica {}: {}\n", each.replica, each.answer);
     }
@@ -67,7 +68,7 @@ void add_device(CLI::App& app, CommandContext& context, const char* device, cons
     command->add_option("fault", options->verb, verbs)->required()->check(completed_words(names));
     command->add_option("amount", options->value, values);
     when_chosen(command, context, [&context, options, device] {
-        return tell(context.globals, device, options->replicas, line_of(device, *options));
+        return send_device_command(context.globals, device, options->replicas, line_of(device, *options));
     });
 }
 
@@ -103,7 +104,7 @@ void add_device_commands(CLI::App& app, CommandContext& context) {
     pause->add_option("id", options->replicas, replicas_help)->required();
     pause->add_option("time", options->value, "Duration of the pause, such as 15s (up to 1h)")->required();
     when_chosen(pause, context, [&context, options] {
-        return tell(context.globals, "pause", options->replicas, "pause " + options->value);
+        return send_device_command(context.globals, "pause", options->replicas, "pause " + options->value);
     });
 }
 

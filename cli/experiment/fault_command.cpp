@@ -139,10 +139,10 @@ ReplicaNumbers skip_crashed_replicas(const Operator& admin) {
     return ids;
 }
 
-void print_told(const Globals& globals, const std::vector<Told>& told) {
+void print_admin_responses(const Globals& globals, const std::vector<AdminResponse>& responses) {
     Json list = Json::array();
     std::string text;
-    for (const Told& each : told) {
+    for (const AdminResponse& each : responses) {
         list.push_back(Json{{"id", each.replica}, {"fault", each.answer}});
         text += fmt::format("replica {}: {}\n", each.replica, each.answer);
     }
@@ -173,9 +173,9 @@ Answer<Exit> set_fault(const Globals& globals, const FaultOptions& options) {
         TRY(check_named(fault, id, admin.replicas()));
         orders.push_back({id, "fault " + faults::with_accomplices(*line, {ids.begin(), ids.end()})});
     }
-    const std::vector<Told> told = TRY(admin.give(orders, ends_all ? Reach::whoever : Reach::patient));
+    const std::vector<AdminResponse> responses = TRY(admin.give(orders, ends_all ? Reach::whoever : Reach::patient));
     admin.lift_bans(ids);  // The behavior that earned a ban has been cleared or replaced.
-    print_told(globals, told);
+    print_admin_responses(globals, responses);
     TRY(finish_output());
     if (const auto* lies = std::get_if<faults::Lies>(&fault)) {
         note_inactive_behaviours(admin, *lies, options, ids);
@@ -198,16 +198,16 @@ Answer<Exit> clear_faults(const Globals& globals, const FaultOptions& options) {
             orders.push_back({id, line_of(faults::Mend{part})});
         }
     }
-    const std::vector<Told> told = TRY(admin.give(orders, Reach::whoever));
+    const std::vector<AdminResponse> responses = TRY(admin.give(orders, Reach::whoever));
     std::set<MemberNumber> cleared;
-    std::vector<Told> lines;
-    for (const Told& each : told) {
+    std::vector<AdminResponse> lines;
+    for (const AdminResponse& each : responses) {
         if (cleared.insert(each.replica).second) {
             lines.push_back({each.replica, "none"});
         }
     }
     admin.lift_bans(ids);
-    print_told(globals, lines);
+    print_admin_responses(globals, lines);
     return done_except(admin);
 }
 

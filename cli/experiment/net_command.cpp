@@ -58,9 +58,9 @@ Answer<NetFaults> ask_faults(Operator& control, const std::vector<MemberNumber>&
     for (const MemberNumber id : senders) {
         questions.push_back({id, "net show"});
     }
-    const std::vector<Told> told = TRY(control.give(questions, reach));
+    const std::vector<AdminResponse> responses = TRY(control.give(questions, reach));
     NetFaults all;
-    for (const Told& each : told) {
+    for (const AdminResponse& each : responses) {
         auto faults = faults_of_answer(each.replica, each.answer);
         if (!faults) {
             return refuse(Exit::integrity, "bad_answer",
@@ -114,17 +114,17 @@ Answer<Exit> show(const Globals& globals) {
     Json list = Json::array();
     std::vector<std::vector<std::string>> rows = {{"LINK", "FAULT", "FRAMES", "LOST", "DELAYED", "DUPLICATED"}};
     for (const Order& question : questions) {
-        const Answer<std::vector<Told>> told = control.give({question});
-        if (!told) {
-            if (told.error().exit != Exit::not_applied) {
-                return tl::unexpected<Failure>(told.error());
+        const Answer<std::vector<AdminResponse>> responses = control.give({question});
+        if (!responses) {
+            if (responses.error().exit != Exit::not_applied) {
+                return tl::unexpected<Failure>(responses.error());
             }
             list.push_back(Json{{"from", question.replica}, {"reachable", false}});
             rows.push_back({fmt::format("{} -> all", question.replica), "unreachable"});
             continue;
         }
-        const auto response = nlohmann::json::parse(bounded_json(told->front().answer), nullptr, false);
-        const auto faults = faults_of_answer(question.replica, told->front().answer);
+        const auto response = nlohmann::json::parse(bounded_json(responses->front().answer), nullptr, false);
+        const auto faults = faults_of_answer(question.replica, responses->front().answer);
         // Client requests get a row only while a fault applies to them.
         const NetLink heard{question.replica, std::nullopt, true};
         const bool with_requests = faults && faults->contains(heard) && !faults->at(heard).none();
@@ -161,9 +161,9 @@ Answer<Exit> heal_all(const Globals& globals) {
     for (const MemberNumber id : *everybody) {
         orders.push_back({id, "net heal"});
     }
-    const std::vector<Told> told = TRY(control.give(orders, Reach::whoever));
+    const std::vector<AdminResponse> responses = TRY(control.give(orders, Reach::whoever));
     std::vector<MemberNumber> healed;
-    for (const Told& each : told) {
+    for (const AdminResponse& each : responses) {
         healed.push_back(each.replica);
     }
     if (globals.format == OutputFormat::json) {

@@ -54,12 +54,12 @@ bool is_unanswered(const Result<std::string>& response) {
 }
 
 // Builds the failure for an admin command that failed despite the checks before sending.
-Failure failure_of_order(const Order& order, const Error& error, const std::vector<Told>& told) {
+Failure failure_of_order(const Order& order, const Error& error, const std::vector<AdminResponse>& responses) {
     Failure failure = failure_of(error);
     failure.message =
         fmt::format("replica {}, \"{}\": {}", order.replica, faults::without_file_content(order.line), error.message);
     std::set<MemberNumber> done;
-    for (const Told& each : told) {
+    for (const AdminResponse& each : responses) {
         done.insert(each.replica);
     }
     if (!done.empty()) {
@@ -123,11 +123,11 @@ Answer<std::vector<MemberNumber>> parse_replicas(const std::string& text, const 
     return ids;
 }
 
-Answer<Exit> done_except(const Operator& told) {
-    if (told.unreachable().empty()) {
+Answer<Exit> done_except(const Operator& admin) {
+    if (admin.unreachable().empty()) {
         return Exit::done;
     }
-    return refuse_unreachable(told.unreachable(), "the change was applied at the other replicas");
+    return refuse_unreachable(admin.unreachable(), "the change was applied at the other replicas");
 }
 
 Answer<Operator> Operator::open(const Globals& globals) {
@@ -230,7 +230,7 @@ void Operator::lift_bans(const ReplicaNumbers& ids) {
     std::ranges::for_each(responses, [](const auto& response) { response.wait(); });
 }
 
-Answer<std::vector<Told>> Operator::give(const std::vector<Order>& orders, Reach reach) {
+Answer<std::vector<AdminResponse>> Operator::give(const std::vector<Order>& orders, Reach reach) {
     TRY(check(orders));
     look_who_answers(orders, reach);
     if (!unreachable_.empty() && reach != Reach::whoever) {
@@ -244,7 +244,7 @@ Answer<std::vector<Told>> Operator::give(const std::vector<Order>& orders, Reach
         }
         waiting.emplace_back(order, send_admin_command(*connection_.client, order));
     }
-    std::vector<Told> told;
+    std::vector<AdminResponse> responses;
     std::vector<std::pair<Order, Error>> failed;
     std::ranges::for_each(waiting, [](const auto& each) { each.second.wait(); });
     const auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms_);
@@ -256,15 +256,15 @@ Answer<std::vector<Told>> Operator::give(const std::vector<Order>& orders, Reach
             response = send_admin_command(*connection_.client, order).get();
         }
         if (response) {
-            told.push_back({order.replica, std::move(*response)});
+            responses.push_back({order.replica, std::move(*response)});
         } else {
             failed.emplace_back(order, response.error());
         }
     }
     if (!failed.empty()) {
-        return tl::unexpected<Failure>(failure_of_order(failed.front().first, failed.front().second, told));
+        return tl::unexpected<Failure>(failure_of_order(failed.front().first, failed.front().second, responses));
     }
-    return told;
+    return responses;
 }
 
 std::map<MemberNumber, std::string> Operator::faults_in_force() {

@@ -19,7 +19,7 @@ struct Order {
     MemberNumber replica = {};
     std::string line;
 };
-struct Told {
+struct AdminResponse {
     MemberNumber replica = {};
     std::string answer;
 };
@@ -55,7 +55,7 @@ class Operator {
     // - 2 if a command is invalid;
     // - 3 if replicas are unreachable;
     // - 5 if the client lacks the admin permission.
-    [[nodiscard]] Answer<std::vector<Told>> give(const std::vector<Order>& orders, Reach reach = Reach::all);
+    [[nodiscard]] Answer<std::vector<AdminResponse>> give(const std::vector<Order>& orders, Reach reach = Reach::all);
     // Tells the replicas that responded before the last give() to lift their bans on the replicas `ids`. A replica that
     // misses the command, or whose release lacks it, lets its bans expire instead.
     void lift_bans(const ReplicaNumbers& ids);
@@ -85,8 +85,8 @@ inline constexpr const char* experiments_directory = "lab-cluster";
 
 // Parses a list of replica IDs such as "0", "0,2" or "all". Fails if an ID is repeated or is not in `replicas`.
 [[nodiscard]] Answer<std::vector<MemberNumber>> parse_replicas(const std::string& text, const ReplicaNumbers& replicas);
-// Returns the exit status of a command that sent admin commands through the Operator `told`. It is success if all
+// Returns the exit status of a command that sent admin commands through the Operator `admin`. It is success if all
 // target replicas were reached. Otherwise it is a failure with exit code 3 that lists the unreachable replicas.
-[[nodiscard]] Answer<Exit> done_except(const Operator& told);
+[[nodiscard]] Answer<Exit> done_except(const Operator& admin);
 
 }  // namespace loyal::cli

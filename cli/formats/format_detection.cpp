@@ -46,10 +46,10 @@ bool parses_as_csv(const TextFile& text, RowSyntax syntax) {
     return parses_with(',') || parses_with(';');
 }
 
-// Returns true if `told` has an option that applies to tables and not to .env files.
-bool rules_out_env(Dialect told) {
-    told.quotes = told.escapes = told.comments = std::nullopt;
-    return told.speaks_of_table();
+// Returns true if `specified` has an option that applies to tables and not to .env files.
+bool rules_out_env(Dialect specified) {
+    specified.quotes = specified.escapes = specified.comments = std::nullopt;
+    return specified.speaks_of_table();
 }
 
 // Releases 0.1.0 and 0.2.0 export TSV to a file named *.csv or *.env. This function decides between TSV and the format
@@ -66,7 +66,7 @@ FileFormat tsv_or_named(const TextFile& text, FileFormat named, Reading& reading
 }
 
 Answer<FileFormat> guessed_format(const TextFile& text, const std::string& name, const std::string& line,
-                                  const Dialect& told, Reading& reading) {
+                                  const Dialect& specified, Reading& reading) {
     std::optional<FileFormat> format = format_by(name, line, {});
     const bool table_or_env = format == FileFormat::csv || format == FileFormat::env;
     if (const auto extension = unsupported_extension(name); extension && table_or_env) {
@@ -79,8 +79,9 @@ Answer<FileFormat> guessed_format(const TextFile& text, const std::string& name,
         return tsv_or_named(text, *format, reading);
     }
     if (format == FileFormat::env && format_of_name(name) != FileFormat::env &&
-        parses_as_csv(text,
-                      {.quotes = told.quotes.value_or(true), .trim = told.trim.value_or(false), .comments = true})) {
+        parses_as_csv(
+            text,
+            {.quotes = specified.quotes.value_or(true), .trim = specified.trim.value_or(false), .comments = true})) {
         format = FileFormat::csv;  // Rejected below, unless an option confirms it.
     }
     if (format == FileFormat::env) {
@@ -88,7 +89,7 @@ Answer<FileFormat> guessed_format(const TextFile& text, const std::string& name,
             "the input is assumed to be a .env file of NAME=VALUE lines; give --format env to confirm that, or another "
             "--format");
     } else if (format == FileFormat::csv && !assigned_name(line).empty()) {
-        if (format_of_name(name) != FileFormat::csv && !rules_out_env(told)) {
+        if (format_of_name(name) != FileFormat::csv && !rules_out_env(specified)) {
             return refuse_in_line(text.lines_before + 1,
                                   "the input could be NAME=VALUE lines, or a table whose keys contain =; give --format "
                                   "env or --format csv");
@@ -108,8 +109,8 @@ Answer<FileFormat> guessed_format(const TextFile& text, const std::string& name,
         "skip title lines, or --format etcdctl if keys and values are on separate lines");
 }
 
-Answer<void> check_options_apply(FileFormat format, const Dialect& told) {
-    const bool needs_table = format == FileFormat::env ? rules_out_env(told) : told.speaks_of_table();
+Answer<void> check_options_apply(FileFormat format, const Dialect& specified) {
+    const bool needs_table = format == FileFormat::env ? rules_out_env(specified) : specified.speaks_of_table();
     if (needs_table && format != FileFormat::tsv && format != FileFormat::csv) {
         return refuse_input(
             fmt::format("the input is read as {}, so table options such as --columns do not apply; remove them, or "
@@ -138,12 +139,12 @@ std::string first_line_in(LineReader lines) {
     return comment;
 }
 
-std::optional<FileFormat> format_by(const std::string& name, std::string_view line, const Dialect& told) {
-    if (told.delimiter && told.format.value_or(FileFormat::tsv) == FileFormat::tsv) {
-        return *told.delimiter == '\t' ? FileFormat::tsv : FileFormat::csv;
+std::optional<FileFormat> format_by(const std::string& name, std::string_view line, const Dialect& specified) {
+    if (specified.delimiter && specified.format.value_or(FileFormat::tsv) == FileFormat::tsv) {
+        return *specified.delimiter == '\t' ? FileFormat::tsv : FileFormat::csv;
     }
-    if (told.format) {
-        return told.format;
+    if (specified.format) {
+        return specified.format;
     }
     const std::optional<FileFormat> named = format_of_name(name);
     if (named == FileFormat::jsonl || named == FileFormat::json) {
@@ -172,14 +173,16 @@ std::optional<FileFormat> format_by(const std::string& name, std::string_view li
     return named_csv || has_delimiter ? std::optional(FileFormat::csv) : std::nullopt;
 }
 
-Answer<FileFormat> format_of_file(const TextFile& text, const std::string& name, const Dialect& told,
+Answer<FileFormat> format_of_file(const TextFile& text, const std::string& name, const Dialect& specified,
                                   Reading& reading) {
     Chunks chunks(text);
     const std::string head(TRY(chunks.next()));
     const std::string line = first_line_in(LineReader(-1, head));
-    const std::optional<FileFormat> given = told.format || told.delimiter ? format_by(name, line, told) : std::nullopt;
-    const FileFormat format = TRY(given ? Answer<FileFormat>(*given) : guessed_format(text, name, line, told, reading));
-    TRY(check_options_apply(format, told));
+    const std::optional<FileFormat> given =
+        specified.format || specified.delimiter ? format_by(name, line, specified) : std::nullopt;
+    const FileFormat format =
+        TRY(given ? Answer<FileFormat>(*given) : guessed_format(text, name, line, specified, reading));
+    TRY(check_options_apply(format, specified));
     return format;
 }
 

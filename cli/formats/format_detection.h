@@ -14,10 +14,11 @@ namespace loyal::cli {
 // comment or an empty string.
 [[nodiscard]] std::string first_line_in(LineReader lines);
 // Returns the format indicated by the options, the file name or the first line, or nullopt if none of them decides it.
-[[nodiscard]] std::optional<FileFormat> format_by(const std::string& name, std::string_view line, const Dialect& told);
+[[nodiscard]] std::optional<FileFormat> format_by(const std::string& name, std::string_view line,
+                                                  const Dialect& specified);
 // Returns the format of a file, and adds a warning to `reading` if the format is a guess. Fails if the format is
-// ambiguous or unsupported, or if `told` has options that do not apply to it.
-[[nodiscard]] Answer<FileFormat> format_of_file(const TextFile& text, const std::string& name, const Dialect& told,
+// ambiguous or unsupported, or if `specified` has options that do not apply to it.
+[[nodiscard]] Answer<FileFormat> format_of_file(const TextFile& text, const std::string& name, const Dialect& specified,
                                                 Reading& reading);
 
 }  // namespace loyal::cli

@@ -28,32 +28,34 @@ void go_on_with(RecordInput& input, FileHandle copy) {
     input.size = size_of_file(input.copy.get());
 }
 
-Answer<TsvVerdict> survey_all(LineReader lines, const Dialect& told) {
+Answer<TsvVerdict> survey_all(LineReader lines, const Dialect& specified) {
     TsvSurvey survey;
     for (;;) {
         const std::optional<std::string_view> line = TRY(lines.next());
         if (!line) {
-            return survey.verdict(told);
+            return survey.verdict(specified);
         }
         survey.take(*line, lines.number(), lines.terminated());
     }
 }
 
 // Returns the record format of a pipe that can be streamed, judging by `head`, or nullopt if it must be converted.
-std::optional<RecordFormat> streamed_format(const std::string& head, const std::string& name, const Dialect& told) {
+std::optional<RecordFormat> streamed_format(const std::string& head, const std::string& name,
+                                            const Dialect& specified) {
     const LineReader lines(-1, head.substr(0, head.rfind('\n') + 1));
     const std::string first = first_line_in(lines);
-    const std::optional<FileFormat> format = format_by(name, first, told);
-    if (first.empty() || !format || told.skip > 0 || !told.encoding.empty() ||
+    const std::optional<FileFormat> format = format_by(name, first, specified);
+    if (first.empty() || !format || specified.skip > 0 || !specified.encoding.empty() ||
         !encoding_of(head).value_or("no text").empty()) {
         return std::nullopt;
     }
     if (*format == FileFormat::tsv) {
-        const Answer<TsvVerdict> verdict = survey_all(lines, told);
+        const Answer<TsvVerdict> verdict = survey_all(lines, specified);
         return verdict && verdict->plain ? std::optional(RecordFormat::tsv) : std::nullopt;
     }
-    return is_json(*format) && !told.speaks_of_table() && read_json_line(first) ? std::optional(RecordFormat::jsonl)
-                                                                                : std::nullopt;
+    return is_json(*format) && !specified.speaks_of_table() && read_json_line(first)
+               ? std::optional(RecordFormat::jsonl)
+               : std::nullopt;
 }
 
 // Converts the input to UTF-8 if necessary. A byte order mark overrides --encoding, because it is more reliable.
@@ -156,28 +158,28 @@ Answer<void> understand_file(RecordInput& input, const std::string& name, Dialec
 
 }  // namespace
 
-Answer<RecordInput> open_records(int descriptor, const std::string& name, const Dialect& told) {
+Answer<RecordInput> open_records(int descriptor, const std::string& name, const Dialect& specified) {
     RecordInput input;
     input.text.descriptor = descriptor;
     input.size = size_of_file(descriptor);
     if (input.size) {
         input.text.begin = static_cast<std::uint64_t>(::lseek(descriptor, 0, SEEK_CUR));
     }
-    if (told.exact) {
+    if (specified.exact) {
         take_as_it_is(input, RecordFormat::tsv);
         return input;
     }
     if (!input.size) {
         input.head = TRY(head_of_pipe(descriptor));
         TRY(check_head_of_pipe(input.head));
-        if (const std::optional<RecordFormat> format = streamed_format(input.head, name, told)) {
+        if (const std::optional<RecordFormat> format = streamed_format(input.head, name, specified)) {
             take_as_it_is(input, *format);
             return input;
         }
         FileHandle copy = TRY(copy_of_pipe(descriptor, std::exchange(input.head, {})));
         go_on_with(input, std::move(copy));
     }
-    TRY(understand_file(input, name, told));
+    TRY(understand_file(input, name, specified));
     return input;
 }
 
@@ -213,11 +215,11 @@ Answer<std::optional<Record>> RecordReader::next() {
     return std::move(*record);
 }
 
-void RecordReader::add_warnings(Reading& reading, const Dialect& told) const {
+void RecordReader::add_warnings(Reading& reading, const Dialect& specified) const {
     if (!survey_) {
         return;
     }
-    const Answer<TsvVerdict> verdict = survey_->verdict(told);
+    const Answer<TsvVerdict> verdict = survey_->verdict(specified);
     if (verdict && verdict->plain) {
         reading.warnings = verdict->warnings;
         return;

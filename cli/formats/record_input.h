@@ -28,8 +28,8 @@ struct RecordInput {
 
 // Opens the input of an import: detects its format and, if necessary, converts it to one record per line. Reading
 // starts at the current position of `descriptor`, which the caller continues to own. `name` is the file name, of which
-// only the extension matters. `told` holds the format options that the user gave.
-[[nodiscard]] Answer<RecordInput> open_records(int descriptor, const std::string& name, const Dialect& told);
+// only the extension matters. `specified` holds the format options that the user gave.
+[[nodiscard]] Answer<RecordInput> open_records(int descriptor, const std::string& name, const Dialect& specified);
 
 // Reads the records of a RecordInput in order. An input supports only one reader at a time, and a pipe can be read only
 // once.
@@ -44,7 +44,7 @@ class RecordReader {
     // Adds warnings to `reading` if the format of a piped TSV input may have been detected wrongly. Detection sees only
     // the first bytes of a pipe, and later lines may contradict its result. Call this after the whole pipe has been
     // read.
-    void add_warnings(Reading& reading, const Dialect& told) const;
+    void add_warnings(Reading& reading, const Dialect& specified) const;
 
  private:
     RecordReader(LineReader lines, RecordFormat format) : lines_(std::move(lines)), format_(format) {}

@@ -220,40 +220,40 @@ Answer<void> TsvSurvey::judge_backslashes(TsvVerdict& verdict, bool saved) const
     return {};
 }
 
-Answer<TsvVerdict> TsvSurvey::verdict(const Dialect& told) const {
+Answer<TsvVerdict> TsvSurvey::verdict(const Dialect& specified) const {
     const auto in_first_row = [this](const Sign& sign) { return sign && sign.first_line == rows_.first_line; };
     // Control characters indicate binary data, in which apparent quotes and line endings are probably data too.
     const bool binary = static_cast<bool>(control_);
     const bool other_ends = !lf_ && (cr_ || crlf_.count > (binary ? 1U : 0U));
     const bool has_header =
-        told.header.value_or(header_ && (unsorted_ || (in_first_row(header_) && !binary && rows_.count > 1)));
-    const bool saved = other_ends || has_header || in_first_row(wide_) || !told.encoding.empty();
+        specified.header.value_or(header_ && (unsorted_ || (in_first_row(header_) && !binary && rows_.count > 1)));
+    const bool saved = other_ends || has_header || in_first_row(wide_) || !specified.encoding.empty();
     const bool is_text = saved || !binary;
 
     TsvVerdict verdict;
-    verdict.quotes = told.quotes.value_or(false);
-    verdict.escapes = told.escapes.value_or(true);
-    if (is_text && !told.quotes) {
+    verdict.quotes = specified.quotes.value_or(false);
+    verdict.escapes = specified.escapes.value_or(true);
+    if (is_text && !specified.quotes) {
         TRY(judge_quotes(verdict, saved));
     }
-    if (is_text && !told.escapes) {
+    if (is_text && !specified.escapes) {
         TRY(judge_backslashes(verdict, saved));
     }
-    verdict.plain = !saved && !verdict.quotes && verdict.escapes && told.columns.empty() &&
-                    !told.trim.value_or(false) && !comment_ && !told.comments.value_or(false) &&
-                    !told.apostrophes.value_or(false);
-    if (verdict.plain && hash_key_ && !told.comments) {
+    verdict.plain = !saved && !verdict.quotes && verdict.escapes && specified.columns.empty() &&
+                    !specified.trim.value_or(false) && !comment_ && !specified.comments.value_or(false) &&
+                    !specified.apostrophes.value_or(false);
+    if (verdict.plain && hash_key_ && !specified.comments) {
         warn_of(verdict, hash_key_.first_line,
                 "a line that starts with # and contains a tab is imported as a record; give --comments to skip it");
     }
     if (verdict.plain && is_text) {
         TRY(judge_bytes(verdict));
     }
-    if (verdict.plain && !told.header && header_) {
+    if (verdict.plain && !specified.header && header_) {
         warn_of(verdict, header_.first_line,
                 "this line is imported as a record, although it may be a header row; give --skip N to skip the first N "
                 "lines");
-    } else if (verdict.plain && !told.header &&
+    } else if (verdict.plain && !specified.header &&
                (header_signs_.may_be_header() || (unsorted_ && header_signs_.resembles_header()))) {
         warn_of(verdict, rows_.first_line, "this line is imported as a record, although " + header_signs_.question());
     }
@@ -261,12 +261,12 @@ Answer<TsvVerdict> TsvSurvey::verdict(const Dialect& told) const {
 }
 
 bool TsvSurvey::reads_back() const {
-    const Answer<TsvVerdict> untold = verdict({});
+    const Answer<TsvVerdict> by_default = verdict({});
     const std::string_view head = head_;
     const bool begins_as_another = head.starts_with("sep=") ||
                                    !encoding_of(head.substr(0, Chunks::bytes_max)).value_or("no text").empty() ||
                                    detect_format("", head.substr(0, head.find('\n'))) != RecordFormat::tsv;
-    return !begins_as_another && untold && untold->plain;
+    return !begins_as_another && by_default && by_default->plain;
 }
 
 }  // namespace loyal::cli

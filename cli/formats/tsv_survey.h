@@ -29,9 +29,9 @@ class TsvSurvey {
  public:
     // Examines the next line, given without its newline. `terminated` is false if the line had no newline.
     void take(std::string_view line, std::uint64_t number, bool terminated = true);
-    // Decides, from the lines examined so far, how the TSV file should be read. `told` holds the format options that
-    // the user gave. Fails if the file is ambiguous and those options do not settle it.
-    [[nodiscard]] Answer<TsvVerdict> verdict(const Dialect& told) const;
+    // Decides, from the lines examined so far, how the TSV file should be read. `specified` holds the format options
+    // that the user gave. Fails if the file is ambiguous and those options do not settle it.
+    [[nodiscard]] Answer<TsvVerdict> verdict(const Dialect& specified) const;
     // Returns true if the TSV lines examined so far are unambiguous: `loyal import`, without any format options, would
     // restore their keys and values byte for byte.
     [[nodiscard]] bool reads_back() const;

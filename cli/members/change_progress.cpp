@@ -66,7 +66,7 @@ class ChangeFollower {
             const bool leaves = !hindrance_.empty() || interrupted || output_is_closed() || time >= waiting_.deadline;
             // A healthy learner passes through several reasons within moments, and their remedies would mislead.
             if (leaves || progress_.waits_for.empty() || time >= reasons_due) {
-                print_new(awaited_lines(progress_), told_reasons_);
+                print_new(awaited_lines(progress_), printed_reasons_);
                 reasons_due = time + 2s;
             }
             if (leaves) {
@@ -97,7 +97,7 @@ class ChangeFollower {
             return take_new_epoch(outlook, asked.has_value(), is_locked_out);
         }
         if (!asked) {
-            tell({"the cluster is not responding; still waiting"});
+            print_progress_lines({"the cluster is not responding; still waiting"});
             return asked.error().exit == Exit::not_allowed ? asked : Answer<void>();
         }
         const consensus::Proposal* proposal = outlook.proposal(next_);
@@ -113,7 +113,7 @@ class ChangeFollower {
         progress_.faulty = planned;
         ChangeProgress without_reasons = progress_;
         without_reasons.waits_for.clear();
-        tell(progress_lines(now_, next_, without_reasons));
+        print_progress_lines(progress_lines(now_, next_, without_reasons));
         hindrance_ = end_of_local_newcomer(outlook.cluster, next_);
         return {};
     }
@@ -129,7 +129,8 @@ class ChangeFollower {
             for (const consensus::Approval& approval : handover.decision.approvals) {
                 progress_.approved_by.push_back(approver_name(now_, approval.key));
             }
-            tell({fmt::format("epoch {} started at height {}", next_.epoch.value, handover.last.height.value + 1)});
+            print_progress_lines(
+                {fmt::format("epoch {} started at height {}", next_.epoch.value, handover.last.height.value + 1)});
         }
         progress_.waits_for.clear();
         progress_.confirmed = confirming(outlook.cluster, outlook.members);
@@ -157,7 +158,7 @@ class ChangeFollower {
                       fmt::format("change {} was not applied: {}", change_id(next_), why));
     }
 
-    void tell(const std::vector<std::string>& lines) { print_new(lines, told_); }
+    void print_progress_lines(const std::vector<std::string>& lines) { print_new(lines, printed_lines_); }
 
     // Prints the lines that were not part of the previous update.
     void print_new(const std::vector<std::string>& lines, std::vector<std::string>& previous) const {
@@ -179,10 +180,10 @@ class ChangeFollower {
     [[nodiscard]] Exit finish() {
         const std::string leavers = leavers_text(now_, next_);
         if (is_confirmed_) {
-            tell({"confirmed by " + list_of(progress_.confirmed),
-                  leavers.empty() ? "done" : "done: " + leavers + " can be shut down permanently"});
+            print_progress_lines({"confirmed by " + list_of(progress_.confirmed),
+                                  leavers.empty() ? "done" : "done: " + leavers + " can be shut down permanently"});
         } else {
-            tell(
+            print_progress_lines(
                 {"done: the replicas no longer accept this key, so check the new epoch with `loyal status` and another "
                  "key"});
         }
@@ -228,7 +229,7 @@ class ChangeFollower {
     const Waiting& waiting_;
     ChangeProgress progress_;
     bool is_confirmed_ = false;  // True if a quorum of the new epoch has confirmed the change.
-    std::vector<std::string> told_, told_reasons_;
+    std::vector<std::string> printed_lines_, printed_reasons_;
     std::string hindrance_;  // Describes a problem that waiting will not fix. Empty if there is none.
 };
 

@@ -39,15 +39,15 @@ void read_reported_timers(const health::ReportedStatus& reported, MemberStatus& 
 // Returns the value of a setting that replicas report most often, or `local` if fewer than `enough` report that value.
 std::uint64_t reported_setting(const std::vector<MemberStatus>& members, const char* name, std::uint64_t local,
                                std::size_t enough) {
-    std::map<std::uint64_t, std::size_t> told;
+    std::map<std::uint64_t, std::size_t> report_counts;
     for (const MemberStatus& member : members) {
         if (const auto value = member.settings.find(name); value != member.settings.end()) {
-            ++told[value->second];
+            ++report_counts[value->second];
         }
     }
     std::uint64_t chosen = local;
-    std::size_t most = std::max(told[local], enough - 1);
-    for (const auto& [value, replicas] : told) {
+    std::size_t most = std::max(report_counts[local], enough - 1);
+    for (const auto& [value, replicas] : report_counts) {
         if (replicas > most) {
             most = replicas;
             chosen = value;

@@ -202,9 +202,9 @@ Answer<Exit> follow_proposal(ApproverClient& approver, const ProposalFormatter& 
                              const Waiting& waiting) {
     using namespace std::chrono_literals;
     const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
-    std::string told, line = formatter.progress(record);
+    std::string last_printed, line = formatter.progress(record);
     for (auto pause = 50ms;; pause = std::min(pause + 10ms, 1000ms)) {
-        if (waiting.format != OutputFormat::json && std::exchange(told, line) != line) {
+        if (waiting.format != OutputFormat::json && std::exchange(last_printed, line) != line) {
             print(line + "\n");
             (void)std::fflush(stdout);
         }

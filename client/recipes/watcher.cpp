@@ -44,12 +44,12 @@ struct Watcher::Inbox {
         } else {
             upto = std::max(upto, news.revision);
         }
-        told.notify_all();
+        changed.notify_all();
     }
     [[nodiscard]] bool is_full() const { return bytes >= limits::watch_backlog_bytes_max; }
 
     std::mutex mutex;
-    std::condition_variable_any told;
+    std::condition_variable_any changed;
     WatchId id;
     std::vector<kvstore::Change> changes;
     std::size_t bytes = 0;
@@ -92,7 +92,8 @@ void Watcher::begin() {
 Answer<std::vector<kvstore::Change>> Watcher::next(const CallOptions& call) {
     const std::shared_ptr<Inbox> inbox = inbox_;
     std::unique_lock lock(inbox->mutex);
-    inbox->told.wait_until(lock, call.stop, end_of_wait(call), [&] { return !inbox->changes.empty() || inbox->ended; });
+    inbox->changed.wait_until(lock, call.stop, end_of_wait(call),
+                              [&] { return !inbox->changes.empty() || inbox->ended; });
     if (inbox->changes.empty() && inbox->ended) {
         return tl::unexpected(*inbox->ended);
     }

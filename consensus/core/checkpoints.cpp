@@ -122,7 +122,7 @@ bool Checkpoints::computed(const StateRoot& root, const Now& now) {
     }
     forget_old_roots(now.committed);
     const bool lost = check_root(root.height, now);
-    tell_stable(now.executed);
+    emit_stable(now.executed);
     return lost;
 }
 
@@ -131,7 +131,7 @@ void Checkpoints::executed(const Executed& block) {
         extra_ = block.height;
         replaces_regular_ = !block.records_regular_root;
     }
-    tell_stable(block.height);
+    emit_stable(block.height);
 }
 
 bool Checkpoints::committed(const Header& header, const Now& now) {
@@ -173,7 +173,7 @@ void Checkpoints::certified(Height top, const Now& now) {
             stable_ = {checkpoint, known.root};
         }
     }
-    tell_stable(now.executed);
+    emit_stable(now.executed);
     const auto block = headers_.find(stable_.height);
     if (state_lost() && block != headers_.end()) {
         want_state(stable_, block->second, now.tick);  // Peers will drop the older checkpoint.
@@ -191,11 +191,11 @@ bool Checkpoints::restored(const Header& header, Height top, const Now& now) {
 
 // Emits Stable only if this replica holds the certified state itself, because only then may it truncate its log (D4,
 // S3).
-void Checkpoints::tell_stable(Height executed) {
+void Checkpoints::emit_stable(Height executed) {
     const auto own = roots_.find(stable_.height);
-    if (stable_.height > stable_told_ && stable_.height <= executed && !state_lost() && own != roots_.end() &&
+    if (stable_.height > stable_emitted_ && stable_.height <= executed && !state_lost() && own != roots_.end() &&
         own->second == stable_.root) {
-        stable_told_ = stable_.height;
+        stable_emitted_ = stable_.height;
         out_.emit(Stable{stable_});
     }
 }
@@ -248,7 +248,7 @@ void Checkpoints::note_proven(const StateRoot& root, Height executed) {
     const auto own = roots_.find(root.height);
     if (root.height > stable_.height && own != roots_.end() && own->second == root.root && !state_lost()) {
         stable_ = root;
-        tell_stable(executed);
+        emit_stable(executed);
     }
 }
 
@@ -360,8 +360,8 @@ void Checkpoints::check_invariants(Height executed) const {
                  "too many checkpoints are kept in memory");
     // An announced stable checkpoint is never above the executed height, and a lost state is always being fetched (S4,
     // S6).
-    LOYAL_ASSERT(stable_told_ <= executed, "a stable checkpoint must not be above the executed height");
-    LOYAL_ASSERT(stable_told_ <= stable_.height, "the stable checkpoint must never move back");
+    LOYAL_ASSERT(stable_emitted_ <= executed, "a stable checkpoint must not be above the executed height");
+    LOYAL_ASSERT(stable_emitted_ <= stable_.height, "the stable checkpoint must never move back");
     LOYAL_ASSERT(!state_lost() || transfer_.has_value(), "a lost state must have a transfer in progress");
 }
 

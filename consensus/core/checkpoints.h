@@ -104,7 +104,7 @@ class Checkpoints {
     [[nodiscard]] Height carried_by(Height height) const;
     void remember(const Header& header, Height committed);
     [[nodiscard]] bool check_root(Height checkpoint, const Now& now);
-    void tell_stable(Height executed);
+    void emit_stable(Height executed);
     void forget_old_roots(Height committed);
     void note_proven(const StateRoot& root, Height executed);
     [[nodiscard]] bool believes_offers(const Now& now) const;
@@ -128,7 +128,7 @@ class Checkpoints {
     StateRoot stable_;
     // Height of the last checkpoint that was announced as stable to the code that runs the consensus core. That
     // announcement (the Stable effect) allows the log to be truncated.
-    Height stable_told_;
+    Height stable_emitted_;
     // The reason why the local state is unusable and is being fetched from peers. Its text is empty if the state is
     // intact.
     StateLost loss_;

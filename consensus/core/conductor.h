@@ -118,7 +118,7 @@ class Core::Conductor {
     void commit(const BlockRef& block, std::optional<Certificate> certificate);
     void write_commit(CommitRecord record);
     void trust_committed(ReplicaIndex from, View view, Height height);
-    [[nodiscard]] Height committed_to_tell() const;
+    [[nodiscard]] Height committed_to_report() const;
     void execute_committed();
     void on_executed(const Executed& result);
     void check_executed_digest(Height height);

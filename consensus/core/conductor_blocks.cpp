@@ -166,7 +166,7 @@ void Core::Conductor::propose() {
         }
         // The proposal is queued after any NEW-VIEW of the same batch, because backup replicas ignore it until they
         // have entered the view.
-        journal_.send_behind({std::nullopt, Propose{block, committed_to_tell()}, proposals_.leading_persist()});
+        journal_.send_behind({std::nullopt, Propose{block, committed_to_report()}, proposals_.leading_persist()});
     }
 }
 
@@ -455,7 +455,7 @@ void Core::Conductor::trust_committed(ReplicaIndex from, View view, Height heigh
 // the current view (rule 8c). An old primary may have caught up with a later view's chain before learning of that view.
 // It must then report only the common prefix, or its own uncommitted blocks would appear committed. Until it has
 // accepted the view's base, its prepare head is on the chain of an earlier view, and it reports nothing.
-Height Core::Conductor::committed_to_tell() const {
+Height Core::Conductor::committed_to_report() const {
     const bool of_own_chain = setup_.crash_mode && setup_.leads(voter_.entered()) && setup_.rules.has("8c-own");
     if (!of_own_chain) {
         return chain_.committed().height;

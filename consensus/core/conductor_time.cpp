@@ -248,9 +248,9 @@ void Core::Conductor::report_idle_time() {
 }
 
 Heartbeat Core::Conductor::make_heartbeat() {
-    Heartbeat beat{voter_.entered(), voter_.promised(), committed_to_tell(), voter_.head().height};
+    Heartbeat beat{voter_.entered(), voter_.promised(), committed_to_report(), voter_.head().height};
     feature_versions_.committed(chain_.tree().header(chain_.committed()));
-    beat.execution_rules = feature_versions_.to_tell(tick_).packed();
+    beat.execution_rules = feature_versions_.version_report(tick_).packed();
     if (reports_lease_time()) {
         lease_timer_.add_report(beat);
     }
@@ -266,7 +266,7 @@ void Core::Conductor::on_heartbeat(MemberIndex from, const Heartbeat& message) {
     if (from == setup_.primary_of(message.entered) && !message.proposed.is_zero()) {
         view_changes_.proposed_early(message.entered, {message.prepared, message.proposed}, wall_ms_);
     }
-    feature_versions_.told(from, message, tick_);
+    feature_versions_.record_heartbeat(from, message, tick_);
     const ReplicaIndex primary = voter_.primary();
     if (from != primary) {  // The primary's heartbeats are handled below, and count only for its current view.
         pacemaker_.heard(from, tick_);

@@ -11,7 +11,7 @@ constexpr std::uint64_t word_lasts_heartbeats = 40;
 
 }  // namespace
 
-void FeatureVersions::told(MemberIndex from, const Heartbeat& message, std::uint64_t tick) {
+void FeatureVersions::record_heartbeat(MemberIndex from, const Heartbeat& message, std::uint64_t tick) {
     Peer& peer = peers_[from];
     peer.word = VersionReport::of(message.execution_rules);
     peer.counts_until = tick + setup_.ticks_of(word_lasts_heartbeats * setup_.options.heartbeat_ms);

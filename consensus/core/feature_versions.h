@@ -36,7 +36,7 @@ class FeatureVersions {
  public:
     explicit FeatureVersions(const Setup& setup) : setup_(setup), peers_(setup.members) {}
 
-    void told(MemberIndex from, const Heartbeat& message, std::uint64_t tick);
+    void record_heartbeat(MemberIndex from, const Heartbeat& message, std::uint64_t tick);
     // Records that a peer has shown that it supports `version`, for example by voting for a block of that version.
     void showed(MemberIndex peer, std::uint8_t version) {
         peers_[peer].showed = std::max(peers_[peer].showed, version);
@@ -49,7 +49,7 @@ class FeatureVersions {
     [[nodiscard]] bool knows(MemberIndex peer, std::uint8_t version) const {
         return std::max(peers_[peer].word.own, peers_[peer].showed) >= version;
     }
-    [[nodiscard]] VersionReport to_tell(std::uint64_t tick) const { return {own(), everybody(tick)}; }
+    [[nodiscard]] VersionReport version_report(std::uint64_t tick) const { return {own(), everybody(tick)}; }
     // Returns true if the block that follows height `parent` is the first block of a new cluster. A cluster whose data
     // was created by an earlier release never counts as new.
     [[nodiscard]] bool is_birth(Height parent) const { return parent.value == 0 && !setup_.options.upgrade.under_way; }

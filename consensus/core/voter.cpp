@@ -145,8 +145,8 @@ bool Voter::follow_commit() {
     // two chains would be evidence against it (E2). In crash mode a view has only one chain.
     if (head_in_view() && base_ready_ && !is_handed_over) {
         const auto on_chain = chain_.committed_at(head().height);
-        const bool cannot_tell = setup_.crash_mode && !on_chain;
-        if (violates("follow-own-chain", !cannot_tell && on_chain != head().id)) {
+        const bool is_unverifiable = setup_.crash_mode && !on_chain;
+        if (violates("follow-own-chain", !is_unverifiable && on_chain != head().id)) {
             return false;
         }
     }

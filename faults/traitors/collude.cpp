@@ -67,7 +67,7 @@ class Collude final : public FaultModel {
         return replica == context_.self ? context_.signer : *context_.accomplices.at(replica);
     }
     void learn(const BlockPtr& block);
-    void tell(ReplicaIndex to, const Vote& vote, std::vector<PeerSend>& out);
+    void send_vote(ReplicaIndex to, const Vote& vote, std::vector<PeerSend>& out);
     void listen(ReplicaIndex from, const Vote& vote);
     [[nodiscard]] bool convinced(View view, Height height) const;
     void release(std::vector<PeerSend>& out);
@@ -147,7 +147,7 @@ std::vector<PeerSend> Collude::to_peer(PeerSend send) {
     } else if (const auto* beat = std::get_if<consensus::Heartbeat>(&send.message)) {
         last_heartbeat_ = *beat;
     } else if (const auto* vote = std::get_if<Vote>(&send.message)) {
-        tell(send.to, *vote, out);
+        send_vote(send.to, *vote, out);
         return out;
     } else if (auto* answer = std::get_if<consensus::Blocks>(&send.message)) {
         const bool other = std::any_of(answer->blocks.begin(), answer->blocks.end(), [&](const BlockPtr& block) {
@@ -161,7 +161,7 @@ std::vector<PeerSend> Collude::to_peer(PeerSend send) {
     return out;
 }
 
-void Collude::tell(ReplicaIndex to, const Vote& vote, std::vector<PeerSend>& out) {
+void Collude::send_vote(ReplicaIndex to, const Vote& vote, std::vector<PeerSend>& out) {
     if (!ours(vote.view)) {
         return;
     }

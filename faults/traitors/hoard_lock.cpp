@@ -87,7 +87,7 @@ TraitorActions HoardLock::tick(std::uint64_t now_ms) {
     TraitorActions actions;
     if (secret_ && watch_.entered() > secret_->certificate->view && interval_.due(now_ms)) {
         secret_->new_view = watch_.entered().next();
-        tell_all(context_, signer_.sign(*secret_), actions.sends);
+        send_to_all(context_, signer_.sign(*secret_), actions.sends);
     }
     return actions;
 }

@@ -34,7 +34,7 @@ std::vector<ReplicaIndex> others_of(const FaultContext& context) {
     return others;
 }
 
-void tell_all(const FaultContext& context, const consensus::PeerMessage& message, std::vector<PeerSend>& out) {
+void send_to_all(const FaultContext& context, const consensus::PeerMessage& message, std::vector<PeerSend>& out) {
     for (const ReplicaIndex to : others_of(context)) {
         out.push_back(PeerSend{to, message});
     }

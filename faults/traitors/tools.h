@@ -50,7 +50,7 @@ class UnguardedSigner {
 [[nodiscard]] bool leads(const FaultContext& context, consensus::View view);
 [[nodiscard]] std::vector<consensus::ReplicaIndex> others_of(const FaultContext& context);
 // Appends one copy of `message` for each other replica to `out`.
-void tell_all(const FaultContext& context, const consensus::PeerMessage& message, std::vector<PeerSend>& out);
+void send_to_all(const FaultContext& context, const consensus::PeerMessage& message, std::vector<PeerSend>& out);
 // Turns the primary's latest heartbeat into one that announces the proposal of `block`.
 [[nodiscard]] consensus::Heartbeat announcement(consensus::Heartbeat beat, const consensus::Block& block);
 

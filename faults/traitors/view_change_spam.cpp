@@ -30,9 +30,9 @@ class ViewChangeSpam final : public FaultModel {
         TraitorActions actions;
         // Cycle through the next n views, so that every replica is the primary of one of the requested views.
         const View wanted = watch_.entered().plus(1 + asked_++ % context_.membership.replicas.size());
-        tell_all(context_, demand(wanted), actions.sends);
+        send_to_all(context_, demand(wanted), actions.sends);
         if (is_crash_model(context_)) {
-            tell_all(context_, consensus::PreVote{wanted}, actions.sends);
+            send_to_all(context_, consensus::PreVote{wanted}, actions.sends);
         }
         return actions;
     }
@@ -90,11 +90,11 @@ class Usurp final : public FaultModel {
                 wanted = wanted.next();
             }
             ++complained_;
-            tell_all(context_, consensus::PreVote{wanted}, actions.sends);
+            send_to_all(context_, consensus::PreVote{wanted}, actions.sends);
         }
         if (recover_ms_ && now_ms >= *recover_ms_) {
             recover_ms_.reset();
-            tell_all(context_, consensus::Recover{now_ms | 1U}, actions.sends);
+            send_to_all(context_, consensus::Recover{now_ms | 1U}, actions.sends);
         }
         return actions;
     }

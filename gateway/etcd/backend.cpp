@@ -201,13 +201,13 @@ void Backend::join_read(const kvstore::Range& range, client::CallOptions options
         }
         auto done = [this, readers = std::move(readers)](client::ReadResult result) mutable {
             const auto read = std::make_shared<const client::ReadResult>(std::move(result));
-            auto tell = [this, read, all = std::move(readers)]() mutable {
+            auto notify_readers = [this, read, all = std::move(readers)]() mutable {
                 for (JointReader& each : all) {
                     each.lane->add([kept = pin(), read, take = std::move(each.take)] { take(*read); });
                 }
             };
             const bool may_show_rollback = read->rolled_back || read->revision < newest_;
-            may_show_rollback ? refresh_status(std::move(tell), shared.turns.common()) : tell();
+            may_show_rollback ? refresh_status(std::move(notify_readers), shared.turns.common()) : notify_readers();
         };
         client_.read(range, back<client::ReadResult>(std::move(done)), options);
     });

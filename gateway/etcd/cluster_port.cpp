@@ -191,9 +191,9 @@ class ClientPort final : public ClusterPort {
  public:
     ClientPort(Backend& backend, Lane::Kind kind) : backend_(backend), lane_(backend.shared.turns.open(kind)) {}
 
-    client::WatchId watch(client::WatchOptions options, client::OnWatch told) override {
+    client::WatchId watch(client::WatchOptions options, client::OnWatch on_watch) override {
         const auto watcher = std::make_shared<Watcher>();
-        watcher->told = std::move(told);
+        watcher->on_watch = std::move(on_watch);
         return backend_.client().watch(std::move(options), std::bind_front(&ClientPort::pass_on, this, watcher));
     }
     void unwatch(client::WatchId id) override { backend_.client().unwatch(id); }
@@ -220,7 +220,7 @@ class ClientPort final : public ClusterPort {
 
  private:
     struct Watcher {
-        client::OnWatch told;
+        client::OnWatch on_watch;
         std::atomic<std::size_t> waiting_bytes = 0;
         bool has_overflowed = false;
     };
@@ -252,7 +252,7 @@ class ClientPort final : public ClusterPort {
             WatchNews behind;
             behind.kind = WatchNews::Kind::behind;
             pass_on(watcher, behind);
-            return backend_.refresh_status([watcher, news] { watcher->told(news); }, lane_);
+            return backend_.refresh_status([watcher, news] { watcher->on_watch(news); }, lane_);
         }
         WaitingNews waiting{backend_.pin(),
                             watcher,
@@ -260,7 +260,7 @@ class ClientPort final : public ClusterPort {
                             {&watcher->waiting_bytes, bytes},
                             {&shared.waiting_news_bytes, bytes},
                             shared.buffers.hold(bytes)};
-        lane_->post([each = std::move(waiting)] { each.watcher->told(each.news); },
+        lane_->post([each = std::move(waiting)] { each.watcher->on_watch(each.news); },
                     bytes > ListMemory::small_bytes_max);
     }
 

@@ -19,7 +19,7 @@ class ClusterPort {
 
     virtual ~ClusterPort() = default;
     // The watch ends as `unavailable` if too many notifications are waiting. It must then still be unwatched.
-    virtual client::WatchId watch(client::WatchOptions options, client::OnWatch told) = 0;
+    virtual client::WatchId watch(client::WatchOptions options, client::OnWatch on_watch) = 0;
     virtual void unwatch(client::WatchId id) = 0;  // Notifications that are on their way still arrive.
     virtual void await_progress(client::WatchId id, kvstore::Revision revision) = 0;
     virtual void read_whole(kvstore::Range range, const client::CallOptions& options, OnRange done) = 0;

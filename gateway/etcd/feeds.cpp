@@ -211,7 +211,7 @@ class Feeds::Group : public std::enable_shared_from_this<Group> {
         owner_.in_window_ += feed.is_in_window ? 1U : 0U;
         feed.awaited = newest_;
         feed.source = std::make_shared<client::WatchId>();
-        const auto told = [this, &feed, source = std::weak_ptr(feed.source)](const WatchNews& news) {
+        const auto on_watch = [this, &feed, source = std::weak_ptr(feed.source)](const WatchNews& news) {
             // `started` and `behind` confirm no position.
             if (!source.expired() && news.kind != WatchNews::Kind::started && news.kind != WatchNews::Kind::behind) {
                 news.kind == WatchNews::Kind::ended ? on_end(feed, news) : on_news(feed, news);
@@ -225,7 +225,7 @@ class Feeds::Group : public std::enable_shared_from_this<Group> {
                                            .want_previous = topic.want_previous,
                                            .progress_ms = limits::watch_progress_ms,
                                            .whole_revisions = true},
-                                          told);
+                                          on_watch);
         ++owner_.sources_;
         if (feed.is_in_window) {
             owner_.port_.await_progress(*feed.source, feed.awaited);

@@ -51,12 +51,12 @@ void QueueFollower::read_again() {
 
 void QueueFollower::watch(const kvstore::Range& keys, kvstore::Revision revision) {
     stop_watching();
-    const auto told = [weak = weak_from_this(), number = watch_number_](const client::WatchNews& news) {
+    const auto on_watch = [weak = weak_from_this(), number = watch_number_](const client::WatchNews& news) {
         if (const auto self = weak.lock()) {
             self->on_news(number, news);
         }
     };
-    watch_ = backend_.watch_port().watch({.begin = keys.begin, .end = keys.end, .from = revision.next()}, told);
+    watch_ = backend_.watch_port().watch({.begin = keys.begin, .end = keys.end, .from = revision.next()}, on_watch);
     ++backend_.shared.watches;
 }
 

@@ -210,7 +210,7 @@ void ReadCache::serve(Prefix& prefix, Read read, bool is_confirmed, std::int64_t
 void ReadCache::open(std::string text, Revision start) {
     const Bytes begin = bytes_of(text);
     const auto prefix = std::make_shared<Prefix>(Prefix{std::move(text), CachedRange(start)});
-    const auto told = [this, weak = std::weak_ptr(prefix)](const WatchNews& news) {
+    const auto on_watch = [this, weak = std::weak_ptr(prefix)](const WatchNews& news) {
         if (const PrefixPtr alive = weak.lock(); alive && alive->content) {
             on_news(*alive, news);
         }
@@ -222,7 +222,7 @@ void ReadCache::open(std::string text, Revision start) {
                                 .whole_revisions = true,
                                 .prompt = true,
                                 .no_placeholders = true},
-                               told);
+                               on_watch);
     prefixes_.push_back(prefix);
 }
 

@@ -120,7 +120,7 @@ struct EtcdWatch {
     std::uint64_t rollbacks = 0;  // Number of the cluster's rollbacks before the watch was created.
 
     // Returns the revision up to which all changes have been sent.
-    [[nodiscard]] Revision told() const { return feed && batch.empty() ? feed->position() : resume_after; }
+    [[nodiscard]] Revision sent_upto() const { return feed && batch.empty() ? feed->position() : resume_after; }
     [[nodiscard]] bool has_started_by(Revision revision) const {
         return request.start_revision() == 0 ? revision >= created_at : outer(revision) >= request.start_revision();
     }
@@ -438,7 +438,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         if (!watches_.contains(id)) {
             return;
         }
-        etcd::WatchResponse response = response_to(id, std::min(watches_.at(id).told(), backend_.newest()));
+        etcd::WatchResponse response = response_to(id, std::min(watches_.at(id).sent_upto(), backend_.newest()));
         response.set_canceled(true);
         response.set_cancel_reason(why);
         response.set_compact_revision(compact_revision);
@@ -461,7 +461,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         if (std::exchange(rollbacks_, backend_.rollbacks().count) == backend_.rollbacks().count) {
             return;
         }
-        newest_told_ = std::min(newest_told_, backend_.newest());
+        newest_sent_ = std::min(newest_sent_, backend_.newest());
         now_ = std::min(now_, backend_.newest());
         series_ = 0;
         wants_progress_ = !std::exchange(owed_, {}).empty() || wants_progress_;
@@ -496,7 +496,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
     }
     // Gives up the watch's subscription. A new one delivers the changes that were not sent again.
     void rest(EtcdWatch& watch) {
-        watch.resume_after = watch.told();
+        watch.resume_after = watch.sent_upto();
         take_batch(watch);
         watch.feed.reset();
     }
@@ -524,7 +524,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         if (!owed_.empty()) {
             watch.feed->await(owed_.back());
         }
-        watch.resume_after = watch.told();
+        watch.resume_after = watch.sent_upto();
         std::vector<FeedEvent> events;
         if (watch.feed->read(watch_step_bytes, events)) {
             wake(id, watch);
@@ -534,10 +534,10 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             watch.batch_bytes >= (takes_large_responses(watch) ? batch_bytes_max : response_bytes_target) ||
             backend_.shared.batched_event_bytes >= all_batches_bytes_max || backend_.shared.buffers.is_congested();
         if (watch.feed->position() >= watch.created_at || is_full) {
-            tell(id, watch, take_batch(watch));
+            send_events(id, watch, take_batch(watch));
         }
         if (std::exchange(watch.owes_progress, false)) {
-            tell_progress(id, watch);
+            send_progress(id, watch);
         }
     }
     void add_to_batch(EtcdWatch& watch, std::vector<FeedEvent> events) {
@@ -577,7 +577,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
 
     // Clients resume after the revision of the last event or header, so only fragments may split a revision. As in
     // etcd, each revision after the watch's creation has a response of its own.
-    void tell(std::int64_t id, EtcdWatch& watch, std::vector<FeedEvent> batch) {
+    void send_events(std::int64_t id, EtcdWatch& watch, std::vector<FeedEvent> batch) {
         std::vector<EncodedField> events;
         std::size_t bytes = 0;
         Revision last;
@@ -587,7 +587,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             call_->send_with(response, events);
             events.clear();
             bytes = 0;
-            newest_told_ = std::max(newest_told_, last);
+            newest_sent_ = std::max(newest_sent_, last);
             watch.last_word = std::chrono::steady_clock::now();
         };
         for (FeedEvent& event : batch) {
@@ -610,8 +610,8 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
 
     // ---- Progress notifications, which must never precede the events that they cover
 
-    void tell_progress(std::int64_t id, EtcdWatch& watch) {
-        const Revision upto = std::min(watch.told(), std::max(now_, backend_.newest()));
+    void send_progress(std::int64_t id, EtcdWatch& watch) {
+        const Revision upto = std::min(watch.sent_upto(), std::max(now_, backend_.newest()));
         if (watch.has_started_by(upto)) {  // Otherwise the client would resume too early.
             call_->send(response_to(id, upto));
             watch.last_word = std::chrono::steady_clock::now();
@@ -655,7 +655,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             owed_.resize(std::min<std::size_t>(owed_.size(), 1));
             owed_.push_back(now_);
             for (auto& [id, watch] : watches_) {
-                if (watch.told() < now_) {
+                if (watch.sent_upto() < now_) {
                     wake(id, watch);
                 }
             }
@@ -666,12 +666,12 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
     // One response covers all watches, unless its revision would move one of them backwards or precedes its start.
     void answer_progress() {
         const auto lags = [this](const auto& each) {
-            return each.second.check || each.second.rollbacks != rollbacks_ || each.second.told() < owed_.front();
+            return each.second.check || each.second.rollbacks != rollbacks_ || each.second.sent_upto() < owed_.front();
         };
         for (; !owed_.empty() && std::none_of(watches_.rbegin(), watches_.rend(), lags); owed_.pop_front()) {
-            const Revision upto = std::max(owed_.front(), newest_told_);
+            const Revision upto = std::max(owed_.front(), newest_sent_);
             const auto is_covered = [upto](const auto& each) {
-                return each.second.told() >= upto && each.second.has_started_by(upto);
+                return each.second.sent_upto() >= upto && each.second.has_started_by(upto);
             };
             if (!watches_.empty() && std::all_of(watches_.begin(), watches_.end(), is_covered)) {
                 call_->send(response_to(no_watch, upto));
@@ -701,7 +701,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
     Revision now_;  // The newest revision of the store that the stream has read.
     bool wants_progress_ = false;
     std::size_t progress_reads_ = 0;
-    Revision newest_told_;       // The revision of the newest event sent.
+    Revision newest_sent_;       // The revision of the newest event sent.
     std::deque<Revision> owed_;  // Revisions owed to the oldest and the newest pending progress request.
 };
 

@@ -147,14 +147,14 @@ struct StateMeta {
     [[nodiscard]] bool is_foreign(Revision wanted) const { return wanted > restored.last && wanted < restored.first; }
     // Returns true if the state can be read at revision `wanted` and all later changes are still in the history.
     [[nodiscard]] bool knows(Revision wanted) const { return wanted >= compacted && !is_foreign(wanted); }
-    // Returns true if all changes after revision `told` are still in the history.
-    [[nodiscard]] bool knows_after(Revision told) const {
-        return (told >= discarded() && !is_foreign(told)) ||
-               (told.next() == restored.first && discarded() <= restored.first);
+    // Returns true if all changes after revision `delivered` are still in the history.
+    [[nodiscard]] bool knows_after(Revision delivered) const {
+        return (delivered >= discarded() && !is_foreign(delivered)) ||
+               (delivered.next() == restored.first && discarded() <= restored.first);
     }
     // If knows_after(told) is false, returns the oldest revision that a watch can continue after instead.
-    [[nodiscard]] Revision oldest_after(Revision told) const {
-        return is_foreign(told) ? std::max(restored.first, discarded()) : discarded();
+    [[nodiscard]] Revision oldest_after(Revision delivered) const {
+        return is_foreign(delivered) ? std::max(restored.first, discarded()) : discarded();
     }
     // For a revision that cannot be read, returns the oldest readable revision that a client can use instead.
     [[nodiscard]] Revision oldest(Revision wanted) const {

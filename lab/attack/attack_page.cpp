@@ -98,11 +98,11 @@ std::string attack_page(const Attack& attack, const AttackStory& story, const Tr
     const std::string title = "An attack " + change;
     std::vector<Run> runs = {played_run(broken)};
     runs[0].scenario.variant = change;
-    Lesson told = narration(title, fmt::format("{}", fmt::join(story.opening, " ")), story.broken);
+    Lesson attack_lesson = narration(title, fmt::format("{}", fmt::join(story.opening, " ")), story.broken);
     for (const AttackStory::Step& step : story.steps) {
-        told.narration.push_back(fmt::format("at {}: {}", in_ms(step.at), without_markup(step.text)));
+        attack_lesson.narration.push_back(fmt::format("at {}: {}", in_ms(step.at), without_markup(step.text)));
     }
-    runs[0].scenario.lesson = told;
+    runs[0].scenario.lesson = attack_lesson;
     runs[0].verdict.violations = {breach_of(story, broken)};
     if (!attack.change.empty()) {
         runs.push_back(played_run(sound));
@@ -113,7 +113,7 @@ std::string attack_page(const Attack& attack, const AttackStory& story, const Tr
     all.title = title;
     nlohmann::ordered_json plays = nlohmann::ordered_json::array();
     for (Run& run : runs) {
-        keep_telling_moments(run.record, run.verdict);
+        keep_notable_moments(run.record, run.verdict);
         all.variants.push_back(run.scenario);
         plays.push_back(play_of(run));
     }

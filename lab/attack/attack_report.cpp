@@ -87,7 +87,7 @@ AttackReport explain(const Attack& attack, const sim::RunResult& result) {
         return report;
     }
     const Transcript broken = transcribe(attack.scenario()), sound = transcribe(attack.with_rules().scenario());
-    const AttackStory story = tell_attack(attack, broken, sound);
+    const AttackStory story = narrate_attack(attack, broken, sound);
     report.lines = story.lines();
     report.files.insert(report.files.end(), {{"story.txt", fmt::format("{}\n", fmt::join(report.lines, "\n"))},
                                              {"player.html", attack_page(attack, story, broken, sound)},

@@ -143,22 +143,22 @@ bool is_routine(const sim::PlannedFault& planned) {
     return machine != nullptr && machine->kind == faults::Machine::Kind::start;
 }
 
-class Teller {
+class AttackNarrator {
  public:
-    Teller(const Attack& attack, const Transcript& broken, const Transcript& sound)
+    AttackNarrator(const Attack& attack, const Transcript& broken, const Transcript& sound)
         : attack_(attack), run_(broken), sound_(sound) {}
 
-    [[nodiscard]] AttackStory tell() {
+    [[nodiscard]] AttackStory narrate() {
         story_.opening = opening_of(attack_, run_);
         for (const BlockRef& block : named_) {
             add_proposal(block, Weight::essential);
             add_ignored_base(block);
         }
         switch (harm_.kind) {
-            case Harm::Kind::fork: tell_fork(); break;
-            case Harm::Kind::lost_block: tell_lost_block(); break;
-            case Harm::Kind::stale_read: tell_stale_read(); break;
-            case Harm::Kind::other: tell_finding(); break;
+            case Harm::Kind::fork: narrate_fork(); break;
+            case Harm::Kind::lost_block: narrate_lost_block(); break;
+            case Harm::Kind::stale_read: narrate_stale_read(); break;
+            case Harm::Kind::other: narrate_finding(); break;
         }
         add_turning_point();
         add_faults();
@@ -189,8 +189,10 @@ class Teller {
         }
     }
     [[nodiscard]] Draft* draft_of(Index index) {
-        const auto tells = [index](const auto& each) { return std::ranges::count(each.second.events, index) > 0; };
-        const auto found = std::ranges::find_if(drafts_, tells);
+        const auto covers_event = [index](const auto& each) {
+            return std::ranges::count(each.second.events, index) > 0;
+        };
+        const auto found = std::ranges::find_if(drafts_, covers_event);
         return found == drafts_.end() ? nullptr : &found->second;
     }
 
@@ -229,7 +231,7 @@ class Teller {
         }
         const Index sent = run_.sending_of(*start);
         const BlockRef base = run_.message_of(run_.events[sent])->as<consensus::NewView>()->base.block;
-        if (told_views_.emplace(run_.events[entered].view, base).second) {
+        if (narrated_views_.emplace(run_.events[entered].view, base).second) {
             const bool drops =
                 harm_.kind != Harm::Kind::other && sent > harm_.first && !run_.extends(base, harm_.block);
             drafts_[2 * sent] = {words_.reports(sent), weight, {}};
@@ -295,7 +297,7 @@ class Teller {
         }
     }
 
-    void tell_fork() {
+    void narrate_fork() {
         add_commit(harm_.first, harm_.block);
         add_commit(harm_.second, harm_.rival);
         if (const auto entered = dropping_entry(); entered && *entered < harm_.second) {
@@ -313,7 +315,7 @@ class Teller {
                                     "has committed " + words_.block(harm_.rival));
     }
 
-    void tell_lost_block() {
+    void narrate_lost_block() {
         add_commit(harm_.first, harm_.block);
         add_view_change(harm_.second, Weight::essential);
         add_carry_over(harm_.first, harm_.block);
@@ -322,7 +324,7 @@ class Teller {
                                     words_.block(harm_.block), words_.deed(harm_.second));
     }
 
-    void tell_stale_read() {
+    void narrate_stale_read() {
         add_commit(first_commit(run_, harm_.block).value(), harm_.block);
         add(harm_.first, Weight::essential);
         if (const auto entered = dropping_entry()) {
@@ -345,15 +347,15 @@ class Teller {
         if (!latest || run_.events[*latest].at != run_.events[end].at) {
             return;
         }
-        std::vector<Index> received, told;
+        std::vector<Index> received, narrated;
         for (Index index = 0; index <= *latest; ++index) {
             const auto reply = reply_in(run_.events[index]);
             if (reply && reply->nonce == reply_in(run_.events[*latest]).value().nonce) {
                 received.push_back(index);
-                told.insert(told.end(), {index, run_.sending_of(index)});
+                narrated.insert(narrated.end(), {index, run_.sending_of(index)});
             }
         }
-        add(*latest, Weight::essential, words_.responses(received), told);
+        add(*latest, Weight::essential, words_.responses(received), narrated);
     }
 
     // Adds the messages that a replica's last one may contradict: its latest VIEW-CHANGE for a later view, and its
@@ -443,7 +445,7 @@ class Teller {
         return run_.last([&](const Deed& event) { return event.kind == kind && run_.is_correct_replica(event.who); });
     }
 
-    void tell_finding() {
+    void narrate_finding() {
         const bool is_unsafe = run_.result.numbers.unsafe != 0;
         if (const auto last = is_unsafe ? final_deed(run_) : std::nullopt) {
             const Deed& deed = run_.events[*last];
@@ -476,10 +478,10 @@ class Teller {
         const auto is_objected = [this](const Deed& event) {
             return event.kind == Deed::Kind::sent && !run_.messages[event.item].objection.empty();
         };
-        const auto is_told = [&](const Deed& event) {
+        const auto is_narrated = [&](const Deed& event) {
             return is_objected(event) && draft_of(static_cast<Index>(&event - run_.events.data())) != nullptr;
         };
-        objected_ = run_.first(is_told);
+        objected_ = run_.first(is_narrated);
         if (const auto first = run_.first(is_objected);
             !objected_ && first && (!parting_ || run_.events[*first].at <= parting_time())) {
             objected_ = first;
@@ -517,11 +519,11 @@ class Teller {
     void add_faults() {
         const Index begin = drafts_.empty() ? 0 : drafts_.begin()->first / 2;
         std::map<sim::TimeUs, std::pair<Index, Phrases::Parties>> restarts;
-        std::set<std::string> told;
+        std::set<std::string> narrated;
         for (Index index = 0; index < run_.events.size(); ++index) {
             const Deed& event = run_.events[index];
             if (event.kind == Deed::Kind::injected && !is_routine(run_.scenario.plan.at(event.item)) &&
-                told.insert(words_.deed(index)).second) {
+                narrated.insert(words_.deed(index)).second) {
                 add(index, run_.is_correct_replica(event.who) && harm_.kind != Harm::Kind::other ? Weight::background
                                                                                                  : Weight::context);
             } else if ((event.kind == Deed::Kind::noted && run_.is_correct_replica(event.who)) || stays_down(index)) {
@@ -558,8 +560,9 @@ class Teller {
     [[nodiscard]] std::optional<Index> other_new_view() const {
         return sound_.first([this](const Deed& event) {
             const auto* start = sound_.content_of<consensus::NewView>(event, Deed::Kind::sent);
-            return start != nullptr && !told_views_.contains({start->view, start->base.block}) &&
-                   std::ranges::any_of(told_views_, [&](const auto& told) { return told.first == start->view; });
+            return start != nullptr && !narrated_views_.contains({start->view, start->base.block}) &&
+                   std::ranges::any_of(narrated_views_,
+                                       [&](const auto& narrated) { return narrated.first == start->view; });
         });
     }
 
@@ -621,8 +624,8 @@ class Teller {
     const std::vector<BlockRef> named_ = blocks_to_name(run_, harm_, parting_);
     const Phrases words_{run_, named_};
     std::optional<Index> objected_;
-    std::set<std::pair<consensus::View, BlockRef>> told_views_;  // With their bases.
-    std::map<std::size_t, Draft> drafts_;                        // In the order of the run.
+    std::set<std::pair<consensus::View, BlockRef>> narrated_views_;  // With their bases.
+    std::map<std::size_t, Draft> drafts_;                            // In the order of the run.
     AttackStory story_;
 };
 
@@ -643,8 +646,8 @@ std::vector<std::string> AttackStory::lines() const {
     return all;
 }
 
-AttackStory tell_attack(const Attack& attack, const Transcript& broken, const Transcript& sound) {
-    return Teller(attack, broken, sound).tell();
+AttackStory narrate_attack(const Attack& attack, const Transcript& broken, const Transcript& sound) {
+    return AttackNarrator(attack, broken, sound).narrate();
 }
 
 }  // namespace loyal::lab

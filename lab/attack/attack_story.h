@@ -34,6 +34,6 @@ struct AttackStory {
     [[nodiscard]] std::vector<std::string> lines() const;
 };
 
-[[nodiscard]] AttackStory tell_attack(const Attack& attack, const Transcript& broken, const Transcript& sound);
+[[nodiscard]] AttackStory narrate_attack(const Attack& attack, const Transcript& broken, const Transcript& sound);
 
 }  // namespace loyal::lab

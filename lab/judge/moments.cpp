@@ -13,7 +13,7 @@ namespace loyal::lab {
 namespace {
 
 constexpr std::size_t followable_max = 1'500;  // messages of a run in which only people ask
-constexpr std::size_t moments_max = 16, views_told_max = 2, lead_in = 8, window_max = 260;
+constexpr std::size_t moments_max = 16, views_shown_max = 2, lead_in = 8, window_max = 260;
 
 bool is_block_id(std::string_view word) {
     return word.size() >= 8 && word.find_first_not_of("0123456789abcdef") == std::string_view::npos;
@@ -99,7 +99,7 @@ std::vector<Moment> moments_of(const Record& record, const Verdict& verdict) {
             if (lost != messages.end()) {
                 moments.push_back({static_cast<std::size_t>(lost - messages.begin())});
             }
-        } else if (event.kind == Event::Kind::view && ++views <= views_told_max) {
+        } else if (event.kind == Event::Kind::view && ++views <= views_shown_max) {
             moments.insert(moments.end(), {{at, true}, {at}});
         } else if (event.kind == Event::Kind::evidence && ++proofs == 1) {
             moments.push_back({at, true});
@@ -198,7 +198,7 @@ std::vector<Contradiction> contradictions_of(const std::vector<Message>& message
     return found;
 }
 
-void keep_telling_moments(Record& record, const Verdict& verdict) {
+void keep_notable_moments(Record& record, const Verdict& verdict) {
     name_values(record.messages);
     drop_repeats(record);
     if (record.messages.size() <= unthinned_max(record) && record.operations.size() <= followable_max / 10) {

@@ -52,8 +52,8 @@ bool ends(const Step& later, const Step& step, const Record& record, std::uint16
 }
 
 std::optional<std::string> text_about(const Record& record, const Step& step, std::uint16_t replica) {
-    const faults::Fault* told = surroundings_of(step);
-    if (told == nullptr || std::holds_alternative<faults::Mend>(*told)) {
+    const faults::Fault* injected = surroundings_of(step);
+    if (injected == nullptr || std::holds_alternative<faults::Mend>(*injected)) {
         return {};
     }
     for (const faults::Order& order : step.orders) {

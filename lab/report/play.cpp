@@ -68,7 +68,7 @@ void add_sampled(const Run& run, std::vector<Fact>& facts) {
     const Record& record = run.record;
     const bool witnessed = std::ranges::any_of(record.facts, [](const Fact& fact) { return fact.what == "state"; });
     std::map<std::pair<std::uint16_t, std::string>, sim::Fact> last;
-    const auto tell = [&](const Sample& sample, const sim::Fact& fact, const std::string& about) {
+    const auto add_if_changed = [&](const Sample& sample, const sim::Fact& fact, const std::string& about) {
         if (sim::Fact& before = last[{fact.who, fact.what + about}]; before != fact) {
             before = fact;
             facts.push_back({fact, sample.at_s});
@@ -81,14 +81,15 @@ void add_sampled(const Run& run, std::vector<Fact>& facts) {
         if (!witnessed) {
             const auto view = static_cast<double>(sample.view);
             const bool is_well = sample.role == "primary" || sample.role == "backup";
-            tell(sample, {"entered", sample.replica, {}, {{"view", view}, {"leader", std::fmod(view, record.n)}}}, "");
-            tell(sample, {"state", sample.replica, {{"state", is_well ? "well" : sample.role}}}, "");
+            add_if_changed(
+                sample, {"entered", sample.replica, {}, {{"view", view}, {"leader", std::fmod(view, record.n)}}}, "");
+            add_if_changed(sample, {"state", sample.replica, {{"state", is_well ? "well" : sample.role}}}, "");
         }
         for (const auto& [peer, phi] : sample.suspicion) {
             const bool misses = phi >= run.scenario.cluster.timers.phi_threshold;
             if (misses || last.contains({sample.replica, "misses" + std::to_string(peer)})) {
-                tell(sample, {"misses", sample.replica, {}, {{"peer", peer}, {"silent", misses ? 1 : 0}}},
-                     std::to_string(peer));
+                add_if_changed(sample, {"misses", sample.replica, {}, {{"peer", peer}, {"silent", misses ? 1 : 0}}},
+                               std::to_string(peer));
             }
         }
     }

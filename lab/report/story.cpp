@@ -16,7 +16,7 @@ namespace loyal::lab {
 
 namespace {
 
-constexpr std::size_t injections_told = 4;
+constexpr std::size_t injections_listed_max = 4;
 
 void append_sentence(std::string& paragraph, const std::string& sentence) {
     if (!sentence.empty()) {
@@ -102,16 +102,17 @@ std::string injections(const Record& record) {
     if (events.empty()) {
         return "No faults were injected.";
     }
-    std::vector<std::string> told;
-    for (std::size_t i = 0; i < std::min(events.size(), injections_told); ++i) {
-        told.push_back(fmt::format("at {} \"{}\"", seconds_text(events[i]->at_s), readable(events[i]->text, 120)));
+    std::vector<std::string> descriptions;
+    for (std::size_t i = 0; i < std::min(events.size(), injections_listed_max); ++i) {
+        descriptions.push_back(
+            fmt::format("at {} \"{}\"", seconds_text(events[i]->at_s), readable(events[i]->text, 120)));
     }
-    if (events.size() > injections_told) {
+    if (events.size() > injections_listed_max) {
         return fmt::format("{} were injected between {} and {}. The first ones were: {}.",
                            counted_first(events.size(), "fault"), seconds_text(events.front()->at_s),
-                           seconds_text(events.back()->at_s), listed(told));
+                           seconds_text(events.back()->at_s), listed(descriptions));
     }
-    return fmt::format("Injected faults: {}.", listed(told));
+    return fmt::format("Injected faults: {}.", listed(descriptions));
 }
 
 std::string crashes(const Record& record) {
@@ -123,16 +124,16 @@ std::string crashes(const Record& record) {
             ++starts[*event.replica];
         }
     }
-    std::vector<std::string> told;
+    std::vector<std::string> descriptions;
     for (const auto& [id, count] : ends) {
         const std::uint64_t back = starts[id];
-        told.push_back(fmt::format("replica {} went down {} and {}", id,
-                                   count == 1 ? "once" : fmt::format("{} times", count),
-                                   back == 0       ? "was not restarted"
-                                   : back >= count ? (count == 1 ? "was restarted" : "was restarted each time")
-                                                   : "was restarted " + counted(back, "time")));
+        descriptions.push_back(fmt::format("replica {} went down {} and {}", id,
+                                           count == 1 ? "once" : fmt::format("{} times", count),
+                                           back == 0       ? "was not restarted"
+                                           : back >= count ? (count == 1 ? "was restarted" : "was restarted each time")
+                                                           : "was restarted " + counted(back, "time")));
     }
-    return told.empty() ? "" : capitalised(listed(told)) + ".";
+    return descriptions.empty() ? "" : capitalised(listed(descriptions)) + ".";
 }
 
 std::string gap(const Record& record, const Verdict& verdict) {

@@ -328,15 +328,16 @@ double end_of(const Record& record) {
 
 Marks marks_of(const Record& record) {
     Marks marks;
-    const bool told = std::any_of(record.events.begin(), record.events.end(),
-                                  [](const Event& event) { return event.kind == Event::Kind::evidence; });
+    const bool has_evidence_events = std::any_of(record.events.begin(), record.events.end(), [](const Event& event) {
+        return event.kind == Event::Kind::evidence;
+    });
     for (const Event& event : record.events) {
         if (event.kind != Event::Kind::phase) {
             marks.shown.push_back({event.at_s, event.kind, event.replica, event.text});
         }
     }
     for (const EvidenceFound& found : record.evidence) {
-        if (!told) {
+        if (!has_evidence_events) {
             marks.shown.push_back(
                 {found.at_s, Event::Kind::evidence, found.culprit,
                  fmt::format("replica {} holds evidence {} against replica {}", found.by, found.kind, found.culprit)});

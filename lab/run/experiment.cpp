@@ -48,7 +48,7 @@ Run judged(const Scenario& scenario, Record record) {
     for (Event& event : violation_events(run.verdict, run.record.end_s)) {
         run.record.events.push_back(std::move(event));
     }
-    keep_telling_moments(run.record, run.verdict);
+    keep_notable_moments(run.record, run.verdict);
     return run;
 }
 

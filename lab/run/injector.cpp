@@ -69,7 +69,7 @@ std::vector<std::uint16_t> Injector::ids_of(const faults::Who& who) const {
     return {};
 }
 
-void Injector::tell(std::uint16_t id, const faults::Fault& fault) {
+void Injector::send_or_queue(std::uint16_t id, const faults::Fault& fault) {
     if (dead_.contains(id)) {
         return;  // nothing of it survives a restart, either
     }
@@ -209,10 +209,10 @@ void Injector::apply(const std::vector<std::uint16_t>& ids, const faults::Fault&
     const bool mends = std::holds_alternative<faults::Mend>(fault);
     for (const std::uint16_t id : ids) {
         if (const auto* links = std::get_if<faults::Links>(&fault)) {
-            tell_links(id, *links);
+            send_link_faults(id, *links);
             continue;
         }
-        tell(id, fault);
+        send_or_queue(id, fault);
         const std::string what = fmt::format("{} {}", device, id);
         clear_broken(what);
         if (const auto* pause = std::get_if<faults::Pause>(&fault)) {
@@ -227,7 +227,7 @@ void Injector::apply(const std::vector<std::uint16_t>& ids, const faults::Fault&
         }
         // Without its disk it must not go on.
         if (std::holds_alternative<faults::Crash>(fault) || std::holds_alternative<faults::Disk>(fault)) {
-            told_to_crash_.insert(id);
+            expected_to_crash_.insert(id);
         }
     }
     if (device == "net") {
@@ -235,17 +235,17 @@ void Injector::apply(const std::vector<std::uint16_t>& ids, const faults::Fault&
     }
 }
 
-void Injector::tell_links(std::uint16_t from, faults::Links links) {
+void Injector::send_link_faults(std::uint16_t from, faults::Links links) {
     if (geography_) {
         for (const faults::Links& command : geography_->inject(from, links)) {
-            tell(from, command);
+            send_or_queue(from, command);
         }
         return;
     }
     const bool has_ids = !links.to.empty();
     std::erase(links.to, from);
     if (!has_ids || !links.to.empty()) {
-        tell(from, links);
+        send_or_queue(from, links);
     }
 }
 
@@ -355,7 +355,7 @@ void Injector::look_for_deaths() {
         dead_.insert(death.replica);
         set_broken(fmt::format("dead {}", death.replica), fmt::format("replica {}: down", death.replica));
         note(Event::Kind::crash, death.replica, fmt::format("replica {} exited: {}", death.replica, death.how));
-        if (!told_to_crash_.contains(death.replica)) {
+        if (!expected_to_crash_.contains(death.replica)) {
             failure(fmt::format("replica {} exited unexpectedly: {}; its last log lines:\n{}", death.replica, death.how,
                                 joined(cluster_.last_words(death.replica, 5), "\n")));
         }
@@ -371,11 +371,11 @@ void Injector::heal_all(const std::string& why) {
         for (const Part part : {Part::behaviour, Part::clock, Part::disk}) {
             const faults::Fault mend = faults::Mend{part};
             if (broken_.contains(fmt::format("{} {}", device_of(mend), id))) {
-                tell(id, mend);
+                send_or_queue(id, mend);
             }
         }
         if (net) {
-            tell(id, faults::Mend{Part::links});
+            send_or_queue(id, faults::Mend{Part::links});
         }
     }
     for (const char* what : {"fault ", "clock ", "disk ", "net "}) {

@@ -53,10 +53,10 @@ class Injector {
     // Injects a fault into the replicas `ids`. `text` describes the scenario step that asked for it.
     void apply(const std::vector<std::uint16_t>& ids, const faults::Fault& fault, const std::string& text);
     void apply(const std::vector<std::uint16_t>& ids, const faults::Machine& machine, const std::string& text);
-    void tell(std::uint16_t id, const faults::Fault& fault);
+    void send_or_queue(std::uint16_t id, const faults::Fault& fault);
     void send(std::uint16_t id, const faults::Fault& fault);
     void send_queued(std::uint16_t id);
-    void tell_links(std::uint16_t from, faults::Links links);
+    void send_link_faults(std::uint16_t from, faults::Links links);
     void restore_geography(std::uint16_t id);
     void keep_geography();
     void kill(const std::vector<std::uint16_t>& ids);
@@ -75,7 +75,7 @@ class Injector {
     std::uint16_t replicas_;
     std::set<std::uint16_t> dead_;  // IDs of the replicas that are down, because they were killed or have exited.
     // Replicas that were given a crash fault or a disk fault, so that their exit is expected.
-    std::set<std::uint16_t> told_to_crash_;
+    std::set<std::uint16_t> expected_to_crash_;
     std::map<std::string, std::string> broken_;  // Maps each active fault to its description.
     std::map<std::string, double> paused_until_s_;
     std::optional<GeographyLinks> geography_;

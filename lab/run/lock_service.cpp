@@ -64,7 +64,7 @@ bool LockService::sleep(std::uint64_t ms) {
     return !closed_.wait_for(lock, std::chrono::milliseconds(ms), [this] { return closing_; });
 }
 
-void LockService::pause_if_told() {
+void LockService::pause_if_requested() {
     std::uint64_t ms = 0;
     {
         const std::lock_guard lock(mutex_);
@@ -131,7 +131,7 @@ Ending LockService::hold(client::Client& client, const Section& section, kvstore
     if (value != section.expect) {
         return ending_with(Operation::Status::ok, false);
     }
-    pause_if_told();
+    pause_if_requested();
     kvstore::Put put{section.key, section.value};
     if (workload_.cas_by == CasBy::fenced_lock) {
         put.fence = kvstore::Fence{name, token};

@@ -46,7 +46,7 @@ class LockService final : public Service {
     [[nodiscard]] Ending hold(client::Client& client, const Section& section, kvstore::LeaseId lease);
     // Acquires the lock and returns its fencing token, or 0 on failure.
     [[nodiscard]] std::uint64_t acquire(client::Client& client, const Bytes& name, kvstore::LeaseId lease);
-    void pause_if_told();
+    void pause_if_requested();
     // Sleeps for `ms`. Returns false if close() interrupted the sleep.
     bool sleep(std::uint64_t ms);
 

@@ -61,14 +61,14 @@ void People::work(Person& person) {
         const ScriptedOperation scripted = person.script.front();
         facts_.push_back({scripted.begun(person.token), clock_.now_s()});
         guard.unlock();
-        const Told told = perform(person, scripted);
+        const StepResult step_result = perform(person, scripted);
         guard.lock();
-        facts_.push_back({scripted.ended(told.outcome, told.value, person.token), clock_.now_s()});
+        facts_.push_back({scripted.ended(step_result.outcome, step_result.value, person.token), clock_.now_s()});
         person.script.pop_front();
     }
 }
 
-People::Told People::perform(Person& person, const ScriptedOperation& scripted) {
+People::StepResult People::perform(Person& person, const ScriptedOperation& scripted) {
     switch (scripted.kind) {
         case ScriptedOperation::Kind::put:
         case ScriptedOperation::Kind::fenced_put: return put(person, scripted);
@@ -77,8 +77,8 @@ People::Told People::perform(Person& person, const ScriptedOperation& scripted) 
         case ScriptedOperation::Kind::unlock:
             person.token = 0;
             person.read_under_lock.reset();
-            return told_of(person.client->write_sync(kvstore::LeaseRevoke{std::exchange(person.lease, {})}),
-                           "unlocked");
+            return step_result_of(person.client->write_sync(kvstore::LeaseRevoke{std::exchange(person.lease, {})}),
+                                  "unlocked");
         case ScriptedOperation::Kind::sleep: break;
     }
     sleep(scripted.duration_ms);
@@ -87,7 +87,7 @@ People::Told People::perform(Person& person, const ScriptedOperation& scripted) 
 
 // A client that reads and then writes under a lock assumes that no other write came in between, so such a write is
 // checked as a compare-and-set.
-People::Told People::put(Person& person, const ScriptedOperation& scripted) {
+People::StepResult People::put(Person& person, const ScriptedOperation& scripted) {
     Operation operation{scripted.client, "put", scripted.key, scripted.value, {}, {}, {}};
     if (person.lock == scripted.key && person.read_under_lock) {
         operation.op = "cas";
@@ -110,10 +110,10 @@ People::Told People::put(Person& person, const ScriptedOperation& scripted) {
         operations_[place].applied = done && operation.op == "cas" ? std::optional(true) : std::nullopt;
         operations_[place].ret_ns = RunClock::now_ns();
     }
-    return told_of(result, "saved");
+    return step_result_of(result, "saved");
 }
 
-People::Told People::get(Person& person, const ScriptedOperation& scripted) {
+People::StepResult People::get(Person& person, const ScriptedOperation& scripted) {
     Operation operation{scripted.client, "get", scripted.key, {}, {}, {}, {}};
     operation.call_ns = RunClock::now_ns();
     const client::ReadResult result = person.client->read_sync(kvstore::Range{bytes_of(scripted.key)});
@@ -127,10 +127,10 @@ People::Told People::get(Person& person, const ScriptedOperation& scripted) {
     }
     const std::lock_guard guard(mutex_);
     operations_.push_back(operation);
-    return result.ok ? Told{"read", operation.out.value_or("")} : Told{"failed", result.why};
+    return result.ok ? StepResult{"read", operation.out.value_or("")} : StepResult{"failed", result.why};
 }
 
-People::Told People::lock(Person& person, const ScriptedOperation& scripted) {
+People::StepResult People::lock(Person& person, const ScriptedOperation& scripted) {
     constexpr std::uint64_t asks_again_ms = 250;
     client::WriteResult result = person.client->write_sync(kvstore::LeaseGrant{scripted.duration_ms});
     person.lock = scripted.key;
@@ -144,10 +144,10 @@ People::Told People::lock(Person& person, const ScriptedOperation& scripted) {
         result = person.client->write_sync(kvstore::LockAcquire{bytes_of(scripted.key), person.lease, {}});
         person.token = kvstore::decode_lock_place(result.outcome.result).value_or(kvstore::LockPlace{}).token;
     }
-    return told_of(result, "locked");
+    return step_result_of(result, "locked");
 }
 
-People::Told People::told_of(const client::WriteResult& result, const char* success) {
+People::StepResult People::step_result_of(const client::WriteResult& result, const char* success) {
     switch (result.verdict()) {
         case client::Verdict::success: return {success};
         case client::Verdict::refused: return {"refused", std::string(to_string(result.outcome.status))};

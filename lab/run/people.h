@@ -43,16 +43,16 @@ class People {
         std::optional<std::optional<std::string>> read_under_lock;
         std::thread thread;
     };
-    struct Told {
+    struct StepResult {
         const char* outcome;
         std::string value = {};
     };
     void work(Person& person);
-    [[nodiscard]] Told perform(Person& person, const sim::ScriptedOperation& scripted);
-    [[nodiscard]] Told put(Person& person, const sim::ScriptedOperation& scripted);
-    [[nodiscard]] Told get(Person& person, const sim::ScriptedOperation& scripted);
-    [[nodiscard]] Told lock(Person& person, const sim::ScriptedOperation& scripted);
-    [[nodiscard]] static Told told_of(const client::WriteResult& result, const char* success);
+    [[nodiscard]] StepResult perform(Person& person, const sim::ScriptedOperation& scripted);
+    [[nodiscard]] StepResult put(Person& person, const sim::ScriptedOperation& scripted);
+    [[nodiscard]] StepResult get(Person& person, const sim::ScriptedOperation& scripted);
+    [[nodiscard]] StepResult lock(Person& person, const sim::ScriptedOperation& scripted);
+    [[nodiscard]] static StepResult step_result_of(const client::WriteResult& result, const char* success);
     // Sleeps for `ms`. Returns false if close() interrupted the sleep.
     bool sleep(std::uint64_t ms);
 

@@ -59,7 +59,7 @@ class ProcessRun {
     void close_clients();
     void follow_messages(double at_s);
     void add_seen(Record& record) const;
-    void tell_so_far();
+    void report_so_far();
     void fill(Record& record);
     [[nodiscard]] std::vector<std::uint16_t> correct() const;
     [[nodiscard]] bool stopped() const { return options_.stop != nullptr && options_.stop->load(); }
@@ -79,7 +79,7 @@ class ProcessRun {
     std::unique_ptr<Load> load_;
     std::size_t next_step_ = 0;
     bool has_baseline_ = false;  // True once the start of the fault phase is final.
-    double shown_s_ = 0, told_s_ = 0, checked_s_ = 0, end_s_ = 0;
+    double shown_s_ = 0, reported_s_ = 0, checked_s_ = 0, end_s_ = 0;
     std::uint64_t shown_ops_ = 0;
     double rate_ = 0;
     std::string phase_;
@@ -287,7 +287,7 @@ void ProcessRun::drive() {
         observer_->look();
         injector_->look_for_deaths();
         show(phase_);
-        tell_so_far();
+        report_so_far();
         std::this_thread::sleep_for(pause);
     }
     end_s_ = clock_.now_s();
@@ -412,14 +412,14 @@ void ProcessRun::add_seen(Record& record) const {
 
 // Reports the run up to a moment shortly in the past, so that messages in flight are not shown as lost. Load operations
 // are omitted, because the history would not be linearizable without the pending ones.
-void ProcessRun::tell_so_far() {
-    if (!options_.so_far || clock_.now_s() < told_s_ + so_far_every_s) {
+void ProcessRun::report_so_far() {
+    if (!options_.so_far || clock_.now_s() < reported_s_ + so_far_every_s) {
         return;
     }
-    told_s_ = clock_.now_s();
+    reported_s_ = clock_.now_s();
     Record record = record_;
     record.unfinished = true;
-    record.end_s = std::max(0.0, told_s_ - late_by_s);
+    record.end_s = std::max(0.0, reported_s_ - late_by_s);
     add_seen(record);
     if (scenario_.workload.clients > 0) {
         const std::vector<std::string> keys = load_->keys();

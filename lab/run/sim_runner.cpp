@@ -136,7 +136,7 @@ class Recorder final : public sim::Observer {
         const Step& step = scenario_.steps.at(step_index);
         const bool bad = is_injection(step);
         // A step is told once, when its first event happens; crashes and restarts tell of themselves.
-        if (!told_.insert(step_index).second) {
+        if (!recorded_steps_.insert(step_index).second) {
             return;
         }
         last_step_s_ = seconds(now);
@@ -335,7 +335,7 @@ class Recorder final : public sim::Observer {
     TimeUs next_progress_us_ = 0;
     double ops_per_s_ = 0;
     std::vector<std::string> broken_;
-    std::set<std::size_t> told_;                                 // steps
+    std::set<std::size_t> recorded_steps_;                       // steps
     std::set<std::uint16_t> started_;                            // replicas, at least once
     std::unordered_map<std::uint64_t, std::size_t> under_way_;   // message -> its place in the record
     std::unordered_map<std::uint64_t, std::size_t> heartbeats_;  // message -> the index of its fact

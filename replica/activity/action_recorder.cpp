@@ -316,12 +316,13 @@ void ActionRecorder::submitted_late(const consensus::Envelope& envelope) {
 // ---- The replica's own clock, execution and log
 
 std::uint64_t ActionRecorder::wall_ms(std::uint64_t now) {
-    const std::uint64_t told = model_->wall_ms(now);
-    if (told != now) {
+    const std::uint64_t reported_ms = model_->wall_ms(now);
+    if (reported_ms != now) {
         act("altered", "clock reading", {},
-            told > now ? std::to_string(told - now) + " ms ahead" : std::to_string(now - told) + " ms behind");
+            reported_ms > now ? std::to_string(reported_ms - now) + " ms ahead"
+                              : std::to_string(now - reported_ms) + " ms behind");
     }
-    return told;
+    return reported_ms;
 }
 
 void ActionRecorder::executed(kvstore::ExecutedBlock& block) {

@@ -125,7 +125,7 @@ class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
             if (!error) {
                 self->read();
             } else if (const long verdict = SSL_get_verify_result(self->tls_->native_handle()); verdict != X509_V_OK) {
-                self->tell_refused(std::string("certificate: ") + X509_verify_cert_error_string(verdict));
+                self->report_refusal(std::string("certificate: ") + X509_verify_cert_error_string(verdict));
             }
         });
     }
@@ -180,7 +180,7 @@ class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
         const auto& request = parser_->get();
         const bool is_head = request.method() == http::verb::head;
         if (const char* why = why_not_in(*begun_with_)) {
-            tell_refused(why);
+            report_refusal(why);
             return write({401, "text/plain", "a valid bearer token or client certificate is required\n"},
                          request.version(), false, is_head);
         }
@@ -193,7 +193,7 @@ class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
         write(std::move(answer), request.version(), request.keep_alive(), is_head);
     }
 
-    void tell_refused(const std::string& why) {
+    void report_refusal(const std::string& why) {
         if (server_->door.refused && !server_->stopped) {
             server_->door.refused(counted_->to_string(), why);
         }

@@ -77,11 +77,11 @@ void LinkSet::accepted(Link::Socket socket) {
     };
     auto channel = wire::SecureChannel::responder(options_.identity, may_connect);
     channel.greet_early([this] { return greeting(); });
-    if (tell_) {
+    if (epochs_handler_) {
         channel.answer_strangers([this, id = next_id_, from](ByteView asked) {
             slot_of_.at(id)->progressed();
             only_asked_.insert(id);
-            return tell_(asked, from);
+            return epochs_handler_(asked, from);
         });
     }
     begin(std::move(socket), std::move(channel), stranger);

@@ -60,8 +60,8 @@ class LinkSet {
     void pause_all(bool paused);
     // A callback that builds the response to an unauthenticated request (`question`) for the certificates of past
     // membership changes.
-    using Tell = std::function<Bytes(ByteView question, const std::string& from_host)>;
-    void answer_strangers(Tell tell) { tell_ = std::move(tell); }
+    using EpochsHandler = std::function<Bytes(ByteView question, const std::string& from_host)>;
+    void answer_strangers(EpochsHandler epochs_handler) { epochs_handler_ = std::move(epochs_handler); }
     // Closes all listening sockets except the first one that was opened.
     void stop_listening_elsewhere();
     void stop();
@@ -143,7 +143,7 @@ class LinkSet {
     // IDs of connections that will not complete the handshake. `kept_out_` holds those from a banned key. `only_asked_`
     // holds those that were opened only to request epoch-change certificates.
     std::set<std::uint64_t> kept_out_, only_asked_;
-    Tell tell_;
+    EpochsHandler epochs_handler_;
     std::vector<std::shared_ptr<Link>> to_flush_;
     std::vector<std::shared_ptr<Listener>> listeners_;
     PeerBans bans_;

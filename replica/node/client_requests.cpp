@@ -333,7 +333,7 @@ void ClientRequests::read_now(LinkId link, wire::Read&& request, consensus::Heig
 
 void ClientRequests::refuse_read(LinkId link, const wire::Read& request, const char* why) {
     counters_.reads_busy += request.epochs == UINT32_MAX ? 0 : 1;  // A client's probe asks to be rejected (W3).
-    tell(link, wire::Refusal{state_.self, wire::RefusalCode::busy, true, {}, request.nonce, why});
+    send_on_link(link, wire::Refusal{state_.self, wire::RefusalCode::busy, true, {}, request.nonce, why});
 }
 
 void ClientRequests::read_done(LinkId link, const wire::Read& request, consensus::Height lock,
@@ -446,7 +446,7 @@ void ClientRequests::state_proof(LinkId link, std::uint64_t nonce, Result<wire::
 
 // ---- Watches
 
-void ClientRequests::tell(std::uint64_t link, const wire::ReplicaMessage& message) {
+void ClientRequests::send_on_link(std::uint64_t link, const wire::ReplicaMessage& message) {
     if (const auto client = routes_.client_of(link)) {
         send(link, *client, message);
     }

@@ -130,7 +130,7 @@ class ClientRequests final : private ReadView, private WatchPort {
     [[nodiscard]] consensus::Height executed() const override { return state_.executed_height; }
     [[nodiscard]] consensus::Principal principal_of(std::uint64_t link) const override;  // Also of WatchPort.
     // The next methods implement WatchPort, through which watches send messages and read the history.
-    void tell(std::uint64_t link, const wire::ReplicaMessage& message) override;
+    void send_on_link(std::uint64_t link, const wire::ReplicaMessage& message) override;
     [[nodiscard]] std::size_t backlog(std::uint64_t link) override { return port_.client_backlog(link); }
     void read_changes(std::uint64_t link, std::uint64_t ticket, kvstore::ChangeQuery query) override {
         port_.read_changes(link, ticket, std::move(query));

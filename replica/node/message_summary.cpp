@@ -10,7 +10,7 @@
 namespace loyal::replica {
 namespace {
 
-constexpr std::size_t told_bytes_max = 4'096;  // Larger envelopes and results are not decoded for a summary.
+constexpr std::size_t summarized_bytes_max = 4'096;  // Larger envelopes and results are not decoded for a summary.
 
 struct Content {
     std::string excerpt;
@@ -40,7 +40,7 @@ struct ContentOf {
 
 // The last operation stands for all: its value is the one that stays.
 Content content_of(const consensus::Envelope& envelope) {
-    if (envelope.operations.size() > told_bytes_max) {
+    if (envelope.operations.size() > summarized_bytes_max) {
         return {"large"};
     }
     const auto all = kvstore::decode_operations(envelope.operations, envelope.count);
@@ -52,7 +52,7 @@ Content content_of(const consensus::Block& block) {
 }
 
 Content content_of(const wire::ReadReply& reply) {
-    if (!reply.result || reply.result->size() > told_bytes_max) {
+    if (!reply.result || reply.result->size() > summarized_bytes_max) {
         return {};
     }
     const auto range = kvstore::decode_read_result(*reply.result).and_then([](const auto& answer) {

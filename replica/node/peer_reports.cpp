@@ -22,11 +22,11 @@ std::string difference(consensus::MemberNumber peer, const std::vector<Setting>&
                        const std::vector<Setting>& theirs) {
     std::string there, here;
     for (const Setting& own : ours) {
-        const auto told = std::find_if(theirs.begin(), theirs.end(),
-                                       [&own](const Setting& setting) { return setting.name == own.name; });
-        if (told != theirs.end() && told->value != own.value) {
+        const auto peer_setting = std::find_if(theirs.begin(), theirs.end(),
+                                               [&own](const Setting& setting) { return setting.name == own.name; });
+        if (peer_setting != theirs.end() && peer_setting->value != own.value) {
             const char* joint = there.empty() ? "" : " and ";
-            there += joint + own.name + " " + std::to_string(told->value);
+            there += joint + own.name + " " + std::to_string(peer_setting->value);
             here += joint + std::to_string(own.value);
         }
     }

@@ -29,7 +29,7 @@ std::optional<consensus::Envelope> Reconfiguration::tick(std::uint64_t now_ms, b
     }
     const std::uint64_t beat_ms = state_.options.core.heartbeat_ms;
     next_look_ms_ = now_ms + beat_ms;
-    tell_height();
+    send_executed_height();
 
     const consensus::Proposal* change = state_.change();
     if (change == nullptr || state_.governance->decision || state_.has_left()) {
@@ -45,7 +45,7 @@ std::optional<consensus::Envelope> Reconfiguration::tick(std::uint64_t now_ms, b
 }
 
 // Sends the executed height from members to non-voters, and from a removed member to the members.
-void Reconfiguration::tell_height() {
+void Reconfiguration::send_executed_height() {
     const consensus::Membership& membership = state_.membership;
     std::size_t from = 0, to = state_.has_left() ? state_.quorum.n : 0;
     if (!state_.is_guest()) {

@@ -38,7 +38,7 @@ class Reconfiguration {
     [[nodiscard]] bool may_retire() const;
 
  private:
-    void tell_height();
+    void send_executed_height();
     [[nodiscard]] bool keeps_up(std::uint64_t now_ms);
     [[nodiscard]] std::optional<consensus::Envelope> make_ready_envelope(const consensus::Proposal& change);
 

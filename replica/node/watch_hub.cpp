@@ -96,18 +96,18 @@ class Run {
  private:
     void append(const Change& change) {
         bytes += bytes_of_change(change);
-        Change& told = changes.emplace_back();
-        told.key = change.key;
-        told.now = change.now;
+        Change& copy = changes.emplace_back();
+        copy.key = change.key;
+        copy.now = change.now;
         if (want_previous_) {
-            told.previous = change.previous;
-            told.previous_dropped = change.previous_dropped;
+            copy.previous = change.previous;
+            copy.previous_dropped = change.previous_dropped;
         }
         if (want_authors_) {
-            told.author = change.author;
+            copy.author = change.author;
         }
         if (want_authors_ && want_organizations_) {
-            told.organization = change.organization;
+            copy.organization = change.organization;
         }
     }
 
@@ -144,7 +144,7 @@ void WatchHub::ask(std::uint64_t link, wire::Watch request) {
         if (request.begin == watch.asked.begin && request.end == watch.asked.end &&
             request.keys_only == watch.asked.keys_only) {
             watch.ticket = watch.retry_at = 0;
-            watch.told = request.after;
+            watch.sent_upto = request.after;
             set_live(watch, false);
             watch.asked = std::move(request);
             if (!watch.waits) {
@@ -165,8 +165,8 @@ void WatchHub::ask(std::uint64_t link, wire::Watch request) {
         ++counters_.refused;
         port_.throttled(state.owner);
         wire::WatchEnd refusal{request.id, request.nonce, ++state.sent, wire::WatchEndReason::too_many, {}};
-        state.told_since = true;
-        return port_.tell(link, refusal);
+        state.sent_since_progress = true;
+        return port_.send_on_link(link, refusal);
     }
     add(link, std::move(request));
     begin_reads();
@@ -179,7 +179,7 @@ void WatchHub::add(std::uint64_t link, wire::Watch request) {
     holdings_.add(state.owner, handle, long_key_bytes_of(request), handle);
     state.watches[request.id.value] = handle;
     watch.link = link;
-    watch.told = request.after;
+    watch.sent_upto = request.after;
     watch.asked = std::move(request);
     watch.checked = rechecks_;
     if (in_shared_index_.held(state.owner.party) < bounds_.shared_per_party ||
@@ -289,22 +289,22 @@ void WatchHub::set_live(Watch& watch, bool live) {
     watch.live = live;
 }
 
-void WatchHub::tell(Watch& watch, std::vector<Change> changes, const ChangeId& upto, bool live) {
+void WatchHub::send_events(Watch& watch, std::vector<Change> changes, const ChangeId& upto, bool live) {
     LinkState& link = links_.at(watch.link);
     wire::WatchEvents events;
     events.id = watch.asked.id;
     events.nonce = watch.asked.nonce;
     events.number = ++link.sent;
-    events.after = watch.told;
-    events.upto = std::max(watch.told, upto);
+    events.after = watch.sent_upto;
+    events.upto = std::max(watch.sent_upto, upto);
     events.live = live;
     events.changes = std::move(changes);
     counters_.events += events.changes.size();
     ++counters_.runs;
-    watch.told = events.upto;
+    watch.sent_upto = events.upto;
     set_live(watch, live);
-    link.told_since = true;
-    port_.tell(watch.link, events);
+    link.sent_since_progress = true;
+    port_.send_on_link(watch.link, events);
 }
 
 void WatchHub::end(Handle handle, wire::WatchEndReason reason, kvstore::Revision oldest) {
@@ -312,10 +312,10 @@ void WatchHub::end(Handle handle, wire::WatchEndReason reason, kvstore::Revision
     const std::uint64_t to = watch.link;
     LinkState& link = links_.at(to);
     const wire::WatchEnd message{watch.asked.id, watch.asked.nonce, ++link.sent, reason, oldest};
-    link.told_since = true;
+    link.sent_since_progress = true;
     ++counters_.refused;
     remove(handle);
-    port_.tell(to, message);
+    port_.send_on_link(to, message);
 }
 
 void WatchHub::executed(const kvstore::ExecutedBlock& block) {
@@ -334,7 +334,7 @@ void WatchHub::executed(const kvstore::ExecutedBlock& block) {
     newest_ = upto;
     if (!empty) {
         allow_work(block_work + block.changes->size() * (change_work + lanes_.size() * lookup_cost));
-        tell_shared(*block.changes, before);
+        dispatch_shared(*block.changes, before);
         for (auto& [party, lane] : lanes_) {
             if (lane.turn == 0) {
                 lane.slice.after = before;
@@ -409,7 +409,7 @@ void WatchHub::move_to_lanes(std::vector<Match>& matches) {
     std::erase_if(matches, [&](const Match& match) { return moved.contains(match.watch); });
 }
 
-void WatchHub::tell_shared(const std::vector<Change>& changes, const ChangeId& before) {
+void WatchHub::dispatch_shared(const std::vector<Change>& changes, const ChangeId& before) {
     Slice slice{before, *newest_, {}, 0};
     std::vector<Handle> found;
     std::size_t check_at = shared_matches_of_party;
@@ -429,7 +429,7 @@ void WatchHub::tell_shared(const std::vector<Change>& changes, const ChangeId& b
     while (slice.sent < slice.matches.size()) {
         std::size_t& of_party = costs[links_.at(watches_.at(slice.matches[slice.sent].watch).link).owner.party];
         const bool is_beyond_share = of_party >= shared_work_of_party;
-        const std::size_t cost = tell_next(slice, !is_beyond_share || work_left_ > bounds_.work_max / 2);
+        const std::size_t cost = send_next(slice, !is_beyond_share || work_left_ > bounds_.work_max / 2);
         of_party += cost;
         work_left_ -= is_beyond_share ? std::min(work_left_, cost) : 0;
     }
@@ -439,13 +439,13 @@ void WatchHub::tell_shared(const std::vector<Change>& changes, const ChangeId& b
 }
 
 // Sends the next watch in the slice its changes. If that is not possible now, the watch falls back.
-std::size_t WatchHub::tell_next(Slice& slice, bool may_send) {
+std::size_t WatchHub::send_next(Slice& slice, bool may_send) {
     const auto first = slice.matches.begin() + static_cast<std::ptrdiff_t>(slice.sent);
     const Handle handle = first->watch;
     const auto last = std::find_if(first, slice.matches.end(), [&](const Match& each) { return each.watch != handle; });
     slice.sent += static_cast<std::size_t>(last - first);
     const auto found = watches_.find(handle);
-    if (found == watches_.end() || !found->second.live || std::prev(last)->change->now.id <= found->second.told) {
+    if (found == watches_.end() || !found->second.live || std::prev(last)->change->now.id <= found->second.sent_upto) {
         return lookup_cost;
     }
     Watch& watch = found->second;
@@ -459,14 +459,14 @@ std::size_t WatchHub::tell_next(Slice& slice, bool may_send) {
     Run run(watch.asked);
     auto match = first;
     for (; match != last && !run.full(); ++match) {
-        if (match->change->now.id > watch.told) {
+        if (match->change->now.id > watch.sent_upto) {
             run.add(*match->change);
         }
     }
     const bool cut = match != last;
     const std::size_t cost = run.cost();
     const ChangeId upto = cut ? run.changes.back().now.id : slice.upto;
-    tell(watch, std::move(run.changes), upto, !cut);
+    send_events(watch, std::move(run.changes), upto, !cut);
     if (cut) {
         queue(handle, watch, for_work);
     }
@@ -477,7 +477,7 @@ std::size_t WatchHub::tell_next(Slice& slice, bool may_send) {
 // watch has received all changes up to `position`.
 void WatchHub::fall_back(Handle handle, Watch& watch, const ChangeId& position) {
     ++counters_.fell_back;
-    tell(watch, {}, position, false);
+    send_events(watch, {}, position, false);
     queue(handle, watch, for_work);
 }
 
@@ -513,10 +513,10 @@ std::size_t WatchHub::advance(Lane& lane) {
     }
     std::size_t cost = 0;
     if (!lane.falls_back_from) {
-        cost = slice.matches.empty() ? match_next(lane) : tell_next(slice, true);
+        cost = slice.matches.empty() ? match_next(lane) : send_next(slice, true);
     } else if (const auto next = lane.watches.lower_bound(*lane.falls_back_from); next != lane.watches.end()) {
         lane.falls_back_from = *next + 1;
-        if (Watch& watch = watches_.at(*next); watch.live && watch.told < slice.upto) {
+        if (Watch& watch = watches_.at(*next); watch.live && watch.sent_upto < slice.upto) {
             fall_back(*next, watch, slice.after);
         }
         return message_cost;
@@ -621,9 +621,9 @@ std::size_t WatchHub::feed_link(std::uint64_t link) {
     line.turn = 0;  // feed() removes the present turn.
     const Handle handle = line.watches.front();
     Watch& watch = watches_.at(handle);
-    const bool is_recent = watch.allowed && newest_ && watch.told >= recent_after_;
+    const bool is_recent = watch.allowed && newest_ && watch.sent_upto >= recent_after_;
     if (congested(link) || now_ms_ < watch.retry_at ||
-        (is_recent && watch.told >= *newest_ && is_behind_progress(link))) {
+        (is_recent && watch.sent_upto >= *newest_ && is_behind_progress(link))) {
         line.watches.splice(line.watches.end(), line.watches, watch.place);
         return lookup_cost;
     }
@@ -650,7 +650,7 @@ bool WatchHub::is_behind_progress(std::uint64_t link) const {
 std::size_t WatchHub::feed_recent(Handle handle, Watch& watch) {
     Run run(watch.asked);
     std::size_t scanned = 0;
-    const ChangeId upto = visit_recent(watch.told, [&](const Change& change) {
+    const ChangeId upto = visit_recent(watch.sent_upto, [&](const Change& change) {
         if (run.full() || scanned == scan_changes_max) {
             return false;
         }
@@ -661,7 +661,7 @@ std::size_t WatchHub::feed_recent(Handle handle, Watch& watch) {
         return true;
     });
     const std::size_t cost = scanned + run.cost();
-    tell(watch, std::move(run.changes), upto, upto >= *newest_ && !is_behind_progress(watch.link));
+    send_events(watch, std::move(run.changes), upto, upto >= *newest_ && !is_behind_progress(watch.link));
     if (!watch.live) {
         queue(handle, watch, for_work);
     }
@@ -692,7 +692,7 @@ void WatchHub::begin_read(Handle handle, Watch& watch) {
     reads_[watch.ticket] = {handle, owner};
     reading_.add(owner);
     kvstore::ChangeQuery query = query_of(watch.asked);
-    query.after = watch.told;
+    query.after = watch.sent_upto;
     query.changes_max = limits::watch_run_changes_max;
     query.bytes_max = limits::watch_read_bytes_max;
     port_.read_changes(watch.link, watch.ticket, std::move(query));
@@ -747,7 +747,7 @@ void WatchHub::changes_read(std::uint64_t ticket, const Result<kvstore::ChangePa
                 upto = run.changes.back().now.id;
                 break;
             }
-            if (change.now.id > watch.told) {
+            if (change.now.id > watch.sent_upto) {
                 run.add(change);
             }
         }
@@ -757,7 +757,7 @@ void WatchHub::changes_read(std::uint64_t ticket, const Result<kvstore::ChangePa
         }
         scheduler_.charge(links_.at(watch.link).owner, run.cost() * ns_per_cost);
         // Executions and reads are answered in one order: the state that was read is the newest one here.
-        tell(watch, std::move(run.changes), whole ? *newest_ : upto, whole && !is_behind_progress(watch.link));
+        send_events(watch, std::move(run.changes), whole ? *newest_ : upto, whole && !is_behind_progress(watch.link));
         if (!watch.live) {
             queue(handle, watch, for_work);
         }
@@ -782,7 +782,7 @@ void WatchHub::restart() {
 void WatchHub::forget_recent() {
     for (auto& [handle, watch] : watches_) {
         if (watch.live) {
-            fall_back(handle, watch, newest_ ? position_of(links_.at(watch.link).owner.party) : watch.told);
+            fall_back(handle, watch, newest_ ? position_of(links_.at(watch.link).owner.party) : watch.sent_upto);
         }
     }
     for (auto& [party, lane] : lanes_) {
@@ -820,7 +820,7 @@ void WatchHub::tick(std::uint64_t now_ms) {
     feed();
     for (auto& [link, state] : links_) {
         if (now_ms_ >= state.progress_at + limits::watch_progress_ms) {
-            tell_progress(link, state);
+            send_progress(link, state);
         }
     }
 }
@@ -832,23 +832,23 @@ void WatchHub::answering(std::uint64_t link, const kvstore::Query& query) {
     }
     if (const auto state = links_.find(link); state != links_.end() && !state->second.watches.empty()) {
         scheduler_.charge(state->second.owner, message_cost * ns_per_cost);
-        tell_progress(link, state->second);
+        send_progress(link, state->second);
     }
 }
 
-void WatchHub::tell_progress(std::uint64_t link, LinkState& state) {
-    if (!newest_ || (state.watches.empty() && !state.told_since)) {
+void WatchHub::send_progress(std::uint64_t link, LinkState& state) {
+    if (!newest_ || (state.watches.empty() && !state.sent_since_progress)) {
         return;
     }
     const ChangeId position = position_of(state.owner.party);
-    const bool news = state.told_since || state.progress < position;
+    const bool news = state.sent_since_progress || state.progress < position;
     if ((!news && now_ms_ < state.progress_at + heartbeat_ms) || is_not_reading(link)) {
         return;
     }
-    state.told_since = false;
+    state.sent_since_progress = false;
     state.progress = std::max(state.progress, position);
     state.progress_at = now_ms_;
-    port_.tell(link, wire::WatchProgress{position, state.sent});
+    port_.send_on_link(link, wire::WatchProgress{position, state.sent});
 }
 
 }  // namespace loyal::replica

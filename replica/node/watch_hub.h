@@ -42,7 +42,7 @@ namespace loyal::replica {
 class WatchPort {
  public:
     virtual ~WatchPort() = default;
-    virtual void tell(std::uint64_t link, const wire::ReplicaMessage& message) = 0;
+    virtual void send_on_link(std::uint64_t link, const wire::ReplicaMessage& message) = 0;
     // Returns the number of bytes queued for sending on this connection.
     [[nodiscard]] virtual std::size_t backlog(std::uint64_t link) = 0;
     // Starts reading past changes from the stored history, for a watch that is catching up. The result goes to
@@ -123,7 +123,7 @@ class WatchHub {
         wire::Watch asked;
         // Position in the change history up to which events have been sent to this watch. A live watch has also had
         // every matching change after that, but was not sent the new position if there was none.
-        kvstore::ChangeId told;
+        kvstore::ChangeId sent_upto;
         bool allowed = false;  // True once the executor has confirmed that the client may read the range.
         // True if the watch is caught up and receives changes as blocks execute. Otherwise it is queued to catch up, or
         // is waiting for a history read.
@@ -146,7 +146,7 @@ class WatchHub {
         bool closed = false;                      // True while the watches of a closed connection are being removed.
         std::uint64_t sent = 0;
         // True if a message was sent on this connection since its last progress notification (WatchProgress).
-        bool told_since = false;
+        bool sent_since_progress = false;
         kvstore::ChangeId progress;  // The highest position in any progress notification on this connection.
         std::uint64_t progress_at = 0;
     };
@@ -188,7 +188,7 @@ class WatchHub {
     void check_permissions();
 
     void set_live(Watch& watch, bool live);
-    void tell(Watch& watch, std::vector<kvstore::Change> changes, const kvstore::ChangeId& upto, bool live);
+    void send_events(Watch& watch, std::vector<kvstore::Change> changes, const kvstore::ChangeId& upto, bool live);
     void end(Handle handle, wire::WatchEndReason reason, kvstore::Revision oldest = {});
     void fall_back(Handle handle, Watch& watch, const kvstore::ChangeId& position);
     void remember(const kvstore::ExecutedBlock& block, const kvstore::ChangeId& before);
@@ -196,9 +196,9 @@ class WatchHub {
     template <class Visit>
     [[nodiscard]] kvstore::ChangeId visit_recent(const kvstore::ChangeId& after, const Visit& visit) const;
     void move_to_lanes(std::vector<Match>& matches);
-    void tell_shared(const std::vector<kvstore::Change>& changes, const kvstore::ChangeId& before);
+    void dispatch_shared(const std::vector<kvstore::Change>& changes, const kvstore::ChangeId& before);
     // The next four functions do one step of work, and return its cost.
-    [[nodiscard]] std::size_t tell_next(Slice& slice, bool may_send);
+    [[nodiscard]] std::size_t send_next(Slice& slice, bool may_send);
     [[nodiscard]] std::size_t match_next(Lane& lane);
     [[nodiscard]] std::size_t advance(Lane& lane);
     [[nodiscard]] std::size_t feed_recent(Handle handle, Watch& watch);
@@ -218,7 +218,7 @@ class WatchHub {
     [[nodiscard]] bool is_behind_progress(std::uint64_t link) const;
     // Returns the position up to which all live watches of the party have received the changes. Requires `newest_`.
     [[nodiscard]] kvstore::ChangeId position_of(const consensus::Party& party) const;
-    void tell_progress(std::uint64_t link, LinkState& state);
+    void send_progress(std::uint64_t link, LinkState& state);
     [[nodiscard]] bool is_not_reading(std::uint64_t link) {
         return links_.at(link).closed || port_.backlog(link) > bounds_.backlog_bytes;
     }

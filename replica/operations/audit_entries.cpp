@@ -299,10 +299,10 @@ void add_roster_change(AuditFields& fields, const consensus::Roster& now, const 
 class BlockEntries {
  public:
     BlockEntries(const AuditedBlock& block, const consensus::Roster& founders,
-                 const std::function<bool(const std::string&)>& may_tell)
+                 const std::function<bool(const std::string&)>& may_log)
         : block_(block),
           roster_(block.after.governance->roster ? *block.after.governance->roster : founders),
-          may_tell_(may_tell) {}
+          may_log_(may_log) {}
 
     [[nodiscard]] std::vector<AuditEntry> take() {
         add_expired();
@@ -312,7 +312,7 @@ class BlockEntries {
         }
         add_writes_before(SIZE_MAX);
         for (const consensus::ClientId& client : block_.unknown_clients) {
-            if (may_tell_("")) {
+            if (may_log_("")) {
                 AuditFields& fields = begin("refused", false);
                 fields["client_id"] = to_hex(client.bytes);
                 fields["why"] = "unknown client";
@@ -349,12 +349,12 @@ class BlockEntries {
         const Status status = executed.outcome.status;
         const kvstore::ClientRecord& client = record_of(executed.client);
         const bool is_done = (status == Status::ok && block_.changes_rules()) || is_taken_proposal_step(executed);
-        if (status == Status::denied ? !may_tell_(client.name) : !is_done && !is_refusal(status)) {
+        if (status == Status::denied ? !may_log_(client.name) : !is_done && !is_refusal(status)) {
             return;
         }
         const kvstore::Operation* operation = decode(executed);
         if (operation == nullptr ||
-            (status != Status::denied && (event_of(*operation).empty() || (!is_done && !may_tell_(client.name))))) {
+            (status != Status::denied && (event_of(*operation).empty() || (!is_done && !may_log_(client.name))))) {
             return;
         }
         const kvstore::ClientRecord* after = block_.after.clients->find(executed.client);
@@ -457,7 +457,7 @@ class BlockEntries {
 
     const AuditedBlock& block_;
     const consensus::Roster& roster_;
-    const std::function<bool(const std::string&)>& may_tell_;
+    const std::function<bool(const std::string&)>& may_log_;
     std::vector<AuditEntry> entries_;
     std::map<consensus::ClientId, kvstore::ClientRecord> added_;
     Result<std::vector<kvstore::EncodedOperation>> decoded_;
@@ -545,8 +545,8 @@ std::optional<AuditedBlock> audited(const kvstore::ExecutedBlock& block, Audited
 }
 
 std::vector<AuditEntry> entries_of(const AuditedBlock& block, const consensus::Roster& founders,
-                                   const std::function<bool(const std::string& client)>& may_tell) {
-    return BlockEntries(block, founders, may_tell).take();
+                                   const std::function<bool(const std::string& client)>& may_log) {
+    return BlockEntries(block, founders, may_log).take();
 }
 
 void add_differences(AuditFields& fields, const AuditedBlock::Rules& before, const AuditedBlock::Rules& after) {

@@ -56,10 +56,10 @@ struct AuditedBlock {
 [[nodiscard]] std::optional<AuditedBlock> audited(const kvstore::ExecutedBlock& block, AuditedBlock::Rules& rules,
                                                   const std::vector<std::string>& prefixes);
 
-// Builds the audit entries of a block. The callback `may_tell` rate-limits entries about refused operations: it is
+// Builds the audit entries of a block. The callback `may_log` rate-limits entries about refused operations: it is
 // called with the client's name before each one, and the entry is skipped if it returns false.
 [[nodiscard]] std::vector<AuditEntry> entries_of(const AuditedBlock& block, const consensus::Roster& founders,
-                                                 const std::function<bool(const std::string& client)>& may_tell);
+                                                 const std::function<bool(const std::string& client)>& may_log);
 
 // Adds to an audit entry a summary of what changed between the states `before` and `after`: which clients differ, and
 // how many epochs passed. Used when a state transfer skipped the blocks in between.

@@ -72,13 +72,13 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
     // Switches to a new file. The counts of suppressed entries so far are still written to the old file.
     void go_on_in(AuditFile file) {
         const std::lock_guard lock(mutex_);
-        tell_suppressed();
+        report_suppressed();
         queue_.push_back({std::move(file), 0});
         wake_.notify_one();
     }
 
-    [[nodiscard]] bool may_tell_of_client(const std::string& name) { return take(clients_, name); }
-    [[nodiscard]] bool may_tell_of_stranger(const std::string& where) { return take(strangers_, where); }
+    [[nodiscard]] bool may_log_client(const std::string& name) { return take(clients_, name); }
+    [[nodiscard]] bool may_log_stranger(const std::string& where) { return take(strangers_, where); }
 
     void carry_losses_in(std::filesystem::path marker) {
         marker_ = std::move(marker);
@@ -186,7 +186,7 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
     }
 
     // Precondition: the mutex is held.
-    void tell_suppressed() {
+    void report_suppressed() {
         for (const auto& [budget, field] : {std::pair(&clients_, "client"), std::pair(&strangers_, "source")}) {
             for (const auto& [source, count] : budget->take_suppressed()) {
                 AuditFields fields{{"event", "suppressed"}, {"entries", count}};
@@ -204,19 +204,19 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
         for (;;) {
             wake_.wait_until(lock, renewal, [this] { return stopped_ || !queue_.empty(); });
             if (Clock::now() >= renewal) {
-                tell_suppressed();
+                report_suppressed();
                 clients_.renew();
                 strangers_.renew();
                 renewal = Clock::now() + budget_period;
             }
             const bool is_last = stopped_ && queue_.empty();
             if (is_last) {
-                tell_suppressed();
+                report_suppressed();
             }
             std::deque<Task> tasks = std::exchange(queue_, {});
             queued_bytes_ = 0;
-            untold_.add(std::exchange(not_queued_, {}));
-            unwritten_ = untold_;
+            unreported_.add(std::exchange(not_queued_, {}));
+            unwritten_ = unreported_;
             unwritten_.add(std::exchange(queued_, {}));
             lock.unlock();
             progress_at_ = Clock::now();
@@ -224,7 +224,7 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
             tasks.clear();
             progress_at_ = Clock::time_point::max();
             lock.lock();
-            unwritten_ = untold_;
+            unwritten_ = unreported_;
             if (is_last) {
                 finished_ = true;
                 finish_.notify_one();
@@ -242,8 +242,8 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
             if (const auto* entry = std::get_if<AuditEntry>(&task.what)) {
                 add_line(*entry, task.wall_ms);
             } else if (const auto* block = std::get_if<AuditedBlock>(&task.what)) {
-                const auto may_tell = [this](const std::string& client) { return may_tell_of_client(client); };
-                for (const AuditEntry& each : entries_of(*block, *founders_, may_tell)) {
+                const auto may_log = [this](const std::string& client) { return may_log_client(client); };
+                for (const AuditEntry& each : entries_of(*block, *founders_, may_log)) {
                     add_line(each, task.wall_ms);
                 }
             } else {
@@ -266,7 +266,7 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
         progress_at_ = Clock::now();
         const auto height = entry.fields.value("height", std::uint64_t{0});
         if (is_short_ && !entry.is_essential) {
-            untold_.add(1, height);
+            unreported_.add(1, height);
             ++lost_;
             complain(
                 "the audit log's disk is nearly full, so only restarts and changes of permissions, membership and "
@@ -282,19 +282,19 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
         }
     }
 
-    void flush(bool tells_loss) {
-        if (untold_.entries > 0 && (tells_loss || !lines_.empty())) {
-            lines_.push_back(line_of(untold_.fields(), wall_ms_now()));
+    void flush(bool reports_loss) {
+        if (unreported_.entries > 0 && (reports_loss || !lines_.empty())) {
+            lines_.push_back(line_of(unreported_.fields(), wall_ms_now()));
         }
         if (lines_.empty()) {
             return;
         }
         if (const Result<void> appended = file_.append(lines_, [this] { progress_at_ = Clock::now(); })) {
             written_ += lines_.size();
-            untold_ = {};
+            unreported_ = {};
             has_complained_ = has_complained_ && is_short_;
         } else {
-            untold_.add(in_lines_);
+            unreported_.add(in_lines_);
             lost_ += in_lines_.entries;
             complain(appended.error().message);
         }
@@ -330,7 +330,7 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
     // Used only by the writer thread.
     AuditFile file_;
     std::vector<std::string> lines_;
-    LostEntries in_lines_, untold_;
+    LostEntries in_lines_, unreported_;
     bool is_short_ = false, has_complained_ = false;
     std::thread thread_;
 };
@@ -411,7 +411,7 @@ void AuditLog::executed(const consensus::Block& /*ordered*/, const kvstore::Exec
 }
 
 void AuditLog::denied(const Caller& caller, const std::string& request, const std::optional<kvstore::Query>& query) {
-    if (!writer_->may_tell_of_client(caller.client != nullptr ? caller.client->name : "")) {
+    if (!writer_->may_log_client(caller.client != nullptr ? caller.client->name : "")) {
         return;
     }
     AuditFields fields = caller_fields("refused", caller);
@@ -434,7 +434,7 @@ void AuditLog::served(const Caller& caller, const std::string& event, const std:
 }
 
 void AuditLog::turned_away(const std::string& port, const std::string& address, const std::string& why) {
-    if (writer_->may_tell_of_stranger(port + " " + address)) {
+    if (writer_->may_log_stranger(port + " " + address)) {
         writer_->add({{{"event", "login_refused"},
                        {"port", port},
                        {"address", address},

@@ -176,7 +176,7 @@ void Background::handle(const ServeClient& task) {
     if (task.proof) {
         keeper_.prove(task.link, *task.proof);
     } else if (task.snapshot != consensus::Height(0)) {
-        keeper_.tell_snapshot(task.link, task.nonce, task.snapshot);
+        keeper_.send_snapshot_status(task.link, task.nonce, task.snapshot);
     } else {
         keeper_.serve_client(task.link, task.nonce, task.request, task.knows_extra_checkpoints);
     }
@@ -202,11 +202,11 @@ Background::Time Background::look_for_room(Time due) {
         return due;
     }
     if (reserve_.give_up_a_part()) {
-        room_.tell();
+        room_.wake_waiters();
         return now + time_to_take_room;
     }
     if (due != Time::max()) {
-        room_.tell();
+        room_.wake_waiters();
     }
     return now + look_for_room_every;
 }

@@ -40,23 +40,23 @@ class Shortage {
 
 class DiskSpace {
  public:
-    // Blocks a thread that is waiting for disk space until tell() wakes it to retry, or until the cancellation
-    // predicate `over` returns true. A thread that makes the predicate true must also call tell().
+    // Blocks a thread that is waiting for disk space until wake_waiters() wakes it to retry, or until the cancellation
+    // predicate `over` returns true. A thread that makes the predicate true must also call wake_waiters().
     void wait(const std::function<bool()>& over) {
         std::unique_lock lock(mutex_);
         if (waiting_++ == 0 && wanted_) {
             wanted_();
         }
-        told_.wait(lock, [&, seen = times_] { return times_ != seen || over(); });
+        retry_signal_.wait(lock, [&, seen = times_] { return times_ != seen || over(); });
         --waiting_;
     }
     // Wakes all waiting threads so that they retry their writes.
-    void tell() {
+    void wake_waiters() {
         {
             const std::lock_guard lock(mutex_);
             ++times_;
         }
-        told_.notify_all();
+        retry_signal_.notify_all();
     }
     [[nodiscard]] bool awaited() const {
         const std::lock_guard lock(mutex_);
@@ -71,7 +71,7 @@ class DiskSpace {
 
  private:
     mutable std::mutex mutex_;
-    std::condition_variable told_;
+    std::condition_variable retry_signal_;
     std::uint64_t times_ = 0;
     std::size_t waiting_ = 0;
     std::function<void()> wanted_;

@@ -186,7 +186,7 @@ void Executor::copy_quota_use() const {
 
 void Executor::stop() {
     stopping_ = true;
-    room_.tell();
+    room_.wake_waiters();
     queue_.stop();
     if (thread_.joinable()) {
         thread_.join();
@@ -209,7 +209,7 @@ std::uint64_t Executor::monotonic_us() const {
 
 void Executor::state_corrupt(const Error& error) {
     if (!failed_.exchange(true)) {
-        room_.tell();
+        room_.wake_waiters();
         results_.push(StateFailed{error});
     }
 }

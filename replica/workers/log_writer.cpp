@@ -40,7 +40,7 @@ void LogWriter::stop() {
         stopping_ = true;
     }
     inline_changed_.notify_all();
-    room_.tell();
+    room_.wake_waiters();
     queue_.stop();
     if (thread_.joinable()) {
         thread_.join();

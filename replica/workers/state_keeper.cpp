@@ -38,10 +38,11 @@ RecoveryOptions recovery_options(const KeeperOptions& keeper) {
 
 }  // namespace
 
-StateKeeper::StateKeeper(KeeperOptions options, const kvstore::ConsensusLog& log, std::function<void(KeeperEvent)> tell)
+StateKeeper::StateKeeper(KeeperOptions options, const kvstore::ConsensusLog& log,
+                         std::function<void(KeeperEvent)> notify)
     : options_(std::move(options)),
       log_(log),
-      tell_(std::move(tell)),
+      notify_(std::move(notify)),
       directory_(options_.setup),
       recovery_(recovery_options(options_), log, directory_, *this),
       upkeep_(recovery_, *this, options_.setup.checkpoints.formats.newest() == kvstore::StateFormat::tree) {}
@@ -94,7 +95,7 @@ bool StateKeeper::take_space_shortage() {
 }
 
 void StateKeeper::serve(consensus::ReplicaIndex to, const consensus::StateRequest& request) {
-    tell_(AnswerPeer{to, part_of(request)});
+    notify_(AnswerPeer{to, part_of(request)});
 }
 
 void StateKeeper::serve_client(std::uint64_t link, std::uint64_t nonce,
@@ -103,13 +104,13 @@ void StateKeeper::serve_client(std::uint64_t link, std::uint64_t nonce,
         if (recovery_.maintained() != nullptr) {
             recovery_.maintained()->note_backup(request->checkpoint);
         }
-        tell_(AnswerClient{link, nonce, part_of(*request)});
+        notify_(AnswerClient{link, nonce, part_of(*request)});
     } else {
-        tell_(AnswerClient{link, nonce, upkeep_.newest_proof(knows_extra_checkpoints)});
+        notify_(AnswerClient{link, nonce, upkeep_.newest_proof(knows_extra_checkpoints)});
     }
 }
 
-void StateKeeper::tell_snapshot(std::uint64_t link, std::uint64_t nonce, consensus::Height from) {
+void StateKeeper::send_snapshot_status(std::uint64_t link, std::uint64_t nonce, consensus::Height from) {
     SnapshotNews news;
     kvstore::Checkpoints* checkpoints = upkeep_.usable();
     const auto snapshot = checkpoints != nullptr ? checkpoints->snapshot() : std::nullopt;
@@ -121,11 +122,11 @@ void StateKeeper::tell_snapshot(std::uint64_t link, std::uint64_t nonce, consens
             news.proof = kvstore::SnapshotProof{(**block)->header, snapshot->state.root, {{options_.self, {}}}};
         }
     }
-    tell_(AnswerClient{link, nonce, std::move(news)});
+    notify_(AnswerClient{link, nonce, std::move(news)});
 }
 
 void StateKeeper::prove(std::uint64_t link, const ProofTask& task) {
-    tell_(AnswerClient{link, task.ask.nonce, proof_of(task)});
+    notify_(AnswerClient{link, task.ask.nonce, proof_of(task)});
 }
 
 // Returns a state proof that has only its root. It never uses an extra checkpoint, so every release can verify it.
@@ -213,7 +214,7 @@ void StateKeeper::root_ready(const kvstore::StateRoot& root) {
         const std::lock_guard lock(mutex_);
         status_.checkpoint = root.height;
     }
-    tell_(CheckpointTaken{root});
+    notify_(CheckpointTaken{root});
 }
 
 void StateKeeper::exit_with(const Error& error) {
@@ -230,7 +231,7 @@ void StateKeeper::damage_found(const std::string& why) {
         const std::lock_guard lock(mutex_);
         ++status_.damaged;
     }
-    tell_(StateDamaged{why});
+    notify_(StateDamaged{why});
 }
 
 // ---- Transfer
@@ -255,7 +256,7 @@ StateKeeper::Clock::time_point StateKeeper::recover(Clock::time_point now) {
 }
 
 void StateKeeper::request_part(consensus::ReplicaIndex peer, consensus::StateRequest request) {
-    tell_(AskPeer{peer, std::move(request)});
+    notify_(AskPeer{peer, std::move(request)});
 }
 
 void StateKeeper::peer_dropped(const kvstore::DroppedPeer& dropped) {
@@ -268,7 +269,7 @@ void StateKeeper::retrying(const Error& error) {
 }
 
 void StateKeeper::rebuilt(StateRebuilt state) {
-    tell_(std::move(state));
+    notify_(std::move(state));
 }
 
 void StateKeeper::progress(const std::string& line, bool is_warning) {

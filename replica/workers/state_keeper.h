@@ -99,8 +99,8 @@ struct KeeperOptions {
 class StateKeeper final : private RecoveryListener, private UpkeepListener {
  public:
     using Clock = std::chrono::steady_clock;
-    // `log` must outlive this object. `tell` delivers the keeper's events, and is called on the keeper's thread.
-    StateKeeper(KeeperOptions options, const kvstore::ConsensusLog& log, std::function<void(KeeperEvent)> tell);
+    // `log` must outlive this object. `notify` delivers the keeper's events, and is called on the keeper's thread.
+    StateKeeper(KeeperOptions options, const kvstore::ConsensusLog& log, std::function<void(KeeperEvent)> notify);
     ~StateKeeper() override;
 
     // Sets the state store to maintain, identified by its generation number. `store` and `checkpoints` may be null if
@@ -122,7 +122,7 @@ class StateKeeper final : private RecoveryListener, private UpkeepListener {
     void serve_client(std::uint64_t link, std::uint64_t nonce, const std::optional<consensus::StateRequest>& request,
                       bool knows_extra_checkpoints = true);
     // Sends a client the status of the newest snapshot. Snapshots below height `from` are ignored.
-    void tell_snapshot(std::uint64_t link, std::uint64_t nonce, consensus::Height from);
+    void send_snapshot_status(std::uint64_t link, std::uint64_t nonce, consensus::Height from);
     void chunk(consensus::ReplicaIndex from, const consensus::StateChunk& chunk);
     // Reports that a part of a large message has arrived from a peer. May be called from any thread.
     void chunk_arriving(consensus::ReplicaIndex from);
@@ -173,7 +173,7 @@ class StateKeeper final : private RecoveryListener, private UpkeepListener {
 
     KeeperOptions options_;
     const kvstore::ConsensusLog& log_;
-    std::function<void(KeeperEvent)> tell_;
+    std::function<void(KeeperEvent)> notify_;
 
     StateDirectory directory_;
     StateRecovery recovery_;

@@ -143,12 +143,12 @@ void SimClient::faults_ended() {
     }
 }
 
-std::uint64_t SimClient::changes_told() const {
-    std::uint64_t told = 0;
+std::uint64_t SimClient::changes_delivered() const {
+    std::uint64_t delivered = 0;
     for (const auto& watch : watches_) {
-        told += watch->told();
+        delivered += watch->delivered();
     }
-    return told;
+    return delivered;
 }
 
 void SimClient::connected(consensus::ReplicaIndex replica) {
@@ -192,9 +192,9 @@ std::size_t SimClient::last_operations() const {
 
 bool SimClient::finished() const {
     const bool asked = reading_back_ ? to_read_back_.empty() : last_phase_ && last_done_ >= last_operations();
-    const bool told = reading_back_ || std::all_of(watches_.begin(), watches_.end(),
-                                                   [](const auto& watch) { return watch->caught_up(); });
-    return asked && told && outstanding_ == 0;
+    const bool all_caught_up = reading_back_ || std::all_of(watches_.begin(), watches_.end(),
+                                                            [](const auto& watch) { return watch->caught_up(); });
+    return asked && all_caught_up && outstanding_ == 0;
 }
 
 bool SimClient::completed() const {
@@ -737,7 +737,7 @@ void SimClient::run_scripted(const ScriptedOperation& scripted) {
     }
 }
 
-void SimClient::tell(const Fact& fact) {
+void SimClient::report_fact(const Fact& fact) {
     if (Observer* observer = context_.world.observer()) {
         observer->noted(context_.scheduler.now(), fact);
     }
@@ -746,7 +746,7 @@ void SimClient::tell(const Fact& fact) {
 void SimClient::begin_scripted() {
     const ScriptedOperation scripted = script_.front();
     const std::uint64_t now_ms = context_.scheduler.now_ms();
-    tell(scripted.begun(held_.token));
+    report_fact(scripted.begun(held_.token));
     switch (scripted.kind) {
         case ScriptedOperation::Kind::put:
         case ScriptedOperation::Kind::fenced_put: scripted_put(scripted); break;
@@ -834,7 +834,7 @@ void SimClient::end_scripted(const client::WriteResult& result, const char* succ
 }
 
 void SimClient::end_scripted(const char* outcome, const std::string& result_value) {
-    tell(script_.front().ended(outcome, result_value, held_.token));
+    report_fact(script_.front().ended(outcome, result_value, held_.token));
     context_.scheduler.after(ms, [this] {  // not from within the session
         script_.pop_front();
         if (!script_.empty() && !reading_back_) {

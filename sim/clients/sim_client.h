@@ -110,7 +110,7 @@ class SimClient {
     [[nodiscard]] const consensus::ClientId& id() const { return id_; }
     [[nodiscard]] const ClientCounters& counters() const { return counters_; }
     [[nodiscard]] std::uint64_t large_reads() const { return session_->status().large_reads; }
-    [[nodiscard]] std::uint64_t changes_told() const;
+    [[nodiscard]] std::uint64_t changes_delivered() const;
     [[nodiscard]] const std::map<std::string, std::vector<RegisterOp>>& history() const { return history_; }
 
  private:
@@ -166,7 +166,7 @@ class SimClient {
     void acquire();
     void end_scripted(const client::WriteResult& result, const char* success);
     void end_scripted(const char* outcome, const std::string& result_value = {});
-    void tell(const Fact& fact);
+    void report_fact(const Fact& fact);
 
     std::size_t index_;
     ClientContext context_;

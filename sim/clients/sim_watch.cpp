@@ -137,7 +137,7 @@ void SimWatch::on_changes(const WatchNews& news) {
                                      committed.now.id.revision.value, committed.now.id.part, string_of(committed.key)));
         }
         at_ = change.now.id;
-        ++told_;
+        ++delivered_;
     }
 }
 

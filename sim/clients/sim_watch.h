@@ -33,7 +33,7 @@ class SimWatch {
     // Returns true if the watch has delivered every committed change in its range.
     [[nodiscard]] bool caught_up() const;
     [[nodiscard]] std::string waiting_for() const;
-    [[nodiscard]] std::uint64_t told() const { return told_; }
+    [[nodiscard]] std::uint64_t delivered() const { return delivered_; }
 
  private:
     void begin(std::optional<kvstore::Revision> from);
@@ -63,7 +63,7 @@ class SimWatch {
     // Earliest time, in ms, at which a new watch may be opened to replace the previous one.
     std::uint64_t begin_ms_ = 0;
     std::uint64_t end_ms_ = 0;
-    std::uint64_t told_ = 0;
+    std::uint64_t delivered_ = 0;
 };
 
 }  // namespace loyal::sim

@@ -49,7 +49,7 @@ std::string summary(const RunNumbers& n) {
         "{} operations executed in {} blocks, {} answered, {} unknown; reads {} fast, {} ordered, {} failed; "
         "{} changes told to watches; "
         "{} messages, {} crashes, {} accusations; {} states installed, {} times votes lost; {} changes of members",
-        n.operations, n.blocks, n.done, n.unknown, n.reads_fast, n.reads_ordered, n.reads_failed, n.changes_told,
+        n.operations, n.blocks, n.done, n.unknown, n.reads_fast, n.reads_ordered, n.reads_failed, n.changes_delivered,
         n.messages, n.crashes, n.accusations, n.installs, n.amnesias, n.epochs);
 }
 
@@ -147,7 +147,7 @@ int run(const Arguments& arguments) {
     return result.passed ? 0 : 1;
 }
 
-constexpr std::size_t failures_told_max = 50;
+constexpr std::size_t failures_printed_max = 50;
 
 std::string first_line(const std::string& text) {
     return text.substr(0, text.find('\n'));
@@ -191,10 +191,10 @@ int swarm(Arguments arguments) {
         fmt::print("{} seeds had a needless view change or too much traffic; the budget is {}\n",
                    report.totals.wasteful, waste_budget(report.ran));
     }
-    std::size_t told = 0;
+    std::size_t printed = 0;
     for (const SwarmFailure& failure : report.failures) {
-        if (++told > failures_told_max) {
-            fmt::print("... and {} more\n", report.failures.size() - failures_told_max);
+        if (++printed > failures_printed_max) {
+            fmt::print("... and {} more\n", report.failures.size() - failures_printed_max);
             break;
         }
         print_seed("FAIL", failure);

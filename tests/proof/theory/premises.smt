@@ -381,7 +381,7 @@
       (and (extends (lock e) (block e))
            (exists ((r Event)) (and (cites e r) (= (lock-view r) (lock-view e)) (= (lock r) (lock e)))))))
 
-; Conductor::committed_to_tell: the block is committed, and on the chain of the primary's own view (8c).
+; Conductor::committed_to_report: the block is committed, and on the chain of the primary's own view (8c).
 (premise crash-announce ((a Event))
   (=> (announce a)
       (and (exists ((l Event)) (and (learn l) (own-earlier l a) (extends (block l) (block a))))

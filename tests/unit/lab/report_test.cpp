@@ -315,7 +315,7 @@ TEST(LabTraceTrimming, a_long_message_trace_is_trimmed_to_the_messages_around_fa
     record.messages[3001].detail = "00000007";
     Verdict verdict;
     verdict.violations = {{Property::linearizable, "stale", {}, {}, {}, {}, 4.0005}};
-    keep_telling_moments(record, verdict);
+    keep_notable_moments(record, verdict);
     for (const double at_s : {0.499, 0.51, 1.51, 2.2, 3.0, 3.001, 3.99}) {
         EXPECT_TRUE(has_message_at(record, at_s)) << at_s;
     }
@@ -332,7 +332,7 @@ TEST(LabTraceTrimming, a_short_message_trace_keeps_all_messages_except_duplicate
     Record record = busy();
     record.messages.resize(30);
     record.messages.push_back(record.messages.back());
-    keep_telling_moments(record, {});
+    keep_notable_moments(record, {});
     EXPECT_EQ(record.messages.size(), 30U);
     EXPECT_TRUE(record.facts.empty());
 }

@@ -578,7 +578,7 @@ std::string retry_across_the_change(const std::vector<std::string>& rules_off) {
     run.until_it_votes(4, 1);
     run.world.run_for(second);
     std::string outcome = run.outcome();
-    EXPECT_GT(run.numbers.changes_told, 0U);
+    EXPECT_GT(run.numbers.changes_delivered, 0U);
     return outcome;
 }
 

@@ -65,7 +65,7 @@ TEST_F(SimSeedRunnerTest, throttled_clients_get_correct_results_and_all_their_wa
     EXPECT_GT(report.totals.throttled.busy, 0U);
     EXPECT_GT(report.totals.throttled.held, 0U);
     EXPECT_GT(report.totals.throttled.posted, 0U);
-    EXPECT_GT(report.totals.changes_told, 0U);
+    EXPECT_GT(report.totals.changes_delivered, 0U);
 }
 
 TEST_F(SimSeedRunnerTest, reports_the_seeds_that_fail_with_the_reason) {

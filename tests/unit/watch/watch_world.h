@@ -50,7 +50,9 @@ class HubWorld final : public replica::WatchPort, public replica::WatchScheduler
     explicit HubWorld(const Committed& log, replica::WatchBounds bounds = {})
         : committed(log), hub(*this, *this, 7, bounds) {}
 
-    void tell(std::uint64_t link, const wire::ReplicaMessage& message) override { told.emplace_back(link, message); }
+    void send_on_link(std::uint64_t link, const wire::ReplicaMessage& message) override {
+        told.emplace_back(link, message);
+    }
     [[nodiscard]] std::size_t backlog(std::uint64_t link) override { return slow.contains(link) ? 1U << 30U : 0; }
     void read_changes(std::uint64_t link, std::uint64_t ticket, kvstore::ChangeQuery query) override {
         reads.push_back({link, ticket, std::move(query)});

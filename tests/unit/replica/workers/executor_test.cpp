@@ -599,7 +599,7 @@ TEST(BlockExecutorTest, reads_continue_while_writes_wait_for_disk_space) {
     rig.execute({chain[0]});
     (void)rig.waiter.collect(rig.results, 1);
     rig.await_waiting();
-    rig.room.tell();
+    rig.room.wake_waiters();
     while (rig.disk.attempts < 3) {
         std::this_thread::yield();
     }
@@ -610,7 +610,7 @@ TEST(BlockExecutorTest, reads_continue_while_writes_wait_for_disk_space) {
     rig.await_waiting();
     EXPECT_EQ(rig.disk.attempts, 3) << "once to spare what checkpoints keep, once more for each time that it is told";
     rig.disk.full = false;
-    rig.room.tell();
+    rig.room.wake_waiters();
     while (rig.disk.writes == 0) {
         std::this_thread::yield();
     }
@@ -693,12 +693,12 @@ TEST(BlockExecutorTest, a_state_flush_blocked_by_a_full_disk_is_merged_with_a_la
     rig.read(1);
     ASSERT_EQ(rig.waiter.collect(rig.results, 3).size(), 3U);
     for (const int attempts = rig.disk.attempts; rig.disk.attempts < attempts + 2; std::this_thread::yield()) {
-        rig.room.tell();
+        rig.room.wake_waiters();
     }
     rig.await_waiting();
     const int writes = rig.disk.writes;
     for (rig.disk.full = false; rig.disk.writes == writes; std::this_thread::yield()) {
-        rig.room.tell();
+        rig.room.wake_waiters();
     }
     rig.executor.stop();
     EXPECT_EQ(rig.disk.writes, writes + 1);

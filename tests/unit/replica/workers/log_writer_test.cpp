@@ -77,10 +77,10 @@ TEST(WalWriterTest, a_write_to_a_full_disk_waits_for_space_and_is_not_acknowledg
         EXPECT_GE(std::chrono::steady_clock::now() - begin, Shortage::long_after) << "the reserve may still help";
     }
     std::this_thread::sleep_for(Shortage::long_after);
-    room.tell();  // in vain
+    room.wake_waiters();  // in vain
     EXPECT_TRUE(writer.shortage().lasts());
     log.refuse_writes({});
-    room.tell();
+    room.wake_waiters();
     const auto got = waiter.collect(durable, 1);
     ASSERT_EQ(got.size(), 1U);
     EXPECT_EQ(got[0].value, 1U);
@@ -217,7 +217,7 @@ TEST(WalWriterTest, a_blocked_inline_write_that_finds_the_disk_full_is_repeated_
         std::this_thread::yield();
     }
     log.refuse_writes({});
-    room.tell();
+    room.wake_waiters();
     writer.flush();
     EXPECT_EQ(writer.persists(), 2U);
     const std::vector<PersistId> ids = durable.take();  // The two may share a sync.
