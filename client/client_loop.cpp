@@ -223,7 +223,7 @@ void Client::State::fail_what_nobody_took() {
             denied_ms.push_back(far_ends[i].last_failure_ms);
         }
     }
-    if (hears_of_later_epoch() || (in_doubt && up >= quorum.q)) {
+    if (later_epoch_reported() || (in_doubt && up >= quorum.q)) {
         return;
     }
     // Without `fail_fast`, a client may start before its key is added, and waits for that.
@@ -645,7 +645,7 @@ void Client::State::status(OnStatus done, Timeout timeout) {
             if (--gathering->missing > 0) {
                 return;
             }
-            if (closing || !hears_of_later_epoch()) {
+            if (closing || !later_epoch_reported()) {
                 return gathering->finish();
             }
             // The announcement may be false, so its proof is awaited only until the deadline.
@@ -766,7 +766,7 @@ void Client::State::report_cache_error(const Result<void>& written) {
     }
 }
 
-bool Client::State::hears_of_later_epoch() const {
+bool Client::State::later_epoch_reported() const {
     return std::any_of(far_ends.begin(), far_ends.end(),
                        [](const FarEnd& each) { return each.welcome && each.scout.is_out(); });
 }

@@ -114,7 +114,7 @@ struct Client::State final : LinkObserver {
     void scout(consensus::ReplicaIndex replica, std::function<void(const Result<net::EpochAnswer>&)> stays);
     // Returns true if a replica has announced a membership change and the client is still fetching the proof of that
     // change.
-    [[nodiscard]] bool hears_of_later_epoch() const;
+    [[nodiscard]] bool later_epoch_reported() const;
     void enter(config::Cluster later);
     void report_cache_error(const Result<void>& written);
     [[nodiscard]] Result<consensus::ReplicaIndex> index_of(consensus::MemberNumber number) const;

@@ -70,7 +70,7 @@ struct WatchTable::Link {
     std::deque<wire::WatchProgress> due;
     std::uint64_t due_since_ms = 0;
     wire::WatchProgress progress;  // The newest report that the client has processed.
-    std::uint64_t heard_ms = 0;
+    std::uint64_t last_received_ms = 0;
     unsigned silences = 0, losses = 0;
     // The schedule of watch requests to send to this replica, as pairs of send time and watch ID. An entry is ignored
     // if its request was later rescheduled.
@@ -85,7 +85,7 @@ struct WatchTable::Link {
 struct WatchTable::Watch {
     WatchOptions options;
     OnWatch on_watch;
-    bool begun = false, over = false, heard = false;
+    bool begun = false, over = false, has_received = false;
     // True if replicas denied permission for this watch, and a read is in progress to confirm the denial.
     bool in_doubt = false;
     std::uint64_t asked_ms = 0;
@@ -208,7 +208,7 @@ void WatchTable::end(WatchId id, WatchNews::Ending ending, Revision revision, st
 
 void WatchTable::fail_unheard(std::uint64_t asked_by_ms, const std::string& why, bool denied) {
     for (const auto& [id, watch] : watches_) {
-        if ((denied || (watch.begun && !watch.heard)) && watch.asked_ms <= asked_by_ms) {
+        if ((denied || (watch.begun && !watch.has_received)) && watch.asked_ms <= asked_by_ms) {
             end(id, denied ? WatchNews::Ending::denied : WatchNews::Ending::unavailable, {}, why);
         }
     }
@@ -352,7 +352,7 @@ void WatchTable::connected(ReplicaIndex replica, std::uint64_t now_ms) {
     link = Link();
     link.ahead_bytes = bytes;
     link.up = true;
-    link.heard_ms = now_ms;
+    link.last_received_ms = now_ms;
     for (auto& [id, watch] : watches_) {
         watch.streams[replica.value].number = 0;
         if (!watch.begun || watch.over) {
@@ -431,9 +431,9 @@ void WatchTable::look_for_losses(std::size_t replica) {
     Link& link = links_[replica];
     const bool some = std::any_of(watches_.begin(), watches_.end(),
                                   [replica](const auto& each) { return each.second.streams[replica].live; });
-    if (some && now_ms_ >= link.heard_ms + watch_backoff(watch_silence_ms, link.silences) + delivery_ms()) {
+    if (some && now_ms_ >= link.last_received_ms + watch_backoff(watch_silence_ms, link.silences) + delivery_ms()) {
         ++link.silences;
-        link.heard_ms = now_ms_;
+        link.last_received_ms = now_ms_;
         ask_all_again(replica, 0);
     }
 }
@@ -556,7 +556,7 @@ class Confirmations {
 // ---- Messages from replicas
 
 void WatchTable::note(Link& link, std::uint64_t number) const {
-    link.heard_ms = now_ms_;
+    link.last_received_ms = now_ms_;
     link.silences = 0;
     if (number <= link.contiguous) {
         return;
@@ -601,7 +601,7 @@ void WatchTable::receive(ReplicaIndex from, const wire::WatchEvents& events, std
     if (found == watches_.end()) {
         outgoing_.push_back({from, wire::Unwatch{events.id, events.nonce}});
     } else if (Stream& stream = found->second.streams[replica]; stream.nonce == events.nonce && !stream.full) {
-        stream.answered = found->second.heard = true;
+        stream.answered = found->second.has_received = true;
         answered(events.id, stream, replica);
         stream.ended.reset();
         if (events.after > reach(stream, replica)) {
@@ -664,7 +664,7 @@ void WatchTable::append(WatchId id, Stream& stream, std::size_t replica, const w
 void WatchTable::receive(ReplicaIndex from, const wire::WatchProgress& progress, std::uint64_t now_ms) {
     now_ms_ = now_ms;
     Link& link = links_[from.value];
-    link.heard_ms = now_ms;
+    link.last_received_ms = now_ms;
     link.silences = 0;
     if (link.due.empty()) {
         link.due_since_ms = now_ms;

@@ -7,8 +7,9 @@ namespace {
 
 using Participations = std::vector<std::optional<PeerParticipation>>;
 
-bool hear_each_other(const Participations& participations, std::size_t a, std::size_t b) {
-    return a == b || ((participations[a]->hears & bit_of(b)) != 0 && (participations[b]->hears & bit_of(a)) != 0);
+bool are_mutually_connected(const Participations& participations, std::size_t a, std::size_t b) {
+    return a == b ||
+           ((participations[a]->receives_from & bit_of(b)) != 0 && (participations[b]->receives_from & bit_of(a)) != 0);
 }
 
 // Returns the replicas in `members` that can exchange messages with `replica` in both directions, including `replica`
@@ -16,7 +17,7 @@ bool hear_each_other(const Participations& participations, std::size_t a, std::s
 ReplicaBits circle_of(const Participations& participations, std::size_t replica, ReplicaBits members) {
     ReplicaBits circle = 0;
     for (std::size_t i = 0; i < participations.size(); ++i) {
-        if ((members & bit_of(i)) != 0 && hear_each_other(participations, replica, i)) {
+        if ((members & bit_of(i)) != 0 && are_mutually_connected(participations, replica, i)) {
             circle |= bit_of(i);
         }
     }

@@ -26,7 +26,7 @@ struct PeerParticipation {
     // The view in which the replica is operating: it has entered this view and has not started a view change.
     View view;
     bool votes = false;
-    ReplicaBits hears = 0;  // The replicas from which this replica is receiving messages.
+    ReplicaBits receives_from = 0;  // The replicas from which this replica is receiving messages.
 };
 
 // Returns the set of replicas that can commit blocks together, or 0 if they are fewer than a quorum. The replicas in

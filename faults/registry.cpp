@@ -44,18 +44,18 @@ class Chain final : public FaultModel {
         }
     }
     [[nodiscard]] bool from_peer(consensus::ReplicaIndex from, const consensus::PeerMessage& message) override {
-        bool heard = true;
+        bool delivered = true;
         for (const auto& link : links_) {  // every behavior sees the message, even if one drops it
-            heard = link->from_peer(from, message) && heard;
+            delivered = link->from_peer(from, message) && delivered;
         }
-        return heard;
+        return delivered;
     }
     [[nodiscard]] bool from_client(const consensus::ClientId& client, const wire::Read& request) override {
-        bool heard = true;
+        bool delivered = true;
         for (const auto& link : links_) {
-            heard = link->from_client(client, request) && heard;
+            delivered = link->from_client(client, request) && delivered;
         }
-        return heard;
+        return delivered;
     }
     [[nodiscard]] std::vector<crypto::Verified<consensus::Envelope>> submit(
         crypto::Verified<consensus::Envelope> envelope) override {

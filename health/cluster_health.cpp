@@ -17,7 +17,7 @@ struct Claims {
     bool refuses_writes = false, clock_off = false, clocks_split = false;
     bool sees_refusals = false;  // It reports that too many replicas refuse writes.
     std::optional<ReplicaIds> works_with;
-    ReplicaIds unheard;  // The peers whose heartbeats it does not receive.
+    ReplicaIds silent_peers;  // The peers whose heartbeats it does not receive.
 };
 
 Claims claims_of(const ReportedStatus& status, const ReportedStatuses& statuses) {
@@ -36,12 +36,12 @@ Claims claims_of(const ReportedStatus& status, const ReportedStatuses& statuses)
         claims.works_with.emplace();
     }
     for (const ReportedStatus& peer : statuses) {
-        const bool is_unheard = status.silent_peers.contains(peer.id);
-        if (is_unheard) {
-            claims.unheard.insert(peer.id);
+        const bool is_silent = status.silent_peers.contains(peer.id);
+        if (is_silent) {
+            claims.silent_peers.insert(peer.id);
         }
         // The list is kept through a view change, so it still has a primary that has just crashed.
-        if (status.works_with && status.works_with->contains(peer.id) && (!is_unheard || peer.reachable)) {
+        if (status.works_with && status.works_with->contains(peer.id) && (!is_silent || peer.reachable)) {
             claims.works_with->insert(peer.id);
         }
     }
@@ -73,9 +73,10 @@ Participation participation_of(const Claims& replica, const std::vector<Claims>&
         return Participation::yes;
     }
     // Fewer replicas than this could themselves be the minority that is cut off.
-    const bool is_unheard =
-        count_claims(all, [&](const Claims& each) { return each.unheard.contains(replica.id); }) > quorum.n - quorum.q;
-    return is_unheard || count_claims(all, excludes) >= quorum.w ? Participation::no : Participation::unknown;
+    const bool is_silent = count_claims(all, [&](const Claims& each) {
+                               return each.silent_peers.contains(replica.id);
+                           }) > quorum.n - quorum.q;
+    return is_silent || count_claims(all, excludes) >= quorum.w ? Participation::no : Participation::unknown;
 }
 
 // A cause counts if it affects more than n - q replicas: every quorum then has one of them, and one of them is correct.

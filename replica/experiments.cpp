@@ -228,7 +228,7 @@ void Experiments::receive(VerifyResult result) {
         trace_.asked(client, std::move(*summary), monotonic_us(), 0);
         return sockets_.receive(std::move(result));
     }
-    const auto delay = links_.hear(result.link, result.frame_bytes, [this, result] {
+    const auto delay = links_.receive(result.link, result.frame_bytes, [this, result] {
         if (!stopped_ && sockets_.client_of(result.link) != nullptr) {
             hooks_.begin_input();
             sockets_.receive(result);

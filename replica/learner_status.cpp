@@ -26,7 +26,7 @@ std::optional<LearnerStatus> learner_disk_problem(const Report& report) {
 
 // The learner's own settings are at fault only if so many members differ that the others are not a quorum.
 std::optional<LearnerStatus> learner_peer_problem(const Report& report) {
-    std::size_t heard = 0, differing = 0;
+    std::size_t reachable = 0, differing = 0;
     std::string missing;
     for (std::size_t i = 0; i < report.peers.words.size(); ++i) {
         const PeerWord& peer = report.peers.words[i];
@@ -36,10 +36,10 @@ std::optional<LearnerStatus> learner_peer_problem(const Report& report) {
         if (peer.silent || !peer.refused.empty()) {
             missing += (missing.empty() ? "missing: " : ", ") + report.label_of(i);
         } else {
-            ++heard;
+            ++reachable;
         }
     }
-    return heard < report.quorum ? std::optional(LearnerStatus{LearnerReason::peer_port, missing}) : std::nullopt;
+    return reachable < report.quorum ? std::optional(LearnerStatus{LearnerReason::peer_port, missing}) : std::nullopt;
 }
 
 LearnerStatus learner_transfer(const KeeperStatus& transfer) {

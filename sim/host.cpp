@@ -91,7 +91,7 @@ void Host::follow_epochs(const Host* other, std::size_t handovers_max) {
         consensus::Membership next = membership;
         next.enter(std::make_shared<const consensus::Handover>(std::move(*own)));
         learn(next.handovers_from(membership.epoch()));
-    } else if (hears_of_epochs && other != nullptr && other->epoch() > epoch()) {
+    } else if (learns_of_epochs && other != nullptr && other->epoch() > epoch()) {
         if (const Bytes page = other->handovers_for(membership, handovers_max); !page.empty()) {
             learn(page);
         }

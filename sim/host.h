@@ -123,7 +123,7 @@ class Host final : private ReplicaWorld {
     bool is_traitor = false;  // True if the host is Byzantine, with behaviors that the scenario's fault plan sets.
     // If set, the host is Byzantine, and this function chooses its behavior each time the process starts.
     std::function<faults::Fault(consensus::ReplicaIndex self, std::size_t n)> lies;
-    bool hears_of_epochs = true;  // True if the host may learn of membership changes from other hosts.
+    bool learns_of_epochs = true;  // True if the host may learn of membership changes from other hosts.
     // True if the host is allowed to move to the next epoch when its own log shows that a membership change is
     // complete.
     bool ends_epochs = true;

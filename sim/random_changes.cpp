@@ -163,12 +163,12 @@ void RandomChanges::disturb() {
         case 3: victim.process.pause_until(world_.now() + random_.between(10 * ms, disturbance_max_us)); break;
         case 4: world_.isolate(victim); break;
         case 5:
-        case 6: victim.hears_of_epochs = false; break;
+        case 6: victim.learns_of_epochs = false; break;
         default: lose(victim);
     }
     later(disturbance_max_us, [this, &victim] {
         world_.isolate(victim, false);
-        victim.hears_of_epochs = victim.hears_of_epochs || !random_.one_in(4);
+        victim.learns_of_epochs = victim.learns_of_epochs || !random_.one_in(4);
         victim.start();
     });
 }

@@ -439,7 +439,7 @@ void World::end_faults() {
     drops_response = nullptr;
     for (Host& host : hosts_) {
         host.record.crashes_entering.reset();
-        host.hears_of_epochs = host.ends_epochs = true;
+        host.learns_of_epochs = host.ends_epochs = true;
     }
     switch (scenario_.ending) {
         case Ending::recover: return recover();

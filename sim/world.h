@@ -360,7 +360,7 @@ class World final : private ClientWorld {
     void peer_links_tick();
     void break_peer_links();  // Disconnects all replicas from each other. They then reconnect.
     [[nodiscard]] static PeerLink link_between(const Host& a, const Host& b);
-    [[nodiscard]] bool hear(ProcessIndex a, ProcessIndex b) const {
+    [[nodiscard]] bool can_communicate(ProcessIndex a, ProcessIndex b) const {
         return !network_.blocked(a, b) && !network_.blocked(b, a);
     }
     void client_tick(std::size_t client);

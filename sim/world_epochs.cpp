@@ -182,7 +182,7 @@ void World::hosts_follow_epochs() {
     for (Host& each : hosts_) {
         if (each.up() && !each.process.paused()) {
             const Host& asked = hosts_[random_.below(hosts_.size())];
-            each.follow_epochs(asked.up() && hear(each.address, asked.address) ? &asked : nullptr,
+            each.follow_epochs(asked.up() && can_communicate(each.address, asked.address) ? &asked : nullptr,
                                random_.between(1, 3));
         }
     }

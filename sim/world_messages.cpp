@@ -325,7 +325,7 @@ void World::peer_links_tick() {
     const std::size_t addresses = std::min(addresses_, hosts_.size());
     for (std::size_t a = 0; a < addresses; ++a) {
         for (std::size_t b = a + 1; b < addresses; ++b) {
-            const PeerLink link = hear(a, b) ? link_between(hosts_[a], hosts_[b]) : std::nullopt;
+            const PeerLink link = can_communicate(a, b) ? link_between(hosts_[a], hosts_[b]) : std::nullopt;
             connections_.set_reachable(a, b, link.has_value());
             if (std::exchange(peer_links_[a][b], link) != link && link) {
                 hosts_[a].process.peer_up(link->first);
@@ -397,7 +397,7 @@ void World::rogue_send(ReplicaIndex to, const consensus::ClientId& from, const w
 }
 
 bool World::reaches(std::size_t client, const Host& host) const {
-    return host.up() && !host.process.paused() && hear(client_address(client), host.address) &&
+    return host.up() && !host.process.paused() && can_communicate(client_address(client), host.address) &&
            !(parts && parts(client, host)) && !separates(splits_, client, host);
 }
 

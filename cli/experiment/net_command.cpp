@@ -126,15 +126,15 @@ Answer<Exit> show(const Globals& globals) {
         const auto response = nlohmann::json::parse(bounded_json(responses->front().answer), nullptr, false);
         const auto faults = faults_of_answer(question.replica, responses->front().answer);
         // Client requests get a row only while a fault applies to them.
-        const NetLink heard{question.replica, std::nullopt, true};
-        const bool with_requests = faults && faults->contains(heard) && !faults->at(heard).none();
+        const NetLink request_link{question.replica, std::nullopt, true};
+        const bool with_requests = faults && faults->contains(request_link) && !faults->at(request_link).none();
         for (std::size_t i = 0; faults && i < response["links"].size() + (with_requests ? 1 : 0); ++i) {
-            const bool is_heard = i == response["links"].size();
-            const auto& each = is_heard ? response["requests"] : response["links"][i];
+            const bool is_request_row = i == response["links"].size();
+            const auto& each = is_request_row ? response["requests"] : response["links"][i];
             const std::string words = each["fault"].get<std::string>();
-            const bool to_peer = !is_heard && !each["to"].is_string();
+            const bool to_peer = !is_request_row && !each["to"].is_string();
             const NetLink link{question.replica, to_peer ? std::optional(each["to"].get<MemberNumber>()) : std::nullopt,
-                               is_heard};
+                               is_request_row};
             Json entry = json_of_link(link);
             entry["fault"] = words.empty() ? Json("none") : Json(words);
             std::vector<std::string> row = {link_text(link), words.empty() ? "-" : words};

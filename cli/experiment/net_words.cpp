@@ -117,9 +117,10 @@ std::optional<NetFaults> faults_of_answer(MemberNumber from, const std::string& 
         faults[{from, to}] = *fault;
     }
     // Release 0.1.0 does not report faults on client requests.
-    if (const auto heard = response.find("requests"); heard != response.end()) {
-        const bool sound = heard->is_object() && heard->contains("fault") && (*heard)["fault"].is_string();
-        const auto fault = faults::parse_link_fault(sound ? (*heard)["fault"].get<std::string>() : "?");
+    if (const auto requests_entry = response.find("requests"); requests_entry != response.end()) {
+        const bool sound =
+            requests_entry->is_object() && requests_entry->contains("fault") && (*requests_entry)["fault"].is_string();
+        const auto fault = faults::parse_link_fault(sound ? (*requests_entry)["fault"].get<std::string>() : "?");
         if (!fault) {
             return std::nullopt;
         }

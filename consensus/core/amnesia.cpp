@@ -110,7 +110,7 @@ std::optional<View> Amnesia::silent_view(const VotingState& decided) const {
 void Amnesia::asked(MemberIndex from, const Recover& message, std::uint64_t tick) {
     Question& question = questions_[from];
     question.nonce = message.nonce;
-    question.heard_tick = tick;
+    question.received_tick = tick;
     question.open = true;
 }
 
@@ -127,8 +127,8 @@ void Amnesia::answer_sent(MemberIndex to, std::uint64_t tick) {
 }
 
 bool Amnesia::recovers(const Question& question, std::uint64_t tick) const {
-    return question.heard_tick &&
-           tick - *question.heard_tick < setup_.ticks_of(asking_heartbeats * setup_.options.heartbeat_ms);
+    return question.received_tick &&
+           tick - *question.received_tick < setup_.ticks_of(asking_heartbeats * setup_.options.heartbeat_ms);
 }
 
 bool Amnesia::somebody_recovers(std::uint64_t tick) const {

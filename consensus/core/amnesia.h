@@ -68,7 +68,7 @@ class Amnesia {
  private:
     struct Question {
         std::uint64_t nonce = 0;
-        std::optional<std::uint64_t> heard_tick;  // Tick at which the peer's last RECOVER request arrived.
+        std::optional<std::uint64_t> received_tick;  // Tick at which the peer's last RECOVER request arrived.
         // Tick at which this replica last responded to the peer with RECOVER-ACK.
         std::optional<std::uint64_t> answered_tick;
         // True if this replica has not responded to the peer's RECOVER request yet. The response must prove which view

@@ -43,7 +43,7 @@ CatchUp::CatchUp(const Setup& setup, const Distances& distances)
 
 // ---- Tracking the progress of peers
 
-void CatchUp::heard(ReplicaIndex from, const Propose& message) {
+void CatchUp::observe(ReplicaIndex from, const Propose& message) {
     LOYAL_ASSERT(from.value < setup_.quorum.n, "only a member proposes");
     const Header& header = message.block->header;
     Heartbeat& beat = peers_[from.value].latest;
@@ -60,7 +60,7 @@ void CatchUp::heard(ReplicaIndex from, const Propose& message) {
 
 // A backup replica sends only a few heartbeats per second but votes for every block, so its votes show its progress
 // sooner. A replica that votes for a block has executed the block one window below it (N3).
-void CatchUp::heard(ReplicaIndex from, const Vote& vote) {
+void CatchUp::observe(ReplicaIndex from, const Vote& vote) {
     LOYAL_ASSERT(from.value < setup_.quorum.n, "only a member votes");
     Heartbeat& beat = peers_[from.value].latest;
     beat.prepared = std::max(beat.prepared, vote.prep.height);
@@ -459,7 +459,7 @@ void CatchUp::answered(ReplicaIndex from, const Blocks& message, const Position&
 }
 
 // The block is buffered like a block from a response, because its ID may not be known yet as an ancestor of the base.
-void CatchUp::heard_late(ReplicaIndex from, const BlockPtr& block, const Position& position) {
+void CatchUp::on_late_proposal(ReplicaIndex from, const BlockPtr& block, const Position& position) {
     const Header& header = block->header;
     const bool was_arriving = header.view == position.entered && from == proposer_ && flow_.has_chunks(now_ms_);
     const bool below_base = !position.missing.empty() && header.height <= position.missing.front().height;

@@ -43,12 +43,12 @@ class CatchUp {
     };
 
     // ---- Tracking the progress of peers
-    void heard(ReplicaIndex from, const Heartbeat& message) { peers_[from.value].latest = message; }
+    void observe(ReplicaIndex from, const Heartbeat& message) { peers_[from.value].latest = message; }
     // Buffers a proposal of the current view. It also updates the primary's progress, because a primary that is
     // proposing sends fewer heartbeats.
-    void heard(ReplicaIndex from, const Propose& message);
+    void observe(ReplicaIndex from, const Propose& message);
     // Updates the recorded progress of peer `from`, using a vote that the peer cast in this replica's current view.
-    void heard(ReplicaIndex from, const Vote& vote);
+    void observe(ReplicaIndex from, const Vote& vote);
     // Records that `bytes` more of a large proposal from `primary` have arrived, or with 0 that one was announced.
     void receives_proposal(ReplicaIndex primary, std::uint64_t bytes);
     // Records that `bytes` more of another large message have arrived, which may be the response to a FETCH.
@@ -92,7 +92,7 @@ class CatchUp {
                   const FetchedBlocks::Lookup& known);
     // Buffers a proposal of a view that this replica has left, if it was arriving at that time, or if it may be a
     // missing block and `from` was asked for missing blocks.
-    void heard_late(ReplicaIndex from, const BlockPtr& block, const Position& position);
+    void on_late_proposal(ReplicaIndex from, const BlockPtr& block, const Position& position);
     [[nodiscard]] const FetchedBlocks& buffer() const { return buffer_; }
     // Drops the buffered blocks up to the committed height.
     void committed(Height height);

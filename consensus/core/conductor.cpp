@@ -344,7 +344,7 @@ void Core::Conductor::on_guest_message(ReplicaIndex from, const PeerMessage& mes
         Heartbeat offer;
         offer.committed =
             from_member ? beat->committed : std::min(beat->committed, is_needed ? setup_.genesis.height : Height());
-        catch_up_.heard(from, offer);
+        catch_up_.observe(from, offer);
     } else {
         out_.reject(from, "not a peer");
     }

@@ -212,7 +212,7 @@ class Core::Conductor {
     [[nodiscard]] Heartbeat make_heartbeat();
     void on_heartbeat(MemberIndex from, const Heartbeat& message);
     void on_transfer(const Transfer& transfer);
-    void heard_from_primary(View view);
+    void note_primary_alive(View view);
 
     const Setup setup_;
     Distances distances_;

@@ -180,12 +180,12 @@ void Core::Conductor::on_propose(ReplicaIndex from, const Propose& message) {
     if ((view != voter_.entered() || !voter_.in_view()) && setup_.rules.has("V1")) {
         // Only a NEW-VIEW can make this replica enter another view, but its view may build on a late proposal (N10).
         if (view <= voter_.entered()) {
-            catch_up_.heard_late(from, message.block, position());
+            catch_up_.on_late_proposal(from, message.block, position());
         }
         return;
     }
-    heard_from_primary(view);
-    catch_up_.heard(from, message);
+    note_primary_alive(view);
+    catch_up_.observe(from, message);
     proposals_.announced(message.block->header.height);
     hold_proposal(message.block);
     trust_committed(from, view, message.committed);
@@ -314,7 +314,7 @@ void Core::Conductor::take_vote(MemberIndex from, const Vote& vote, bool proven)
     if (setup_.crash_mode) {
         return;
     }
-    catch_up_.heard(from, vote);
+    catch_up_.observe(from, vote);
     // If the vote names a different block than the local one at that height, fetch that block from the voter. It may
     // prove that the primary equivocated.
     const BlockPtr held = proposals_.held_at(vote.prep.height);

@@ -258,8 +258,8 @@ Heartbeat Core::Conductor::make_heartbeat() {
 }
 
 void Core::Conductor::on_heartbeat(MemberIndex from, const Heartbeat& message) {
-    catch_up_.heard(from, message);
-    lease_timer_.heard(from, message);
+    catch_up_.observe(from, message);
+    lease_timer_.on_heartbeat(from, message);
     if (from == voter_.primary() && message.entered == voter_.entered() && !message.proposed.is_zero()) {
         catch_up_.receives_proposal(from, 0);
     }
@@ -269,10 +269,10 @@ void Core::Conductor::on_heartbeat(MemberIndex from, const Heartbeat& message) {
     feature_versions_.record_heartbeat(from, message, tick_);
     const ReplicaIndex primary = voter_.primary();
     if (from != primary) {  // The primary's heartbeats are handled below, and count only for its current view.
-        pacemaker_.heard(from, tick_);
+        pacemaker_.record_heartbeat(from, tick_);
     }
     if (from == primary && message.entered == voter_.entered() && message.promised == message.entered) {
-        heard_from_primary(message.entered);
+        note_primary_alive(message.entered);
         if (!message.proposed.is_zero()) {
             proposals_.expect({message.prepared, message.proposed}, hold_floor(), wall_ms_);
         }
@@ -306,9 +306,9 @@ void Core::Conductor::on_transfer(const Transfer& transfer) {
     }
 }
 
-void Core::Conductor::heard_from_primary(View view) {
+void Core::Conductor::note_primary_alive(View view) {
     if (view == voter_.entered()) {
-        pacemaker_.heard_from_primary(voter_.primary(), tick_);
+        pacemaker_.note_primary_alive(voter_.primary(), tick_);
         view_changes_.stop_asking();
     }
 }

@@ -265,13 +265,13 @@ void Pacemaker::begin_tenure(ReplicaIndex former, ReplicaIndex primary, std::uin
 
 // ---- Events
 
-void Pacemaker::heard(ReplicaIndex peer, std::uint64_t tick) {
+void Pacemaker::record_heartbeat(ReplicaIndex peer, std::uint64_t tick) {
     heartbeats_.at(peer.value).arrived(setup_.ms_of(tick));
 }
 
-void Pacemaker::heard_from_primary(ReplicaIndex primary, std::uint64_t tick) {
+void Pacemaker::note_primary_alive(ReplicaIndex primary, std::uint64_t tick) {
     last_primary_sign_ = tick;
-    heard(primary, tick);
+    record_heartbeat(primary, tick);
 }
 
 // Extends the progress deadline, because the primary is alive and the awaited block may be in the arriving message. The
@@ -438,9 +438,9 @@ bool Pacemaker::silent_primary(View view, std::uint64_t tick) const {
         silence_ms < limit_ms(silence_heartbeats_min)) {
         return false;
     }
-    const HeartbeatWindow& heard = heartbeats_.at(setup_.primary_of(view).value);
-    const bool suspicious = options.adaptive && setup_.rules.has("T4-phi") && heard.trained() &&
-                            heard.phi(setup_.ms_of(tick) - retransmission_ms()) >= options.phi_threshold;
+    const HeartbeatWindow& arrivals = heartbeats_.at(setup_.primary_of(view).value);
+    const bool suspicious = options.adaptive && setup_.rules.has("T4-phi") && arrivals.trained() &&
+                            arrivals.phi(setup_.ms_of(tick) - retransmission_ms()) >= options.phi_threshold;
     return suspicious || silence_ms >= limit_ms(silence_heartbeats);
 }
 

@@ -88,8 +88,8 @@ class Pacemaker {
     void stop_timers();
 
     // ---- Events
-    void heard(ReplicaIndex peer, std::uint64_t tick);
-    void heard_from_primary(ReplicaIndex primary,
+    void record_heartbeat(ReplicaIndex peer, std::uint64_t tick);
+    void note_primary_alive(ReplicaIndex primary,
                             std::uint64_t tick);  // Records a sign of life from the current primary.
     // Records that another `bytes` of a large message from the primary arrived.
     void receives(std::uint64_t tick, std::uint64_t bytes = 0);

@@ -66,7 +66,7 @@ std::vector<FetchRequest> RangeScheduler::plan(const Demand& demand) {
         }
         std::uint64_t others_ms = 0;
         for (const BlockSource& other : sources_) {
-            others_ms = &other == &source ? others_ms : std::max(others_ms, other.heard_ms());
+            others_ms = &other == &source ? others_ms : std::max(others_ms, other.last_received_ms());
         }
         source.expire(others_ms, demand.now_ms);
     }

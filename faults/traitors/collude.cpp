@@ -62,7 +62,7 @@ class Collude final : public FaultModel {
         return consensus::primary_of(view, context_.membership.replicas.size());
     }
     [[nodiscard]] bool ours(View view) const { return group_.contains(primary(view)); }
-    [[nodiscard]] bool hears_other_story(View view, ReplicaIndex replica) const;
+    [[nodiscard]] bool receives_twin(View view, ReplicaIndex replica) const;
     [[nodiscard]] const crypto::Signer& key_of(ReplicaIndex replica) const {
         return replica == context_.self ? context_.signer : *context_.accomplices.at(replica);
     }
@@ -85,7 +85,7 @@ class Collude final : public FaultModel {
 
 // Returns true if `replica` is on the second side. That side is the smaller half of the correct replicas and rotates
 // with the view; all colluders compute the same split.
-bool Collude::hears_other_story(View view, ReplicaIndex replica) const {
+bool Collude::receives_twin(View view, ReplicaIndex replica) const {
     const auto found = std::find(outsiders_.begin(), outsiders_.end(), replica);
     if (found == outsiders_.end()) {
         return false;
@@ -103,9 +103,9 @@ void Collude::learn(const BlockPtr& block) {
 // Returns true if every replica on the first side has sent its commit vote.
 bool Collude::convinced(View view, Height height) const {
     return std::all_of(outsiders_.begin(), outsiders_.end(), [&](ReplicaIndex outsider) {
-        const auto heard = committed_to_.find(outsider);
-        return hears_other_story(view, outsider) ||
-               (heard != committed_to_.end() && heard->second >= std::pair(view, height));
+        const auto peer_commit = committed_to_.find(outsider);
+        return receives_twin(view, outsider) ||
+               (peer_commit != committed_to_.end() && peer_commit->second >= std::pair(view, height));
     });
 }
 
@@ -137,7 +137,7 @@ std::vector<PeerSend> Collude::to_peer(PeerSend send) {
     if (auto* propose = std::get_if<consensus::Propose>(&send.message)) {
         const View view = propose->block->header.view;
         learn(propose->block);
-        if (const BlockPtr twin = twins_.find(propose->block->id); twin && hears_other_story(view, send.to)) {
+        if (const BlockPtr twin = twins_.find(propose->block->id); twin && receives_twin(view, send.to)) {
             propose->block = twin;
             // Without this, an idle replica fetches the first side's block as soon as it sees a vote for it (N10).
             out.push_back({send.to, announcement(last_heartbeat_, *twin)});
@@ -151,7 +151,7 @@ std::vector<PeerSend> Collude::to_peer(PeerSend send) {
         return out;
     } else if (auto* answer = std::get_if<consensus::Blocks>(&send.message)) {
         const bool other = std::any_of(answer->blocks.begin(), answer->blocks.end(), [&](const BlockPtr& block) {
-            return hears_other_story(block->header.view, send.to);
+            return receives_twin(block->header.view, send.to);
         });
         if (other) {
             *answer = twins_.retold(std::move(*answer));
@@ -172,7 +172,7 @@ void Collude::send_vote(ReplicaIndex to, const Vote& vote, std::vector<PeerSend>
     Vote eager = vote;
     eager.com = vote.prep;
     eager = signer_.sign(eager);
-    if (hears_other_story(vote.view, to)) {
+    if (receives_twin(vote.view, to)) {
         // Queue the vote behind its block: a receiver keeps only the latest vote and cannot use one for an unknown
         // block.
         waiting_.push_back({PeerSend{to, twins_.retold(eager)}, vote.view, vote.prep.height, std::nullopt});
@@ -183,8 +183,8 @@ void Collude::send_vote(ReplicaIndex to, const Vote& vote, std::vector<PeerSend>
 
 void Collude::listen(ReplicaIndex from, const Vote& vote) {
     if (vote.has_commit()) {
-        auto& heard = committed_to_[from];
-        heard = std::max(heard, {vote.view, vote.com.height});
+        auto& peer_commit = committed_to_[from];
+        peer_commit = std::max(peer_commit, {vote.view, vote.com.height});
     }
 }
 

@@ -22,14 +22,14 @@ constexpr std::uint64_t both_one_in = 4;
 class DoubleVote final : public FaultModel {
  public:
     explicit DoubleVote(const FaultContext& context)
-        : context_(context), signer_(context_), heard_(context.membership.replicas.size()) {}
+        : context_(context), signer_(context_), latest_votes_(context.membership.replicas.size()) {}
 
     [[nodiscard]] std::vector<PeerSend> to_peer(PeerSend send) override;
     [[nodiscard]] bool from_peer(ReplicaIndex from, const consensus::PeerMessage& message) override;
     [[nodiscard]] TraitorActions tick(std::uint64_t now_ms) override;
 
  private:
-    struct Heard {  // latest vote of a peer
+    struct PeerVote {  // latest vote of a peer
         consensus::View view;
         BlockRef prep;
         bool to_be_confirmed = false;
@@ -43,13 +43,13 @@ class DoubleVote final : public FaultModel {
     UnguardedSigner signer_;
     std::map<Height, crypto::Digest> voted_;  // the blocks that this replica voted to prepare in `view_`
     consensus::View view_;
-    std::vector<Heard> heard_;
+    std::vector<PeerVote> latest_votes_;
     std::uint64_t draws_ = 0;
 };
 
 Vote DoubleVote::other_vote(ReplicaIndex to, const Vote& vote) const {
     Vote lie = vote;
-    const Heard& peer = heard_[to.value];
+    const PeerVote& peer = latest_votes_[to.value];
     const bool differs = peer.view == vote.view && peer.prep.height == vote.prep.height && peer.prep.id != vote.prep.id;
     lie.prep = differs ? peer.prep : other(vote.prep);
     if (vote.has_commit()) {
@@ -80,7 +80,7 @@ std::vector<PeerSend> DoubleVote::to_peer(PeerSend send) {
 
 bool DoubleVote::from_peer(ReplicaIndex from, const consensus::PeerMessage& message) {
     if (const auto* vote = std::get_if<Vote>(&message); vote != nullptr && vote->voter == from) {
-        Heard& peer = heard_[from.value];
+        PeerVote& peer = latest_votes_[from.value];
         const auto own = voted_.find(vote->prep.height);
         const bool differs = vote->view == view_ && own != voted_.end() && own->second != vote->prep.id;
         const bool is_new = peer.view != vote->view || peer.prep != vote->prep;
@@ -91,11 +91,11 @@ bool DoubleVote::from_peer(ReplicaIndex from, const consensus::PeerMessage& mess
 
 TraitorActions DoubleVote::tick(std::uint64_t) {
     TraitorActions actions;
-    for (std::size_t i = 0; i < heard_.size(); ++i) {
-        if (std::exchange(heard_[i].to_be_confirmed, false)) {
+    for (std::size_t i = 0; i < latest_votes_.size(); ++i) {
+        if (std::exchange(latest_votes_[i].to_be_confirmed, false)) {
             Vote vote;
-            vote.view = heard_[i].view;
-            vote.prep = vote.com = heard_[i].prep;
+            vote.view = latest_votes_[i].view;
+            vote.prep = vote.com = latest_votes_[i].prep;
             vote.voter = context_.self;
             actions.sends.push_back(PeerSend{ReplicaIndex(static_cast<std::uint16_t>(i)), signer_.sign(vote)});
         }

@@ -38,7 +38,7 @@ class FairWeather final : public FaultModel {
  private:
     struct Peer {
         consensus::Heartbeat last_heartbeat;
-        std::uint64_t heard_ms = 0;
+        std::uint64_t last_received_ms = 0;
     };
     [[nodiscard]] bool somebody_needs_help() const {
         return std::any_of(others_.begin(), others_.end(), [this](consensus::ReplicaIndex id) {
@@ -49,7 +49,7 @@ class FairWeather final : public FaultModel {
             const consensus::Heartbeat& last_heartbeat = peer->second.last_heartbeat;
             return last_heartbeat.promised > last_heartbeat.entered || last_heartbeat.entered < own_.entered ||
                    last_heartbeat.committed.plus(needs_help_blocks) < own_.committed ||
-                   now_ms_ - peer->second.heard_ms > silence_ms_;
+                   now_ms_ - peer->second.last_received_ms > silence_ms_;
         });
     }
 

@@ -132,9 +132,9 @@ class FeedSlowly final : public FaultModel {
 
  private:
     struct Peer {
-        Height committed;            // committed height that the peer reported
-        Height voted;                // height of its latest commit vote
-        std::uint64_t heard_ms = 0;  // time of its last report
+        Height committed;                  // committed height that the peer reported
+        Height voted;                      // height of its latest commit vote
+        std::uint64_t last_report_ms = 0;  // time of its last report
         [[nodiscard]] Height reached() const { return std::max(committed, voted); }
     };
     [[nodiscard]] bool is_behind(const Peer& peer, std::uint64_t by) const {
@@ -173,7 +173,7 @@ bool FeedSlowly::from_peer(ReplicaIndex from, const consensus::PeerMessage& mess
     const auto* fetch = std::get_if<consensus::Fetch>(&message);
     if (beat != nullptr || (fetch != nullptr && fetch->what == consensus::Fetch::What::committed)) {
         peer.committed = beat != nullptr ? beat->committed : fetch->from.minus(1);
-        peer.heard_ms = now_ms_;
+        peer.last_report_ms = now_ms_;
     }
     return true;
 }
@@ -193,7 +193,7 @@ TraitorActions FeedSlowly::tick(std::uint64_t now_ms) {
         if (owed_.contains(id)) {
             continue;
         }
-        const std::uint64_t given = 1 + (now_ms - peer.heard_ms) / interval_ms_;
+        const std::uint64_t given = 1 + (now_ms - peer.last_report_ms) / interval_ms_;
         const auto food = is_behind(peer, behind_blocks)
                               ? committed_.from(peer.committed.next(), given > given_max ? 1 : given)
                               : std::nullopt;

@@ -9,14 +9,14 @@ namespace {
 
 class MuteTo final : public FaultModel {
  public:
-    explicit MuteTo(std::set<consensus::ReplicaIndex> unheard) : unheard_(std::move(unheard)) {}
+    explicit MuteTo(std::set<consensus::ReplicaIndex> muted_peers) : muted_peers_(std::move(muted_peers)) {}
 
     [[nodiscard]] std::vector<PeerSend> to_peer(PeerSend send) override {
-        return unheard_.contains(send.to) ? std::vector<PeerSend>() : one(std::move(send));
+        return muted_peers_.contains(send.to) ? std::vector<PeerSend>() : one(std::move(send));
     }
 
  private:
-    std::set<consensus::ReplicaIndex> unheard_;
+    std::set<consensus::ReplicaIndex> muted_peers_;
 };
 
 Result<std::unique_ptr<FaultModel>> make_mute_to(const FaultContext& context, const std::string& argument) {

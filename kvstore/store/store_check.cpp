@@ -66,7 +66,7 @@ void write_line(int to, std::string_view line) {
     ::_exit(0);
 }
 
-void hear(int from, const std::function<void(std::string_view)>& heard) {
+void read_child_lines(int from, const std::function<void(std::string_view)>& on_line) {
     std::string pending;
     std::array<char, 4096> buffer{};
     for (;;) {
@@ -80,7 +80,7 @@ void hear(int from, const std::function<void(std::string_view)>& heard) {
         pending.append(buffer.data(), static_cast<std::size_t>(got));
         std::size_t begin = 0;
         for (std::size_t end = pending.find('\n'); end != std::string::npos; end = pending.find('\n', begin)) {
-            heard(std::string_view(pending).substr(begin, end - begin));
+            on_line(std::string_view(pending).substr(begin, end - begin));
             begin = end + 1;
         }
         pending.erase(0, begin);
@@ -99,7 +99,7 @@ ChildEnd end_of(int status) {
 }  // namespace
 
 Result<ChildEnd> run_in_child(const std::function<void(const SendLine&)>& work,
-                              const std::function<void(std::string_view)>& heard) {
+                              const std::function<void(std::string_view)>& on_line) {
     std::array<int, 2> ends{};
     if (::pipe2(ends.data(), O_CLOEXEC) != 0) {
         return system_error("create a pipe");
@@ -117,7 +117,7 @@ Result<ChildEnd> run_in_child(const std::function<void(const SendLine&)>& work,
         be_child(ends[1], parent, work);
     }
     ::close(ends[1]);
-    hear(ends[0], heard);
+    read_child_lines(ends[0], on_line);
     ::close(ends[0]);
     int status = 0;
     while (::waitpid(child, &status, 0) < 0) {
@@ -150,7 +150,7 @@ Result<std::optional<std::string>> check_store(const StoreCheck& check) {
             send_line(*found ? "d " + **found : "ok");
         }
     };
-    const auto heard = [&](std::string_view line) {
+    const auto on_line = [&](std::string_view line) {
         const std::string rest(line.substr(std::min<std::size_t>(2, line.size())));
         if (line == "ok") {
             sound = true;
@@ -163,7 +163,7 @@ Result<std::optional<std::string>> check_store(const StoreCheck& check) {
             error = Error{static_cast<Errc>(std::stoi(rest)), rest.substr(space + 1)};
         }
     };
-    const auto end = TRY(run_in_child(work, heard));
+    const auto end = TRY(run_in_child(work, on_line));
     if (error) {
         return tl::unexpected(*error);
     }

@@ -27,10 +27,10 @@ struct ChildEnd {
     bool finished = false;  // True if the child's `work` function returned normally.
     std::string how;        // The signal or exit code that terminated the child process, if it did not finish normally.
 };
-// Runs the function `work` in a child process. Each line of text that the child sends is passed to the callback `heard`
-// in the parent. Fails with Errc::io if the child cannot be started.
+// Runs the function `work` in a child process. Each line of text that the child sends is passed to the callback
+// `on_line` in the parent. Fails with Errc::io if the child cannot be started.
 [[nodiscard]] Result<ChildEnd> run_in_child(const std::function<void(const SendLine&)>& work,
-                                            const std::function<void(std::string_view)>& heard);
+                                            const std::function<void(std::string_view)>& on_line);
 
 // ---- Types and functions for checking the page structure of an LMDB environment
 struct StoreCheck {

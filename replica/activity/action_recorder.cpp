@@ -223,11 +223,11 @@ void ActionRecorder::outgoing_handovers(Bytes& page) {
 }
 
 bool ActionRecorder::from_peer(consensus::ReplicaIndex from, const consensus::PeerMessage& message) {
-    const bool heard = model_->from_peer(from, message);
-    if (!heard) {
+    const bool delivered = model_->from_peer(from, message);
+    if (!delivered) {
         act("ignored", consensus::name_of(message), from, describe_message(summarize(message)));
     }
-    return heard;
+    return delivered;
 }
 
 // ---- Messages to and from clients
@@ -277,11 +277,11 @@ void ActionRecorder::compare(const consensus::ClientId& client, const wire::Repl
 }
 
 bool ActionRecorder::from_client(const consensus::ClientId& client, const wire::Read& request) {
-    const bool heard = model_->from_client(client, request);
-    if (!heard) {
+    const bool delivered = model_->from_client(client, request);
+    if (!delivered) {
         act("ignored", "client read", {}, summarize(wire::ClientMessage(request)).detail);
     }
-    return heard;
+    return delivered;
 }
 
 std::vector<crypto::Verified<consensus::Envelope>> ActionRecorder::submit(

@@ -61,7 +61,7 @@ FaultyLinks::Delay FaultyLinks::send(ClientLinkId to, SharedBytes frame) {
     return pass(answers_, to, frame->size(), [this, to, frame] { leave_(to, frame); });
 }
 
-FaultyLinks::Delay FaultyLinks::hear(ClientLinkId from, std::size_t bytes, const std::function<void()>& take) {
+FaultyLinks::Delay FaultyLinks::receive(ClientLinkId from, std::size_t bytes, const std::function<void()>& take) {
     return pass(requests_, from, bytes, take);
 }
 

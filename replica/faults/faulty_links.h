@@ -50,7 +50,7 @@ class FaultyLinks {
     // Applies the injected network faults to an incoming client request of size `bytes`, which may drop, delay or
     // duplicate it. The callback `take` delivers the request, and is called once per copy, either immediately or later
     // from the event loop.
-    Delay hear(ClientLinkId from, std::size_t bytes, const std::function<void()>& take);
+    Delay receive(ClientLinkId from, std::size_t bytes, const std::function<void()>& take);
     [[nodiscard]] bool spoils_requests() const { return !requests_.fault.none(); }
     void closed(ClientLinkId link) {
         answers_.links.erase(link);

@@ -232,7 +232,7 @@ void Node::peer_message(consensus::ReplicaIndex from, crypto::Verified<consensus
             return;
         }
         if (const auto* beat = std::get_if<consensus::Heartbeat>(&*message)) {
-            reconfiguration_.heard(from, *beat);
+            reconfiguration_.on_heartbeat(from, *beat);
             commit_samples_.peer_reached(from, beat->committed);
         } else if (const auto* vote = std::get_if<consensus::Vote>(&*message)) {
             peers_.quorum_first().voted(from, vote->prep);

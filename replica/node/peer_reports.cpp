@@ -85,7 +85,7 @@ void PeerReports::compare(ReplicaIndex peer, const std::vector<Setting>& theirs)
 
 bool PeerReports::take(ReplicaIndex from, const consensus::PeerMessage& message, std::uint64_t now_ms) {
     Peer& peer = peers_.at(from.value);
-    peer.heard_at_ms = now_ms;
+    peer.received_at_ms = now_ms;
     if (const auto* echo = std::get_if<consensus::Echo>(&message)) {
         if (!echo->settings.empty()) {
             compare(from, echo->settings);
@@ -104,8 +104,8 @@ bool PeerReports::take(ReplicaIndex from, const consensus::PeerMessage& message,
     return true;
 }
 
-bool PeerReports::hears(std::size_t peer, std::uint64_t now_ms) const {
-    return is_recent(peers_[peer].heard_at_ms, now_ms) && peers_[peer].refused.empty();
+bool PeerReports::receives_from(std::size_t peer, std::uint64_t now_ms) const {
+    return is_recent(peers_[peer].received_at_ms, now_ms) && peers_[peer].refused.empty();
 }
 
 bool PeerReports::works(std::size_t peer, std::uint64_t now_ms) const {
@@ -124,7 +124,7 @@ consensus::Height PeerReports::committed() const {
 void PeerReports::speak(Heartbeat& own, bool serving, bool refuses_writes, std::uint64_t now_ms) {
     own.hears = 0;
     for (std::size_t i = 0; i < peers_.size(); ++i) {
-        own.hears |= hears(i, now_ms) ? consensus::bit_of(i) : 0;
+        own.hears |= receives_from(i, now_ms) ? consensus::bit_of(i) : 0;
     }
     const std::uint64_t executed = state_.executed_height.value;
     const bool behind = is_far(std::max(committed().value, executed) - executed);
@@ -146,7 +146,7 @@ consensus::ReplicaBits PeerReports::circle_of(const Heartbeat& own, std::uint64_
     }
     participations[state_.self.value] = participation_of(own);
     const ReplicaIndex primary = consensus::primary_of(own.entered, peers_.size());
-    if (model == consensus::FaultModel::byzantine && primary != state_.self && hears(primary.value, now_ms)) {
+    if (model == consensus::FaultModel::byzantine && primary != state_.self && receives_from(primary.value, now_ms)) {
         std::vector<std::optional<consensus::PeerParticipation>> trusting = participations;
         trusting[primary.value] = consensus::PeerParticipation{own.entered, true, ~consensus::ReplicaBits{0}};
         const consensus::ReplicaBits circle = consensus::working_quorum(model, trusting);

@@ -78,12 +78,12 @@ class PeerReports {
     [[nodiscard]] PeersView view(std::uint64_t now_ms) const;
     // Returns true if this replica is receiving messages from the peer: one has arrived recently, and was not dropped
     // because of mismatched settings.
-    [[nodiscard]] bool hears(std::size_t peer, std::uint64_t now_ms) const;
+    [[nodiscard]] bool receives_from(std::size_t peer, std::uint64_t now_ms) const;
 
  private:
     struct Peer {
         // Arrival times of the peer's last message of any kind, of its last heartbeat, and of its last RECOVER.
-        std::optional<std::uint64_t> heard_at_ms, heartbeat_at_ms, recover_at_ms;
+        std::optional<std::uint64_t> received_at_ms, heartbeat_at_ms, recover_at_ms;
         consensus::Heartbeat last_heartbeat;
         std::string refused, unlike;
         bool must_upgrade = false;

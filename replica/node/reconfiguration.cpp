@@ -13,7 +13,7 @@ constexpr std::uint64_t ready_again_heartbeats = 8;  // Resend interval until th
 
 }  // namespace
 
-void Reconfiguration::heard(consensus::ReplicaIndex member, const consensus::Heartbeat& beat) {
+void Reconfiguration::on_heartbeat(consensus::ReplicaIndex member, const consensus::Heartbeat& beat) {
     if (state_.has_left()) {
         confirmed_.at(member.value) = beat.committed >= state_.membership.first_block().height;
     }
@@ -62,12 +62,12 @@ void Reconfiguration::send_executed_height() {
 // Returns true if this replica hears a quorum, and is near the height that the quorum had a moment ago. Any message
 // counts: a busy primary sends proposals in place of heartbeats.
 bool Reconfiguration::keeps_up(std::uint64_t now_ms) {
-    std::size_t heard = state_.is_guest() ? 0 : 1;
+    std::size_t reachable = state_.is_guest() ? 0 : 1;
     for (std::size_t member = 0; member < state_.quorum.n; ++member) {
-        heard += reports_.hears(member, now_ms) ? 1 : 0;
+        reachable += reports_.receives_from(member, now_ms) ? 1 : 0;
     }
     const auto goal = std::exchange(goal_, reports_.view(now_ms).committed);
-    return heard >= state_.quorum.q && goal && !is_far(goal->minus(state_.executed_height.value).value);
+    return reachable >= state_.quorum.q && goal && !is_far(goal->minus(state_.executed_height.value).value);
 }
 
 std::optional<consensus::Envelope> Reconfiguration::make_ready_envelope(const consensus::Proposal& change) {

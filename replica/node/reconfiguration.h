@@ -28,7 +28,7 @@ class Reconfiguration {
     };
     void set(const Preparations& preparations) { preparations_ = preparations; }
 
-    void heard(consensus::ReplicaIndex member, const consensus::Heartbeat& beat);
+    void on_heartbeat(consensus::ReplicaIndex member, const consensus::Heartbeat& beat);
     // Does the periodic work of a membership change. When this replica is ready for the change, it declares so by
     // broadcasting a signed READY request. A call that broadcasts the request also returns it, so that the caller can
     // submit it to the local consensus core. All other calls return nullopt.

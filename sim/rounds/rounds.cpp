@@ -501,8 +501,8 @@ void Rounds::collect_view_changes(Set movers, const std::vector<consensus::ViewC
         if (change == nullptr || change->new_view > view_ || !has(movers, *each.from) || !has(movers, *each.to)) {
             return false;
         }
-        const Set heard = has(reporters_, *each.to) ? reporters_ : change->new_view == view_ ? twins_reporters : 0;
-        return !leads(*each.to, change->new_view) || has(heard, *each.from);
+        const Set senders = has(reporters_, *each.to) ? reporters_ : change->new_view == view_ ? twins_reporters : 0;
+        return !leads(*each.to, change->new_view) || has(senders, *each.from);
     };
     passes_ = [&](const Host& from, const Host& to, const PeerMessage& message) {
         const auto* complaint = std::get_if<consensus::PreVote>(&message);

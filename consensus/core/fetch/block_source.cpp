@@ -62,8 +62,8 @@ void BlockSource::sent(RangeRequest request, std::uint64_t now_ms) {
     requests_.push_back(request);
 }
 
-void BlockSource::heard(std::uint64_t now_ms) {
-    heard_ms_ = now_ms;
+void BlockSource::note_received(std::uint64_t now_ms) {
+    last_received_ms_ = now_ms;
     if (timed_since_ms_) {
         latency_.add_round_trip((now_ms - *timed_since_ms_) * 1'000);
         timed_since_ms_.reset();
@@ -72,7 +72,7 @@ void BlockSource::heard(std::uint64_t now_ms) {
 
 void BlockSource::receives(std::uint64_t bytes, std::uint64_t now_ms) {
     if (!requests_.empty()) {
-        heard(now_ms);
+        note_received(now_ms);
         arrived_bytes_ = arrived_bytes_.value_or(0) + bytes;
     }
 }
@@ -104,7 +104,7 @@ std::optional<RangeRequest> BlockSource::take(const Blocks& response, bool may_b
     }
     const RangeRequest request = *found;
     requests_.erase(requests_.begin(), std::next(found));
-    heard(now_ms);
+    note_received(now_ms);
     // A response without headers proves nothing, because it may belong to a request by ID.
     if (has_headers && exceeds_limits(response, request)) {
         exceeded_ms_ = now_ms;
@@ -208,8 +208,8 @@ std::uint64_t BlockSource::overdue_ms() const {
 }
 
 std::uint64_t BlockSource::silent_ms(std::uint64_t now_ms) const {
-    LOYAL_ASSERT(now_ms >= turn_ms_ && now_ms >= heard_ms_, "ticks must not go back");
-    return now_ms - std::max(turn_ms_, heard_ms_);
+    LOYAL_ASSERT(now_ms >= turn_ms_ && now_ms >= last_received_ms_, "ticks must not go back");
+    return now_ms - std::max(turn_ms_, last_received_ms_);
 }
 
 // A peer has a pipeline of requests only after it has delivered useful responses.

@@ -81,7 +81,7 @@ class BlockSource {
     [[nodiscard]] bool ignores_limits() const { return exceeded_ms_.has_value(); }
     [[nodiscard]] std::uint64_t failed_ms() const { return failed_ms_; }
     [[nodiscard]] std::uint64_t asked_ms() const { return asked_ms_; }
-    [[nodiscard]] std::uint64_t heard_ms() const { return heard_ms_; }
+    [[nodiscard]] std::uint64_t last_received_ms() const { return last_received_ms_; }
     // Returns true if the oldest request has taken much longer than the idle peer `other` would need. `busy` peers
     // share this replica's downlink. The round trip counts for at most `wait_ms_max`.
     [[nodiscard]] bool is_outrun_by(const BlockSource& other, std::size_t busy, std::uint64_t wait_ms_max,
@@ -102,7 +102,7 @@ class BlockSource {
     [[nodiscard]] std::uint64_t silent_ms(std::uint64_t now_ms) const;
     [[nodiscard]] std::uint64_t grace_ms() const;
     [[nodiscard]] std::uint64_t lost_after_ms() const;
-    void heard(std::uint64_t now_ms);
+    void note_received(std::uint64_t now_ms);
 
     ReplicaIndex peer_;
     const ConnectionEstimate& connection_;
@@ -115,7 +115,7 @@ class BlockSource {
     ConnectionEstimate latency_;
     std::optional<std::uint64_t> timed_since_ms_;  // The start of the latency sample that is being taken.
     std::uint64_t bytes_per_ms_ = ConnectionEstimate::uplink_bytes_per_ms_min;  // Of the last large response.
-    std::uint64_t asked_ms_ = 0, heard_ms_ = 0;
+    std::uint64_t asked_ms_ = 0, last_received_ms_ = 0;
     std::uint64_t turn_ms_ = 0;                   // The time since which the next response has been first in line.
     std::uint64_t last_turn_ms_ = 0;              // How long the last response was first in line.
     std::optional<std::uint64_t> arrived_bytes_;  // The size of the chunks since the last response, if there were any.

@@ -86,8 +86,8 @@ void GapWitness::tick(bool waits, bool has_requests) {
     } else if (!has_requests) {  // A new view restarts the timers of the requests, but their clients keep waiting.
         waits_since_ms_.reset();
     }
-    const auto is_heard = [this](const Report& each) { return is_recent(each.arrived_ms); };
-    if (std::cmp_less(1 + std::ranges::count_if(reports_, is_heard), quorum_) ||
+    const auto arrived_recently = [this](const Report& each) { return is_recent(each.arrived_ms); };
+    if (std::cmp_less(1 + std::ranges::count_if(reports_, arrived_recently), quorum_) ||
         !is_recent(waits_since_ms_.value_or(now_ms_))) {
         disturbed_ms_ = now_ms_;
     }

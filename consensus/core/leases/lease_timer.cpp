@@ -55,7 +55,7 @@ void LeaseTimer::begin_reading(std::uint64_t monotonic_ms) {
             const Ms witnessed = std::min(Ms{beat->witnessed_ms} - rounding_max, credit);
             peers_[i].reported = {beat->committed, now_ - credit, stopwatch_ - witnessed};
             peers_[i].is_carried = false;
-            peers_[i].heard_at = now_;
+            peers_[i].last_seen_at = now_;
         }
     }
 }
@@ -158,7 +158,7 @@ void LeaseTimer::adopt_reports(std::size_t committed) {
     }
 }
 
-void LeaseTimer::heard(ReplicaIndex from, const Heartbeat& beat) {
+void LeaseTimer::on_heartbeat(ReplicaIndex from, const Heartbeat& beat) {
     Peer& peer = peers_.at(from.value);
     peer.unread = beat;
     peer.is_stalled = beat.is_stalled != 0;
@@ -191,7 +191,7 @@ void LeaseTimer::tick(bool waits, bool has_requests) {
     constexpr std::uint64_t heartbeats = 12;  // Three of a backup replica.
     const Ms lasts = std::max(interruption_max, static_cast<Ms>(heartbeats * settings_.heartbeat_ms));
     const auto works = [&](const Peer& peer) {
-        return (peer.unread || (peer.heard_at && now_ <= *peer.heard_at + lasts)) && !peer.is_stalled;
+        return (peer.unread || (peer.last_seen_at && now_ <= *peer.last_seen_at + lasts)) && !peer.is_stalled;
     };
     const bool has_quorum = is_within_limit(committed_at_) ||
                             std::cmp_greater_equal(1 + std::ranges::count_if(peers_, works), settings_.quorum.q);

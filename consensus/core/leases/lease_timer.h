@@ -41,7 +41,7 @@ class LeaseTimer {
     void end_reading() { has_reading_ = false; }
     // Times the blocks up to `head` that are new. The queries below refer to the block that follows `head`.
     void follow(const BlockRef& head, const BlockRef& committed);
-    void heard(ReplicaIndex from, const Heartbeat& beat);
+    void on_heartbeat(ReplicaIndex from, const Heartbeat& beat);
     void add_report(Heartbeat& beat);
     // Returns true if the peers need a heartbeat before the regular one, because a long statement may soon follow.
     [[nodiscard]] bool owes_report() const;
@@ -94,7 +94,7 @@ class LeaseTimer {
         std::optional<Figures> reported;
         // An earlier report's credit, less the blocks that this replica has committed since.
         std::optional<Figures> carried;
-        std::optional<Ms> heard_at;
+        std::optional<Ms> last_seen_at;
         bool is_carried = false;  // True once `reported` has replaced `carried`.
         bool is_stalled = false;
     };

@@ -14,8 +14,8 @@ Participations of(std::size_t n, View view = View(0)) {
 }
 
 void cut(Participations& participations, std::size_t a, std::size_t b) {
-    participations[a]->hears &= ~bit_of(b);
-    participations[b]->hears &= ~bit_of(a);
+    participations[a]->receives_from &= ~bit_of(b);
+    participations[b]->receives_from &= ~bit_of(a);
 }
 
 TEST(QuorumAvailabilityReport, the_reported_quorum_includes_all_connected_replicas_that_vote_in_the_same_view) {
@@ -68,18 +68,18 @@ TEST(QuorumAvailabilityReport, excludes_a_replica_that_reaches_too_few_peers) {
 TEST(QuorumAvailabilityReport, a_replica_that_can_send_but_not_receive_does_not_count_toward_the_quorum) {
     Participations participations = of(4);
     participations[3].reset();
-    participations[1]->hears = 0;
+    participations[1]->receives_from = 0;
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0U);
 }
 
 TEST(QuorumAvailabilityReport, connections_to_the_primary_suffice_in_crash_mode) {
     Participations participations = of(5);
     for (std::size_t i = 1; i < 5; ++i) {
-        participations[i]->hears = bit_of(0);
+        participations[i]->receives_from = bit_of(0);
     }
     EXPECT_EQ(working_quorum(FaultModel::crash, participations), 0b11111U);
     EXPECT_EQ(working_quorum(FaultModel::byzantine, participations), 0U);
-    participations[1]->hears = participations[2]->hears = 0;
+    participations[1]->receives_from = participations[2]->receives_from = 0;
     EXPECT_EQ(working_quorum(FaultModel::crash, participations), 0b11001U);
 }
 

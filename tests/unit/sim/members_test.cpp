@@ -76,7 +76,7 @@ class Schedule {
     // They stay in the epoch that they are in.
     void hold(const std::vector<std::size_t>& hosts, bool stays = true) {
         for (const std::size_t number : hosts) {
-            (*this)[number].ends_epochs = (*this)[number].hears_of_epochs = !stays;
+            (*this)[number].ends_epochs = (*this)[number].learns_of_epochs = !stays;
         }
     }
     // The test speaks with its key, too.

@@ -246,7 +246,7 @@ class PacemakerViewChangeTimer : public ConsensusComponentUnit {
 };
 
 TEST_F(PacemakerViewChangeTimer, a_replica_times_out_on_a_silent_primary_but_never_on_itself) {
-    pacemaker.heard_from_primary(ReplicaIndex(1), 100);
+    pacemaker.note_primary_alive(ReplicaIndex(1), 100);
     EXPECT_EQ(pacemaker.why_leave(in_view(1), 120), nullptr);
     EXPECT_STREQ(pacemaker.why_leave(in_view(1), 150), "the primary is silent");
     EXPECT_EQ(pacemaker.why_leave(in_view(0), 150), nullptr);
@@ -270,7 +270,7 @@ TEST_F(PacemakerViewChangeTimer, pending_requests_start_the_view_change_timer_an
     facts.has_work = true;
     const std::uint64_t patience = pacemaker.progress_ticks(View(1));
     const auto why_at = [&](std::uint64_t tick) {
-        pacemaker.heard_from_primary(ReplicaIndex(1), tick);
+        pacemaker.note_primary_alive(ReplicaIndex(1), tick);
         return pacemaker.why_leave(facts, tick);
     };
     EXPECT_EQ(why_at(10), nullptr);
@@ -295,7 +295,7 @@ TEST_F(PacemakerViewChangeTimer,
         const std::uint64_t block_ticks = 50;
         std::uint64_t tick = 1;
         do {
-            alone.heard_from_primary(ReplicaIndex(1), ++tick);
+            alone.note_primary_alive(ReplicaIndex(1), ++tick);
             if (tick % block_ticks == 0) {
                 alone.ordered(block, View(1), {}, tick);
                 alone.executed(tick);
@@ -355,7 +355,7 @@ class PrimaryCommitDeadline : public ::testing::Test {
         facts.relayed_bytes = 2 * limits::envelope_bytes_max;
         const std::uint64_t began = tick;
         while (pacemaker.why_leave(facts, tick) == nullptr && setup.ms_of(tick - began) < ends_ms) {
-            pacemaker.heard_from_primary(setup.primary_of(view), tick += 10);
+            pacemaker.note_primary_alive(setup.primary_of(view), tick += 10);
         }
         const std::uint64_t ms = setup.ms_of(tick - began);
         pacemaker.left_view(ms < ends_ms ? ViewChangeReason::timed_out : ViewChangeReason::tenure_ended, view, view,
@@ -401,7 +401,7 @@ TEST_F(PacemakerViewChangeTimer, phi_accrual_detects_a_crashed_primary_sooner_th
         alone.start(View(1), 0);
         const std::uint64_t crash_tick = 200;
         for (std::uint64_t beat = 5; beat <= crash_tick; beat += 5) {
-            alone.heard_from_primary(ReplicaIndex(1), beat);
+            alone.note_primary_alive(ReplicaIndex(1), beat);
         }
         std::uint64_t tick = crash_tick;
         while (tick < 2 * crash_tick && alone.why_leave(in_view(1), tick) == nullptr) {
@@ -427,7 +427,7 @@ class CatchUpBlockFetcher : public ConsensusComponentUnit {
         return position;
     }
     void hear(std::uint16_t peer, std::uint64_t committed) {
-        catch_up.heard(ReplicaIndex(peer), {View(0), View(0), Height(committed), Height(committed)});
+        catch_up.observe(ReplicaIndex(peer), {View(0), View(0), Height(committed), Height(committed)});
     }
     Distances distances{setup};
     CatchUp catch_up{setup, distances};
@@ -449,7 +449,7 @@ TEST_F(CatchUpBlockFetcher, peers_with_an_unknown_round_trip_time_are_first_aske
 TEST_F(CatchUpBlockFetcher, requests_for_a_missing_block_or_new_view_message_are_resent_at_most_once_per_round_trip) {
     for (std::uint16_t peer = 1; peer <= 3; ++peer) {
         distances.add_round_trip(ReplicaIndex(peer), 300'000, 100);
-        catch_up.heard(ReplicaIndex(peer), Heartbeat{View(1), View(1), Height(5), Height(5)});
+        catch_up.observe(ReplicaIndex(peer), Heartbeat{View(1), View(1), Height(5), Height(5)});
     }
     std::map<Fetch::What, std::size_t> asked;
     for (std::uint64_t tick = 100; tick < 300; ++tick) {
@@ -640,7 +640,7 @@ TEST_F(CatchUpBlockFetcher, a_late_proposal_is_kept_only_if_its_sender_was_asked
     ASSERT_EQ(requests.size(), 1U);
     const auto is_kept = [&](ReplicaIndex from, std::uint64_t height) {
         const BlockRef parent{Height(height - 1), {}};
-        catch_up.heard_late(from, keys.block(from.value, View(from.value), parent, Hlc(1, 0), "late"), position);
+        catch_up.on_late_proposal(from, keys.block(from.value, View(from.value), parent, Hlc(1, 0), "late"), position);
         return catch_up.buffer().proposal(Height(height)) != nullptr;
     };
     EXPECT_FALSE(is_kept(requests[0].to.next(), 6));
@@ -751,9 +751,9 @@ TEST_F(BlockFetchBackoff, unanswered_log_repair_requests_back_off_and_the_backof
 
 TEST_F(BlockFetchBackoff, backoff_for_one_peer_does_not_delay_a_new_view_request_to_another_peer) {
     const Heartbeat later{View(1), View(1), Height(5), Height(5)};
-    catch_up.heard(ReplicaIndex(1), later);
+    catch_up.observe(ReplicaIndex(1), later);
     EXPECT_EQ(requests_in(10'000), 0U);
-    catch_up.heard(ReplicaIndex(2), later);
+    catch_up.observe(ReplicaIndex(2), later);
     EXPECT_EQ(requests_in(50), 1U);
     expect_one_per_second();
 }
