@@ -295,9 +295,9 @@ int run(const std::vector<std::string>& arguments, const ShellScope* scope) {
                 app = begin_parser(context, scope);
                 parse_arguments(*app, arguments);
             }
-        } catch (const CLI::Success& asked) {
+        } catch (const CLI::Success& help_request) {
             std::ostringstream text;
-            app->exit(asked, text, text);
+            app->exit(help_request, text, text);
             return print_help(text.str(), scope);
         } catch (const CLI::ParseError& error) {
             if (is_empty_argument_error(error)) {

@@ -207,7 +207,7 @@ void Client::poll_status(OnStatus done, std::uint64_t wait_ms) {
 void Client::control(ReplicaId replica, std::string command, OnControl done) {
     auto shared = std::make_shared<OnControl>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, command = std::move(command)]() mutable {
-            state->ask_for<wire::ControlReply>(
+            state->request_as<wire::ControlReply>(
                 from_public_id(replica), wire::Control{0, std::move(command)}, {state->options.timeout_ms},
                 [shared](const Result<wire::ControlReply>& answered) {
                     (*shared)(answered.map([](const wire::ControlReply& reply) { return reply.text; }));
@@ -220,9 +220,9 @@ void Client::control(ReplicaId replica, std::string command, OnControl done) {
 void Client::checkpoint(ReplicaId replica, OnCheckpoint done, consensus::Height snapshot) {
     auto shared = std::make_shared<OnCheckpoint>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, snapshot] {
-            state->ask_for<wire::CheckpointAnswer>(from_public_id(replica),
-                                                   wire::CheckpointAsk{0, snapshot, true, true},
-                                                   {state->options.timeout_ms}, *shared);
+            state->request_as<wire::CheckpointAnswer>(from_public_id(replica),
+                                                      wire::CheckpointAsk{0, snapshot, true, true},
+                                                      {state->options.timeout_ms}, *shared);
         })) {
         (*shared)(fail(Errc::unavailable, closed_text));
     }
@@ -231,7 +231,7 @@ void Client::checkpoint(ReplicaId replica, OnCheckpoint done, consensus::Height 
 void Client::state_part(ReplicaId replica, consensus::StateRequest request, OnStatePart done) {
     auto shared = std::make_shared<OnStatePart>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, request = std::move(request)]() mutable {
-            state->ask_for<wire::StateAnswer>(
+            state->request_as<wire::StateAnswer>(
                 from_public_id(replica), wire::StateAsk{0, std::move(request)},
                 {.ms = state->options.timeout_ms, .excludes_network = true},
                 [shared](const Result<wire::StateAnswer>& answered) {
@@ -242,10 +242,11 @@ void Client::state_part(ReplicaId replica, consensus::StateRequest request, OnSt
     }
 }
 
-void Client::receipt(ReplicaId replica, wire::ReceiptAsk ask, OnReceipt done) {
+void Client::receipt(ReplicaId replica, wire::ReceiptAsk request, OnReceipt done) {
     auto shared = std::make_shared<OnReceipt>(std::move(done));
-    if (!state_->submit([state = state_.get(), shared, replica, ask] {
-            state->ask_for<wire::ReceiptAnswer>(from_public_id(replica), ask, {state->options.timeout_ms}, *shared);
+    if (!state_->submit([state = state_.get(), shared, replica, request] {
+            state->request_as<wire::ReceiptAnswer>(from_public_id(replica), request, {state->options.timeout_ms},
+                                                   *shared);
         })) {
         (*shared)(fail(Errc::unavailable, closed_text));
     }
@@ -255,12 +256,12 @@ void Client::state_proof(ReplicaId replica, Bytes key, OnStateProof done) {
     state_proof_part(replica, {0, std::move(key)}, std::move(done));
 }
 
-void Client::state_proof_part(ReplicaId replica, wire::StateProofAsk ask, OnStateProof done) {
-    ask.knows_format_3 = true;
+void Client::state_proof_part(ReplicaId replica, wire::StateProofAsk request, OnStateProof done) {
+    request.knows_format_3 = true;
     auto shared = std::make_shared<OnStateProof>(std::move(done));
-    if (!state_->submit([state = state_.get(), shared, replica, ask = std::move(ask)]() mutable {
-            state->ask_for<wire::StateProofAnswer>(from_public_id(replica), std::move(ask), {state->options.timeout_ms},
-                                                   *shared);
+    if (!state_->submit([state = state_.get(), shared, replica, request = std::move(request)]() mutable {
+            state->request_as<wire::StateProofAnswer>(from_public_id(replica), std::move(request),
+                                                      {state->options.timeout_ms}, *shared);
         })) {
         (*shared)(fail(Errc::unavailable, closed_text));
     }

@@ -168,9 +168,9 @@ class Client {
     // replica cannot provide the proof yet, and Errc::invalid_argument means that it can no longer provide it.
     using OnReceipt = std::function<void(const Result<wire::ReceiptAnswer>&)>;
     using OnStateProof = std::function<void(const Result<wire::StateProofAnswer>&)>;
-    void receipt(consensus::ReplicaId replica, wire::ReceiptAsk ask, OnReceipt done);
+    void receipt(consensus::ReplicaId replica, wire::ReceiptAsk request, OnReceipt done);
     void state_proof(consensus::ReplicaId replica, Bytes key, OnStateProof done);
-    void state_proof_part(consensus::ReplicaId replica, wire::StateProofAsk ask, OnStateProof done);
+    void state_proof_part(consensus::ReplicaId replica, wire::StateProofAsk request, OnStateProof done);
     // ---- Methods that start and cancel watches
     // Starts a watch, from now on or from a given revision. The callback `on_watch` receives each change exactly once
     // and in order. It runs on the client's thread and may be slow, because replicas serve a watch that falls behind

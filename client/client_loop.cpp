@@ -133,8 +133,8 @@ void Client::State::shut_down() {
     release_writes();
     closing = true;
     session.close("the client was closed");
-    while (!asks.empty()) {
-        answer(asks.begin()->first, fail(Errc::unavailable, "the client was closed"));
+    while (!pending_requests.empty()) {
+        answer(pending_requests.begin()->first, fail(Errc::unavailable, "the client was closed"));
     }
     for (const auto& waiting : std::exchange(after_next_scout, {})) {
         waiting();
@@ -156,9 +156,9 @@ void Client::State::link_up(ReplicaIndex replica) {
     far_ends[replica.value].denied = far_ends[replica.value].rejected = false;
     publish_connections();
     was_accepted = was_accepted || connections.open >= membership.quorum().w;
-    for (auto& [nonce, each] : asks) {
+    for (auto& [nonce, each] : pending_requests) {
         if (each.replica == replica && !each.sent) {
-            send_ask(each);
+            send_request(each);
         }
     }
 }
@@ -166,7 +166,7 @@ void Client::State::link_up(ReplicaIndex replica) {
 void Client::State::link_down(ReplicaIndex replica, const std::string& why) {
     publish_connections();
     far_ends[replica.value].welcome.reset();
-    fail_asks(replica, true, Errc::unavailable, why);
+    fail_requests(replica, true, Errc::unavailable, why);
     session.disconnected(replica, now_ms());
 }
 
@@ -195,7 +195,7 @@ void Client::State::signing_failed(const std::string& why) {
 void Client::State::not_reached(ReplicaIndex replica, const std::string& why, bool denied) {
     far_ends[replica.value].last_failure_ms = now_ms();
     far_ends[replica.value].denied = denied;
-    fail_asks(replica, false, denied ? Errc::permission : Errc::unavailable, why);
+    fail_requests(replica, false, denied ? Errc::permission : Errc::unavailable, why);
     if (options.fail_fast) {
         session.not_reached(replica, why, denied, now_ms());
     }
@@ -351,11 +351,13 @@ void Client::State::send_outgoing() {
 }
 
 void Client::State::arm_tick() {
-    if (!session.busy() && asks.empty()) {
+    if (!session.busy() && pending_requests.empty()) {
         return;
     }
     const std::uint64_t now = now_ms();
-    const auto may_sleep = [this](std::uint64_t until_ms) { return asks.empty() && session.may_skip_ticks(until_ms); };
+    const auto may_sleep = [this](std::uint64_t until_ms) {
+        return pending_requests.empty() && session.may_skip_ticks(until_ms);
+    };
     if (next_tick_ms && (*next_tick_ms <= now + tick_ms || may_sleep(*next_tick_ms))) {
         return;
     }
@@ -375,13 +377,13 @@ void Client::State::on_tick() {
     session.tick(now);
     publish_connections();  // Responses may have changed the round trips.
     std::vector<std::uint64_t> late;
-    for (const auto& [nonce, each] : asks) {
+    for (const auto& [nonce, each] : pending_requests) {
         if (is_late(each, now)) {
             late.push_back(nonce);
         }
     }
     for (const std::uint64_t nonce : late) {
-        const Ask& each = asks.at(nonce);
+        const PendingRequest& each = pending_requests.at(nonce);
         const std::string& error = links[each.replica.value]->last_error();
         answer(nonce, each.sent ? fail(Errc::timed_out, "the request timed out")
                                 : fail(Errc::unavailable, error.empty() ? "timed out while connecting" : error));
@@ -528,8 +530,8 @@ std::optional<std::uint64_t> control_nonce(const wire::StateProofAnswer& answer)
 
 }  // namespace
 
-void Client::State::ask(consensus::MemberNumber number, wire::ClientMessage message, Timeout timeout,
-                        std::function<void(Result<wire::ReplicaMessage>)> done) {
+void Client::State::start_request(consensus::MemberNumber number, wire::ClientMessage message, Timeout timeout,
+                                  std::function<void(Result<wire::ReplicaMessage>)> done) {
     const auto place = index_of(number);
     if (!place) {
         return done(tl::unexpected(place.error()));
@@ -537,24 +539,24 @@ void Client::State::ask(consensus::MemberNumber number, wire::ClientMessage mess
     const ReplicaIndex replica = *place;
     const std::uint64_t nonce = next_nonce++;
     std::visit([nonce](auto& each) { set_nonce(each, nonce); }, message);
-    Ask& each = asks[nonce];
-    each = Ask{number, replica,         std::move(message),       now_ms() + timeout.ms,
-               false,  std::move(done), timeout.excludes_network, links[replica.value]->bytes_received()};
+    PendingRequest& each = pending_requests[nonce];
+    each = PendingRequest{number, replica,         std::move(message),       now_ms() + timeout.ms,
+                          false,  std::move(done), timeout.excludes_network, links[replica.value]->bytes_received()};
     if (links[replica.value]->is_up()) {
-        send_ask(each);
+        send_request(each);
     } else {
         links[replica.value]->hurry();
     }
 }
 
-void Client::State::send_ask(Ask& each) {
+void Client::State::send_request(PendingRequest& each) {
     each.sent = true;
     links[each.replica.value]->send(wire::encode(each.message));
 }
 
 // The time on the network is three round trips (TCP, handshake, request). Parts of the state also queue behind each
 // other, so for them it includes the time that the bytes received meanwhile need on a slow line shared by all replicas.
-bool Client::State::is_late(const Ask& each, std::uint64_t now) const {
+bool Client::State::is_late(const PendingRequest& each, std::uint64_t now) const {
     if (now < each.deadline_ms || !each.excludes_network) {
         return now >= each.deadline_ms;
     }
@@ -569,22 +571,22 @@ bool Client::State::is_late(const Ask& each, std::uint64_t now) const {
 }
 
 void Client::State::answer(std::uint64_t nonce, Result<wire::ReplicaMessage> result) {
-    auto node = asks.extract(nonce);
+    auto node = pending_requests.extract(nonce);
     if (!node.empty()) {
         node.mapped().done(std::move(result));
     }
 }
 
 void Client::State::answered_by(ReplicaIndex from, std::uint64_t nonce, Result<wire::ReplicaMessage> result) {
-    const auto asked = asks.find(nonce);
-    if (asked != asks.end() && asked->second.replica == from) {
+    const auto pending = pending_requests.find(nonce);
+    if (pending != pending_requests.end() && pending->second.replica == from) {
         answer(nonce, std::move(result));
     }
 }
 
-void Client::State::fail_asks(ReplicaIndex replica, bool sent_only, Errc code, const std::string& why) {
+void Client::State::fail_requests(ReplicaIndex replica, bool sent_only, Errc code, const std::string& why) {
     std::vector<std::uint64_t> failed;
-    for (const auto& [nonce, each] : asks) {
+    for (const auto& [nonce, each] : pending_requests) {
         if (each.replica == replica && (each.sent || !sent_only)) {
             failed.push_back(nonce);
         }
@@ -659,8 +661,8 @@ void Client::State::status(OnStatus done, Timeout timeout) {
             }));
             after_next_scout.emplace_back([gathering] { gathering->finish(); });
         };
-        ask_for<wire::StatusReply>(from_public_id(gathering->replicas[place].replica), wire::StatusRequest{}, timeout,
-                                   take);
+        request_as<wire::StatusReply>(from_public_id(gathering->replicas[place].replica), wire::StatusRequest{},
+                                      timeout, take);
     }
 }
 
@@ -788,13 +790,13 @@ void Client::State::scout(ReplicaIndex replica, std::function<void(const Result<
         }
         settle();
     };
-    far_ends[replica.value].scout.ask(io, where.host, where.port, {cluster.cluster_id, membership.epoch()},
-                                      options.connect_timeout_ms, done, connections.round_trip_ms);
+    far_ends[replica.value].scout.fetch(io, where.host, where.port, {cluster.cluster_id, membership.epoch()},
+                                        options.connect_timeout_ms, done, connections.round_trip_ms);
 }
 
 void Client::State::enter(config::Cluster later) {
     links.clear();
-    auto open_asks = std::exchange(asks, {});
+    auto open_requests = std::exchange(pending_requests, {});
     membership = later.membership();
     {
         const std::lock_guard lock(mutex);
@@ -808,13 +810,14 @@ void Client::State::enter(config::Cluster later) {
     make_links();
     start_links();
     session.enter_epoch(now_ms());
-    for (auto& [nonce, each] : open_asks) {
+    for (auto& [nonce, each] : open_requests) {
         // An admin command may already have been executed. All other requests are read-only and safe to resend.
         if (each.sent && std::holds_alternative<wire::Control>(each.message)) {
             each.done(fail(Errc::unavailable, "the membership changed before the replica responded"));
         } else {
-            ask(each.number, std::move(each.message),
-                {each.deadline_ms - std::min(each.deadline_ms, now_ms()), each.excludes_network}, std::move(each.done));
+            start_request(each.number, std::move(each.message),
+                          {each.deadline_ms - std::min(each.deadline_ms, now_ms()), each.excludes_network},
+                          std::move(each.done));
         }
     }
 }

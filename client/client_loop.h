@@ -37,7 +37,7 @@ struct Timeout {
 
 // A pending request that goes to a single replica, such as a status request, an admin command or a checkpoint request.
 // Key-value operations do not use this type.
-struct Ask {
+struct PendingRequest {
     consensus::MemberNumber number = {};
     consensus::ReplicaIndex replica;
     wire::ClientMessage message;
@@ -136,31 +136,31 @@ struct Client::State final : LinkObserver {
     [[nodiscard]] consensus::ReplicaIndex some_replica();
     [[nodiscard]] bool take_place(const char*& why);
 
-    void ask(consensus::MemberNumber number, wire::ClientMessage message, Timeout timeout,
-             std::function<void(Result<wire::ReplicaMessage>)> done);
+    void start_request(consensus::MemberNumber number, wire::ClientMessage message, Timeout timeout,
+                       std::function<void(Result<wire::ReplicaMessage>)> done);
     // Sends a request to one replica and passes the response, which must be of type `Reply`, to `done`. Any other
     // response type fails with Errc::unavailable.
     template <class Reply>
-    void ask_for(consensus::MemberNumber number, wire::ClientMessage message, Timeout timeout,
-                 std::function<void(Result<Reply>)> done) {
-        ask(number, std::move(message), timeout,
-            [done = std::move(done)](const Result<wire::ReplicaMessage>& answered) {
-                if (!answered) {
-                    done(tl::unexpected(answered.error()));
-                } else if (const auto* reply = std::get_if<Reply>(&*answered)) {
-                    done(*reply);
-                } else {
-                    done(fail(Errc::unavailable, "the replica sent a response of the wrong type"));
-                }
-            });
+    void request_as(consensus::MemberNumber number, wire::ClientMessage message, Timeout timeout,
+                    std::function<void(Result<Reply>)> done) {
+        start_request(number, std::move(message), timeout,
+                      [done = std::move(done)](const Result<wire::ReplicaMessage>& answered) {
+                          if (!answered) {
+                              done(tl::unexpected(answered.error()));
+                          } else if (const auto* reply = std::get_if<Reply>(&*answered)) {
+                              done(*reply);
+                          } else {
+                              done(fail(Errc::unavailable, "the replica sent a response of the wrong type"));
+                          }
+                      });
     }
-    void send_ask(Ask& ask);
-    [[nodiscard]] bool is_late(const Ask& ask, std::uint64_t now) const;
+    void send_request(PendingRequest& request);
+    [[nodiscard]] bool is_late(const PendingRequest& request, std::uint64_t now) const;
     void answer(std::uint64_t nonce, Result<wire::ReplicaMessage> result);
     // Completes the request with this nonce, but only if it was sent to `from`, so that one replica cannot respond in
     // another's name.
     void answered_by(consensus::ReplicaIndex from, std::uint64_t nonce, Result<wire::ReplicaMessage> result);
-    void fail_asks(consensus::ReplicaIndex replica, bool sent_only, Errc code, const std::string& why);
+    void fail_requests(consensus::ReplicaIndex replica, bool sent_only, Errc code, const std::string& why);
     [[nodiscard]] bool take_control_message(consensus::ReplicaIndex from, const wire::ReplicaMessage& message);
     void status(OnStatus done, Timeout timeout);
     void shut_down();
@@ -212,7 +212,7 @@ struct Client::State final : LinkObserver {
     bool epoch_is_news = false;
     bool cache_error_reported = false;  // Applies to the current epoch.
     // Pending requests to a single replica, such as status requests, keyed by request ID (nonce).
-    std::map<std::uint64_t, Ask> asks;
+    std::map<std::uint64_t, PendingRequest> pending_requests;
     std::uint64_t next_nonce = first_control_nonce;
     std::size_t under_way = 0;
     std::size_t next_stale = 0;

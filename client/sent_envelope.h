@@ -22,7 +22,7 @@
 namespace loyal::client {
 
 // An operation that the caller has submitted, with its callback and deadline.
-struct Asked {
+struct SubmittedOperation {
     Bytes encoded;  // This single operation, serialized with kvstore::encode_operations.
     bool is_query = false;
     // True if the operation is a query, transaction or range delete. Replicas may reject those for returning too much
@@ -74,7 +74,7 @@ class Ballot {
 };
 
 struct SentOperation {
-    Asked asked;
+    SubmittedOperation asked;
     Ballot ballot;
     // Position and length of this operation in SentEnvelope::encoded.
     std::size_t encoded_at = 0;
@@ -154,5 +154,10 @@ struct SentEnvelope {
     // may have kept its copy regardless.
     [[nodiscard]] bool refused_by_all() const;
 };
+
+#ifndef LOYAL_INTERNAL
+// The names that releases up to 0.5.0 used.
+using Asked = SubmittedOperation;
+#endif
 
 }  // namespace loyal::client

@@ -165,14 +165,14 @@ void Session::tick(std::uint64_t now_ms) {
     run_callbacks();
 }
 
-void Session::unreachable(std::uint64_t asked_by_ms, const std::string& why, bool denied, std::uint64_t now_ms) {
+void Session::unreachable(std::uint64_t submitted_by_ms, const std::string& why, bool denied, std::uint64_t now_ms) {
     cluster_.now_is(now_ms);
     if (count_of(cluster_.connected()) >= cluster_.quorum.w) {
         return;
     }
-    writes_.fail_unsent(asked_by_ms, why, denied);
-    reads_.fail_unheard(asked_by_ms, why, denied);
-    watches_.book().fail_unheard(asked_by_ms, why, denied);
+    writes_.fail_unsent(submitted_by_ms, why, denied);
+    reads_.fail_unheard(submitted_by_ms, why, denied);
+    watches_.book().fail_unheard(submitted_by_ms, why, denied);
     run_callbacks();
 }
 

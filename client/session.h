@@ -66,9 +66,9 @@ class Session {
     void tick(std::uint64_t now_ms);
     // Notifies the session that connection attempts to all disconnected replicas have failed. If that leaves fewer than
     // f+1 replicas connected, the session fails its unsent requests as "not applied". Requests submitted after the time
-    // `asked_by_ms` are not affected. `denied` is true if a quorum rejects this client's key, which also fails the
+    // `submitted_by_ms` are not affected. `denied` is true if a quorum rejects this client's key, which also fails the
     // writes that were sent and the watches that are running.
-    void unreachable(std::uint64_t asked_by_ms, const std::string& why, bool denied, std::uint64_t now_ms);
+    void unreachable(std::uint64_t submitted_by_ms, const std::string& why, bool denied, std::uint64_t now_ms);
     // Notifies the session that a connection attempt to this replica failed. Stale reads addressed to that replica then
     // fail.
     void not_reached(consensus::ReplicaIndex replica, const std::string& why, bool denied, std::uint64_t now_ms);

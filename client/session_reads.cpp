@@ -104,7 +104,7 @@ SessionReads::PendingRead* SessionReads::add(kvstore::Query query, OnRead done, 
     PendingRead& read = reads_[id];
     read.id = read.round.nonce = id;
     read.query = std::move(query);
-    read.asked_ms = cluster_.now_ms();
+    read.requested_ms = cluster_.now_ms();
     read.patience = Patience(cluster_.now_ms(), options_, call);
     read.exact_revision = call.exact_revision;
     read.floor = cluster_.history.floor();
@@ -171,7 +171,7 @@ bool SessionReads::start_first(ReadLane lane) {
     limit_wait_for_votes(*read);
     const auto agreed = read->stale_from ? std::nullopt : read->replies.agreement(cluster_.quorum, false);
     if (!agreed || !replace_source(*read, *agreed)) {
-        if (read->round.asked != 0) {
+        if (read->round.queried != 0) {
             read->round.nonce = new_nonce(*read);
         }
         discard_replies(*read);
@@ -207,7 +207,7 @@ bool SessionReads::admit_result(const PendingRead& read, ReplicaIndex from, cons
         return true;
     }
     const bool is_source = (read.round.sources & bit_of(from)) != 0;
-    if (read.queued || (!is_source && (read.round.asked_in_full & bit_of(from)) == 0)) {
+    if (read.queued || (!is_source && (read.round.queried_in_full & bit_of(from)) == 0)) {
         return false;
     }
     std::size_t bytes = reply.result->size();
@@ -464,16 +464,17 @@ void SessionReads::fail_all(const std::string& why, bool denied, const Predicate
     }
 }
 
-void SessionReads::fail_unheard(std::uint64_t asked_by_ms, const std::string& why, bool denied) {
+void SessionReads::fail_unheard(std::uint64_t submitted_by_ms, const std::string& why, bool denied) {
     fail_all(why, denied, [&](const PendingRead& read) {
-        return read.asked_ms <= asked_by_ms && (!read.stale_from || !cluster_.is_connected(*read.stale_from));
+        return read.requested_ms <= submitted_by_ms && (!read.stale_from || !cluster_.is_connected(*read.stale_from));
     });
 }
 
 void SessionReads::not_reached(ReplicaIndex replica, const std::string& why, bool denied) {
     unreached_ |= bit_of(replica) & ~cluster_.connected();
-    fail_all(why, denied,
-             [&](const PendingRead& read) { return read.stale_from == replica && read.asked_ms < cluster_.now_ms(); });
+    fail_all(why, denied, [&](const PendingRead& read) {
+        return read.stale_from == replica && read.requested_ms < cluster_.now_ms();
+    });
 }
 
 void SessionReads::close(const std::string& why) {
@@ -592,28 +593,28 @@ wire::Read SessionReads::request_of(const PendingRead& read) const {
 }
 
 // The first replica that a round asks is its source, provided that the read has an allowance.
-void SessionReads::ask(PendingRead& read, ReplicaIndex replica) {
+void SessionReads::send_request(PendingRead& read, ReplicaIndex replica) {
     if (!cluster_.is_connected(replica)) {
         return;
     }
     Round& round = read.round;
     const ReplicaSet bit = bit_of(replica);
-    round.asked |= bit;
+    round.queried |= bit;
     if (read.share.allowance != 0 && (!round.source || read.stale_from)) {
-        round.asked_in_full |= bit;
-        return ask_as_source(read, replica, round.nonce);
+        round.queried_in_full |= bit;
+        return request_from_source(read, replica, round.nonce);
     }
     wire::Read request = request_of(read);
-    request.want_result =
-        read.stage != Stage::first || round.rest_asked_ms || count_of(round.asked_in_full & ~bit) <= round.spare_copies;
+    request.want_result = read.stage != Stage::first || round.rest_queried_ms ||
+                          count_of(round.queried_in_full & ~bit) <= round.spare_copies;
     if (request.want_result) {
         request.result_bytes_max = options_.read_small_bytes;
-        round.asked_in_full |= bit;
+        round.queried_in_full |= bit;
     }
     outbox_.send(replica, std::move(request));
 }
 
-void SessionReads::ask_as_source(PendingRead& read, ReplicaIndex replica, std::uint64_t nonce) {
+void SessionReads::request_from_source(PendingRead& read, ReplicaIndex replica, std::uint64_t nonce) {
     Round& round = read.round;
     round.first_source_ms = round.source ? round.first_source_ms : cluster_.now_ms();
     round.source = SourceRequest{replica, nonce, cluster_.now_ms(), read.share.allowance};
@@ -633,7 +634,7 @@ void SessionReads::begin_round(PendingRead& read) {
     round.sequence = ++rounds_begun_;
     round.began_ms = cluster_.now_ms();
     if (read.stale_from) {
-        ask(read, *read.stale_from);
+        send_request(read, *read.stale_from);
         return wait(read, wait_ms(read));
     }
     if (must_order()) {
@@ -643,15 +644,15 @@ void SessionReads::begin_round(PendingRead& read) {
     of_all_ -= read.stage == Stage::first && !sparing ? 1 : 0;
     const bool is_costly = last_result_bytes_ > options_.read_small_bytes / spare_copy_parts;
     round.spare_copies = sparing && is_costly ? 0 : cluster_.quorum.f;
-    while (!sparing || count_of(round.asked) < cluster_.quorum.q) {
-        const auto next = sources_.choose(cluster_.connected() & ~round.asked, nonce, cluster_.quorum.n,
+    while (!sparing || count_of(round.queried) < cluster_.quorum.q) {
+        const auto next = sources_.choose(cluster_.connected() & ~round.queried, nonce, cluster_.quorum.n,
                                           cluster_.distances, cluster_.now_ms());
         if (!next) {
             break;
         }
-        ask(read, *next);
+        send_request(read, *next);
     }
-    round.asked_first = round.asked;
+    round.queried_first = round.queried;
     wait(read, wait_ms(read));
     if (sparing) {
         round.rest_at_ms = cluster_.now_ms() + std::max<std::uint64_t>(rest_wait_ms(read), 1);
@@ -660,29 +661,29 @@ void SessionReads::begin_round(PendingRead& read) {
 
 // A replica could otherwise keep its place in the nearest quorum by responding only to probes.
 void SessionReads::rest_is_due(PendingRead& read) {
-    const ReplicaSet missing = read.round.asked & ~read.round.finished;
+    const ReplicaSet missing = read.round.queried & ~read.round.finished;
     sources_.overdue(missing);
     if (cluster_.distances.has_distant_replica() && !read.large && count_of(missing) <= cluster_.quorum.f &&
         !read.replies.agreement(cluster_.quorum, false)) {
         sources_.avoid(missing, cluster_.now_ms() + ReadSources::differed_ms);
     }
-    (void)ask_rest(read);
+    (void)query_rest(read);
 }
 
 // Sends the request to the remaining connected replicas. Returns false if there are none.
-bool SessionReads::ask_rest(PendingRead& read) {
-    const ReplicaSet rest = cluster_.connected() & ~read.round.asked;
+bool SessionReads::query_rest(PendingRead& read) {
+    const ReplicaSet rest = cluster_.connected() & ~read.round.queried;
     read.round.rest_at_ms = 0;
     if (read.stale_from || rest == 0) {
         return false;
     }
-    read.round.rest_asked_ms = cluster_.now_ms();
+    read.round.rest_queried_ms = cluster_.now_ms();
     if (read.share.lane != ReadLane::point) {
         cluster_.distances.refresh(cluster_.now_ms());  // Only the responses to single-key reads are measured.
     }
     of_all_ = options_.reads_before_sparing;
     for (const ReplicaIndex replica : members_of(rest)) {
-        ask(read, replica);
+        send_request(read, replica);
     }
     return true;
 }
@@ -695,8 +696,8 @@ void SessionReads::connected(ReplicaIndex replica) {
     sources_.heard_from(replica);
     for (auto& [id, read] : reads_) {
         const bool wanted = !read.stale_from || *read.stale_from == replica;
-        if (read.is_direct() && wanted && (read.round.asked & bit_of(replica)) == 0) {
-            ask(read, replica);
+        if (read.is_direct() && wanted && (read.round.queried & bit_of(replica)) == 0) {
+            send_request(read, replica);
         }
     }
 }
@@ -713,12 +714,12 @@ void SessionReads::disconnected(ReplicaIndex replica) {
         if (was_source) {
             round.source->state = SourceRequest::State::failed;
         }
-        const bool was_awaited = (round.asked & ~round.voted & bit) != 0;
+        const bool was_awaited = (round.queried & ~round.voted & bit) != 0;
         if (was_awaited) {
             rate_round(read);  // Disconnecting must not erase the delay.
-            round.asked &= ~bit;
-            round.asked_first &= ~bit;
-            round.asked_in_full &= ~bit;
+            round.queried &= ~bit;
+            round.queried_first &= ~bit;
+            round.queried_in_full &= ~bit;
             round.finished &= ~bit;
         }
         if (was_source || was_awaited) {
@@ -734,13 +735,13 @@ void SessionReads::note_source(PendingRead& read, ReplicaIndex from, const wire:
     Round& round = read.round;
     const bool is_source = round.source && round.source->replica == from && round.source->nonce == reply.nonce;
     if (is_valid && reply.result && reply.result->size() > options_.read_small_bytes) {
-        read.large = read.large || ((round.asked_in_full | round.sources) & bit_of(from)) != 0;
+        read.large = read.large || ((round.queried_in_full | round.sources) & bit_of(from)) != 0;
         read.oversized |= reply.nonce == round.nonce ? bit_of(from) & ~round.sources : 0;
         const bool is_first = std::none_of(round.deliveries.begin(), round.deliveries.end(),
                                            [&](const Delivery& each) { return each.replica == from; });
         if ((round.sources & bit_of(from)) != 0 && is_first) {
-            const std::uint64_t asked_ms = is_source ? round.source->asked_ms : round.first_source_ms;
-            round.deliveries.push_back({from, reply.digest, cluster_.now_ms() - asked_ms});
+            const std::uint64_t requested_ms = is_source ? round.source->requested_ms : round.first_source_ms;
+            round.deliveries.push_back({from, reply.digest, cluster_.now_ms() - requested_ms});
         }
     }
     if (!round.source || round.source->state != SourceRequest::State::awaited) {
@@ -774,7 +775,7 @@ void SessionReads::on_reply(ReplicaIndex from, const wire::ReadReply& reply) {
     Round& round = read->round;
     const ReplicaSet bit = bit_of(from);
     const bool is_current = reply.nonce == round.nonce;
-    if (round.asked == 0 || (is_current && (round.asked & bit) == 0) ||
+    if (round.queried == 0 || (is_current && (round.queried & bit) == 0) ||
         (read->stale_from && *read->stale_from != from)) {
         return;
     }
@@ -787,11 +788,11 @@ void SessionReads::on_reply(ReplicaIndex from, const wire::ReadReply& reply) {
         read->replies.add_vote(from, reply, cluster_.now_ms());
         sources_.replied(from, read->share.lane, round.sequence, cluster_.now_ms());
         const bool is_cheap = read->share.lane == ReadLane::point && read->stage == Stage::first && !read->large;
-        if (is_current && is_cheap && round.timeouts == 0 && (round.asked_first & bit) != 0) {
+        if (is_current && is_cheap && round.timeouts == 0 && (round.queried_first & bit) != 0) {
             measure_read(cluster_.distances, from, round.began_ms, cluster_.now_ms());
         }
         round.voted |= is_current ? bit : 0;
-        round.withheld |= is_current && !reply.result ? round.asked_in_full & bit : 0;
+        round.withheld |= is_current && !reply.result ? round.queried_in_full & bit : 0;
     }
     round.finished |= is_current ? bit : 0;
     judge(*read);
@@ -814,7 +815,7 @@ void SessionReads::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) {
     if (is_source) {
         round.source->state = SourceRequest::State::failed;
     }
-    if (refusal.nonce == round.nonce && (round.asked & ~round.finished & bit) != 0) {
+    if (refusal.nonce == round.nonce && (round.queried & ~round.finished & bit) != 0) {
         round.finished |= bit;
         round.rejected |= refusal.code != wire::RefusalCode::busy ? bit : 0;
         round.denied |= refusal.code == wire::RefusalCode::denied ? bit : 0;
@@ -838,7 +839,7 @@ void SessionReads::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) {
 // The time that its distance explains, with an eighth more for jitter, does not count.
 void SessionReads::rate_round(PendingRead& read) {
     Round& round = read.round;
-    if (round.asked == 0 || read.stale_from || std::exchange(round.is_rated, true)) {
+    if (round.queried == 0 || read.stale_from || std::exchange(round.is_rated, true)) {
         return;
     }
     ReadDelays::PerReplica voted_ms{}, late_ms{};
@@ -850,13 +851,13 @@ void SessionReads::rate_round(PendingRead& read) {
     ReadDelays::PerReplica sorted_ms = voted_ms;
     std::sort(sorted_ms.begin(), sorted_ms.begin() + n);
     for (ReplicaIndex replica; replica.value < n; replica = replica.next()) {
-        const std::uint64_t asked_ms = (round.asked_first & bit_of(replica)) != 0
-                                           ? round.began_ms
-                                           : round.rest_asked_ms.value_or(cluster_.now_ms());
+        const std::uint64_t requested_ms = (round.queried_first & bit_of(replica)) != 0
+                                               ? round.began_ms
+                                               : round.rest_queried_ms.value_or(cluster_.now_ms());
         const std::uint64_t usual_ms = cluster_.distances.response_ms(replica);
         const std::uint64_t due_ms =
-            std::max(sorted_ms.at(cluster_.quorum.w - 1), asked_ms + usual_ms + (usual_ms + 7) / 8);
-        if ((round.asked & bit_of(replica)) != 0 && voted_ms.at(replica.value) > due_ms) {
+            std::max(sorted_ms.at(cluster_.quorum.w - 1), requested_ms + usual_ms + (usual_ms + 7) / 8);
+        if ((round.queried & bit_of(replica)) != 0 && voted_ms.at(replica.value) > due_ms) {
             late_ms.at(replica.value) = voted_ms.at(replica.value) - due_ms;
         }
     }
@@ -871,7 +872,7 @@ void SessionReads::judge(PendingRead& read) {
     const auto agreed = read.replies.agreement(cluster_.quorum, read.stale_from.has_value());
     if (!agreed) {
         read.disagreed = read.disagreed || count_of(read.replies.voters()) >= cluster_.quorum.q;
-        if (read.is_direct() && read.round.asked != 0) {
+        if (read.is_direct() && read.round.queried != 0) {
             seek_agreement(read);
         }
         return;
@@ -893,18 +894,18 @@ void SessionReads::seek_agreement(PendingRead& read) {
     Round& round = read.round;
     // Correct replicas cannot disagree about a fixed revision, so a pinned read waits for the missing ones.
     const bool disagrees = count_of(round.voted) >= cluster_.quorum.q && !read.pin;
-    if (read.stale_from || (!disagrees && (round.asked & ~round.finished) != 0)) {
+    if (read.stale_from || (!disagrees && (round.queried & ~round.finished) != 0)) {
         return;
     }
-    (void)ask_rest(read);
-    if ((round.asked & ~round.finished) != 0) {
+    (void)query_rest(read);
+    if ((round.queried & ~round.finished) != 0) {
         if (disagrees) {
             limit_wait_after_disagreement(read);
         }
         return;
     }
     // If fewer than a quorum were connected, wait: others may connect before the wait times out.
-    if (count_of(round.asked) < cluster_.quorum.q) {
+    if (count_of(round.queried) < cluster_.quorum.q) {
         return;
     }
     if (count_of(round.voted) >= cluster_.quorum.q || count_of(round.rejected) >= cluster_.quorum.w) {
@@ -921,7 +922,7 @@ void SessionReads::seek_agreement(PendingRead& read) {
 // responded, only digests are missing, which do not get the time of a delivery.
 void SessionReads::limit_wait_after_disagreement(PendingRead& read) {
     Round& round = read.round;
-    const bool are_slow = (round.asked & ~round.finished & ~sources_.slow()) == 0;
+    const bool are_slow = (round.queried & ~round.finished & ~sources_.slow()) == 0;
     const bool may_be_large = read.large || round.withheld != 0;
     if (may_be_large && round.source && round.source->state == SourceRequest::State::awaited) {
         return;
@@ -939,7 +940,7 @@ void SessionReads::get_result(PendingRead& read, const Agreement& agreed) {
     read.large = read.large || (round.withheld & agreed.replicas) != 0;
     const auto state = round.source ? round.source->state : SourceRequest::State::failed;
     // If no voter is left to ask, the next round begins after a pause, because the last source may just be busy.
-    const auto ask_next_voter = [&] {
+    const auto query_next_voter = [&] {
         if (!replace_source(read, agreed)) {
             round.wait_ends_ms = std::min(round.wait_ends_ms, cluster_.now_ms() + first_wait_ms() / round_retries);
         }
@@ -949,12 +950,12 @@ void SessionReads::get_result(PendingRead& read, const Agreement& agreed) {
         if (is_replaced && state == SourceRequest::State::delivered) {
             next_round(read);  // A replica that voted for the result no longer returns it.
         } else if (is_replaced && state != SourceRequest::State::awaited) {
-            ask_next_voter();
-        } else if ((round.asked_in_full & ~round.finished) == 0 && round.spare_copies < cluster_.quorum.f) {
+            query_next_voter();
+        } else if ((round.queried_in_full & ~round.finished) == 0 && round.spare_copies < cluster_.quorum.f) {
             // The voters have the result, whereas the remaining replicas may be down or distant.
             of_all_ = options_.reads_before_sparing;
             next_round(read);
-        } else if ((round.asked_in_full & ~round.finished) == 0 && !ask_rest(read)) {
+        } else if ((round.queried_in_full & ~round.finished) == 0 && !query_rest(read)) {
             next_round(read);  // The replicas that sent a full result had another state, or lied.
         }
         return;
@@ -984,7 +985,7 @@ void SessionReads::get_result(PendingRead& read, const Agreement& agreed) {
             return next_round(read);
         }
     }
-    ask_next_voter();
+    query_next_voter();
 }
 
 // Asks one more of the agreeing replicas for the result. Returns false if all of them have been asked.
@@ -994,7 +995,7 @@ bool SessionReads::replace_source(PendingRead& read, const Agreement& agreed) {
     if (!next) {
         return false;
     }
-    ask_as_source(read, *next, new_nonce(read));
+    request_from_source(read, *next, new_nonce(read));
     read.round.awaits_source = true;
     read.round.rest_at_ms = 0;
     wait(read, wait_ms(read));
@@ -1016,7 +1017,8 @@ void SessionReads::check_size(PendingRead& read) {
     const std::size_t results = window_.unknown_sizes() + (read.share.lane == ReadLane::large ? 1 : 0);
     source->results_on_line = std::max(source->results_on_line, results);
     const std::size_t on_line = read.bytes_ahead + bytes * source->results_on_line;
-    const std::uint64_t due_ms = source->asked_ms + first_wait_ms() + distances.transfer_ms(source->replica, on_line);
+    const std::uint64_t due_ms =
+        source->requested_ms + first_wait_ms() + distances.transfer_ms(source->replica, on_line);
     if (cluster_.now_ms() < due_ms || bytes * cluster_.quorum.q > source->allowance) {
         return;
     }
@@ -1025,13 +1027,13 @@ void SessionReads::check_size(PendingRead& read) {
     request.nonce = source->check.nonce;
     request.result_bytes_max = static_cast<std::uint32_t>(bytes);
     // If the source is faulty, f+1 of the other replicas in a quorum are correct.
-    for (ReplicaSet asked = bit_of(source->replica); count_of(asked) < cluster_.quorum.q;) {
+    for (ReplicaSet queried = bit_of(source->replica); count_of(queried) < cluster_.quorum.q;) {
         const auto next =
-            sources_.choose(cluster_.connected() & ~asked, read.id, cluster_.quorum.n, distances, cluster_.now_ms());
+            sources_.choose(cluster_.connected() & ~queried, read.id, cluster_.quorum.n, distances, cluster_.now_ms());
         if (!next) {
             break;
         }
-        asked |= bit_of(*next);
+        queried |= bit_of(*next);
         outbox_.send(*next, request);
     }
 }
@@ -1047,10 +1049,10 @@ void SessionReads::timed_out(PendingRead& read) {
         discard_replies(read);
         round.finished = round.voted = 0;
         wait(read, wait_ms(read));
-        return ask(read, *read.stale_from);
+        return send_request(read, *read.stale_from);
     }
     if (const auto agreed = read.replies.agreement(cluster_.quorum, false)) {
-        ReplicaSet overdue = round.asked_in_full & ~round.finished;
+        ReplicaSet overdue = round.queried_in_full & ~round.finished;
         if (round.source && round.source->state == SourceRequest::State::awaited) {
             overdue = bit_of(round.source->replica);
         }
@@ -1061,7 +1063,7 @@ void SessionReads::timed_out(PendingRead& read) {
         return;
     }
     if (count_of(round.voted) >= cluster_.quorum.q) {
-        sources_.overdue(round.asked & ~round.finished);
+        sources_.overdue(round.queried & ~round.finished);
         return next_round(read);
     }
     if (needs_consensus(read)) {
@@ -1074,7 +1076,7 @@ void SessionReads::timed_out(PendingRead& read) {
     round.finished &= ~again;
     wait(read, wait_ms(read));
     for (const ReplicaIndex replica : members_of(again)) {
-        ask(read, replica);
+        send_request(read, replica);
     }
 }
 

@@ -50,9 +50,9 @@ class SessionReads {
     void on_reply(consensus::ReplicaIndex from, const wire::ReadReply& reply);
     void on_refusal(consensus::ReplicaIndex from, const wire::Refusal& refusal);
     void tick();
-    // Fails pending reads because too few replicas are reachable. Reads submitted after the time `asked_by_ms` are not
-    // affected, nor are stale reads addressed to a connected replica.
-    void fail_unheard(std::uint64_t asked_by_ms, const std::string& why, bool denied);
+    // Fails pending reads because too few replicas are reachable. Reads submitted after the time `submitted_by_ms` are
+    // not affected, nor are stale reads addressed to a connected replica.
+    void fail_unheard(std::uint64_t submitted_by_ms, const std::string& why, bool denied);
     // Records a failed attempt to connect to this replica, and fails the stale reads that are addressed to it.
     void not_reached(consensus::ReplicaIndex replica, const std::string& why, bool denied);
     void close(const std::string& why);
@@ -78,7 +78,7 @@ class SessionReads {
     struct SourceRequest {
         consensus::ReplicaIndex replica;
         std::uint64_t nonce = 0;
-        std::uint64_t asked_ms = 0;
+        std::uint64_t requested_ms = 0;
         std::size_t allowance = 0;
         enum class State : std::uint8_t { awaited, delivered, withheld, failed };
         State state = State::awaited;
@@ -102,12 +102,12 @@ class SessionReads {
         bool was_wide_area = false;  // True if the cluster seemed distant when the current wait began.
         // A read may at first go to only a quorum of replicas. This is the time at which it is also sent to the rest.
         std::uint64_t rest_at_ms = 0;
-        std::optional<std::uint64_t> rest_asked_ms;
+        std::optional<std::uint64_t> rest_queried_ms;
         bool is_rated = false;         // True once the delays of the replicas have been recorded.
         std::size_t spare_copies = 0;  // How many replicas besides the first are asked for a small result.
-        ReplicaSet asked = 0;
-        ReplicaSet asked_first = 0;  // The replicas that were asked when the round began.
-        ReplicaSet asked_in_full = 0;
+        ReplicaSet queried = 0;
+        ReplicaSet queried_first = 0;  // The replicas that were asked when the round began.
+        ReplicaSet queried_in_full = 0;
         ReplicaSet finished = 0;  // The replicas that have responded to or rejected this round's request.
         ReplicaSet voted = 0;     // The replicas that have responded to it.
         ReplicaSet withheld = 0;  // The replicas that were asked for a small result, but sent only a digest.
@@ -130,7 +130,7 @@ class SessionReads {
     struct PendingRead {
         std::uint64_t id = 0;  // Also the nonce of round 1.
         kvstore::Query query;
-        std::uint64_t asked_ms = 0;
+        std::uint64_t requested_ms = 0;
         Patience patience;
         bool exact_revision = false;
         RollbackDetector::Floor floor;
@@ -189,9 +189,9 @@ class SessionReads {
     [[nodiscard]] std::uint64_t wait_ms(const PendingRead& read) const;
     void wait(PendingRead& read, std::uint64_t ms);
     [[nodiscard]] wire::Read request_of(const PendingRead& read) const;
-    void ask(PendingRead& read, consensus::ReplicaIndex replica);
-    void ask_as_source(PendingRead& read, consensus::ReplicaIndex replica, std::uint64_t nonce);
-    [[nodiscard]] bool ask_rest(PendingRead& read);
+    void send_request(PendingRead& read, consensus::ReplicaIndex replica);
+    void request_from_source(PendingRead& read, consensus::ReplicaIndex replica, std::uint64_t nonce);
+    [[nodiscard]] bool query_rest(PendingRead& read);
     void begin_round(PendingRead& read);
     void note_source(PendingRead& read, consensus::ReplicaIndex from, const wire::ReadReply& reply, bool is_valid);
     void rate_round(PendingRead& read);

@@ -50,18 +50,19 @@ WriteResult still_being_sent(const Patience& patience) {
 }
 
 // Replicas without disk space reject a delete in a journal, and with it the keep-alives in the same envelope.
-bool may_delete_keys(const Asked& asked) {
+bool may_delete_keys(const SubmittedOperation& submitted) {
     using Kind = kvstore::OperationKind;
-    const auto kind = static_cast<Kind>(asked.encoded.front());
-    return asked.takes_no_room && (kind == Kind::erase || kind == Kind::compare_and_set || kind == Kind::txn);
+    const auto kind = static_cast<Kind>(submitted.encoded.front());
+    return submitted.takes_no_room && (kind == Kind::erase || kind == Kind::compare_and_set || kind == Kind::txn);
 }
 
 // Returns true if the writes would make a large envelope (SentEnvelope::is_large).
-bool is_worth_holding(const std::deque<Asked>& writes) {
+bool is_worth_holding(const std::deque<SubmittedOperation>& writes) {
     constexpr std::size_t small_bytes_max = 4'096;
     std::size_t bytes = 0;
-    return std::any_of(writes.begin(), writes.end(),
-                       [&](const Asked& asked) { return (bytes += asked.encoded.size()) > small_bytes_max; });
+    return std::any_of(writes.begin(), writes.end(), [&](const SubmittedOperation& submitted) {
+        return (bytes += submitted.encoded.size()) > small_bytes_max;
+    });
 }
 
 }  // namespace
@@ -106,14 +107,15 @@ void SessionWrites::write(kvstore::Operation operation, Patience patience, OnWri
         return;
     }
     const bool takes_no_room = may_take_no_room && encoded.size() <= limits::roomless_bytes_max;
-    waiting_.push_back(Asked{std::move(encoded), is_query, may_be_too_large, takes_no_room, alone, cluster_.now_ms(),
-                             std::move(patience), std::move(done), order, feature_version});
+    waiting_.push_back(SubmittedOperation{std::move(encoded), is_query, may_be_too_large, takes_no_room, alone,
+                                          cluster_.now_ms(), std::move(patience), std::move(done), order,
+                                          feature_version});
 }
 
 // ---- Launching
 
-bool SessionWrites::could_pass_earlier(const Asked& asked) const {
-    return asked.order == Order::after_earlier_puts && in_flight() > 0;
+bool SessionWrites::could_pass_earlier(const SubmittedOperation& submitted) const {
+    return submitted.order == Order::after_earlier_puts && in_flight() > 0;
 }
 
 consensus::Seq SessionWrites::Stream::ack_low() const {
@@ -144,7 +146,7 @@ std::size_t SessionWrites::operations_max() const {
     const auto end =
         waiting_.begin() + static_cast<std::ptrdiff_t>(std::min(waiting_.size(), limits::envelope_ops_max));
     if (std::any_of(waiting_.begin(), end,
-                    [](const Asked& asked) { return asked.order == Order::after_earlier_puts; })) {
+                    [](const SubmittedOperation& submitted) { return submitted.order == Order::after_earlier_puts; })) {
         return limits::envelope_ops_max;
     }
     return timing_.envelope_operations_max(in_flight() + waiting_.size());
@@ -154,8 +156,9 @@ bool SessionWrites::fills_envelope() const {
     const std::size_t bytes_target = timing_.envelope_bytes_target();
     std::size_t bytes = 0;
     return waiting_.size() >= operations_max() ||
-           std::any_of(waiting_.begin(), waiting_.end(),
-                       [&](const Asked& asked) { return (bytes += asked.encoded.size()) >= bytes_target; });
+           std::any_of(waiting_.begin(), waiting_.end(), [&](const SubmittedOperation& submitted) {
+               return (bytes += submitted.encoded.size()) >= bytes_target;
+           });
 }
 
 // Sending needs f+1 connections on which to receive the outcome. Each must have reported the cluster's time, because
@@ -250,8 +253,8 @@ void SessionWrites::launch() {
 // Reads and writes do not share an envelope, because a missing permission for one kind rejects the whole envelope.
 // Likewise, operations that a full disk accepts are not mixed with those that it rejects. That makes envelopes small,
 // so a few backup replicas cannot cause it: the envelope commits without them.
-std::vector<Asked> SessionWrites::next_batch() {
-    std::vector<Asked> batch;
+std::vector<SubmittedOperation> SessionWrites::next_batch() {
+    std::vector<SubmittedOperation> batch;
     std::size_t bytes = 0;
     const bool queries = waiting_.front().is_query;
     const bool takes_no_room = waiting_.front().takes_no_room, deletes = may_delete_keys(waiting_.front());
@@ -262,7 +265,7 @@ std::vector<Asked> SessionWrites::next_batch() {
     const std::size_t bytes_target =
         std::min(timing_.envelope_bytes_target(), lacks_space && takes_no_room ? limits::roomless_bytes_max : SIZE_MAX);
     while (!waiting_.empty() && batch.size() < count_max) {
-        Asked& next = waiting_.front();
+        SubmittedOperation& next = waiting_.front();
         const bool fits = batch.empty() || bytes + next.encoded.size() <= bytes_target;
         const bool same_kind =
             next.is_query == queries &&
@@ -284,28 +287,28 @@ std::vector<Asked> SessionWrites::next_batch() {
     return batch;
 }
 
-void SessionWrites::launch(Stream& stream, std::vector<Asked> batch) {
+void SessionWrites::launch(Stream& stream, std::vector<SubmittedOperation> batch) {
     SentEnvelope envelope;
     envelope.session = stream.id;
     envelope.seq0 = stream.next;
     envelope.unanswered.assign(cluster_.quorum.n, 0);
     std::size_t bytes = 0;
     envelope.timeout_ms = UINT64_MAX;
-    for (const Asked& asked : batch) {
-        bytes += asked.encoded.size();
-        envelope.timeout_ms = std::min(envelope.timeout_ms, asked.patience.timeout_ms);
+    for (const SubmittedOperation& submitted : batch) {
+        bytes += submitted.encoded.size();
+        envelope.timeout_ms = std::min(envelope.timeout_ms, submitted.patience.timeout_ms);
     }
     envelope.bytes_ahead = flying().bytes + bytes;
     envelope.encoded.reserve(bytes);
     envelope.operations.reserve(batch.size());
-    for (Asked& asked : batch) {
+    for (SubmittedOperation& submitted : batch) {
         const std::size_t at = envelope.encoded.size();
-        const std::size_t size = asked.encoded.size();
-        envelope.encoded.insert(envelope.encoded.end(), asked.encoded.begin(), asked.encoded.end());
-        if (!asked.may_be_too_large) {
-            Bytes().swap(asked.encoded);
+        const std::size_t size = submitted.encoded.size();
+        envelope.encoded.insert(envelope.encoded.end(), submitted.encoded.begin(), submitted.encoded.end());
+        if (!submitted.may_be_too_large) {
+            Bytes().swap(submitted.encoded);
         }
-        envelope.operations.push_back(SentOperation{std::move(asked), Ballot(cluster_.quorum.n), at, size});
+        envelope.operations.push_back(SentOperation{std::move(submitted), Ballot(cluster_.quorum.n), at, size});
     }
     envelope.open = envelope.operations.size();
     stream.next = stream.next.plus(envelope.operations.size());
@@ -377,15 +380,17 @@ bool SessionWrites::sign(SentEnvelope& envelope) {
 // ---- Time
 
 void SessionWrites::tick() {
-    const auto is_over = [this](const Asked& asked) { return asked.patience.is_over(cluster_.now_ms()); };
+    const auto is_over = [this](const SubmittedOperation& submitted) {
+        return submitted.patience.is_over(cluster_.now_ms());
+    };
     if (std::any_of(waiting_.begin(), waiting_.end(), is_over)) {
-        for (Asked& asked : std::exchange(waiting_, {})) {
-            if (is_over(asked)) {
-                outbox_.answer(std::move(asked.done),
+        for (SubmittedOperation& submitted : std::exchange(waiting_, {})) {
+            if (is_over(submitted)) {
+                outbox_.answer(std::move(submitted.done),
                                not_applied("the operation could not be sent to the replicas " +
-                                           asked.patience.within() + " (" + cluster_.connection_text() + ")"));
+                                           submitted.patience.within() + " (" + cluster_.connection_text() + ")"));
             } else {
-                waiting_.push_back(std::move(asked));
+                waiting_.push_back(std::move(submitted));
             }
         }
     }
@@ -437,11 +442,11 @@ void SessionWrites::forget_settled() {
 // ---- Failing and closing
 
 void SessionWrites::fail_waiting(const std::string& why, bool deletes_too) {
-    for (Asked& asked : std::exchange(waiting_, {})) {
-        if (asked.takes_no_room && !deletes_too) {
-            waiting_.push_back(std::move(asked));
+    for (SubmittedOperation& submitted : std::exchange(waiting_, {})) {
+        if (submitted.takes_no_room && !deletes_too) {
+            waiting_.push_back(std::move(submitted));
         } else {
-            outbox_.answer(std::move(asked.done), not_applied(why));
+            outbox_.answer(std::move(submitted.done), not_applied(why));
         }
     }
 }
@@ -461,13 +466,13 @@ void SessionWrites::fail_envelope(SentEnvelope& envelope, const std::string& why
     }
 }
 
-void SessionWrites::fail_unsent(std::uint64_t asked_by_ms, const std::string& why, bool denied) {
-    std::deque<Asked> later;
-    for (Asked& asked : waiting_) {
-        if (asked.asked_ms > asked_by_ms) {
-            later.push_back(std::move(asked));
+void SessionWrites::fail_unsent(std::uint64_t submitted_by_ms, const std::string& why, bool denied) {
+    std::deque<SubmittedOperation> later;
+    for (SubmittedOperation& submitted : waiting_) {
+        if (submitted.asked_ms > submitted_by_ms) {
+            later.push_back(std::move(submitted));
         } else {
-            outbox_.answer(std::move(asked.done), not_applied(why, denied));
+            outbox_.answer(std::move(submitted.done), not_applied(why, denied));
         }
     }
     waiting_ = std::move(later);
@@ -475,7 +480,7 @@ void SessionWrites::fail_unsent(std::uint64_t asked_by_ms, const std::string& wh
         for (SentEnvelope& envelope : stream.sent) {
             // An envelope that is still sent for a later operation would apply the earlier ones too.
             const auto is_later = [&](const SentOperation& each) {
-                return each.open && each.asked.asked_ms > asked_by_ms;
+                return each.open && each.asked.asked_ms > submitted_by_ms;
             };
             if (std::ranges::any_of(envelope.operations, is_later)) {
                 continue;
@@ -983,7 +988,7 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
             if (auto result = result_of_invalid(cluster_.membership, envelope, operation, agreed)) {
                 settle(envelope, operation, std::move(*result));
             } else {
-                ask_again_alone(envelope, operation);
+                resubmit_alone(envelope, operation);
             }
             return;
         case Status::denied: settle(envelope, operation, result_of_denied(envelope, operation, agreed)); return;
@@ -992,7 +997,7 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
             // operation is retried once, alone in its envelope.
             if (operation.asked.is_query ? outcome.result.empty()
                                          : operation.asked.may_be_too_large && !operation.asked.alone) {
-                ask_again_alone(envelope, operation);
+                resubmit_alone(envelope, operation);
             } else {
                 settle(envelope, operation,
                        {Certainty::done, outcome, members_of(agreed.replicas),
@@ -1051,8 +1056,8 @@ void SessionWrites::on_not_executed(Stream& stream, SentEnvelope& envelope, Sent
 
 // Requeues an operation whose result did not fit alongside others. It changed nothing, so it is safe to retry under a
 // new sequence number.
-void SessionWrites::ask_again_alone(SentEnvelope& envelope, SentOperation& operation) {
-    Asked again = std::move(operation.asked);
+void SessionWrites::resubmit_alone(SentEnvelope& envelope, SentOperation& operation) {
+    SubmittedOperation again = std::move(operation.asked);
     again.alone = true;
     operation.open = false;
     --envelope.open;

@@ -65,9 +65,9 @@ class SessionWrites {
     void resend_due();
     // Sends the pending envelopes to the new primary if the view has changed.
     void follow_view();
-    // Fails the writes submitted at or before `asked_by_ms` that have not been sent to any replica. If the key is
+    // Fails the writes submitted at or before `submitted_by_ms` that have not been sent to any replica. If the key is
     // `denied`, no outcome can arrive, so the sent ones fail too, as "may have been applied".
-    void fail_unsent(std::uint64_t asked_by_ms, const std::string& why, bool denied);
+    void fail_unsent(std::uint64_t submitted_by_ms, const std::string& why, bool denied);
     void close(const std::string& why);
 
     [[nodiscard]] std::size_t in_flight() const;
@@ -99,15 +99,15 @@ class SessionWrites {
         [[nodiscard]] consensus::Seq ack_low() const;
     };
 
-    [[nodiscard]] bool could_pass_earlier(const Asked& asked) const;
+    [[nodiscard]] bool could_pass_earlier(const SubmittedOperation& submitted) const;
     [[nodiscard]] WriteTiming::InFlight flying() const;
     [[nodiscard]] std::size_t operations_max() const;
     [[nodiscard]] bool fills_envelope() const;
     [[nodiscard]] bool may_launch() const;
     [[nodiscard]] bool may_overtake_abandoned() const;
     [[nodiscard]] Stream* choose_stream();
-    [[nodiscard]] std::vector<Asked> next_batch();
-    void launch(Stream& stream, std::vector<Asked> batch);
+    [[nodiscard]] std::vector<SubmittedOperation> next_batch();
+    void launch(Stream& stream, std::vector<SubmittedOperation> batch);
     [[nodiscard]] Stream& add_stream();
     [[nodiscard]] Moment moment() const;
     [[nodiscard]] std::uint64_t age_ms(const Moment& then) const;
@@ -133,7 +133,7 @@ class SessionWrites {
     void on_agreed(Stream& stream, SentEnvelope& envelope, SentOperation& operation, const Agreed& agreed);
     void on_not_executed(Stream& stream, SentEnvelope& envelope, SentOperation& operation,
                          const kvstore::Outcome& outcome);
-    void ask_again_alone(SentEnvelope& envelope, SentOperation& operation);
+    void resubmit_alone(SentEnvelope& envelope, SentOperation& operation);
     void settle(SentEnvelope& envelope, SentOperation& operation, WriteResult result);
     void settle_all(SentEnvelope& envelope, const WriteResult& result);
     [[nodiscard]] WriteResult timed_out(const SentEnvelope& envelope, const SentOperation& operation) const;
@@ -146,7 +146,7 @@ class SessionWrites {
     ClusterView& cluster_;
     SessionOutbox& outbox_;
     bool closed_ = false;
-    std::deque<Asked> waiting_;
+    std::deque<SubmittedOperation> waiting_;
     // The state of each session ID that the client is using. New operations use the first entry that has room. A stuck
     // entry remains until its pending operations finish.
     std::list<Stream> streams_;

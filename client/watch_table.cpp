@@ -51,7 +51,7 @@ struct WatchTable::Stream {
     std::uint64_t number = 0;
     // The time by which the replica must respond to the watch request, or 0 if no response is awaited.
     std::uint64_t answer_by_ms = 0;
-    std::uint64_t ask_at_ms = 0;  // The time at which to resend the watch request, or 0 if no resend is scheduled.
+    std::uint64_t request_at_ms = 0;  // The time at which to resend the watch request, or 0 if no resend is scheduled.
     unsigned tries = 0;  // Number of consecutive watch requests that made no progress. It determines the retry delay.
     // The position in the history up to which this replica has reported all changes for this watch. The client has
     // either delivered or buffered each of those changes.
@@ -74,7 +74,7 @@ struct WatchTable::Link {
     unsigned silences = 0, losses = 0;
     // The schedule of watch requests to send to this replica, as pairs of send time and watch ID. An entry is ignored
     // if its request was later rescheduled.
-    std::set<std::pair<std::uint64_t, WatchId>> to_ask;
+    std::set<std::pair<std::uint64_t, WatchId>> scheduled_requests;
     // The watch requests that this replica has not responded to yet, as (deadline, watch ID).
     std::set<std::pair<std::uint64_t, WatchId>> unanswered;
     std::set<WatchId> prompt;  // The watches on this connection that report their progress immediately.
@@ -88,7 +88,7 @@ struct WatchTable::Watch {
     bool begun = false, over = false, has_received = false;
     // True if replicas denied permission for this watch, and a read is in progress to confirm the denial.
     bool in_doubt = false;
-    std::uint64_t asked_ms = 0;
+    std::uint64_t requested_ms = 0;
     bool behind = false;
     ReplicaSet reconnected = 0;  // For a prompt watch, the replicas that have connected since it began.
     // The watch's position in the history: f+1 replicas have confirmed all changes up to here. The value is updated
@@ -129,7 +129,7 @@ void WatchTable::add(WatchId id, WatchOptions options, OnWatch on_watch, std::ui
     Watch& watch = watches_[id];
     watch.options = std::move(options);
     watch.on_watch = std::move(on_watch);
-    watch.asked_ms = now_ms;
+    watch.requested_ms = now_ms;
     watch.streams.resize(quorum_.n);
     if (watch.options.from) {
         begin(id, wire::end_of(watch.options.from->minus(1)));
@@ -150,8 +150,8 @@ void WatchTable::begin(WatchId id, const ChangeId& after) {
     news.revision = whole_revision(after);
     queue_notification(id, std::move(news));
     for (std::size_t replica = 0; replica < links_.size(); ++replica) {
-        ask_later(id, watch.streams[replica], replica, 0);
-        ask_due(replica);
+        schedule_request(id, watch.streams[replica], replica, 0);
+        send_due_requests(replica);
     }
 }
 
@@ -206,9 +206,9 @@ void WatchTable::end(WatchId id, WatchNews::Ending ending, Revision revision, st
     queue_notification(id, std::move(news));
 }
 
-void WatchTable::fail_unheard(std::uint64_t asked_by_ms, const std::string& why, bool denied) {
+void WatchTable::fail_unheard(std::uint64_t submitted_by_ms, const std::string& why, bool denied) {
     for (const auto& [id, watch] : watches_) {
-        if ((denied || (watch.begun && !watch.has_received)) && watch.asked_ms <= asked_by_ms) {
+        if ((denied || (watch.begun && !watch.has_received)) && watch.requested_ms <= submitted_by_ms) {
             end(id, denied ? WatchNews::Ending::denied : WatchNews::Ending::unavailable, {}, why);
         }
     }
@@ -256,9 +256,9 @@ void WatchTable::give_up(WatchId id, Stream& stream, std::size_t replica) {
     stream.live = stream.answered = false;
 }
 
-void WatchTable::ask(WatchId id, Watch& watch, std::size_t replica) {
+void WatchTable::send_request(WatchId id, Watch& watch, std::size_t replica) {
     Stream& stream = watch.streams[replica];
-    stream.ask_at_ms = 0;
+    stream.request_at_ms = 0;
     if (!links_[replica].up || watch.over) {
         return;
     }
@@ -285,23 +285,24 @@ void WatchTable::ask(WatchId id, Watch& watch, std::size_t replica) {
     outgoing_.push_back({ReplicaIndex(static_cast<std::uint16_t>(replica)), std::move(request)});
 }
 
-void WatchTable::ask_later(WatchId id, Stream& stream, std::size_t replica, std::uint64_t delay_ms) {
+void WatchTable::schedule_request(WatchId id, Stream& stream, std::size_t replica, std::uint64_t delay_ms) {
     stream.live = false;
-    if (stream.ask_at_ms == 0 && links_[replica].up) {
-        stream.ask_at_ms = now_ms_ + delay_ms;
-        links_[replica].to_ask.emplace(stream.ask_at_ms, id);
+    if (stream.request_at_ms == 0 && links_[replica].up) {
+        stream.request_at_ms = now_ms_ + delay_ms;
+        links_[replica].scheduled_requests.emplace(stream.request_at_ms, id);
     }
 }
 
-void WatchTable::ask_due(std::size_t replica) {
+void WatchTable::send_due_requests(std::size_t replica) {
     Link& link = links_[replica];
     const std::size_t most = round_trip_ms_ == 0 ? askings_max : distant_askings_max;
-    while (!link.to_ask.empty() && link.to_ask.begin()->first <= now_ms_ && link.unanswered.size() < most) {
-        const auto [at, id] = *link.to_ask.begin();
-        link.to_ask.erase(link.to_ask.begin());
+    while (!link.scheduled_requests.empty() && link.scheduled_requests.begin()->first <= now_ms_ &&
+           link.unanswered.size() < most) {
+        const auto [at, id] = *link.scheduled_requests.begin();
+        link.scheduled_requests.erase(link.scheduled_requests.begin());
         const auto found = watches_.find(id);
-        if (found != watches_.end() && found->second.streams[replica].ask_at_ms == at) {
-            ask(id, found->second, replica);
+        if (found != watches_.end() && found->second.streams[replica].request_at_ms == at) {
+            send_request(id, found->second, replica);
         }
     }
 }
@@ -321,14 +322,14 @@ void WatchTable::give_up_on_answers(std::size_t replica) {
         Stream& stream = watches_.at(id).streams[replica];
         stream.answer_by_ms = 0;
         ++stream.tries;
-        ask_later(id, stream, replica, 0);
+        schedule_request(id, stream, replica, 0);
     }
 }
 
-void WatchTable::ask_all_again(std::size_t replica, std::uint64_t delay_ms) {
+void WatchTable::reschedule_all_requests(std::size_t replica, std::uint64_t delay_ms) {
     for (auto& [id, watch] : watches_) {
         if (watch.streams[replica].nonce != 0) {
-            ask_later(id, watch.streams[replica], replica, delay_ms);
+            schedule_request(id, watch.streams[replica], replica, delay_ms);
         }
     }
 }
@@ -358,7 +359,7 @@ void WatchTable::connected(ReplicaIndex replica, std::uint64_t now_ms) {
         if (!watch.begun || watch.over) {
             continue;
         }
-        ask_later(id, watch.streams[replica.value], replica.value, 0);
+        schedule_request(id, watch.streams[replica.value], replica.value, 0);
         watch.reconnected |= watch.options.prompt ? bit_of(replica) : 0;
         if (count_of(watch.reconnected) >= quorum_.w) {
             watch.reconnected = 0;
@@ -367,19 +368,19 @@ void WatchTable::connected(ReplicaIndex replica, std::uint64_t now_ms) {
             queue_notification(id, std::move(news));
         }
     }
-    ask_due(replica.value);
+    send_due_requests(replica.value);
 }
 
 void WatchTable::disconnected(ReplicaIndex replica) {
     for (auto& [id, watch] : watches_) {
         Stream& stream = watch.streams[replica.value];
         stream.upto = reach(stream, replica.value);
-        stream.nonce = stream.ask_at_ms = stream.answer_by_ms = 0;
+        stream.nonce = stream.request_at_ms = stream.answer_by_ms = 0;
         stream.live = stream.answered = false;
     }
     Link& link = links_[replica.value];
     link.up = false;
-    link.to_ask.clear();
+    link.scheduled_requests.clear();
     link.unanswered.clear();
 }
 
@@ -421,9 +422,10 @@ void WatchTable::tick_link(std::size_t replica) {
             link.due.pop_front();
         }
         link.due_since_ms = link.lost_ms = now_ms_;
-        ask_all_again(replica, watch_backoff(bounds_.retry_ms, std::min(link.losses++, 6U)) - bounds_.retry_ms);
+        reschedule_all_requests(replica,
+                                watch_backoff(bounds_.retry_ms, std::min(link.losses++, 6U)) - bounds_.retry_ms);
     }
-    ask_due(replica);
+    send_due_requests(replica);
 }
 
 // A replica with live watches sends a message at least every second, so a long silence means lost requests.
@@ -434,7 +436,7 @@ void WatchTable::look_for_losses(std::size_t replica) {
     if (some && now_ms_ >= link.last_received_ms + watch_backoff(watch_silence_ms, link.silences) + delivery_ms()) {
         ++link.silences;
         link.last_received_ms = now_ms_;
-        ask_all_again(replica, 0);
+        reschedule_all_requests(replica, 0);
     }
 }
 
@@ -443,7 +445,7 @@ void WatchTable::tick_watch(WatchId id, Watch& watch) {
     std::size_t fed = 0;
     for (const Stream& stream : watch.streams) {
         live += stream.live ? 1 : 0;
-        fed += stream.answered && !stream.live && stream.ask_at_ms == 0 ? 1 : 0;
+        fed += stream.answered && !stream.live && stream.request_at_ms == 0 ? 1 : 0;
     }
     if (watch.compacted_since_ms != 0) {
         judge_endings(id, watch);
@@ -605,8 +607,8 @@ void WatchTable::receive(ReplicaIndex from, const wire::WatchEvents& events, std
         answered(events.id, stream, replica);
         stream.ended.reset();
         if (events.after > reach(stream, replica)) {
-            ask_later(events.id, stream, replica, retry_ms());  // An earlier message was lost or is late.
-        } else if (stream.ask_at_ms == 0) {
+            schedule_request(events.id, stream, replica, retry_ms());  // An earlier message was lost or is late.
+        } else if (stream.request_at_ms == 0) {
             append(events.id, stream, replica, events);
         }
     }
@@ -619,7 +621,7 @@ void WatchTable::receive(ReplicaIndex from, const wire::WatchEvents& events, std
             advance(events.id, watch);
         }
     }
-    ask_due(replica);
+    send_due_requests(replica);
 }
 
 // A change that k other replicas have reported may fill k+1 times the replica's buffer, and always fits if it completes
@@ -706,14 +708,14 @@ void WatchTable::receive(ReplicaIndex from, const wire::WatchEnd& end, std::uint
             stream.answered = true;
             answered(end.id, stream, from.value);
             stream.ended = end;
-            ask_later(end.id, stream, from.value, ended_retry_ms);
+            schedule_request(end.id, stream, from.value, ended_retry_ms);
         }
     }
     note(links_[from.value], end.number);
     if (found != watches_.end()) {
         judge_endings(end.id, found->second);
     }
-    ask_due(from.value);
+    send_due_requests(from.value);
 }
 
 // ---- Agreement
@@ -791,8 +793,8 @@ void WatchTable::drop_delivered(WatchId id, Watch& watch) {
             links_[replica].ahead_bytes -= bytes_of_change(stream.ahead.front());
             stream.ahead.pop_front();
         }
-        if (stream.full && stream.ahead.empty() && stream.ask_at_ms == 0) {
-            ask_later(id, stream, replica, watch_backoff(bounds_.retry_ms, stream.tries++));
+        if (stream.full && stream.ahead.empty() && stream.request_at_ms == 0) {
+            schedule_request(id, stream, replica, watch_backoff(bounds_.retry_ms, stream.tries++));
         }
     }
 }

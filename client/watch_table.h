@@ -47,8 +47,8 @@ class WatchTable {
     void end(WatchId id, WatchNews::Ending ending, kvstore::Revision revision, std::string why,
              bool rolled_back = false);
     // Called when too few replicas are reachable. Terminates the watches that have not yet received events from any
-    // replica, or all if the key is `denied`. Watches added after the time `asked_by_ms` are not affected.
-    void fail_unheard(std::uint64_t asked_by_ms, const std::string& why, bool denied);
+    // replica, or all if the key is `denied`. Watches added after the time `submitted_by_ms` are not affected.
+    void fail_unheard(std::uint64_t submitted_by_ms, const std::string& why, bool denied);
     // Returns and clears the list of watches for which f+1 replicas have denied permission. Those replicas may simply
     // not have applied a recent permission change yet. So the caller must verify each denial with a read, and then call
     // end() to terminate the watch or allowed() to resume it.
@@ -88,9 +88,9 @@ class WatchTable {
 
     [[nodiscard]] std::uint64_t retry_ms() const { return bounds_.retry_ms + round_trip_ms_; }
     [[nodiscard]] std::uint64_t delivery_ms() const;
-    void ask(WatchId id, Watch& watch, std::size_t replica);
-    void ask_later(WatchId id, Stream& stream, std::size_t replica, std::uint64_t delay_ms);
-    void ask_due(std::size_t replica);
+    void send_request(WatchId id, Watch& watch, std::size_t replica);
+    void schedule_request(WatchId id, Stream& stream, std::size_t replica, std::uint64_t delay_ms);
+    void send_due_requests(std::size_t replica);
     void answered(WatchId id, Stream& stream, std::size_t replica);
     void forget_ahead(Stream& stream, std::size_t replica);
     void give_up(WatchId id, Stream& stream, std::size_t replica);
@@ -106,7 +106,7 @@ class WatchTable {
     void note(Link& link, std::uint64_t number) const;
     void apply_progress(Link& link) const;
     void give_up_on_answers(std::size_t replica);
-    void ask_all_again(std::size_t replica, std::uint64_t delay_ms);
+    void reschedule_all_requests(std::size_t replica, std::uint64_t delay_ms);
     void tick_link(std::size_t replica);
     void look_for_losses(std::size_t replica);
     void tick_watch(WatchId id, Watch& watch);

@@ -8,7 +8,8 @@
 
 namespace loyal::crypto {
 
-Result<Identity> unlock_identity(const StoredKey& key, const std::filesystem::path& path, const AskPassphrase& ask) {
+Result<Identity> unlock_identity(const StoredKey& key, const std::filesystem::path& path,
+                                 const PassphrasePrompt& prompt) {
     if (const auto* identity = std::get_if<Identity>(&key.secret)) {
         return KeyFileAccess::from_seed(KeyFileAccess::seed_of(*identity));
     }
@@ -19,12 +20,12 @@ Result<Identity> unlock_identity(const StoredKey& key, const std::filesystem::pa
                                                 "operation needs a key that is stored in its file");
     }
     bool is_from_file = true;
-    const AskPassphrase note_and_ask = [&](const std::string& what) {
+    const PassphrasePrompt note_and_prompt = [&](const std::string& what) {
         is_from_file = false;
-        return ask(what);
+        return prompt(what);
     };
-    const Passphrase passphrase =
-        TRY(obtain_passphrase(passphrase_file_variable, "passphrase of " + path.string(), ask ? note_and_ask : ask));
+    const Passphrase passphrase = TRY(obtain_passphrase(passphrase_file_variable, "passphrase of " + path.string(),
+                                                        prompt ? note_and_prompt : prompt));
     Result<Identity> exact = decrypt_seed(*encrypted, key.public_key, passphrase);
     // Blanks in a file may be part of the passphrase, or may have been added by an editor.
     const std::string_view trimmed = without_outer_whitespace(passphrase.text());
@@ -37,16 +38,16 @@ Result<Identity> unlock_identity(const StoredKey& key, const std::filesystem::pa
 }
 
 Result<std::shared_ptr<const Signer>> unlock_client_key(const StoredKey& key, const std::filesystem::path& path,
-                                                        const AskPassphrase& ask) {
+                                                        const PassphrasePrompt& prompt) {
     if (key.kind != "client") {
         return fail(Errc::invalid_argument, path.string() + " is the key of a " + key.kind + ", not of a client");
     }
     const auto* token = std::get_if<TokenReference>(&key.secret);
     if (token == nullptr) {
-        Identity identity = TRY(unlock_identity(key, path, ask));
+        Identity identity = TRY(unlock_identity(key, path, prompt));
         return std::make_shared<const Identity>(std::move(identity));
     }
-    TokenKey opened = TRY(open_token_key(token->uri, ask));
+    TokenKey opened = TRY(open_token_key(token->uri, prompt));
     if (opened.signer->public_key() != key.public_key) {
         return fail(Errc::conflict, "the key in the token is not the key that " + path.string() +
                                         " was created for; connect the right token");
@@ -54,12 +55,12 @@ Result<std::shared_ptr<const Signer>> unlock_client_key(const StoredKey& key, co
     return std::move(opened.signer);
 }
 
-Result<std::shared_ptr<const Signer>> load_client_key(const std::string& source, const AskPassphrase& ask) {
+Result<std::shared_ptr<const Signer>> load_client_key(const std::string& source, const PassphrasePrompt& prompt) {
     if (is_token_uri(source)) {
-        return open_token_key(source, ask).map([](const TokenKey& key) { return key.signer; });
+        return open_token_key(source, prompt).map([](const TokenKey& key) { return key.signer; });
     }
     const StoredKey key = TRY(read_stored_key(source));
-    return unlock_client_key(key, source, ask);
+    return unlock_client_key(key, source, prompt);
 }
 
 }  // namespace loyal::crypto

@@ -11,13 +11,14 @@ namespace loyal::crypto {
 
 // Returns a thread-safe signer. `source` is the path of a key file, or an RFC 7512 URI that starts with "pkcs11:".
 //
-// The passphrase of a protected key file comes from the file that LOYAL_PASSPHRASE_FILE names, or else from `ask`. The
-// PIN of a token comes from the URI, from the file that LOYAL_PIN_FILE names, or else from `ask`. The errors include:
+// The passphrase of a protected key file comes from the file that LOYAL_PASSPHRASE_FILE names, or else from `prompt`.
+// The PIN of a token comes from the URI, from the file that LOYAL_PIN_FILE names, or else from `prompt`. The errors
+// include:
 // - Errc::not_found: the file or the token's key does not exist.
 // - Errc::permission: the passphrase or PIN is missing or wrong, or other users can access the file.
 // - Errc::unavailable: the token is not connected, or has failed.
 // - Errc::invalid_argument: the URI is malformed or ambiguous, or the key is not a client key.
 [[nodiscard]] Result<std::shared_ptr<const Signer>> load_client_key(const std::string& source,
-                                                                    const AskPassphrase& ask = {});
+                                                                    const PassphrasePrompt& prompt = {});
 
 }  // namespace loyal::crypto

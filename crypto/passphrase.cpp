@@ -39,12 +39,12 @@ Result<Passphrase> read_passphrase(const std::filesystem::path& file) {
     return Passphrase(line);
 }
 
-Result<Passphrase> obtain_passphrase(const char* variable, const std::string& what, const AskPassphrase& ask) {
+Result<Passphrase> obtain_passphrase(const char* variable, const std::string& what, const PassphrasePrompt& prompt) {
     if (const char* file = ::secure_getenv(variable); file != nullptr && *file != '\0') {
         return read_passphrase(file);
     }
-    if (ask) {
-        Result<Passphrase> typed = ask(what);
+    if (prompt) {
+        Result<Passphrase> typed = prompt(what);
         if (typed || typed.error().code != Errc::not_found) {
             return typed;
         }

@@ -32,7 +32,7 @@ class Passphrase {
 
 // Prompts the user. `what` is, for example, "passphrase of alice.key". Fails with Errc::not_found if there is no user
 // to prompt.
-using AskPassphrase = std::function<Result<Passphrase>(const std::string& what)>;
+using PassphrasePrompt = std::function<Result<Passphrase>(const std::string& what)>;
 
 // The environment variables that name a file with the passphrase of a key file, and with the PIN of a token. They are
 // separate because a token locks itself after a few wrong PINs.
@@ -42,9 +42,14 @@ inline constexpr const char* pin_file_variable = "LOYAL_PIN_FILE";
 // Returns the first line of a file that is not empty. Fails with Errc::permission if other users can access the file
 // (see read_file in base/files.h), and with Errc::invalid_argument if the file is missing or has no such line.
 [[nodiscard]] Result<Passphrase> read_passphrase(const std::filesystem::path& file);
-// Reads the file that the environment variable `variable` names, or calls `ask` if the variable is not set. Fails with
-// Errc::permission if neither source is available.
+// Reads the file that the environment variable `variable` names, or calls `prompt` if the variable is not set. Fails
+// with Errc::permission if neither source is available.
 [[nodiscard]] Result<Passphrase> obtain_passphrase(const char* variable, const std::string& what,
-                                                   const AskPassphrase& ask);
+                                                   const PassphrasePrompt& prompt);
+
+#ifndef LOYAL_INTERNAL
+// The names that releases up to 0.5.0 used.
+using AskPassphrase = PassphrasePrompt;
+#endif
 
 }  // namespace loyal::crypto

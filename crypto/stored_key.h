@@ -36,10 +36,10 @@ struct StoredKey {
 
 // Returns the private key itself, which decryption needs. Fails with Errc::invalid_argument if it is in a token.
 [[nodiscard]] Result<Identity> unlock_identity(const StoredKey& key, const std::filesystem::path& path,
-                                               const AskPassphrase& ask);
+                                               const PassphrasePrompt& prompt);
 // Returns a thread-safe signer. Fails with Errc::invalid_argument if the key is not a client key.
 [[nodiscard]] Result<std::shared_ptr<const Signer>> unlock_client_key(const StoredKey& key,
                                                                       const std::filesystem::path& path,
-                                                                      const AskPassphrase& ask);
+                                                                      const PassphrasePrompt& prompt);
 
 }  // namespace loyal::crypto

@@ -20,7 +20,7 @@ class TokenSigner final : public Signer {
     explicit TokenSigner(Pkcs11Uri uri) : uri_(std::move(uri)) {}
 
     // Logs in and finds the key. If `new_label` is not empty, generates the key first.
-    [[nodiscard]] Result<void> open(const std::string& new_label, const AskPassphrase& ask);
+    [[nodiscard]] Result<void> open(const std::string& new_label, const PassphrasePrompt& prompt);
     [[nodiscard]] const Pkcs11Uri& uri() const { return uri_; }
 
     [[nodiscard]] Signature sign(ByteView message) const override { return try_sign(message).value_or(Signature()); }
@@ -29,8 +29,8 @@ class TokenSigner final : public Signer {
     [[nodiscard]] const PublicKey& public_key() const override { return public_key_; }
 
  private:
-    [[nodiscard]] Result<Passphrase> read_pin(const AskPassphrase& ask) const;
-    [[nodiscard]] Result<Passphrase> obtain_pin(const AskPassphrase& ask) const;
+    [[nodiscard]] Result<Passphrase> read_pin(const PassphrasePrompt& prompt) const;
+    [[nodiscard]] Result<Passphrase> obtain_pin(const PassphrasePrompt& prompt) const;
     [[nodiscard]] Result<void> generate(const std::string& label);
     [[nodiscard]] Result<void> reconnect() const;
     [[nodiscard]] Result<Signature> sign_in_session(ByteView message) const;
@@ -45,7 +45,7 @@ class TokenSigner final : public Signer {
     mutable std::optional<Error> rejected_pin_;
 };
 
-Result<Passphrase> TokenSigner::read_pin(const AskPassphrase& ask) const {
+Result<Passphrase> TokenSigner::read_pin(const PassphrasePrompt& prompt) const {
     if (const auto value = uri_.pin_value()) {
         return Passphrase(*value);
     }
@@ -54,18 +54,18 @@ Result<Passphrase> TokenSigner::read_pin(const AskPassphrase& ask) const {
         source->remove_prefix(source->starts_with(scheme) ? scheme.size() : 0);
         return read_passphrase(*source);
     }
-    return obtain_passphrase(pin_file_variable, "PIN of " + session_->name(), ask);
+    return obtain_passphrase(pin_file_variable, "PIN of " + session_->name(), prompt);
 }
 
 // Only a user who has seen the warning may spend the token's last attempt.
-Result<Passphrase> TokenSigner::obtain_pin(const AskPassphrase& ask) const {
+Result<Passphrase> TokenSigner::obtain_pin(const PassphrasePrompt& prompt) const {
     bool is_warned = false;
-    const AskPassphrase warn_and_ask = [&](const std::string& what) {
-        Result<Passphrase> typed = ask(what + session_->pin_warning());
+    const PassphrasePrompt warn_and_prompt = [&](const std::string& what) {
+        Result<Passphrase> typed = prompt(what + session_->pin_warning());
         is_warned = session_->is_last_attempt() && (typed || typed.error().code != Errc::not_found);
         return typed;
     };
-    Result<Passphrase> pin = read_pin(ask && has_pin_prompt ? warn_and_ask : ask);
+    Result<Passphrase> pin = read_pin(prompt && has_pin_prompt ? warn_and_prompt : prompt);
     if (!is_warned) {
         TRY(session_->check_spare_attempt());
     }
@@ -83,10 +83,10 @@ Result<void> TokenSigner::generate(const std::string& label) {
     return uri_.select(name);
 }
 
-Result<void> TokenSigner::open(const std::string& new_label, const AskPassphrase& ask) {
+Result<void> TokenSigner::open(const std::string& new_label, const PassphrasePrompt& prompt) {
     session_ = TRY(Pkcs11Session::open(uri_, !new_label.empty()));
     if (session_->needs_pin()) {
-        pin_ = TRY(obtain_pin(ask));
+        pin_ = TRY(obtain_pin(prompt));
     }
     uri_.remove_pin_value();
     TRY(session_->log_in(pin_));
@@ -143,10 +143,10 @@ Result<Signature> TokenSigner::try_sign(ByteView message) const {
     return sign_in_session(message);
 }
 
-Result<TokenKey> token_key_of(Pkcs11Uri uri, const std::string& new_label, const AskPassphrase& ask) {
+Result<TokenKey> token_key_of(Pkcs11Uri uri, const std::string& new_label, const PassphrasePrompt& prompt) {
     initialize();
     const auto signer = std::make_shared<TokenSigner>(std::move(uri));
-    TRY(signer->open(new_label, ask));
+    TRY(signer->open(new_label, prompt));
     std::string text = TRY(signer->uri().text());
     return TokenKey{signer, std::move(text)};
 }
@@ -162,15 +162,15 @@ void declare_pin_prompt() {
     has_pin_prompt = true;
 }
 
-Result<TokenKey> open_token_key(const std::string& uri, const AskPassphrase& ask) {
+Result<TokenKey> open_token_key(const std::string& uri, const PassphrasePrompt& prompt) {
     Pkcs11Uri parsed = TRY(Pkcs11Uri::parse(uri));
-    return token_key_of(std::move(parsed), "", ask);
+    return token_key_of(std::move(parsed), "", prompt);
 }
 
-Result<TokenKey> provide_token_key(const std::string& uri, const std::string& label, const AskPassphrase& ask) {
+Result<TokenKey> provide_token_key(const std::string& uri, const std::string& label, const PassphrasePrompt& prompt) {
     Pkcs11Uri parsed = TRY(Pkcs11Uri::parse(uri));
     const Pkcs11KeyName name = parsed.key_name();
-    return token_key_of(std::move(parsed), name.label || name.id ? "" : label, ask);
+    return token_key_of(std::move(parsed), name.label || name.id ? "" : label, prompt);
 }
 
 }  // namespace loyal::crypto

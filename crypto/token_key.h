@@ -21,15 +21,15 @@ struct TokenKey {
 
 [[nodiscard]] bool is_token_uri(std::string_view text);
 
-// Declares that this program's AskPassphrase prompts a user, who may spend a token's last attempt after a warning. The
-// callback of any other program may return a stored PIN, and is treated like a PIN file.
+// Declares that this program's PassphrasePrompt prompts a user, who may spend a token's last attempt after a warning.
+// The callback of any other program may return a stored PIN, and is treated like a PIN file.
 void declare_pin_prompt();
 
 // Logs in to the only token that matches `uri`, and finds the only Ed25519 key there that matches it.
-[[nodiscard]] Result<TokenKey> open_token_key(const std::string& uri, const AskPassphrase& ask);
+[[nodiscard]] Result<TokenKey> open_token_key(const std::string& uri, const PassphrasePrompt& prompt);
 // If `uri` has the attribute `object` or `id`, opens that key. Otherwise generates a key with this label that cannot be
 // extracted from the token, and fails with Errc::conflict if the label is taken.
 [[nodiscard]] Result<TokenKey> provide_token_key(const std::string& uri, const std::string& label,
-                                                 const AskPassphrase& ask);
+                                                 const PassphrasePrompt& prompt);
 
 }  // namespace loyal::crypto

@@ -23,9 +23,9 @@ constexpr std::size_t epoch_answer_bytes_max = 64 + limits::handovers_page_max *
 // One round trip to connect, and enough for TCP's slow start to deliver the largest response.
 constexpr int fetch_round_trips = 8;
 
-Bytes question_frame(const EpochQuestion& question) {
+Bytes query_frame(const EpochQuery& query) {
     crypto::CanonicalWriter frame;
-    frame.number(epochs_frame_kind).digest(question.cluster_id).number(question.known.value).number(question.peer_port);
+    frame.number(epochs_frame_kind).digest(query.cluster_id).number(query.known.value).number(query.peer_port);
     return crypto::CanonicalWriter().sized(frame.view()).take();
 }
 
@@ -47,18 +47,18 @@ Result<EpochAnswer> decode_answer_frame(ByteView bytes) {
 
 }  // namespace
 
-std::optional<EpochQuestion> decode_epoch_question(ByteView bytes) {
+std::optional<EpochQuery> decode_epoch_query(ByteView bytes) {
     crypto::CanonicalReader in(bytes);
-    const EpochQuestion question{in.digest(), consensus::Epoch(in.number<std::uint32_t>()), in.number<std::uint16_t>()};
-    return in.finish() ? std::optional(question) : std::nullopt;
+    const EpochQuery query{in.digest(), consensus::Epoch(in.number<std::uint32_t>()), in.number<std::uint16_t>()};
+    return in.finish() ? std::optional(query) : std::nullopt;
 }
 
-Bytes answer_epoch_question(const EpochQuestion& question, const consensus::Membership& membership,
-                            const crypto::PublicKey& own_key) {
+Bytes answer_epoch_query(const EpochQuery& query, const consensus::Membership& membership,
+                         const crypto::PublicKey& own_key) {
     crypto::CanonicalWriter out;
-    if (question.cluster_id == membership.context.cluster_id) {
+    if (query.cluster_id == membership.context.cluster_id) {
         out.raw(own_key.bytes).number(membership.epoch().value);
-        out.raw(membership.handovers_from(question.known, limits::handovers_page_max));
+        out.raw(membership.handovers_from(query.known, limits::handovers_page_max));
     }
     return out.take();
 }
@@ -92,7 +92,7 @@ struct EpochFetcher::Request : std::enable_shared_from_this<Request> {
         }
         socket = std::move(*connected);
         give_up_at(timer.expiry() + fetch_round_trips * std::min(tcp_round_trip(socket), round_trip_max));
-        asio::async_write(socket, asio::buffer(question), then(&Request::read));
+        asio::async_write(socket, asio::buffer(query), then(&Request::read));
     }
     // The other side closes the connection after its response.
     void read(std::size_t) {
@@ -115,17 +115,16 @@ struct EpochFetcher::Request : std::enable_shared_from_this<Request> {
     asio::steady_timer timer;
     std::string host;
     std::chrono::microseconds round_trip_max{0};
-    Bytes question, answer;
+    Bytes query, answer;
     Done done;  // Null once the request has finished.
 };
 
-void EpochFetcher::ask(asio::io_context& loop, const std::string& host, std::uint16_t port,
-                       const EpochQuestion& question, std::uint64_t timeout_ms, Done done,
-                       std::uint64_t round_trip_ms_max) {
+void EpochFetcher::fetch(asio::io_context& loop, const std::string& host, std::uint16_t port, const EpochQuery& query,
+                         std::uint64_t timeout_ms, Done done, std::uint64_t round_trip_ms_max) {
     cancel();
     const auto request = std::make_shared<Request>(loop);
     request_ = request;
-    request->question = question_frame(question);
+    request->query = query_frame(query);
     request->done = [this, done = std::move(done)](const Result<EpochAnswer>& answer) {
         failures_ += answer ? 0U : 1U;
         done(answer);

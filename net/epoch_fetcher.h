@@ -23,7 +23,7 @@ class io_context;
 
 namespace loyal::net {
 
-struct EpochQuestion {
+struct EpochQuery {
     crypto::Digest cluster_id;
     consensus::Epoch known;
     std::uint16_t peer_port = 0;
@@ -37,9 +37,9 @@ struct EpochAnswer {
     Bytes handovers;  // The encoded epoch-change certificates, to be passed to Membership::learn.
 };
 
-[[nodiscard]] std::optional<EpochQuestion> decode_epoch_question(ByteView bytes);
-[[nodiscard]] Bytes answer_epoch_question(const EpochQuestion& question, const consensus::Membership& membership,
-                                          const crypto::PublicKey& own_key);
+[[nodiscard]] std::optional<EpochQuery> decode_epoch_query(ByteView bytes);
+[[nodiscard]] Bytes answer_epoch_query(const EpochQuery& query, const consensus::Membership& membership,
+                                       const crypto::PublicKey& own_key);
 
 class EpochFetcher {
  public:
@@ -55,8 +55,8 @@ class EpochFetcher {
     // round trip, so it counts as at most `round_trip_ms_max`. `done` receives the response or one of these errors:
     // - Errc::unavailable if the connection failed or timed out;
     // - Errc::conflict if the other side closed the connection without a valid response.
-    void ask(boost::asio::io_context& loop, const std::string& host, std::uint16_t port, const EpochQuestion& question,
-             std::uint64_t timeout_ms, Done done, std::uint64_t round_trip_ms_max = 1'000);
+    void fetch(boost::asio::io_context& loop, const std::string& host, std::uint16_t port, const EpochQuery& query,
+               std::uint64_t timeout_ms, Done done, std::uint64_t round_trip_ms_max = 1'000);
     // Cancels the pending request, if any. Its callback will not be called.
     void cancel();
     // Returns true while a request is pending.

@@ -151,16 +151,16 @@ void AdminRequests::backup(LinkId link, const consensus::ClientId& client, Serve
     submit(std::move(task));
 }
 
-void AdminRequests::prove(LinkId link, const consensus::ClientId& client, wire::StateProofAsk ask) {
+void AdminRequests::prove(LinkId link, const consensus::ClientId& client, wire::StateProofAsk request) {
     const kvstore::ClientRecord* record = current_record(client);
-    const std::uint64_t nonce = ask.nonce;
-    if (record == nullptr || !kvstore::may_read(*record, {ask.key, ask.end})) {
-        audit_.denied(caller_of(clients_, link, client), "proof", kvstore::Range{ask.key, ask.end});
+    const std::uint64_t nonce = request.nonce;
+    if (record == nullptr || !kvstore::may_read(*record, {request.key, request.end})) {
+        audit_.denied(caller_of(clients_, link, client), "proof", kvstore::Range{request.key, request.end});
         return refuse(link, nonce, wire::RefusalCode::denied,
-                      ask.end ? "this client does not have permission to read that range"
-                              : "this client does not have permission to read that key");
+                      request.end ? "this client does not have permission to read that range"
+                                  : "this client does not have permission to read that key");
     }
-    submit({link, nonce, std::nullopt, ProofTask{std::move(ask), *record}});
+    submit({link, nonce, std::nullopt, ProofTask{std::move(request), *record}});
 }
 
 void AdminRequests::reply(AnswerClient answer) {

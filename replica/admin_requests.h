@@ -38,7 +38,7 @@ class AdminRequests {
     // client's data. If `reads_tree` is false, a request for a state of format 3 is refused with the advice to upgrade
     // the client.
     void backup(LinkId link, const consensus::ClientId& client, ServeClient task, bool reads_tree);
-    void prove(LinkId link, const consensus::ClientId& client, wire::StateProofAsk ask);
+    void prove(LinkId link, const consensus::ClientId& client, wire::StateProofAsk request);
     // Sends the client the response that the background thread prepared for backup(), prove() or a defragmentation.
     void reply(AnswerClient answer);
 

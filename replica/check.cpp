@@ -39,7 +39,7 @@ class StartCheck {
         check_data();
         if (!other_.init) {  // --init exits before it reads the local file or opens a port.
             check_local_file();
-            const std::vector<Result<net::EpochAnswer>> answers = ask_replicas();
+            const std::vector<Result<net::EpochAnswer>> answers = query_replicas();
             check_ports(answers);
             judge_peers(answers);
         }
@@ -226,7 +226,7 @@ class StartCheck {
     }
 
     // Queries all replicas in parallel. The results are ordered by replica index.
-    [[nodiscard]] std::vector<Result<net::EpochAnswer>> ask_replicas() const {
+    [[nodiscard]] std::vector<Result<net::EpochAnswer>> query_replicas() const {
         const std::size_t n = cluster_.replicas.size();
         std::vector<Result<net::EpochAnswer>> answers(n, fail(Errc::invalid_argument, "the replica has no address"));
         boost::asio::io_context loop;
@@ -235,9 +235,9 @@ class StartCheck {
             const config::ReplicaEntry& replica = cluster_.replicas[i];
             if (config::is_valid_host(replica.advertise) && replica.peer_port != 0) {
                 const config::HostPort where = overrides_.peer_address(replica);
-                scouts[i].ask(loop, where.host, where.port, {cluster_.cluster_id, cluster_.membership().epoch(), 0},
-                              peer_answer_ms,
-                              [&answers, i](const Result<net::EpochAnswer>& answer) { answers[i] = answer; });
+                scouts[i].fetch(loop, where.host, where.port, {cluster_.cluster_id, cluster_.membership().epoch(), 0},
+                                peer_answer_ms,
+                                [&answers, i](const Result<net::EpochAnswer>& answer) { answers[i] = answer; });
             }
         }
         loop.run();

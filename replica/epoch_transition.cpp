@@ -68,7 +68,7 @@ void EpochTransition::stop() {
 
 void EpochTransition::peer_down(consensus::ReplicaIndex peer) {
     if (peer.value < cluster_.replicas.size()) {
-        epochs_.ask(peers_address(cluster_.replicas[peer.value]));
+        epochs_.poll_now(peers_address(cluster_.replicas[peer.value]));
     }
 }
 
@@ -114,16 +114,16 @@ void EpochTransition::poll() {
         prepare_links(change);
     }
 
-    std::set<EpochWatch::Address> to_ask;
+    std::set<EpochWatch::Address> to_poll;
     for (const config::ReplicaEntry* unlinked : peers_.unlinked()) {
-        to_ask.insert(peers_address(*unlinked));
+        to_poll.insert(peers_address(*unlinked));
     }
     for (const config::ReplicaEntry& entry : change_.elsewhere) {
         if (!is_own(entry)) {
-            to_ask.insert(peers_address(entry));
+            to_poll.insert(peers_address(entry));
         }
     }
-    epochs_.look(to_ask, peers_.links_up() + 1 < membership_.quorum().q);
+    epochs_.look(to_poll, peers_.links_up() + 1 < membership_.quorum().q);
 
     const auto now = std::chrono::steady_clock::now();
     if (change != nullptr && now >= change_.next_look) {

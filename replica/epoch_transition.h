@@ -45,10 +45,9 @@ class EpochTransition {
     void poll();
     // Polls a disconnected peer for epoch-change certificates, because it may have moved on to the next epoch.
     void peer_down(consensus::ReplicaIndex peer);
-    // Returns the response to `question`, an unauthenticated request for the certificates of past membership changes.
-    [[nodiscard]] Bytes answer(ByteView question, const std::string& from_host) {
-        return epochs_.answer(question, from_host,
-                              [this](Bytes page) { return node_.served_handovers(std::move(page)); });
+    // Returns the response to `query`, an unauthenticated request for the certificates of past membership changes.
+    [[nodiscard]] Bytes answer(ByteView query, const std::string& from_host) {
+        return epochs_.answer(query, from_host, [this](Bytes page) { return node_.served_handovers(std::move(page)); });
     }
     // Closes the listening sockets that were kept open from the previous epoch and are not needed in the current one.
     void close_other_ports();

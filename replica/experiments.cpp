@@ -225,7 +225,7 @@ void Experiments::receive(VerifyResult result) {
     traffic_[summary->kind].add({1, result.frame_bytes});
     const consensus::ClientId client = std::get<ClientFrame>(result.author).client;
     if (!links_.spoils_requests()) {
-        trace_.asked(client, std::move(*summary), monotonic_us(), 0);
+        trace_.requested(client, std::move(*summary), monotonic_us(), 0);
         return sockets_.receive(std::move(result));
     }
     const auto delay = links_.receive(result.link, result.frame_bytes, [this, result] {
@@ -234,7 +234,7 @@ void Experiments::receive(VerifyResult result) {
             sockets_.receive(result);
         }
     });
-    trace_.asked(client, std::move(*summary), monotonic_us(), delay);
+    trace_.requested(client, std::move(*summary), monotonic_us(), delay);
 }
 
 // ---- Byzantine behaviors and crashes

@@ -351,7 +351,7 @@ void add_clock(Page& page, const Report& report) {
     page.by_label(
         "loyal_clock_answers_total",
         "Responses to clock probes, by result: used, unasked (unsolicited) or impossible (invalid timestamps).",
-        "result", {{"used", clock.answers}, {"unasked", clock.unasked}, {"impossible", clock.impossible}});
+        "result", {{"used", clock.answers}, {"unasked", clock.unsolicited}, {"impossible", clock.impossible}});
     page.gauge("loyal_clock_behind_wall_seconds",
                "How far the machine's wall clock is ahead of this replica's slewed clock; negative if it is behind.",
                report.clock_behind_wall_s);

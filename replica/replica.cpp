@@ -146,8 +146,8 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
       admin_(own_.number(), node_, clients_, sockets_, workers_.background, services_.audit(), evidence_,
              experiments_.get()) {
     data_.recovered.blocks.clear();  // the core holds what it needs of them
-    const auto epochs_handler = [this](ByteView question, const std::string& from) {
-        return transition_.answer(question, from);
+    const auto epochs_handler = [this](ByteView query, const std::string& from) {
+        return transition_.answer(query, from);
     };
     peers_.answer_strangers(epochs_handler);
     clients_.answer_strangers(epochs_handler);

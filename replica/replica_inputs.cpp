@@ -280,10 +280,10 @@ void Replica::on_client_request(LinkId link, const consensus::ClientId& client, 
         sockets_.send(link, wire::StatusReply{status->nonce, status_json(visible)});
     } else if (const auto* fault = std::get_if<wire::Control>(&request)) {
         admin_.control(link, client, *fault);
-    } else if (const auto* ask = std::get_if<wire::CheckpointAsk>(&request)) {
-        ServeClient task{link, ask->nonce, std::nullopt, std::nullopt, ask->snapshot};
-        task.knows_extra_checkpoints = ask->knows_extra_checkpoints;
-        admin_.backup(link, client, std::move(task), ask->reads_tree);
+    } else if (const auto* checkpoint_request = std::get_if<wire::CheckpointAsk>(&request)) {
+        ServeClient task{link, checkpoint_request->nonce, std::nullopt, std::nullopt, checkpoint_request->snapshot};
+        task.knows_extra_checkpoints = checkpoint_request->knows_extra_checkpoints;
+        admin_.backup(link, client, std::move(task), checkpoint_request->reads_tree);
     } else if (auto* part = std::get_if<wire::StateAsk>(&request)) {
         const bool reads_tree = part->request.part == consensus::StatePart::records;  // Format 3 has no other parts.
         admin_.backup(link, client, {link, part->nonce, std::move(part->request)}, reads_tree);
@@ -409,9 +409,9 @@ void Replica::on_keeper_event(KeeperEvent event) {
         node_.checkpoint_ready(taken->root);
     } else if (const auto* damaged = std::get_if<StateDamaged>(&event)) {
         storage_.state_damaged(damaged->why);
-    } else if (auto* ask = std::get_if<AskPeer>(&event)) {
+    } else if (auto* to_peer = std::get_if<RequestToPeer>(&event)) {
         if (!node_.state().has_left()) {  // Members do not serve a removed member (G10).
-            send(ask->to, node_.frame_for(ask->to, std::move(ask->request)));
+            send(to_peer->to, node_.frame_for(to_peer->to, std::move(to_peer->request)));
         }
     } else if (auto* answer = std::get_if<AnswerPeer>(&event)) {
         const consensus::ReplicaIndex requester = answer->to;

@@ -39,10 +39,11 @@ double cpu_slowdown() {
 
 // A Byzantine primary can order a client's envelope again and again, which must not keep that client resting.
 bool is_first_execution(const kvstore::Replies& replies, consensus::Height height) {
-    return !replies.asked_again && std::ranges::any_of(replies.outcomes, [height](const kvstore::Outcome& outcome) {
-        return outcome.height == height &&
-               (outcome.status == kvstore::Status::ok || outcome.status == kvstore::Status::too_large);
-    });
+    return !replies.has_retried_query &&
+           std::ranges::any_of(replies.outcomes, [height](const kvstore::Outcome& outcome) {
+               return outcome.height == height &&
+                      (outcome.status == kvstore::Status::ok || outcome.status == kvstore::Status::too_large);
+           });
 }
 
 // A block with at most one envelope means that the load is low, so the event loop can afford to wait for the write.

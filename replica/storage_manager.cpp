@@ -46,7 +46,7 @@ void StorageManager::stable(consensus::Height checkpoint) {
 }
 
 void StorageManager::serve_state(consensus::ReplicaIndex to, consensus::StateRequest request) {
-    supervisor_.log_release().asked(to, request.checkpoint, monotonic_us() / 1'000);
+    supervisor_.log_release().request_received(to, request.checkpoint, monotonic_us() / 1'000);
     serve_queue_.push(to, std::move(request));
     serve_waiting();
 }

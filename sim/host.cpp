@@ -98,14 +98,14 @@ void Host::follow_epochs(const Host* other, std::size_t handovers_max) {
     }
 }
 
-Bytes Host::handovers_for(const consensus::Membership& asker, std::size_t most) const {
-    Bytes page = membership.handovers_from(asker.epoch(), most);
+Bytes Host::handovers_for(const consensus::Membership& requester, std::size_t most) const {
+    Bytes page = membership.handovers_from(requester.epoch(), most);
     if (is_correct()) {
         return page;
     }
-    consensus::Membership later = asker;
+    consensus::Membership later = requester;
     (void)later.learn(process.node().served_handovers(std::move(page)), world_.signatures_);
-    return later.handovers_from(asker.epoch());
+    return later.handovers_from(requester.epoch());
 }
 
 void Host::learn(ByteView handovers) {

@@ -83,11 +83,11 @@ class Host final : private ReplicaWorld {
     // of proofs taken from `other`.
     // If the replica was removed from the cluster and is no longer needed, this function shuts it down instead.
     void follow_epochs(const Host* other, std::size_t handovers_max);
-    // Returns the proofs of the membership changes (epoch-change certificates) that a peer has missed. `asker` is the
-    // newest membership that the peer knows, and `most` limits the number of proofs. This host must be up.
-    // A Byzantine host may produce invalid proofs. The result then stops before the first invalid one, because a real
+    // Returns the proofs of the membership changes (epoch-change certificates) that a peer has missed. `requester` is
+    // the newest membership that the peer knows, and `most` limits the number of proofs. This host must be up. A
+    // Byzantine host may produce invalid proofs. The result then stops before the first invalid one, because a real
     // receiver would discard the rest.
-    [[nodiscard]] Bytes handovers_for(const consensus::Membership& asker, std::size_t most) const;
+    [[nodiscard]] Bytes handovers_for(const consensus::Membership& requester, std::size_t most) const;
     // Wipes the given part of the host's disk. If `new_directory` is set, the host gets a new data directory with that
     // ID, and the replica next starts as it would with `loyald --join`.
     void lose_disk(DiskPart part, const std::optional<crypto::Digest>& new_directory = std::nullopt);

@@ -431,7 +431,9 @@ void SimReplica::receive(LinkId link, const consensus::ClientId& client, wire::C
     } else if (auto* request = std::get_if<wire::Read>(&message)) {
         post([this, link, client, read = std::move(*request)] { node_->client_read(link, client, read); });
     } else if (auto* watch = std::get_if<wire::Watch>(&message)) {
-        post([this, link, client, asked = std::move(*watch)] { node_->client_watch(link, client, asked); });
+        post([this, link, client, watch_request = std::move(*watch)] {
+            node_->client_watch(link, client, watch_request);
+        });
     } else if (const auto* unwatch = std::get_if<wire::Unwatch>(&message)) {
         post([this, link, unwatch_request = *unwatch] { node_->client_unwatch(link, unwatch_request); });
     }
@@ -710,7 +712,7 @@ void SimReplica::read_changes(LinkId link, std::uint64_t ticket, kvstore::Change
         }
         const auto client = links_.find(link);
         const bool allowed =
-            client != links_.end() && state_.machine->may_ask(client->second, kvstore::range_of(query));
+            client != links_.end() && state_.machine->may_query(client->second, kvstore::range_of(query));
         Result<kvstore::ChangePage> page =
             allowed ? driver_->changes(query) : fail(Errc::permission, "no permission to read");
         if (!page && page.error().code != Errc::permission && !has_failed() &&

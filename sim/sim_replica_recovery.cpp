@@ -50,7 +50,7 @@ void SimReplica::start_recovery() {
     options.peers.timeout_min_ms = 100;
     options.peers.timeout_first_ms = 200;
     options.peers.timeout_max_ms = 1'000;
-    options.peers.ask_again_ms = 200;
+    options.peers.retry_after_ms = 200;
     options.retry_ms = 50;
     // Small enough that the states of a scenario need several transactions, windows and batches.
     options.tree_limits = {.transaction_bytes = 8'000,
@@ -204,7 +204,7 @@ void SimReplica::serve_state(consensus::ReplicaIndex to, consensus::StateRequest
     if (!alive_for_call()) {
         return;
     }
-    supervisor_.log_release().asked(to, request.checkpoint, context_.scheduler.now_ms());
+    supervisor_.log_release().request_received(to, request.checkpoint, context_.scheduler.now_ms());
     after(context_.scenario.execute_us, [this, to, request = std::move(request)] {
         post([this, to, chunk = upkeep_->serve(request)] { node_->state_served(to, chunk); });
     });

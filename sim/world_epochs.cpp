@@ -181,8 +181,8 @@ void World::on_handovers(ByteView handovers) {
 void World::hosts_follow_epochs() {
     for (Host& each : hosts_) {
         if (each.up() && !each.process.paused()) {
-            const Host& asked = hosts_[random_.below(hosts_.size())];
-            each.follow_epochs(asked.up() && can_communicate(each.address, asked.address) ? &asked : nullptr,
+            const Host& source = hosts_[random_.below(hosts_.size())];
+            each.follow_epochs(source.up() && can_communicate(each.address, source.address) ? &source : nullptr,
                                random_.between(1, 3));
         }
     }
@@ -190,11 +190,11 @@ void World::hosts_follow_epochs() {
 
 void World::client_follows_epochs(std::size_t client) {
     consensus::Membership& known = client_memberships_[client];
-    const Host& asked = hosts_[random_.below(hosts_.size())];
-    if (asked.membership.epoch() <= known.epoch() || !reaches(client, asked) || !random_.one_in(3)) {
+    const Host& source = hosts_[random_.below(hosts_.size())];
+    if (source.membership.epoch() <= known.epoch() || !reaches(client, source) || !random_.one_in(3)) {
         return;
     }
-    const Bytes page = asked.handovers_for(known, SIZE_MAX);
+    const Bytes page = source.handovers_for(known, SIZE_MAX);
     if (page.empty()) {
         return;
     }

@@ -31,19 +31,19 @@ void fill(v1::ClientFrame& out, const StateAsk& message) {
     detail::fill(*out.mutable_state_ask()->mutable_request(), message.request);
 }
 void fill(v1::ClientFrame& out, const StateProofAsk& message) {
-    v1::StateProofAsk& ask = *out.mutable_state_proof_ask();
-    ask.set_nonce(message.nonce);
-    assign(ask.mutable_key(), message.key);
-    ask.set_knows_format_3(message.knows_format_3);
-    ask.set_has_end(message.end.has_value());
+    v1::StateProofAsk& request = *out.mutable_state_proof_ask();
+    request.set_nonce(message.nonce);
+    assign(request.mutable_key(), message.key);
+    request.set_knows_format_3(message.knows_format_3);
+    request.set_has_end(message.end.has_value());
     if (message.end) {
-        assign(ask.mutable_end(), *message.end);
+        assign(request.mutable_end(), *message.end);
     }
-    ask.set_limit(message.limit);
-    ask.set_reverse(message.reverse);
-    ask.set_checkpoint(message.checkpoint.value);
-    ask.set_wants_gap(message.wants_gap);
-    ask.set_from_snapshot(message.from_snapshot);
+    request.set_limit(message.limit);
+    request.set_reverse(message.reverse);
+    request.set_checkpoint(message.checkpoint.value);
+    request.set_wants_gap(message.wants_gap);
+    request.set_from_snapshot(message.from_snapshot);
 }
 
 Result<ClientMessage> submit_from(const std::string& in) {
@@ -68,9 +68,9 @@ Result<ClientMessage> control_from(const v1::Control& in) {
 }
 
 Result<ClientMessage> state_ask_from(const v1::StateAsk& in) {
-    StateAsk ask{in.nonce(), {}};
-    ask.request = TRY(state_request_from(in.request()));
-    return ask;
+    StateAsk message{in.nonce(), {}};
+    message.request = TRY(state_request_from(in.request()));
+    return message;
 }
 
 Result<ClientMessage> state_proof_ask_from(const v1::StateProofAsk& in) {

@@ -167,11 +167,11 @@ Answer<Outcome> run_plan(const BenchPlan& plan, const BenchArguments& arguments,
         progress.show(fmt::format("preloading {} keys", plan.shape.keys));
         TRY(engine.load(interrupted));
     }
-    const auto ask = [&] {
+    const auto fetch_statuses = [&] {
         return arguments.stages ? health::parse_statuses(clients.front()->poll_status_sync())
                                 : health::ReportedStatuses();
     };
-    const health::ReportedStatuses begin = ask();
+    const health::ReportedStatuses begin = fetch_statuses();
     BenchProgress before;
     BenchReport report = TRY(engine.run(
         [&](const BenchProgress& now) {
@@ -179,7 +179,7 @@ Answer<Outcome> run_plan(const BenchPlan& plan, const BenchArguments& arguments,
             before = now;
         },
         interrupted));
-    return Outcome{std::move(report), arguments.stages ? stages_between(begin, ask()) : Json()};
+    return Outcome{std::move(report), arguments.stages ? stages_between(begin, fetch_statuses()) : Json()};
 }
 
 Answer<Exit> bench_watches(const Globals& globals, const BenchArguments& arguments) {

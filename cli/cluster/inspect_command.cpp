@@ -197,7 +197,7 @@ Json look_at_state(const fs::path& directory, const config::Cluster& cluster) {
 }
 
 // Runs `look` in a child process and returns its findings. If the child crashes, the crash is reported as corruption.
-Answer<Json> ask_child(const std::function<Json()>& look) {
+Answer<Json> inspect_in_child(const std::function<Json()>& look) {
     std::string child_output;
     const auto end = TRY(kvstore::run_in_child([&](const kvstore::SendLine& send_line) { send_line(look().dump()); },
                                                [&](std::string_view line) { child_output = line; })
@@ -259,12 +259,12 @@ Answer<Json> inspect_directory(const config::Cluster& cluster, const fs::path& d
     const bool has_state = state && fs::exists(*state / "data.mdb", error);
     Json document{{"log", Json{{"damage", Json::array()}}}, {"state", Json{{"damage", Json::array()}}}};
     if (has_log) {
-        document["log"] = TRY(ask_child([&] { return look_at_log(data / "log", cluster); }));
+        document["log"] = TRY(inspect_in_child([&] { return look_at_log(data / "log", cluster); }));
     } else if (opened) {
         document["log"] = missing("the consensus log is missing although this replica has run before");
     }
     if (has_state) {
-        document["state"] = TRY(ask_child([&] { return look_at_state(*state, cluster); }));
+        document["state"] = TRY(inspect_in_child([&] { return look_at_state(*state, cluster); }));
     } else if (opened) {
         document["state"] = missing(state ? "the active state database is missing although this replica has run before"
                                           : "the file `state`, which names the active state database, is missing or "

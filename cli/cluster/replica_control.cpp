@@ -54,13 +54,13 @@ Answer<DirectoryReplicas> chosen(const config::Cluster& cluster, const std::vect
     return all;
 }
 
-bool may_run(const config::DirectoryReplica& replica, bool asked_for) {
+bool may_run(const config::DirectoryReplica& replica, bool is_selected) {
     std::error_code ignored;
     if (replica.standing == DirectoryStanding::leaver) {  // its key is erased when it retires
         return crypto::read_key_file(replica.key) && config::read_birth(replica.data);
     }
     const bool is_ours = replica.entry.name.empty() || std::filesystem::exists(replica.key, ignored);
-    return replica.standing != DirectoryStanding::gone && (asked_for || is_ours);
+    return replica.standing != DirectoryStanding::gone && (is_selected || is_ours);
 }
 
 // Removes the members and learners whose address is not one of this machine.
@@ -107,7 +107,7 @@ class Starting {
 
     void look_for_deaths();
     void pause() const;
-    void ask_status(client::Client& client);
+    void request_status(client::Client& client);
     [[nodiscard]] bool all_settled() const;
     [[nodiscard]] bool all_connected() const;
     [[nodiscard]] std::size_t living() const;
@@ -173,7 +173,7 @@ void Starting::pause() const {
     (void)::poll(entries.data(), entries.size(), 20);
 }
 
-void Starting::ask_status(client::Client& client) {
+void Starting::request_status(client::Client& client) {
     const std::vector<client::ReplicaStatus> answers = client.poll_status_sync(look_ms);
     const config::Cluster now = client.cluster();
     for (Replica& replica : replicas_) {
@@ -254,7 +254,7 @@ Answer<void> Starting::wait() {
                               "be checked; use --as or --key to select another key");
             }
         }
-        ask_status(**client);
+        request_status(**client);
         pause();
         look_for_deaths();
         const bool enough = result_.serving || !result_.quorum_possible;
@@ -307,8 +307,8 @@ std::string why_replica_may_run(const config::DirectoryReplica& replica) {
 }
 
 // Sends SIGTERM to the replica and returns its process, if there is one to wait for. Describes the outcome in `line`.
-std::optional<ProcessHandle> ask_replica_to_stop(const config::Cluster& cluster,
-                                                 const config::DirectoryReplica& replica, ReplicaLine& line) {
+std::optional<ProcessHandle> request_replica_stop(const config::Cluster& cluster,
+                                                  const config::DirectoryReplica& replica, ReplicaLine& line) {
     line.entry = replica.entry;
     const auto candidate = config::find_replica(cluster, replica, config::ProcessTie::unconfirmed);
     if (!candidate) {
@@ -374,7 +374,7 @@ Answer<std::vector<ReplicaLine>> bring_down(const config::Cluster& cluster, cons
     std::vector<ReplicaLine> lines;
     std::vector<std::optional<ProcessHandle>> processes;
     for (const config::DirectoryReplica& replica : wanted) {
-        processes.push_back(ask_replica_to_stop(cluster, replica, lines.emplace_back()));
+        processes.push_back(request_replica_stop(cluster, replica, lines.emplace_back()));
     }
     const auto deadline = Clock::now() + std::chrono::milliseconds(grace_ms);
     for (std::size_t i = 0; i < lines.size(); ++i) {

@@ -68,16 +68,16 @@ Json usage_json(client::Client& client) {
 }  // namespace
 
 Json members_view(ApproverClient& approver, const CommandLines& commands) {
-    Outlook outlook = approver.ask_members();
-    const Answer<void> asked = approver.ask_proposals(outlook, Patience::brief);
+    Outlook outlook = approver.query_members();
+    const Answer<void> queried = approver.query_proposals(outlook, Patience::brief);
     Json document = roster_json(outlook.cluster, outlook.roster);
     document["timers"] = consensus::timers_as<Json>(outlook.timers);
     document["changes"] = Json::array();
     for (const consensus::Proposal& proposal : outlook.proposals) {
         document["changes"].push_back(proposal_json(approver, outlook, proposal, commands));
     }
-    document["changes_failure"] = asked ? Json() : failure_json(asked.error());
-    const bool has_quorum = asked || asked.error().exit == Exit::not_allowed;
+    document["changes_failure"] = queried ? Json() : failure_json(queried.error());
+    const bool has_quorum = queried || queried.error().exit == Exit::not_allowed;
     document["usage"] = outlook.roster.policy && has_quorum ? usage_json(approver.client()) : Json::array();
     return document;
 }

@@ -118,13 +118,13 @@ void print_part(const kvstore::TxnPart& part, const kvstore::TxnOperation& reque
         print("OK\n");
         return;
     }
-    const auto& asked = std::get<kvstore::Range>(request);
-    if (asked.count_only) {
+    const auto& range_request = std::get<kvstore::Range>(request);
+    if (range_request.count_only) {
         print(fmt::format("{}\n", range->count));
         return;
     }
     for (const kvstore::Item& item : range->items) {
-        print(item_line(item, form, asked.keys_only) + "\n");
+        print(item_line(item, form, range_request.keys_only) + "\n");
     }
     if (range->more) {
         print_error("note: this range has more keys than the response includes\n");

@@ -53,12 +53,12 @@ void print_faults(const Globals& globals, const NetFaults& faults) {
 }
 
 // Fetches the active network faults of all connections of the replicas in `senders`.
-Answer<NetFaults> ask_faults(Operator& control, const std::vector<MemberNumber>& senders, Reach reach) {
-    std::vector<Order> questions;
+Answer<NetFaults> query_faults(Operator& control, const std::vector<MemberNumber>& senders, Reach reach) {
+    std::vector<Order> admin_commands;
     for (const MemberNumber id : senders) {
-        questions.push_back({id, "net show"});
+        admin_commands.push_back({id, "net show"});
     }
-    const std::vector<AdminResponse> responses = TRY(control.give(questions, reach));
+    const std::vector<AdminResponse> responses = TRY(control.give(admin_commands, reach));
     NetFaults all;
     for (const AdminResponse& each : responses) {
         auto faults = faults_of_answer(each.replica, each.answer);
@@ -87,7 +87,7 @@ Answer<Exit> change_links(const Globals& globals, const Links& links_of, const C
             senders.push_back(link.from);
         }
     }
-    const NetFaults before = TRY(ask_faults(control, senders, Reach::all));
+    const NetFaults before = TRY(query_faults(control, senders, Reach::all));
     NetFaults after;
     for (const NetLink& link : links) {
         const auto found = before.find(link);
@@ -106,35 +106,35 @@ Answer<Exit> change_links(const Globals& globals, const Links& links_of, const C
 Answer<Exit> show(const Globals& globals) {
     Operator control = TRY(Operator::open(globals));
     const auto everybody = control.ids_of("all");
-    std::vector<Order> questions;
+    std::vector<Order> admin_commands;
     for (const MemberNumber id : *everybody) {
-        questions.push_back({id, "net show"});
+        admin_commands.push_back({id, "net show"});
     }
     // Do not wait for a replica that is down; it has no connections to show.
     Json list = Json::array();
     std::vector<std::vector<std::string>> rows = {{"LINK", "FAULT", "FRAMES", "LOST", "DELAYED", "DUPLICATED"}};
-    for (const Order& question : questions) {
-        const Answer<std::vector<AdminResponse>> responses = control.give({question});
+    for (const Order& admin_command : admin_commands) {
+        const Answer<std::vector<AdminResponse>> responses = control.give({admin_command});
         if (!responses) {
             if (responses.error().exit != Exit::not_applied) {
                 return tl::unexpected<Failure>(responses.error());
             }
-            list.push_back(Json{{"from", question.replica}, {"reachable", false}});
-            rows.push_back({fmt::format("{} -> all", question.replica), "unreachable"});
+            list.push_back(Json{{"from", admin_command.replica}, {"reachable", false}});
+            rows.push_back({fmt::format("{} -> all", admin_command.replica), "unreachable"});
             continue;
         }
         const auto response = nlohmann::json::parse(bounded_json(responses->front().answer), nullptr, false);
-        const auto faults = faults_of_answer(question.replica, responses->front().answer);
+        const auto faults = faults_of_answer(admin_command.replica, responses->front().answer);
         // Client requests get a row only while a fault applies to them.
-        const NetLink request_link{question.replica, std::nullopt, true};
+        const NetLink request_link{admin_command.replica, std::nullopt, true};
         const bool with_requests = faults && faults->contains(request_link) && !faults->at(request_link).none();
         for (std::size_t i = 0; faults && i < response["links"].size() + (with_requests ? 1 : 0); ++i) {
             const bool is_request_row = i == response["links"].size();
             const auto& each = is_request_row ? response["requests"] : response["links"][i];
             const std::string words = each["fault"].get<std::string>();
             const bool to_peer = !is_request_row && !each["to"].is_string();
-            const NetLink link{question.replica, to_peer ? std::optional(each["to"].get<MemberNumber>()) : std::nullopt,
-                               is_request_row};
+            const NetLink link{admin_command.replica,
+                               to_peer ? std::optional(each["to"].get<MemberNumber>()) : std::nullopt, is_request_row};
             Json entry = json_of_link(link);
             entry["fault"] = words.empty() ? Json("none") : Json(words);
             std::vector<std::string> row = {link_text(link), words.empty() ? "-" : words};

@@ -266,7 +266,7 @@ bool is_valid_utf8(std::string_view text) {
     return valid_utf8_bytes(text) == text.size();
 }
 
-std::string ask_for_encoding(std::string_view text) {
+std::string encoding_error_text(std::string_view text) {
     constexpr std::size_t around = 20;
     const std::string_view excerpt = text.substr(std::max(valid_utf8_bytes(text), around) - around, 2 * around);
     constexpr std::string_view asian = "cp932 (Japanese), gb18030 or cp950 (Chinese), or cp949 (Korean)";

@@ -24,7 +24,7 @@ inline constexpr std::string_view utf8_mark = "\xEF\xBB\xBF";
 
 [[nodiscard]] bool is_valid_utf8(std::string_view text);
 // Returns the error message for a line or field that is not valid UTF-8. The message suggests using --encoding.
-[[nodiscard]] std::string ask_for_encoding(std::string_view text);
+[[nodiscard]] std::string encoding_error_text(std::string_view text);
 
 // Returns a line of a command script without the UTF-8 byte order mark and trailing carriage return that an editor may
 // have added. `number` is the line number, starting at 1. Fails if the script is in UTF-16 or UTF-32.

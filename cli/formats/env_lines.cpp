@@ -56,7 +56,7 @@ class EnvReader {
                                   "the line contains a carriage return; save the file with LF or CRLF line endings");
         }
         if (!is_valid_utf8(*line)) {
-            return refuse_in_line(lines_.number(), ask_for_encoding(*line));
+            return refuse_in_line(lines_.number(), encoding_error_text(*line));
         }
         return line;
     }

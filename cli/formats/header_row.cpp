@@ -90,7 +90,7 @@ bool HeaderSigns::resembles_header() const {
            (rows_ > 2 && values_are_numbers_ && has_letter(first_value_));
 }
 
-std::string HeaderSigns::question() const {
+std::string HeaderSigns::hint() const {
     return fmt::format(
         R"("{}" and "{}" may be a title or column names; give --header to skip this row, or --no-header to import it)",
         terminal_safe(first_key_, Lines::escaped), terminal_safe(first_value_, Lines::escaped));

@@ -28,7 +28,7 @@ class HeaderSigns {
     // Returns true on weaker signs, which justify only a warning: the first row is all words, or it has text above a
     // column of numbers.
     [[nodiscard]] bool resembles_header() const;
-    [[nodiscard]] std::string question() const;
+    [[nodiscard]] std::string hint() const;
 
  private:
     std::string first_key_;

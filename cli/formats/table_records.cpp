@@ -85,7 +85,7 @@ class TableRecords {
 
     [[nodiscard]] Answer<Reading> finish(const LineTally& comments) {
         if (!dialect_.header && !has_header_ && header_signs_.may_be_header()) {
-            return refuse_in_line(first_line_, header_signs_.question());
+            return refuse_in_line(first_line_, header_signs_.hint());
         }
         if (!dialect_.trim && 2 * padded_.count > records_) {
             return refuse_in_line(
@@ -103,7 +103,7 @@ class TableRecords {
  private:
     void warn_of_guesses(const LineTally& comments) {
         if (!dialect_.header && !has_header_ && header_signs_.resembles_header()) {
-            reading_.warn({1, first_line_}, "this line is imported as a record, although " + header_signs_.question());
+            reading_.warn({1, first_line_}, "this line is imported as a record, although " + header_signs_.hint());
         }
         if (!dialect_.comments) {
             reading_.warn(comments, fmt::format("lines that start with # are skipped as comments ({} in all); give "

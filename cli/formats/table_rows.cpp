@@ -134,7 +134,7 @@ class RowParser {
         const std::size_t width = row_.fields.size();
         if (const auto bad = std::find_if_not(row_.fields.begin(), row_.fields.end(), is_valid_utf8);
             bad != row_.fields.end()) {
-            return refuse_input(ask_for_encoding(*bad));
+            return refuse_input(encoding_error_text(*bad));
         }
         if (width == 1) {
             return refuse_input(fmt::format(

@@ -47,8 +47,8 @@ Answer<bool> read_more(int descriptor, std::string& text) {
 
 bool has_more_before(int descriptor, std::chrono::steady_clock::time_point end) {
     const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(end - std::chrono::steady_clock::now());
-    pollfd asked{descriptor, POLLIN, 0};
-    return left.count() > 0 && ::poll(&asked, 1, static_cast<int>(left.count())) > 0;
+    pollfd poll_entry{descriptor, POLLIN, 0};
+    return left.count() > 0 && ::poll(&poll_entry, 1, static_cast<int>(left.count())) > 0;
 }
 
 }  // namespace

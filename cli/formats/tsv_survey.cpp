@@ -166,7 +166,7 @@ void TsvSurvey::look_at_backslashes(std::string_view field) {
 Answer<void> TsvSurvey::judge_bytes(TsvVerdict& verdict) const {
     if (legacy_.count > utf8_.count) {
         return refuse_in_line(legacy_.first_line,
-                              ask_for_encoding(legacy_field_) + "; to import the bytes unchanged, give --exact");
+                              encoding_error_text(legacy_field_) + "; to import the bytes unchanged, give --exact");
     }
     if (legacy_) {
         warn_of(verdict, legacy_.first_line, "bytes that are not valid UTF-8 are imported unchanged");
@@ -255,7 +255,7 @@ Answer<TsvVerdict> TsvSurvey::verdict(const Dialect& specified) const {
                 "lines");
     } else if (verdict.plain && !specified.header &&
                (header_signs_.may_be_header() || (unsorted_ && header_signs_.resembles_header()))) {
-        warn_of(verdict, rows_.first_line, "this line is imported as a record, although " + header_signs_.question());
+        warn_of(verdict, rows_.first_line, "this line is imported as a record, although " + header_signs_.hint());
     }
     return verdict;
 }

@@ -27,12 +27,12 @@ void scout_at(const std::vector<config::ReplicaEntry>& replicas, const config::C
     std::vector<net::EpochFetcher> scouts(replicas.size());
     for (std::size_t i = 0; i < replicas.size(); ++i) {
         const config::HostPort where = overrides.client_address(replicas[i]);
-        scouts[i].ask(loop, where.host, where.port, {cluster.cluster_id, cluster.membership().epoch()}, member_look_ms,
-                      [&](const Result<net::EpochAnswer>& answer) {
-                          if (answer && take(*answer)) {
-                              loop.stop();
-                          }
-                      });
+        scouts[i].fetch(loop, where.host, where.port, {cluster.cluster_id, cluster.membership().epoch()},
+                        member_look_ms, [&](const Result<net::EpochAnswer>& answer) {
+                            if (answer && take(*answer)) {
+                                loop.stop();
+                            }
+                        });
     }
     loop.run();
 }
@@ -86,7 +86,7 @@ Answer<ApproverClient> ApproverClient::open(const Globals& globals) {
     return ApproverClient(std::move(options), std::move(signer), std::move(opened));
 }
 
-Outlook ApproverClient::ask_members() {
+Outlook ApproverClient::query_members() {
     Outlook outlook;
     const std::vector<client::ReplicaStatus> answers = client_->poll_status_sync(member_look_ms);
     for (const client::ReplicaStatus& answer : answers) {
@@ -99,7 +99,7 @@ Outlook ApproverClient::ask_members() {
     return outlook;
 }
 
-Answer<void> ApproverClient::ask_proposals(Outlook& outlook, Patience patience) {
+Answer<void> ApproverClient::query_proposals(Outlook& outlook, Patience patience) {
     const ReplicaNumbers older = of_older_releases(outlook.members);
     const consensus::Quorum quorum = outlook.cluster.membership().quorum();
     if (older.size() > quorum.n - quorum.q) {
@@ -128,7 +128,7 @@ Answer<void> ApproverClient::ask_proposals(Outlook& outlook, Patience patience) 
         }
     }
     if (client_->cluster().membership().epoch() != outlook.roster.epoch) {
-        outlook = ask_members();
+        outlook = query_members();
     }
     if (governance.epoch() == outlook.roster.epoch) {  // the state stays in an epoch until the next epoch's first block
         outlook.proposals = std::move(governance.proposals);
@@ -138,8 +138,8 @@ Answer<void> ApproverClient::ask_proposals(Outlook& outlook, Patience patience) 
 }
 
 Answer<Outlook> ApproverClient::look(Patience patience) {
-    Outlook outlook = ask_members();
-    TRY(ask_proposals(outlook, patience));
+    Outlook outlook = query_members();
+    TRY(query_proposals(outlook, patience));
     return outlook;
 }
 
@@ -195,7 +195,7 @@ Answer<kvstore::Status> ApproverClient::take_step(kvstore::MembersStep::Kind kin
     return status;
 }
 
-MemberStatus ApproverClient::ask_stranger(const config::ReplicaEntry& entry) const {
+MemberStatus ApproverClient::query_status_at(const config::ReplicaEntry& entry) const {
     client::ClientOptions options = options_;
     options.cluster = options_.cluster.founded();
     options.cluster.directory.clear();  // prevents caching of anything this replica sends
@@ -214,8 +214,8 @@ Result<net::EpochAnswer> ApproverClient::probe(const config::HostPort& where) co
     Result<net::EpochAnswer> result;
     boost::asio::io_context loop;
     net::EpochFetcher fetcher;
-    fetcher.ask(loop, where.host, where.port, {cluster.cluster_id, cluster.membership().epoch()}, member_look_ms,
-                [&result](const Result<net::EpochAnswer>& answer) { result = answer; });
+    fetcher.fetch(loop, where.host, where.port, {cluster.cluster_id, cluster.membership().epoch()}, member_look_ms,
+                  [&result](const Result<net::EpochAnswer>& answer) { result = answer; });
     loop.run();
     return result;
 }

@@ -41,10 +41,10 @@ class ApproverClient {
 
     // Requests the status of every member and returns a snapshot of the cluster, leaving out the pending membership
     // changes. This needs neither admin permission nor a quorum.
-    [[nodiscard]] Outlook ask_members();
+    [[nodiscard]] Outlook query_members();
     // Reads the pending membership changes from the cluster and adds them to the snapshot `outlook`. Fails with exit
     // code 1 if the replicas run a release that does not support membership changes.
-    [[nodiscard]] Answer<void> ask_proposals(Outlook& outlook, Patience patience = Patience::full);
+    [[nodiscard]] Answer<void> query_proposals(Outlook& outlook, Patience patience = Patience::full);
     // Returns a complete snapshot of the cluster: the status of every member and the pending membership changes.
     [[nodiscard]] Answer<Outlook> look(Patience patience = Patience::full);
 
@@ -57,11 +57,11 @@ class ApproverClient {
 
     // Requests the status of the replica at the address in `entry`. The replica need not be a member yet, so this also
     // works for a learner.
-    [[nodiscard]] MemberStatus ask_stranger(const config::ReplicaEntry& entry) const;
+    [[nodiscard]] MemberStatus query_status_at(const config::ReplicaEntry& entry) const;
     // Returns the address overrides of this client.
     [[nodiscard]] config::AddressOverrides overrides() const;
     // Asks the replica at `where`, a peer port or a client port, for its key and epoch. The response is not verified.
-    // Fails like net::EpochFetcher::ask.
+    // Fails like net::EpochFetcher::fetch.
     [[nodiscard]] Result<net::EpochAnswer> probe(const config::HostPort& where) const;
     // Switches this client to the new configuration `next`, if the membership change has taken effect. It fetches the
     // proof of the change (the epoch-change certificate) from the new members.

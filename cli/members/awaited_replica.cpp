@@ -46,7 +46,7 @@ AwaitedReplica awaited_new_key(const ApproverClient& approver, const Outlook& ou
         return {"old_epoch",
                 "does not know the current members; restart it with a cluster file from `loyal members export`"};
     }
-    return awaited_learner(approver.ask_stranger(entry));
+    return awaited_learner(approver.query_status_at(entry));
 }
 
 }  // namespace

@@ -83,22 +83,22 @@ class ChangeFollower {
         if (is_unsigned() && now_.approvals == 0 && progress_.state != "in_force") {
             approver_.vouch_for(next_);
         }
-        Outlook outlook = approver_.ask_members();
-        const Answer<void> asked = approver_.ask_proposals(outlook, Patience::brief);
+        Outlook outlook = approver_.query_members();
+        const Answer<void> queried = approver_.query_proposals(outlook, Patience::brief);
         // If the change removes the caller's own key, the new epoch may refuse it before it has learned of that epoch.
-        const bool is_locked_out = !asked && asked.error().exit == Exit::not_allowed &&
+        const bool is_locked_out = !queried && queried.error().exit == Exit::not_allowed &&
                                    now_.approver(approver_.key()) != nullptr &&
                                    next_.approver(approver_.key()) == nullptr;
         if (is_locked_out && outlook.roster.epoch < next_.epoch) {
             approver_.vouch_for(next_);
-            outlook = approver_.ask_members();
+            outlook = approver_.query_members();
         }
         if (outlook.roster.epoch >= next_.epoch) {
-            return take_new_epoch(outlook, asked.has_value(), is_locked_out);
+            return take_new_epoch(outlook, queried.has_value(), is_locked_out);
         }
-        if (!asked) {
+        if (!queried) {
             print_progress_lines({"the cluster is not responding; still waiting"});
-            return asked.error().exit == Exit::not_allowed ? asked : Answer<void>();
+            return queried.error().exit == Exit::not_allowed ? queried : Answer<void>();
         }
         const consensus::Proposal* proposal = outlook.proposal(next_);
         if (proposal == nullptr) {

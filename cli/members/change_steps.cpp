@@ -279,14 +279,14 @@ struct ChosenChange {
 
 // Finds the change whose ID starts with `id`. Fails if several match.
 Answer<ChosenChange> choose_change(ApproverClient& approver, const std::string& id) {
-    ChosenChange chosen{approver.ask_members()};
+    ChosenChange chosen{approver.query_members()};
     // A party to a rule need not be allowed to read the membership changes.
-    const Answer<void> asked = approver.ask_proposals(chosen.outlook);
-    TRY(!asked && asked.error().exit == Exit::not_allowed ? Answer<void>() : asked);
+    const Answer<void> queried = approver.query_proposals(chosen.outlook);
+    TRY(!queried && queried.error().exit == Exit::not_allowed ? Answer<void>() : queried);
     // A very short ID also needs the withdrawn proposals, which the chosen one may have replaced.
     const client::ProposalFilter filter{.id = id, .adds_withdrawn = id.size() < client::short_id_digits};
     chosen.list = TRY(list_proposals(approver.client(), filter).map_error(failure_of_read));
-    TRY(chosen.list.reads_changes ? Answer<void>() : asked);
+    TRY(chosen.list.reads_changes ? Answer<void>() : queried);
     std::vector<std::string> ids;
     for (const consensus::Proposal& proposal : chosen.outlook.proposals) {
         if (proposal.roster.id().hex().starts_with(id)) {

@@ -20,7 +20,7 @@ Result<crypto::StoredKey> decrypted_client_key(const std::filesystem::path& path
                                                 " is a replica key, which cannot have a passphrase because a replica "
                                                 "must restart unattended; use an encrypted disk instead");
     }
-    key.secret = TRY(crypto::unlock_identity(key, path, ask_passphrase));
+    key.secret = TRY(crypto::unlock_identity(key, path, prompt_for_passphrase));
     return key;
 }
 

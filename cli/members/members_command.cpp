@@ -111,38 +111,38 @@ struct PendingChanges {
 // Prints the known members even if the cluster does not respond.
 Answer<Exit> show_members(const Globals& globals) {
     ApproverClient approver = TRY(ApproverClient::open(globals));
-    Outlook outlook = approver.ask_members();
+    Outlook outlook = approver.query_members();
     TRY(check_key_is_known(outlook));
-    const Answer<void> asked = approver.ask_proposals(outlook);
+    const Answer<void> queried = approver.query_proposals(outlook);
     const auto knowing = static_cast<std::size_t>(std::count_if(outlook.members.begin(), outlook.members.end(),
                                                                 [](const auto& each) { return each.knows_changes; }));
-    const bool is_no_operator = !asked && asked.error().exit == Exit::not_allowed;
+    const bool is_no_operator = !queried && queried.error().exit == Exit::not_allowed;
     PendingChanges pending;
     pending.add_membership_changes(approver, outlook);
     const Answer<void> listed =
-        asked || is_no_operator ? pending.add_other_proposals(globals, approver, outlook) : Answer<void>();
+        queried || is_no_operator ? pending.add_other_proposals(globals, approver, outlook) : Answer<void>();
     if (globals.format == OutputFormat::json) {
         Json document = roster_json(outlook.cluster, outlook.roster);
         document["timers"] = consensus::timers_as<Json>(outlook.timers);
         document["know_changes"] = knowing;
-        document["changes"] = asked || !pending.documents.empty() ? pending.documents : Json();
+        document["changes"] = queried || !pending.documents.empty() ? pending.documents : Json();
         print_json(document);
     } else {
         const char* note = is_no_operator
                                ? "pending changes are shown only to clients with admin permission and to auditors, and "
                                  "key changes to their readers\n"
-                           : asked && outlook.proposals.empty() ? "no membership change is pending\n"
-                                                                : "";
+                           : queried && outlook.proposals.empty() ? "no membership change is pending\n"
+                                                                  : "";
         print(roster_text(outlook, knowing) + note + pending.text);
     }
     TRY(listed);
-    return asked || is_no_operator || asked.error().exit == Exit::negative ? Answer<Exit>(Exit::done)
-                                                                           : tl::unexpected(asked.error());
+    return queried || is_no_operator || queried.error().exit == Exit::negative ? Answer<Exit>(Exit::done)
+                                                                               : tl::unexpected(queried.error());
 }
 
 Answer<Exit> export_members(const Globals& globals, const std::string& file) {
     ApproverClient approver = TRY(ApproverClient::open(globals));
-    const Outlook outlook = approver.ask_members();
+    const Outlook outlook = approver.query_members();
     TRY(check_key_is_known(outlook));
     const std::size_t confirmed = confirming(outlook.cluster, outlook.members).size();
     const std::uint32_t epoch = outlook.roster.epoch.value;

@@ -43,7 +43,7 @@ bool has_protection(const crypto::StoredKey& key, const KeyProtection& protectio
 Result<std::shared_ptr<const crypto::Signer>> signer_of(const crypto::StoredKey& key, const std::filesystem::path& path,
                                                         const KeyProtection& protection) {
     if (!protection.token.empty()) {
-        return crypto::unlock_client_key(key, path, ask_passphrase);
+        return crypto::unlock_client_key(key, path, prompt_for_passphrase);
     }
     crypto::Identity identity =
         TRY(protection.passphrase ? crypto::decrypt_seed(std::get<crypto::EncryptedSeed>(key.secret), key.public_key,
@@ -65,7 +65,7 @@ Result<PlannedKey> plan_key(const std::filesystem::path& path, const std::string
         return fail(Errc::conflict, path.string() + " already exists; key files are never overwritten");
     }
     if (!protection.token.empty()) {
-        const crypto::TokenKey key = TRY(crypto::provide_token_key(protection.token, name, ask_passphrase));
+        const crypto::TokenKey key = TRY(crypto::provide_token_key(protection.token, name, prompt_for_passphrase));
         return PlannedKey{path, {kind, name, key.signer->public_key(), crypto::TokenReference{key.uri}}, key.signer};
     }
     crypto::Identity identity = crypto::Identity::generate();

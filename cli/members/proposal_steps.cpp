@@ -189,7 +189,7 @@ bool can_take_steps(const kvstore::Action& action) {
 }
 
 Json proposal_document(ApproverClient& approver, const ProposalFormatter& formatter, const ProposalRecord& record) {
-    const Outlook outlook = approver.ask_members();
+    const Outlook outlook = approver.query_members();
     Json document = formatter.json(record);
     if (record.state == ProposalState::done) {
         document["confirmed_by"] = confirming(outlook.cluster, outlook.members);

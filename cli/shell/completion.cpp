@@ -205,11 +205,11 @@ Completion complete(const CLI::App& app, const std::vector<std::string>& builtin
     if (!typed.before.empty() && typed.before.front() == "loyal") {
         typed.before.erase(typed.before.begin());
     }
-    const bool asks_for_help = !typed.before.empty() && typed.before.front() == "help";
-    for (std::size_t i = asks_for_help ? 1 : 0; i < typed.before.size(); ++i) {
+    const bool is_help_command = !typed.before.empty() && typed.before.front() == "help";
+    for (std::size_t i = is_help_command ? 1 : 0; i < typed.before.size(); ++i) {
         step(place, typed.before[i]);
     }
-    if (asks_for_help) {
+    if (is_help_command) {
         add_commands(completion, place);
     } else if (place.value_of != nullptr) {
         add_values(completion, place, *place.value_of, typed.last, keys);

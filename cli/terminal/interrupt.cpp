@@ -26,7 +26,7 @@ std::map<int, struct sigaction> replaced_actions;
 
 // State shared with the signal handler that CommandInterrupts installs.
 std::atomic<bool> several_commands = false;
-std::atomic<bool> asked_to_end = false;
+std::atomic<bool> exit_requested = false;
 std::atomic<int> interrupts_seen = 0;
 std::atomic<int> wake_descriptor = -1;
 
@@ -88,7 +88,7 @@ void note_interrupt(int number) {
     last_signal = number;
     was_interrupted = true;
     if (number != SIGINT) {
-        asked_to_end = true;
+        exit_requested = true;
     }
 }
 
@@ -140,7 +140,7 @@ struct CommandInterrupts::State {
 };
 
 CommandInterrupts::CommandInterrupts(std::function<void()> on_interrupt) : state_(std::make_unique<State>()) {
-    asked_to_end = false;
+    exit_requested = false;
     state_->on_interrupt = std::move(on_interrupt);
     state_->descriptor = ::eventfd(0, EFD_CLOEXEC);
     wake_descriptor = state_->descriptor;
@@ -170,7 +170,7 @@ void CommandInterrupts::end_command() {
 }
 
 bool CommandInterrupts::ended() const {
-    return asked_to_end;
+    return exit_requested;
 }
 
 }  // namespace loyal::cli

@@ -12,7 +12,7 @@
 
 namespace loyal::cli {
 
-Result<crypto::Passphrase> ask_passphrase(const std::string& what) {
+Result<crypto::Passphrase> prompt_for_passphrase(const std::string& what) {
     const FileHandle terminal(::open("/dev/tty", O_RDWR | O_NOCTTY | O_CLOEXEC));
     termios before{};
     if (!terminal.valid() || ::tcgetattr(terminal.get(), &before) != 0) {
@@ -46,13 +46,13 @@ Result<crypto::Passphrase> new_passphrase(const std::string& file, const std::st
     if (!file.empty()) {
         return crypto::read_passphrase(file);
     }
-    Result<crypto::Passphrase> first = ask_passphrase("new passphrase for " + key_file);
+    Result<crypto::Passphrase> first = prompt_for_passphrase("new passphrase for " + key_file);
     if (!first) {
         return first.error().code == Errc::not_found
                    ? fail(Errc::invalid_argument, first.error().message + "; use --passphrase-file FILE")
                    : tl::unexpected(first.error());
     }
-    const crypto::Passphrase second = TRY(ask_passphrase("same passphrase again"));
+    const crypto::Passphrase second = TRY(prompt_for_passphrase("same passphrase again"));
     if (first->text() != second.text()) {
         return fail(Errc::invalid_argument, "the two passphrases differ; nothing was changed");
     }

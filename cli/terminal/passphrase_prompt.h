@@ -8,8 +8,8 @@
 
 namespace loyal::cli {
 
-// Implements crypto::AskPassphrase. Fails with Errc::permission if the user cancels or enters nothing.
-[[nodiscard]] Result<crypto::Passphrase> ask_passphrase(const std::string& what);
+// Implements crypto::PassphrasePrompt. Fails with Errc::permission if the user cancels or enters nothing.
+[[nodiscard]] Result<crypto::Passphrase> prompt_for_passphrase(const std::string& what);
 
 // Returns a new passphrase for `key_file`: the first line of `file`, or, if `file` is empty, what the user types twice.
 [[nodiscard]] Result<crypto::Passphrase> new_passphrase(const std::string& file, const std::string& key_file);

@@ -30,11 +30,11 @@ Result<SharedSigner> unlock_once(const std::string& name, const std::function<Re
 // A file is read every time, because it may have been replaced by another key.
 Result<SharedSigner> unlocked_key(const std::filesystem::path& key) {
     if (crypto::is_token_uri(key.native())) {
-        return unlock_once(key.native(), [&] { return crypto::load_client_key(key.native(), ask_passphrase); });
+        return unlock_once(key.native(), [&] { return crypto::load_client_key(key.native(), prompt_for_passphrase); });
     }
     const crypto::StoredKey stored = TRY(crypto::read_stored_key(key));
     return unlock_once(stored.kind + " " + to_hex(stored.public_key.bytes),
-                       [&] { return crypto::unlock_client_key(stored, key, ask_passphrase); });
+                       [&] { return crypto::unlock_client_key(stored, key, prompt_for_passphrase); });
 }
 
 Result<crypto::Identity> decryption_key(const std::filesystem::path& key) {
@@ -48,7 +48,7 @@ Result<crypto::Identity> decryption_key(const std::filesystem::path& key) {
     if (std::holds_alternative<crypto::TokenReference>(stored.secret)) {
         return tl::unexpected(in_token);
     }
-    return crypto::unlock_identity(stored, key, ask_passphrase);
+    return crypto::unlock_identity(stored, key, prompt_for_passphrase);
 }
 
 Result<crypto::PublicKey> public_key_in(const std::filesystem::path& key) {

@@ -59,13 +59,13 @@ bool RootFinder::follow_members() {
     return later.has_value();
 }
 
-template <class Ask, class Take>
-bool RootFinder::ask_all(const Ask& ask, const Take& take, std::uint64_t rest_ms) {
+template <class Send, class Take>
+bool RootFinder::query_all(const Send& send_request, const Take& take, std::uint64_t rest_ms) {
     // Each poll has its own mailbox, so that a late response to an earlier one does not count.
     const auto poll = std::make_shared<Mailbox<std::pair<ReplicaIndex, Result<wire::CheckpointAnswer>>>>();
     denials_ = 0;
     for (std::uint16_t id = 0; id < replicas(); ++id) {
-        ask(id_of(ReplicaIndex(id)), [poll, id](const Result<wire::CheckpointAnswer>& answer) {
+        send_request(id_of(ReplicaIndex(id)), [poll, id](const Result<wire::CheckpointAnswer>& answer) {
             poll->put({ReplicaIndex(id), answer});
         });
     }
@@ -116,8 +116,8 @@ Result<ProvenRoot> RootFinder::newest_checkpoint() {
         }
         return false;
     };
-    if (!ask_all([this](ReplicaId id, Source::OnCheckpoint done) { source_.checkpoint(id, std::move(done)); }, take,
-                 checkpoint_wait_ms)) {
+    if (!query_all([this](ReplicaId id, Source::OnCheckpoint done) { source_.checkpoint(id, std::move(done)); }, take,
+                   checkpoint_wait_ms)) {
         return newest_checkpoint();
     }
     if (!best) {
@@ -187,10 +187,10 @@ Result<ProvenRoot> RootFinder::snapshot_from(consensus::Height height, std::uint
             }
             return agreed.has_value();
         };
-        const auto ask = [&](ReplicaId id, Source::OnCheckpoint done) {
+        const auto send_request = [&](ReplicaId id, Source::OnCheckpoint done) {
             source_.snapshot(id, height, std::move(done));
         };
-        if (!ask_all(ask, take, straggler_wait_ms)) {
+        if (!query_all(send_request, take, straggler_wait_ms)) {
             // The replicas that retained that snapshot may have been removed.
             return find();
         }

@@ -57,8 +57,8 @@ class RootFinder {
     // Sends a request to every replica and passes each response to `take`, until `take` returns true, all replicas have
     // responded, or a short timeout expires. Once a quorum has responded, it waits at most `rest_ms` for the others.
     // Returns false if the membership changed meanwhile.
-    template <class Ask, class Take>
-    [[nodiscard]] bool ask_all(const Ask& ask, const Take& take, std::uint64_t rest_ms);
+    template <class Send, class Take>
+    [[nodiscard]] bool query_all(const Send& send_request, const Take& take, std::uint64_t rest_ms);
     [[nodiscard]] Result<ProvenRoot> newest_checkpoint();
     [[nodiscard]] Result<ProvenRoot> await_checkpoint();
     // Fails if too few replicas make progress for `patience_ms`.

@@ -24,12 +24,12 @@ class ReceiptCollection {
           verifier_(verifier),
           operation_(kvstore::encode_operation(done.stored ? done.stored->operation : operation)),
           outcome_(done.stored ? done.stored->outcome : done.outcome),
-          ask_{0, done.session, done.outcome.seq, done.outcome.height} {}
+          request_{0, done.session, done.outcome.seq, done.outcome.height} {}
 
     [[nodiscard]] Result<Proof> run(Clock::time_point deadline);
 
  private:
-    void ask(ReplicaIndex replica);  // Takes a replica index, as everywhere in this class.
+    void send_request(ReplicaIndex replica);  // Takes a replica index, as everywhere in this class.
     [[nodiscard]] std::size_t replicas() const { return verifier_.membership().replicas.size(); }
     // Records a response. Returns the signed receipt once f+1 replicas have signed the same one.
     [[nodiscard]] std::optional<SignedReceipt> take(ReplicaIndex from, const wire::ReceiptAnswer& answer);
@@ -38,7 +38,7 @@ class ReceiptCollection {
     const ProofVerifier& verifier_;
     Bytes operation_;
     kvstore::Outcome outcome_;
-    wire::ReceiptAsk ask_;
+    wire::ReceiptAsk request_;
     std::shared_ptr<Answers<wire::ReceiptAnswer>> answers_ = std::make_shared<Answers<wire::ReceiptAnswer>>();
     std::map<Bytes, SignedReceipt> receipts_;  // by the receipt's encoding
     std::multimap<Clock::time_point, ReplicaIndex> again_;
@@ -46,9 +46,9 @@ class ReceiptCollection {
     std::string why_;        // The most recent error.
 };
 
-void ReceiptCollection::ask(ReplicaIndex replica) {
+void ReceiptCollection::send_request(ReplicaIndex replica) {
     const ReplicaId number = to_public_id(verifier_.membership().id_of(replica));
-    client_.receipt(number, ask_, [answers = answers_, replica](const Result<wire::ReceiptAnswer>& answer) {
+    client_.receipt(number, request_, [answers = answers_, replica](const Result<wire::ReceiptAnswer>& answer) {
         answers->put(replica, answer);
     });
 }
@@ -57,11 +57,11 @@ std::optional<SignedReceipt> ReceiptCollection::take(ReplicaIndex from, const wi
     const kvstore::Receipt& receipt = answer.receipt;
     const auto digest = kvstore::executed_digest_of(receipt);
     const ReplicaSignature signature{from, answer.signature};
-    const bool is_asked =
-        receipt.operation == operation_ && receipt.outcome == outcome_ && receipt.session == ask_.session && digest;
-    if (!is_asked || !verifier_.signature_ok(receipt, *digest, signature)) {
-        if (is_asked && verifier_.membership().epoch().value > 0) {
-            again_.emplace(Clock::now() + ask_again, from);  // it may still be in the epoch before
+    const bool matches_request =
+        receipt.operation == operation_ && receipt.outcome == outcome_ && receipt.session == request_.session && digest;
+    if (!matches_request || !verifier_.signature_ok(receipt, *digest, signature)) {
+        if (matches_request && verifier_.membership().epoch().value > 0) {
+            again_.emplace(Clock::now() + retry_interval, from);  // it may still be in the epoch before
         } else {
             ++never_;
         }
@@ -83,7 +83,7 @@ std::optional<SignedReceipt> ReceiptCollection::take(ReplicaIndex from, const wi
 Result<Proof> ReceiptCollection::run(Clock::time_point deadline) {
     const std::size_t w = verifier_.membership().quorum().w;
     for (std::uint16_t id = 0; id < replicas(); ++id) {
-        ask(ReplicaIndex(id));
+        send_request(ReplicaIndex(id));
     }
     while (replicas() - never_ >= w && epoch_of(client_) == verifier_.membership().epoch()) {
         const auto now = Clock::now();
@@ -93,7 +93,7 @@ Result<Proof> ReceiptCollection::run(Clock::time_point deadline) {
                                              (why_.empty() ? "" : ": " + why_));
         }
         while (!again_.empty() && again_.begin()->first <= now) {
-            ask(again_.begin()->second);
+            send_request(again_.begin()->second);
             again_.erase(again_.begin());
         }
         auto given = answers_->next_until(again_.empty() ? deadline : std::min(deadline, again_.begin()->first));
@@ -108,7 +108,7 @@ Result<Proof> ReceiptCollection::run(Clock::time_point deadline) {
             }
         } else if (answer.error().code == Errc::unavailable) {
             why_ = answer.error().message;
-            again_.emplace(Clock::now() + ask_again, from);
+            again_.emplace(Clock::now() + retry_interval, from);
         } else {
             why_ = answer.error().message;
             ++never_;

@@ -59,8 +59,9 @@ class StateCollection {
     [[nodiscard]] Result<Proof> other_pages(Proof first, const ProofRange& range, milliseconds page_timeout);
 
  private:
-    void ask(ReplicaId replica, const wire::StateProofAsk& request, const std::shared_ptr<StateAnswers>& answers);
-    [[nodiscard]] std::shared_ptr<StateAnswers> ask_all(const PageRequest& request, bool from_snapshot);
+    void send_request(ReplicaId replica, const wire::StateProofAsk& request,
+                      const std::shared_ptr<StateAnswers>& answers);
+    [[nodiscard]] std::shared_ptr<StateAnswers> query_all(const PageRequest& request, bool from_snapshot);
     [[nodiscard]] Result<Proof> verified(kvstore::StateProof state, const PageRequest& request,
                                          Clock::time_point deadline);
     [[nodiscard]] Result<kvstore::RangeProof> next_page(const kvstore::StateRoot& root, const PageRequest& request,
@@ -84,14 +85,14 @@ class StateCollection {
     std::map<Bytes, std::vector<kvstore::GapSignature>> gaps_;
 };
 
-void StateCollection::ask(ReplicaId replica, const wire::StateProofAsk& request,
-                          const std::shared_ptr<StateAnswers>& answers) {
+void StateCollection::send_request(ReplicaId replica, const wire::StateProofAsk& request,
+                                   const std::shared_ptr<StateAnswers>& answers) {
     client_.state_proof_part(replica, request, [answers, replica](const Result<wire::StateProofAnswer>& answer) {
         answers->put(replica, answer);
     });
 }
 
-std::shared_ptr<StateAnswers> StateCollection::ask_all(const PageRequest& request, bool from_snapshot) {
+std::shared_ptr<StateAnswers> StateCollection::query_all(const PageRequest& request, bool from_snapshot) {
     const wire::StateProofAsk message{.key = request.begin,
                                       .end = request.end,
                                       .limit = request.limit,
@@ -99,7 +100,7 @@ std::shared_ptr<StateAnswers> StateCollection::ask_all(const PageRequest& reques
                                       .from_snapshot = from_snapshot};
     auto answers = std::make_shared<StateAnswers>();
     for (const config::ReplicaEntry& replica : cluster_.replicas) {
-        ask(ReplicaId(replica.id), message, answers);
+        send_request(ReplicaId(replica.id), message, answers);
     }
     return answers;
 }
@@ -112,7 +113,7 @@ Result<std::vector<kvstore::GapSignature>> StateCollection::sign_gap(const kvsto
     const wire::StateProofAsk request{.key = gap.begin, .end = gap.end, .checkpoint = root.height, .wants_gap = true};
     const auto answers = std::make_shared<StateAnswers>();
     for (const config::ReplicaEntry& replica : cluster_.replicas) {
-        ask(ReplicaId(replica.id), request, answers);
+        send_request(ReplicaId(replica.id), request, answers);
     }
     const consensus::Membership& members = signers_.membership();
     const std::size_t needed = members.quorum().w;
@@ -126,7 +127,7 @@ Result<std::vector<kvstore::GapSignature>> StateCollection::sign_gap(const kvsto
             break;
         }
         if (!given) {
-            ask(again.front().second, request, answers);
+            send_request(again.front().second, request, answers);
             again.pop_front();
             continue;
         }
@@ -139,7 +140,7 @@ Result<std::vector<kvstore::GapSignature>> StateCollection::sign_gap(const kvsto
         why = answer ? invalid_proof_from(from, {Errc::unauthentic, "its signature is not valid for the gap"})
                      : answer.error();
         if (why.code == Errc::unavailable && Clock::now() < retry_until) {
-            again.emplace_back(Clock::now() + ask_again, from);
+            again.emplace_back(Clock::now() + retry_interval, from);
         } else {
             --possible;
         }
@@ -211,7 +212,7 @@ Result<Proof> StateCollection::verified(kvstore::StateProof state, const PageReq
 }
 
 Result<Proof> StateCollection::first_page(const PageRequest& request, Clock::time_point deadline) {
-    const auto answers = ask_all(request, false);
+    const auto answers = query_all(request, false);
     const consensus::Quorum quorum = signers_.membership().quorum();
     std::optional<Proof> newest;
     std::vector<Error> unavailable;
@@ -264,7 +265,7 @@ Result<Proof> StateCollection::first_snapshot_page(const PageRequest& request, c
     };
     std::map<kvstore::StateRoot, Candidate> candidates;
     const consensus::Membership& members = signers_.membership();
-    const auto answers = ask_all(request, true);
+    const auto answers = query_all(request, true);
     std::string why = "fewer than " + std::to_string(members.quorum().w) + " replicas have signed a current snapshot";
     auto wait_until = deadline;
     std::size_t denials = 0;
@@ -313,15 +314,15 @@ Result<Proof> StateCollection::first_snapshot_page(const PageRequest& request, c
 // asked whenever a replica fails or is slow.
 Result<kvstore::RangeProof> StateCollection::next_page(const kvstore::StateRoot& root, const PageRequest& request,
                                                        Clock::time_point deadline) {
-    std::deque<ReplicaId> unasked;
+    std::deque<ReplicaId> unqueried;
     for (const config::ReplicaEntry& replica : cluster_.replicas) {
-        unasked.emplace_back(replica.id);
+        unqueried.emplace_back(replica.id);
     }
     const auto slow =
-        std::stable_partition(unasked.begin(), unasked.end(), [this](ReplicaId id) { return !slow_.contains(id); });
-    if (slow != unasked.begin()) {
-        std::rotate(unasked.begin(), unasked.begin() + static_cast<std::ptrdiff_t>(pages_++) % (slow - unasked.begin()),
-                    slow);
+        std::stable_partition(unqueried.begin(), unqueried.end(), [this](ReplicaId id) { return !slow_.contains(id); });
+    if (slow != unqueried.begin()) {
+        std::rotate(unqueried.begin(),
+                    unqueried.begin() + static_cast<std::ptrdiff_t>(pages_++) % (slow - unqueried.begin()), slow);
     }
     const wire::StateProofAsk message{.key = request.begin,
                                       .end = request.end,
@@ -330,14 +331,14 @@ Result<kvstore::RangeProof> StateCollection::next_page(const kvstore::StateRoot&
                                       .checkpoint = root.height};
     const auto answers = std::make_shared<StateAnswers>();
     Error why{Errc::timed_out, "no replica responded in time"};
-    for (std::size_t missing = unasked.size(); missing > 0 && Clock::now() < deadline;) {
-        if (!unasked.empty()) {
-            ask(unasked.front(), message, answers);
-            slow_.insert(unasked.front());
-            unasked.pop_front();
+    for (std::size_t missing = unqueried.size(); missing > 0 && Clock::now() < deadline;) {
+        if (!unqueried.empty()) {
+            send_request(unqueried.front(), message, answers);
+            slow_.insert(unqueried.front());
+            unqueried.pop_front();
         }
         auto given = answers->next_until(
-            unasked.empty() ? deadline : std::min(deadline, Clock::now() + page_wait + round_trip_of(client_)));
+            unqueried.empty() ? deadline : std::min(deadline, Clock::now() + page_wait + round_trip_of(client_)));
         if (!given) {
             continue;
         }
@@ -467,8 +468,8 @@ Result<Proof> await_first_page(client::Client& client, const config::Cluster& cl
     auto proof = collection.first_page(request, deadline);
     if (is_unavailable(proof) && is_checkpoint_due(client, cluster, request)) {
         const auto until = std::min(deadline, Clock::now() + certificate_wait + 2 * round_trip_of(client));
-        while (is_unavailable(proof) && Clock::now() + ask_again < until) {
-            std::this_thread::sleep_for(ask_again);
+        while (is_unavailable(proof) && Clock::now() + retry_interval < until) {
+            std::this_thread::sleep_for(retry_interval);
             proof = collection.first_page(request, deadline);
         }
     }

@@ -17,7 +17,7 @@ namespace loyal::proof::detail {
 using Clock = std::chrono::steady_clock;
 
 // Delay before retrying a replica that lags behind.
-inline constexpr auto ask_again = std::chrono::milliseconds(20);
+inline constexpr auto retry_interval = std::chrono::milliseconds(20);
 
 // How long to wait for the replicas to report their epoch.
 inline constexpr std::uint64_t epoch_wait_ms = 1'000;
@@ -55,7 +55,7 @@ Result<Proof> in_present_epoch(client::Client& client, Clock::time_point deadlin
         if (epoch.value == 0 || proof.error().code != Errc::unavailable || Clock::now() >= settled) {
             return proof;
         }
-        std::this_thread::sleep_for(ask_again);
+        std::this_thread::sleep_for(retry_interval);
     }
 }
 

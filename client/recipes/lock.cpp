@@ -29,7 +29,7 @@ class Polling {
     [[nodiscard]] bool pause(milliseconds time) const {
         return pause_for(std::min(time, left()), stop_) && left().count() > 0;
     }
-    [[nodiscard]] CallOptions of_question() const {
+    [[nodiscard]] CallOptions query_options() const {
         return {.timeout_ms = static_cast<std::uint64_t>(std::clamp(left(), milliseconds(1), 5 * poll_max).count()),
                 .stop = stop_,
                 .raw_values = raw_values_};
@@ -115,7 +115,7 @@ Answer<void> Lock::wait_for_turn(const CallOptions& call) {
                     : fmt::format("lock not held: still {} ahead in the queue after {} ms", ahead_, call.timeout_ms));
         }
         const std::size_t before = ahead_;
-        if (const Answer<void> found = find_place(polling.of_question()); !found && is_final(found.error())) {
+        if (const Answer<void> found = find_place(polling.query_options()); !found && is_final(found.error())) {
             return found;
         }
         pause = ahead_ != before ? poll_min : std::min(pause * 3 / 2, ahead_ == 1 ? poll_max / 4 : poll_max);
@@ -133,7 +133,7 @@ Answer<kvstore::LockReport> next_leader(Client& client, std::string_view name, s
                                         const CallOptions& call) {
     const Polling polling(call);
     do {
-        Answer<kvstore::LockReport> report = read_lock(client, name, polling.of_question());
+        Answer<kvstore::LockReport> report = read_lock(client, name, polling.query_options());
         if (report ? !report->queue.empty() && report->token > token : is_final(report.error())) {
             return report;
         }

@@ -33,7 +33,7 @@ RangePages::RangePages(Client& client, kvstore::Range range, std::uint64_t limit
       stale_(stale),
       call_(std::move(call)) {}
 
-ReadResult RangePages::ask() {
+ReadResult RangePages::read_page() {
     return finish_page_read(client_, PageRead(range_), stale_, call_);
 }
 
@@ -86,7 +86,7 @@ Answer<bool> RangePages::next(ReadResult& page) {
                                       "a range with a selection cannot be read page by page; use read_whole()"});
     }
     range_.limit = page_limit(left_);
-    page = ask();
+    page = read_page();
     if (const Answer<void> answer = answer_to(page); !answer) {
         Failure failure = answer.error();
         if (!first_ && page.status == kvstore::Status::compacted) {

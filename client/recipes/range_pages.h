@@ -48,7 +48,7 @@ class RangePages {
     [[nodiscard]] static std::default_sentinel_t end() { return {}; }
 
  private:
-    [[nodiscard]] ReadResult ask();
+    [[nodiscard]] ReadResult read_page();
     [[nodiscard]] bool is_pinned() const { return range_.revision || pinned_; }
     [[nodiscard]] Answer<void> pin(ReadResult& page);
 

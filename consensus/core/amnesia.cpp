@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::uint64_t answer_ms = 1'000;  // Minimum time between two responses to the same peer (A3).
 // A peer counts as recovering for this long after its last RECOVER (A4).
-constexpr std::uint64_t asking_heartbeats = 12;
+constexpr std::uint64_t recovering_heartbeats = 12;
 
 using Rank = std::pair<std::int64_t, std::uint64_t>;
 
@@ -43,7 +43,7 @@ bool Amnesia::forgot(const VotingState& decided, const ViewChange& change) {
 // ---- While this replica is amnesiac
 
 void Amnesia::restart() {
-    nonce_ = asked_tick_ = 0;
+    nonce_ = request_tick_ = 0;
     highest_.reset();
     std::fill(proven_.begin(), proven_.end(), std::nullopt);
 }
@@ -51,8 +51,8 @@ void Amnesia::restart() {
 // The nonce is a hash of the replica index, the time and the tick, because the core has no random source. It only has
 // to distinguish this process's requests from those of the previous process: every connection has fresh keys, which
 // already prevents the replay of old responses.
-std::optional<Recover> Amnesia::question(std::uint64_t tick, std::uint64_t wall_ms) {
-    if (nonce_ != 0 && tick - asked_tick_ < setup_.resend_ticks()) {
+std::optional<Recover> Amnesia::next_request(std::uint64_t tick, std::uint64_t wall_ms) {
+    if (nonce_ != 0 && tick - request_tick_ < setup_.resend_ticks()) {
         return std::nullopt;
     }
     if (nonce_ == 0) {
@@ -63,7 +63,7 @@ std::optional<Recover> Amnesia::question(std::uint64_t tick, std::uint64_t wall_
         const crypto::Digest digest = crypto::digest_of("recover", seed.view());
         nonce_ = crypto::CanonicalReader(digest.view()).number<std::uint64_t>() | 1U;
     }
-    asked_tick_ = tick;
+    request_tick_ = tick;
     LOYAL_ASSERT(nonce_ != 0, "peers take the nonce 0 for a request of an ECHO");
     return Recover{nonce_};
 }
@@ -107,40 +107,40 @@ std::optional<View> Amnesia::silent_view(const VotingState& decided) const {
 
 // ---- Helping amnesiac peers
 
-void Amnesia::asked(MemberIndex from, const Recover& message, std::uint64_t tick) {
-    Question& question = questions_[from];
-    question.nonce = message.nonce;
-    question.received_tick = tick;
-    question.open = true;
+void Amnesia::request_received(MemberIndex from, const Recover& message, std::uint64_t tick) {
+    PeerRequest& request = requests_[from];
+    request.nonce = message.nonce;
+    request.received_tick = tick;
+    request.open = true;
 }
 
-std::optional<std::uint64_t> Amnesia::open_question(MemberIndex from, std::uint64_t tick) const {
-    const Question& question = questions_[from];
-    const bool too_soon = question.answered_tick && tick - *question.answered_tick < setup_.ticks_of(answer_ms);
-    return question.open && !too_soon ? std::optional(question.nonce) : std::nullopt;
+std::optional<std::uint64_t> Amnesia::pending_nonce(MemberIndex from, std::uint64_t tick) const {
+    const PeerRequest& request = requests_[from];
+    const bool too_soon = request.answered_tick && tick - *request.answered_tick < setup_.ticks_of(answer_ms);
+    return request.open && !too_soon ? std::optional(request.nonce) : std::nullopt;
 }
 
 void Amnesia::answer_sent(MemberIndex to, std::uint64_t tick) {
-    LOYAL_ASSERT(questions_[to].open, "only an open request gets a response");
-    questions_[to].open = false;
-    questions_[to].answered_tick = tick;
+    LOYAL_ASSERT(requests_[to].open, "only an open request gets a response");
+    requests_[to].open = false;
+    requests_[to].answered_tick = tick;
 }
 
-bool Amnesia::recovers(const Question& question, std::uint64_t tick) const {
-    return question.received_tick &&
-           tick - *question.received_tick < setup_.ticks_of(asking_heartbeats * setup_.options.heartbeat_ms);
+bool Amnesia::recovers(const PeerRequest& request, std::uint64_t tick) const {
+    return request.received_tick &&
+           tick - *request.received_tick < setup_.ticks_of(recovering_heartbeats * setup_.options.heartbeat_ms);
 }
 
 bool Amnesia::somebody_recovers(std::uint64_t tick) const {
-    return std::any_of(questions_.begin(), questions_.end(),
-                       [&](const Question& question) { return recovers(question, tick); });
+    return std::any_of(requests_.begin(), requests_.end(),
+                       [&](const PeerRequest& request) { return recovers(request, tick); });
 }
 
 // All correct replicas receive the same RECOVER and entered this view at about the same time, so they request the next
 // view together (A4). They first let the view last for a while, so that a flood of RECOVER messages cannot force
 // constant view changes. That does not apply if the primary itself is recovering, because it cannot lead.
 bool Amnesia::wants_next_view(MemberIndex primary, bool may_cut, std::uint64_t tick) const {
-    return may_cut || !setup_.rules.has("A4-rate") ? somebody_recovers(tick) : recovers(questions_[primary], tick);
+    return may_cut || !setup_.rules.has("A4-rate") ? somebody_recovers(tick) : recovers(requests_[primary], tick);
 }
 
 }  // namespace loyal::consensus

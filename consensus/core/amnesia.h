@@ -27,7 +27,7 @@ namespace loyal::consensus {
 
 class Amnesia {
  public:
-    explicit Amnesia(const Setup& setup) : setup_(setup), proven_(setup.members), questions_(setup.members) {}
+    explicit Amnesia(const Setup& setup) : setup_(setup), proven_(setup.members), requests_(setup.members) {}
 
     // Checks a message that this replica once signed and that a peer has sent back to it. `decided` is the replica's
     // own record of its views and votes (its voting state). Returns true if the message is newer than that record,
@@ -41,7 +41,7 @@ class Amnesia {
     void restart();
     // Returns the RECOVER request to broadcast. With it, a replica that has lost its votes requests proof from each
     // peer of the view that the cluster has reached. Returns nullopt if the previous request was sent too recently.
-    [[nodiscard]] std::optional<Recover> question(std::uint64_t tick, std::uint64_t wall_ms);
+    [[nodiscard]] std::optional<Recover> next_request(std::uint64_t tick, std::uint64_t wall_ms);
     // Records a peer's response (RECOVER-ACK) to this replica's RECOVER request. The response proves that the cluster
     // has reached a certain view. If this is the last response needed, returns the highest view in which this replica
     // may have cast votes that it has lost. Otherwise returns nullopt.
@@ -52,21 +52,21 @@ class Amnesia {
     [[nodiscard]] std::optional<View> silent_view(const VotingState& decided) const;
 
     // ---- Helping peers that have lost their record of their votes (protocol rules A3, A4)
-    void asked(MemberIndex from, const Recover& message, std::uint64_t tick);
+    void request_received(MemberIndex from, const Recover& message, std::uint64_t tick);
     // A peer that has lost its votes sends a RECOVER request with a nonce, which the response must repeat. Returns that
     // nonce if peer `from` is waiting for a response. Returns nullopt if it is not, or if it was sent a response less
     // than a second ago. Call answer_sent() after responding.
-    [[nodiscard]] std::optional<std::uint64_t> open_question(MemberIndex from, std::uint64_t tick) const;
+    [[nodiscard]] std::optional<std::uint64_t> pending_nonce(MemberIndex from, std::uint64_t tick) const;
     void answer_sent(MemberIndex to, std::uint64_t tick);
     [[nodiscard]] bool somebody_recovers(std::uint64_t tick) const;
     [[nodiscard]] bool is_recovering(MemberIndex peer, std::uint64_t tick) const {
-        return recovers(questions_[peer], tick);
+        return recovers(requests_[peer], tick);
     }
     // `may_cut` is true if the current view has lasted long enough to be ended for a recovering backup replica.
     [[nodiscard]] bool wants_next_view(MemberIndex primary, bool may_cut, std::uint64_t tick) const;
 
  private:
-    struct Question {
+    struct PeerRequest {
         std::uint64_t nonce = 0;
         std::optional<std::uint64_t> received_tick;  // Tick at which the peer's last RECOVER request arrived.
         // Tick at which this replica last responded to the peer with RECOVER-ACK.
@@ -77,11 +77,11 @@ class Amnesia {
         bool open = false;
     };
     [[nodiscard]] View forgotten_up_to(View highest) const;
-    [[nodiscard]] bool recovers(const Question& question, std::uint64_t tick) const;
+    [[nodiscard]] bool recovers(const PeerRequest& request, std::uint64_t tick) const;
 
     const Setup& setup_;
-    std::uint64_t nonce_ = 0;       // Nonce of this replica's RECOVER; 0 until the first one is sent.
-    std::uint64_t asked_tick_ = 0;  // Tick at which this replica last sent RECOVER.
+    std::uint64_t nonce_ = 0;         // Nonce of this replica's RECOVER; 0 until the first one is sent.
+    std::uint64_t request_tick_ = 0;  // Tick at which this replica last sent RECOVER.
     // For each peer, the view named in its first response (RECOVER-ACK) to this replica's RECOVER request. The response
     // contains NEW-VIEW or VIEW-CHANGE messages which prove that the cluster has reached that view.
     PerMember<std::optional<View>> proven_;
@@ -89,7 +89,7 @@ class Amnesia {
     // NEW-VIEW or VIEW-CHANGE messages that the cluster has reached the view that it names. Nullopt until enough peers
     // have responded.
     std::optional<View> highest_;
-    PerMember<Question> questions_;  // The latest RECOVER request from each peer.
+    PerMember<PeerRequest> requests_;  // The latest RECOVER request from each peer.
 };
 
 }  // namespace loyal::consensus

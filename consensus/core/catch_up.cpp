@@ -95,7 +95,7 @@ void CatchUp::receives_response(ReplicaIndex from, std::uint64_t bytes, bool may
     }
     ranges_.receives(from, bytes, now_ms_);
     for (Rotation* rotation : {&new_view_rotation_, &body_rotation_, &repair_rotation_}) {
-        if (rotation->asked == from) {
+        if (rotation->target == from) {
             rotation->arrived_bytes = std::min<std::uint64_t>(rotation->arrived_bytes + bytes, limits::fetch_bytes_max);
             rotation->chunk_ms = now_ms_;
         }
@@ -269,14 +269,14 @@ std::optional<ReplicaIndex> CatchUp::next_peer(Rotation& rotation, const Positio
 // for the data that it has sent. The connections to the other peers bound that round trip and rate. The data may
 // be padding, so it earns at most `earned_ms_max`.
 bool CatchUp::is_due(const Rotation& rotation, std::uint64_t interval_ms, std::uint64_t earned_ms_max) const {
-    if (!rotation.asked) {
+    if (!rotation.target) {
         return now_ms_ >= interval_ms;
     }
-    const ReplicaIndex peer = *rotation.asked;
+    const ReplicaIndex peer = *rotation.target;
     const std::uint64_t round_trip_ms =
         std::min(distances_.of(peer).overdue_us() / 1'000, 2 * distances_.reach_ms(peer));
     const std::uint64_t earned_ms =
-        rotation.asked_ms + std::min(rotation.arrived_bytes / bytes_per_ms(peer), earned_ms_max);
+        rotation.requested_ms + std::min(rotation.arrived_bytes / bytes_per_ms(peer), earned_ms_max);
     const std::uint64_t verified_ms = rotation.chunk_ms + rotation.arrived_bytes / limits::bytes_per_ms_min;
     return now_ms_ >= std::min(earned_ms, verified_ms) + interval_ms + round_trip_ms;
 }
@@ -286,7 +286,7 @@ bool CatchUp::is_due(const Rotation& rotation, std::uint64_t interval_ms, std::u
 // view.
 bool CatchUp::is_serving(const Reports& peer) const {
     const std::uint64_t gap_ms = setup_.options.heartbeat_ms + first_chunk_bytes / distances_.lowest_bytes_per_ms();
-    return !setup_.crash_mode && peer.is_asked && peer.chunk_ms && now_ms_ - *peer.chunk_ms < gap_ms;
+    return !setup_.crash_mode && peer.is_queried && peer.chunk_ms && now_ms_ - *peer.chunk_ms < gap_ms;
 }
 
 // Returns true if w peers are serving this replica. One of them is correct, so a further request would probably only
@@ -300,23 +300,23 @@ bool CatchUp::is_being_served() const {
 // Returns true if the missing blocks seem to be arriving, and only the peer that was asked last has not begun to send.
 // A request for a range would then fetch them twice.
 bool CatchUp::awaits_senders() const {
-    const Reports* const last = body_rotation_.asked ? &peers_[body_rotation_.asked->value] : nullptr;
+    const Reports* const last = body_rotation_.target ? &peers_[body_rotation_.target->value] : nullptr;
     const auto serves = [&](const Reports& peer) { return is_serving(peer); };
-    const auto has_failed = [&](const Reports& peer) { return peer.is_asked && &peer != last && !serves(peer); };
+    const auto has_failed = [&](const Reports& peer) { return peer.is_queried && &peer != last && !serves(peer); };
     return std::ranges::any_of(peers_, serves) && std::ranges::none_of(peers_, has_failed);
 }
 
-FetchRequest CatchUp::ask(Rotation& rotation, ReplicaIndex peer, Fetch what) const {
+FetchRequest CatchUp::start_request(Rotation& rotation, ReplicaIndex peer, Fetch what) const {
     rotation = {rotation.turn, peer, now_ms_, now_ms_, 0, std::move(rotation.backoffs)};
     return {peer, std::move(what)};
 }
 
-std::vector<FetchRequest> CatchUp::questions(const Position& position) {
+std::vector<FetchRequest> CatchUp::due_requests(const Position& position) {
     LOYAL_ASSERT(setup_.ms_of(position.now.tick) >= now_ms_, "ticks must not go back");
     now_ms_ = setup_.ms_of(position.now.tick);
     committed(position.now.committed);
     age_reports(position);
-    std::vector<FetchRequest> questions;
+    std::vector<FetchRequest> requests;
     // All Byzantine peers together earn less than half of the view's timeout.
     const std::uint64_t earned_ms_max = position.timeout_ms / (2 * setup_.quorum.w);
     const auto in_later_view = [&](const Reports& peer) {
@@ -325,29 +325,29 @@ std::vector<FetchRequest> CatchUp::questions(const Position& position) {
     if (std::any_of(peers_.begin(), peers_.end(), in_later_view) && takes_more(position) &&
         is_due(new_view_rotation_, patience_ms(position), earned_ms_max)) {
         if (const auto peer = next_peer(new_view_rotation_, position, Height(), in_later_view)) {
-            questions.push_back(ask(new_view_rotation_, *peer, {Fetch::What::new_view, Height(), {}}));
+            requests.push_back(start_request(new_view_rotation_, *peer, {Fetch::What::new_view, Height(), {}}));
         }
     }
     if (!position.missing.empty() && takes_more(position) && !is_being_served() &&
         is_due(body_rotation_, patience_ms(position), earned_ms_max)) {
         if (const auto peer = next_body_source(position)) {
-            questions.push_back(ask(body_rotation_, *peer, want_bodies(position.missing)));
+            requests.push_back(start_request(body_rotation_, *peer, want_bodies(position.missing)));
         }
     }
     for (FetchRequest& request : ranges_.plan(demand(position))) {
-        questions.push_back(std::move(request));
+        requests.push_back(std::move(request));
     }
-    if (auto question = ask_for_repair(position)) {
-        questions.push_back(std::move(*question));
+    if (auto repair_request = request_repair(position)) {
+        requests.push_back(std::move(*repair_request));
     }
-    for (const FetchRequest& request : questions) {
+    for (const FetchRequest& request : requests) {
         const bool only_headers = request.what.what == Fetch::What::committed && request.what.blocks_max == 0;
-        peers_[request.to.value].is_asked |= !only_headers;
+        peers_[request.to.value].is_queried |= !only_headers;
     }
     for (Reports& peer : peers_) {
-        peer.is_asked = peer.is_asked && !position.missing.empty();
+        peer.is_queried = peer.is_queried && !position.missing.empty();
     }
-    return questions;
+    return requests;
 }
 
 // A peer that has just delivered a block by its ID is asked for the blocks that are still missing. That does not
@@ -355,26 +355,26 @@ std::vector<FetchRequest> CatchUp::questions(const Position& position) {
 std::vector<FetchRequest> CatchUp::follow_up(const Position& position) {
     committed(position.now.committed);
     has_news_ = false;
-    std::vector<FetchRequest> questions = ranges_.plan(demand(position));
+    std::vector<FetchRequest> requests = ranges_.plan(demand(position));
     const auto source = std::exchange(body_source_, std::nullopt);
     if (source && !position.missing.empty()) {
-        questions.push_back({*source, want_bodies(position.missing)});
+        requests.push_back({*source, want_bodies(position.missing)});
     }
-    return questions;
+    return requests;
 }
 
 void CatchUp::entered(const NewView& message) {
     wanted_.clear();
     siblings_.clear();
     keeps_sibling_ = false;
-    new_view_rotation_.asked.reset();
-    body_rotation_.asked.reset();
+    new_view_rotation_.target.reset();
+    body_rotation_.target.reset();
     buffer_.drop_proposals_above(message.base.block.height);
     needs_base(message);
     // The proposal that is still arriving is probably a missing block, so it counts as the response to a first request.
     if (flow_.has_chunks(now_ms_) && !setup_.crash_mode && setup_.rules.has("N10-arrives")) {
         body_rotation_ = {body_rotation_.turn, proposer_, now_ms_, now_ms_, 0, {}};
-        peers_[proposer_.value].is_asked = true;
+        peers_[proposer_.value].is_queried = true;
         std::stable_partition(base_reporters_.begin(), base_reporters_.end(),
                               [&](ReplicaIndex reporter) { return reporter == proposer_; });
     }
@@ -413,7 +413,7 @@ Fetch CatchUp::want_bodies(const std::vector<BlockRef>& missing) {
 }
 
 // A voter is asked even if another one was asked for the same block, because that one may withhold it.
-std::optional<Fetch> CatchUp::ask_for_sibling(MemberIndex voter, View view, const BlockRef& block) {
+std::optional<Fetch> CatchUp::request_sibling(MemberIndex voter, View view, const BlockRef& block) {
     if (!siblings_.emplace(voter, Sibling{view, block}).second) {
         return std::nullopt;
     }
@@ -447,7 +447,7 @@ void CatchUp::answered(ReplicaIndex from, const Blocks& message, const Position&
         }
     }
     for (Rotation* rotation : {&new_view_rotation_, &body_rotation_, &repair_rotation_}) {
-        if (rotation->asked == from) {
+        if (rotation->target == from) {
             rotation->arrived_bytes = 0;
         }
     }
@@ -466,7 +466,7 @@ void CatchUp::on_late_proposal(ReplicaIndex from, const BlockPtr& block, const P
     if (was_arriving) {
         flow_.completed();
     }
-    if (was_arriving || (below_base && peers_[from.value].is_asked)) {
+    if (was_arriving || (below_base && peers_[from.value].is_queried)) {
         committed(position.now.committed);
         buffer_.add_proposal(block, false);
     }
@@ -524,7 +524,7 @@ void CatchUp::log_damaged(const std::vector<BlockRef>& blocks) {
 
 // Requests the lowest corrupt block from each peer in turn, because a peer may have truncated the block or may have a
 // corrupt copy too. A header that a state transfer needs is requested in the same way.
-std::optional<FetchRequest> CatchUp::ask_for_repair(const Position& position) {
+std::optional<FetchRequest> CatchUp::request_repair(const Position& position) {
     if ((damaged_.empty() && !position.missing_header) ||
         !is_due(repair_rotation_, setup_.ms_of(setup_.resend_ticks()), setup_.options.progress_max_ms)) {
         return std::nullopt;
@@ -538,7 +538,7 @@ std::optional<FetchRequest> CatchUp::ask_for_repair(const Position& position) {
             std::min<std::uint64_t>(highest->second.value - lowest->second.value + 1, limits::fetch_blocks_max));
     }
     const auto peer = next_peer(repair_rotation_, position, fetch.from, anybody);
-    return peer ? std::optional(ask(repair_rotation_, *peer, fetch)) : std::nullopt;
+    return peer ? std::optional(start_request(repair_rotation_, *peer, fetch)) : std::nullopt;
 }
 
 // The core does not see the send queue, so a response counts as in flight for the time that it needs.

@@ -59,7 +59,7 @@ class CatchUp {
 
     // ---- Sending requests
     // Returns the FETCH requests that are due. Called once per tick.
-    [[nodiscard]] std::vector<FetchRequest> questions(const Position& position);
+    [[nodiscard]] std::vector<FetchRequest> due_requests(const Position& position);
     // Returns true if a response has arrived, or buffered blocks were committed, since the last call of follow_up().
     [[nodiscard]] bool has_news() const { return has_news_; }
     // Returns the requests that need not wait for the next tick.
@@ -67,10 +67,10 @@ class CatchUp {
     // Returns a request to fetch `block` from `voter`. Call it when that peer has voted for `block` in the current
     // `view`, but this replica has a different block at the same height. The two blocks together may prove that the
     // primary equivocated. Returns nullopt if `voter` was already asked in this view.
-    [[nodiscard]] std::optional<Fetch> ask_for_sibling(MemberIndex voter, View view, const BlockRef& block);
+    [[nodiscard]] std::optional<Fetch> request_sibling(MemberIndex voter, View view, const BlockRef& block);
     // Checks a block that arrived from peer `from`. Returns true if this replica requested the block by its ID, and the
     // block has the height and view that were expected when the request was made. The request is then no longer
-    // pending. Of the blocks that ask_for_sibling() requested, it returns true for only one in each view.
+    // pending. Of the blocks that request_sibling() requested, it returns true for only one in each view.
     [[nodiscard]] bool take_wanted(ReplicaIndex from, const Block& block);
     // Called when this replica enters a new view. Cancels the pending requests for individual blocks, and calls
     // needs_base().
@@ -123,14 +123,14 @@ class CatchUp {
         Heartbeat waiting;                      // The latest report at the time `aged_ms_`.
         Heartbeat aged;                         // The report that was waiting before that.
         std::optional<std::uint64_t> chunk_ms;  // When a chunk of a large message other than a relay last arrived.
-        bool is_asked = false;  // True if the peer was asked for more than headers since blocks became missing.
+        bool is_queried = false;  // True if the peer was asked for more than headers since blocks became missing.
     };
     // The last request of a kind that goes to one peer at a time, in round-robin order. Each kind has its own order, so
     // a Byzantine peer that manages to be chosen for one kind cannot influence the choice for the others.
     struct Rotation {
         std::size_t turn = 0;
-        std::optional<ReplicaIndex> asked;
-        std::uint64_t asked_ms = 0, chunk_ms = 0;
+        std::optional<ReplicaIndex> target;
+        std::uint64_t requested_ms = 0, chunk_ms = 0;
         std::uint64_t arrived_bytes = 0;               // The size of the chunks that have arrived from that peer since.
         std::map<std::size_t, FetchBackoff> backoffs;  // By replica index.
     };
@@ -150,12 +150,12 @@ class CatchUp {
     [[nodiscard]] bool is_serving(const Reports& peer) const;
     [[nodiscard]] bool is_being_served() const;
     [[nodiscard]] bool awaits_senders() const;
-    [[nodiscard]] FetchRequest ask(Rotation& rotation, ReplicaIndex peer, Fetch what) const;
+    [[nodiscard]] FetchRequest start_request(Rotation& rotation, ReplicaIndex peer, Fetch what) const;
     [[nodiscard]] std::optional<ReplicaIndex> next_body_source(const Position& position);
     [[nodiscard]] Fetch want_bodies(const std::vector<BlockRef>& missing);
     [[nodiscard]] bool awaits_sibling(ReplicaIndex from, const Block& block) const;
     [[nodiscard]] bool take_sibling(ReplicaIndex from, const Block& block);
-    [[nodiscard]] std::optional<FetchRequest> ask_for_repair(const Position& position);
+    [[nodiscard]] std::optional<FetchRequest> request_repair(const Position& position);
 
     const Setup& setup_;
     const Distances& distances_;

@@ -14,7 +14,7 @@ Chain::Chain(const Setup& setup, const Journal& journal, const Recovered& recove
       tree_(setup.origin, recovered.executed.value == 0 ? recovered.executed_hlc : Hlc()),
       committed_(setup.origin),
       executed_(recovered.executed),
-      execute_asked_(recovered.executed),
+      execute_requested_(recovered.executed),
       due_(recovered.due),
       wait_ms_(recovered.wait_ms) {
     if (!recovered.fresh) {
@@ -155,12 +155,12 @@ std::vector<Header> Chain::committed_headers() const {
 // ---- Executing
 
 BlockPtr Chain::next_to_execute() {
-    const Height next = execute_asked_.next();
+    const Height next = execute_requested_.next();
     const BlockTree::Node* node = next <= committed_.height && !halted() ? committed_node(next) : nullptr;
     if (!is_durable(node)) {
         return nullptr;
     }
-    execute_asked_ = next;
+    execute_requested_ = next;
     return node->block;
 }
 
@@ -243,7 +243,7 @@ bool Chain::halt(const std::string& why) {
 
 void Chain::check_invariants(bool executes) const {
     // Only committed blocks are executed (I7, I13).
-    LOYAL_ASSERT(executed_ <= execute_asked_ && execute_asked_ <= committed_.height,
+    LOYAL_ASSERT(executed_ <= execute_requested_ && execute_requested_ <= committed_.height,
                  "only committed blocks may be executed");
     LOYAL_ASSERT(certified_.height <= committed_.height, "a certified block must be committed");
     const auto known = committed_ids_.find(committed_.height);

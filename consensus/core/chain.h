@@ -134,7 +134,7 @@ class Chain {
     std::map<Height, crypto::Digest> committed_ids_;
     std::uint64_t blocks_committed_ = 0;  // Number of blocks committed since this core was created.
     Height executed_;                     // Highest height that the state machine has executed.
-    Height execute_asked_;                // Height of the last block that was handed out for execution.
+    Height execute_requested_;            // Height of the last block that was handed out for execution.
     std::map<Height, crypto::Digest> executed_digests_;
     // Time at which the next block must be proposed even without client writes, for example to expire a lease (protocol
     // rule B5).

@@ -330,13 +330,13 @@ void Checkpoints::want_state(const StateRoot& root, const Header& block, std::ui
         return;
     }
     transfer_ = FetchState{root, block};
-    transfer_asked_ = tick;
+    transfer_request_tick_ = tick;
     out_.emit(*transfer_);
 }
 
 void Checkpoints::remind(std::uint64_t tick) {
-    if (state_lost() && transfer_ && tick - transfer_asked_ >= setup_.ticks_of(transfer_again_ms)) {
-        transfer_asked_ = tick;
+    if (state_lost() && transfer_ && tick - transfer_request_tick_ >= setup_.ticks_of(transfer_again_ms)) {
+        transfer_request_tick_ = tick;
         out_.emit(*transfer_);
     }
 }

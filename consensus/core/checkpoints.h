@@ -140,7 +140,7 @@ class Checkpoints {
     Height serves_from_;
     // The most recent request for a state transfer (the FetchState effect), kept so that it can be repeated.
     std::optional<FetchState> transfer_;
-    std::uint64_t transfer_asked_ = 0;          // Tick at which the state transfer was last requested.
+    std::uint64_t transfer_request_tick_ = 0;   // Tick at which the state transfer was last requested.
     std::vector<std::optional<Offer>> offers_;  // The latest checkpoint offer from each peer.
 };
 

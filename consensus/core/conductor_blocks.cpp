@@ -322,7 +322,7 @@ void Core::Conductor::take_vote(MemberIndex from, const Vote& vote, bool proven)
     const bool conflicts = (held != nullptr && held->id != vote.prep.id) ||
                            (own && *own != vote.prep.id && vote.prep.height > voter_.base().height);
     if (conflicts) {
-        if (auto fetch = catch_up_.ask_for_sibling(from, voter_.entered(), vote.prep)) {
+        if (auto fetch = catch_up_.request_sibling(from, voter_.entered(), vote.prep)) {
             out_.send(from, std::move(*fetch));
         }
     }
@@ -503,7 +503,7 @@ void Core::Conductor::commit(const BlockRef& block, std::optional<Certificate> c
     ranking_.committed();
     lease_timer_.committed();
     gaps_.committed();
-    view_changes_.stop_asking();
+    view_changes_.cancel_pre_vote();
     execute_committed();
     for (const Header& header : headers) {
         check_executed_digest(header.height);

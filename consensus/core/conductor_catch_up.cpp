@@ -395,7 +395,7 @@ void Core::Conductor::become_amnesiac(const std::string& why) {
     voter_.become_amnesiac();
     amnesia_.restart();
     journal_.forget_sends();  // This batch's messages were based on an incomplete voting state (A2).
-    view_changes_.stop_asking();
+    view_changes_.cancel_pre_vote();
     pacemaker_.stop_timers();
     out_.emit(Trace{"amnesiac: " + why});
 }
@@ -445,12 +445,12 @@ void Core::Conductor::on_recover(MemberIndex from, const Recover& message) {
     if (voter_.decided().amnesiac) {
         return;  // An amnesiac cannot respond, because it does not know which view it promised.
     }
-    amnesia_.asked(from, message, tick_);
+    amnesia_.request_received(from, message, tick_);
     answer_recover(from);
 }
 
 void Core::Conductor::answer_recover(MemberIndex to) {
-    const auto nonce = amnesia_.open_question(to, tick_);
+    const auto nonce = amnesia_.pending_nonce(to, tick_);
     // A postponed request can be older than this replica's discovery that it has lost votes.
     if (!nonce || voter_.decided().amnesiac) {
         return;

@@ -35,8 +35,8 @@ void Core::Conductor::on_tick() {
         resend();
         heartbeat();
     }
-    for (FetchRequest& question : catch_up_.questions(position())) {
-        out_.send(question.to, std::move(question.what));
+    for (FetchRequest& request : catch_up_.due_requests(position())) {
+        out_.send(request.to, std::move(request.what));
     }
     checkpoints_.remind(tick_);
     // Commit certificates normally wait for the next log write. Force one when the cluster is idle,
@@ -166,7 +166,7 @@ Pacemaker::ViewFacts Core::Conductor::view_facts() const {
          node = chain_.tree().find(node->header.parent)) {
         facts.block_bytes = std::max<std::uint64_t>(facts.block_bytes, node->header.body_bytes);
     }
-    facts.may_ask_again = view_changes_.may_ask_again(tick_);
+    facts.may_retry_pre_vote = view_changes_.may_retry_pre_vote(tick_);
     return facts;
 }
 
@@ -192,8 +192,8 @@ void Core::Conductor::check_view_change_timer() {
 
 void Core::Conductor::help_amnesiacs() {
     if (voter_.must_stay_silent()) {
-        if (const auto question = amnesia_.question(tick_, wall_ms_)) {
-            out_.send(std::nullopt, *question);
+        if (const auto next_request = amnesia_.next_request(tick_, wall_ms_)) {
+            out_.send(std::nullopt, *next_request);
         }
     }
     for (const MemberIndex member : setup_.members) {
@@ -309,7 +309,7 @@ void Core::Conductor::on_transfer(const Transfer& transfer) {
 void Core::Conductor::note_primary_alive(View view) {
     if (view == voter_.entered()) {
         pacemaker_.note_primary_alive(voter_.primary(), tick_);
-        view_changes_.stop_asking();
+        view_changes_.cancel_pre_vote();
     }
 }
 

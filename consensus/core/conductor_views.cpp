@@ -195,7 +195,7 @@ void Core::Conductor::time_out(const char* why) {
             out_.emit(Trace{std::string("timeout: ") + why});
         }
         if (!alone_is_enough) {
-            out_.send(std::nullopt, setup_.crash_mode ? view_changes_.ask(target, tick_) : PreVote{target});
+            out_.send(std::nullopt, setup_.crash_mode ? view_changes_.start_pre_vote(target, tick_) : PreVote{target});
         }
     }
     if (!setup_.crash_mode && (alone_is_enough || view_changes_.complaints(target, tick_) >= setup_.quorum.w)) {

@@ -414,7 +414,7 @@ void Pacemaker::time_turn(const ViewFacts& facts, std::uint64_t tick) {
 
 const char* Pacemaker::find_failure(const ViewFacts& facts, std::uint64_t tick) {
     if (silent_primary(facts.view, tick)) {
-        return facts.may_ask_again ? "the primary is silent" : nullptr;
+        return facts.may_retry_pre_vote ? "the primary is silent" : nullptr;
     }
     if (facts.catches_up) {
         progress_deadline_.reset();
@@ -485,9 +485,9 @@ const char* Pacemaker::no_progress(const ViewFacts& facts, std::uint64_t tick) {
     const std::uint64_t slowest_ticks = bytes / distances_.lowest_bytes_per_ms() / setup_.options.tick_ms;
     transit_ticks_ = setup_.leads(facts.view) ? slowest_ticks : transfer_ticks(bytes);
     if (is_overdue(tick, *progress_deadline_, transit_ticks_) && setup_.rules.has("T1")) {
-        return facts.may_ask_again ? "no progress" : nullptr;
+        return facts.may_retry_pre_vote ? "no progress" : nullptr;
     }
-    return leaves_out(facts, tick) && facts.may_ask_again ? "the primary leaves an envelope out" : nullptr;
+    return leaves_out(facts, tick) && facts.may_retry_pre_vote ? "the primary leaves an envelope out" : nullptr;
 }
 
 // Returns true if `waited` has reached `limit` plus the time allowed for data in transit. If only that allowance

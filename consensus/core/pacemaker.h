@@ -64,8 +64,9 @@ class Pacemaker {
         std::optional<std::uint64_t> oldest_request;  // The tick at which the oldest pending request arrived.
         // True if this replica is behind and must catch up before it can judge the primary's progress.
         bool catches_up = false;
-        bool may_ask_again = true;  // Crash mode only: true if enough time has passed to send another pre-vote request.
-        bool executing = false;     // True if committed blocks are waiting to be executed on this replica.
+        bool may_retry_pre_vote =
+            true;                // Crash mode only: true if enough time has passed to send another pre-vote request.
+        bool executing = false;  // True if committed blocks are waiting to be executed on this replica.
         bool delays_requests = false;  // True if the primary's turnaround time is too long (protocol rule T7).
         // The size of the largest uncommitted block, which other replicas may still be receiving. It can delay the
         // blocks before it too, because a replica cannot count a vote that names a block that it lacks.

@@ -186,7 +186,7 @@ BlockSource* RangeScheduler::choose(Height from, Kind kind, const Demand& demand
     });
     const auto rank = [&](const BlockSource& each) {
         return std::tuple(usable == 0 ? each.failed_ms() : 0, each.peer() == demand.primary, each.outstanding(),
-                          each.asked_ms());
+                          each.requested_ms());
     };
     const bool may_add_source = busy() < busy_sources_max;
     BlockSource* best = nullptr;

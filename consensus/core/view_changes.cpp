@@ -46,7 +46,7 @@ const ViewChange& ViewChanges::start(const VotingState& decided, const std::opti
     own_sent_ = tick;
     resends_ = 0;
     stop_waiting();
-    stop_asking();
+    cancel_pre_vote();
     withdraw();  // The VIEW-CHANGE supersedes the complaint.
     ++started_;
     return make(decided, lock_certificate, std::move(headers));
@@ -222,7 +222,7 @@ void ViewChanges::take_up_votes(NewView& message, const Headers& headers) const 
 void ViewChanges::entered(const NewView& message) {
     new_view_ = message;
     stop_waiting();
-    stop_asking();
+    cancel_pre_vote();
 }
 
 void ViewChanges::wait_for_base(const NewView& message) {
@@ -243,7 +243,7 @@ void ViewChanges::proposed_early(View view, const BlockRef& block, std::uint64_t
 
 // ---- Pre-votes
 
-PreVote ViewChanges::ask(View view, std::uint64_t tick) {
+PreVote ViewChanges::start_pre_vote(View view, std::uint64_t tick) {
     LOYAL_ASSERT(setup_.crash_mode, "only crash mode uses pre-votes");
     pre_vote_for_ = view;
     pre_vote_sent_ = tick;
@@ -261,7 +261,7 @@ bool ViewChanges::granted(MemberIndex from, View view) {
     return static_cast<std::size_t>(grants) >= setup_.quorum.q;
 }
 
-bool ViewChanges::may_ask_again(std::uint64_t tick) const {
+bool ViewChanges::may_retry_pre_vote(std::uint64_t tick) const {
     return !pre_vote_for_ || tick - pre_vote_sent_ >= setup_.resend_ticks();
 }
 

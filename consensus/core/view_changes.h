@@ -105,11 +105,11 @@ class ViewChanges {
 
     // ---- Pre-votes, as in Raft. In crash mode a single VIEW-CHANGE makes all replicas change views, so a replica
     // first checks that a quorum considers the primary failed.
-    PreVote ask(View view, std::uint64_t tick);
+    PreVote start_pre_vote(View view, std::uint64_t tick);
     // Records a pre-vote grant. Returns true if a quorum has now granted the requested view.
     [[nodiscard]] bool granted(MemberIndex from, View view);
-    void stop_asking() { pre_vote_for_.reset(); }
-    [[nodiscard]] bool may_ask_again(std::uint64_t tick) const;
+    void cancel_pre_vote() { pre_vote_for_.reset(); }
+    [[nodiscard]] bool may_retry_pre_vote(std::uint64_t tick) const;
 
     // ---- Helping replicas that have lost their record of their votes (protocol rules A1, A3)
     // Returns the newest VIEW-CHANGE received from peer `from`, without its attached certificate and headers. The

@@ -22,7 +22,7 @@ class StaleReads final : public FaultModel {
 
  private:
     using ReadKey = std::pair<consensus::ClientId, std::uint64_t>;
-    void remember(const Bytes& question, const Bytes& result);
+    void remember(const Bytes& query, const Bytes& result);
 
     std::map<ReadKey, Bytes> open_;  // encoded query of each pending read, by client and nonce
     std::deque<ReadKey> open_order_;
@@ -44,12 +44,12 @@ bool StaleReads::from_client(const consensus::ClientId& client, const wire::Read
 }
 
 // Stores the first result of a query. When the cache is full, the oldest queries are evicted and get one fresh result.
-void StaleReads::remember(const Bytes& question, const Bytes& result) {
-    if (!answers_.emplace(question, result).second) {
+void StaleReads::remember(const Bytes& query, const Bytes& result) {
+    if (!answers_.emplace(query, result).second) {
         return;
     }
-    answers_order_.push_back(question);
-    answers_bytes_ += question.size() + result.size();
+    answers_order_.push_back(query);
+    answers_bytes_ += query.size() + result.size();
     while (answers_.size() > answers_max || answers_bytes_ > answers_bytes_max) {
         const auto oldest = answers_.find(answers_order_.front());
         answers_bytes_ -= oldest->first.size() + oldest->second.size();
@@ -61,15 +61,15 @@ void StaleReads::remember(const Bytes& question, const Bytes& result) {
 std::vector<wire::ReplicaMessage> StaleReads::to_client(const consensus::ClientId& client,
                                                         wire::ReplicaMessage message) {
     auto* reply = std::get_if<wire::ReadReply>(&message);
-    const auto question = reply == nullptr ? open_.end() : open_.find({client, reply->nonce});
-    if (question != open_.end()) {
-        if (const auto old = answers_.find(question->second); old != answers_.end()) {
+    const auto query = reply == nullptr ? open_.end() : open_.find({client, reply->nonce});
+    if (query != open_.end()) {
+        if (const auto old = answers_.find(query->second); old != answers_.end()) {
             reply->digest = kvstore::read_digest(old->second);
             if (reply->result) {
                 reply->result = old->second;
             }
         } else if (reply->result) {
-            remember(question->second, *reply->result);
+            remember(query->second, *reply->result);
         }
     }
     return one(std::move(message));

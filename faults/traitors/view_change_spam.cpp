@@ -29,7 +29,7 @@ class ViewChangeSpam final : public FaultModel {
     [[nodiscard]] TraitorActions tick(std::uint64_t) override {
         TraitorActions actions;
         // Cycle through the next n views, so that every replica is the primary of one of the requested views.
-        const View wanted = watch_.entered().plus(1 + asked_++ % context_.membership.replicas.size());
+        const View wanted = watch_.entered().plus(1 + views_requested_++ % context_.membership.replicas.size());
         send_to_all(context_, demand(wanted), actions.sends);
         if (is_crash_model(context_)) {
             send_to_all(context_, consensus::PreVote{wanted}, actions.sends);
@@ -57,7 +57,7 @@ class ViewChangeSpam final : public FaultModel {
     ViewWatch watch_;
     consensus::BlockRef genesis_;
     std::optional<ViewChange> real_;
-    std::uint64_t asked_ = 0;
+    std::uint64_t views_requested_ = 0;
 };
 
 class Usurp final : public FaultModel {

@@ -38,7 +38,7 @@ class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
     Defragmentation(Backend& backend, CallPtr call, consensus::Quorum quorum)
         : backend_(backend), call_(std::move(call)), quorum_(quorum) {}
 
-    void ask(consensus::ReplicaId replica) {
+    void send_request(consensus::ReplicaId replica) {
         auto done = [self = shared_from_this(), replica](const Result<std::string>& reply) {
             self->take(replica, reply);
         };
@@ -66,7 +66,7 @@ class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
         }
         const auto parsed_reply = parse_untrusted_json<nlohmann::json>(*reply);
         if (!parsed_reply.contains("done") || parsed_reply["done"] != true) {
-            ask(replica);
+            send_request(replica);
         } else if (++finished_ == quorum_.q) {
             succeed();
         }
@@ -176,7 +176,7 @@ Reply<void> serve_defragment(Backend& backend, const CallPtr& call, const etcd::
         const auto defragmentation = std::make_shared<Defragmentation>(
             backend, call, consensus::Quorum::of(cluster.fault_model, cluster.replicas.size()));
         for (const config::ReplicaEntry& replica : cluster.replicas) {
-            defragmentation->ask(consensus::ReplicaId(replica.id));
+            defragmentation->send_request(consensus::ReplicaId(replica.id));
         }
     });
     return {};

@@ -71,7 +71,7 @@ void StateFetch::begin() {
         peers_.forgotten(request.ticket);
     }
     outstanding_.clear();
-    subtrees_asked_ = buckets_asked_ = 0;
+    subtrees_requested_ = buckets_requested_ = 0;
     late_.clear();
     given_up_.clear();
     requests_.clear();
@@ -291,7 +291,7 @@ constexpr std::size_t late_max = 512, given_up_max = 4'096;
 std::vector<std::pair<ReplicaIndex, StateRequest>> StateFetch::take_requests() {
     if (!failed_ && !finished_) {
         expire();
-        while (ask_next()) {
+        while (request_next()) {
         }
     }
     return std::exchange(requests_, {});
@@ -299,17 +299,17 @@ std::vector<std::pair<ReplicaIndex, StateRequest>> StateFetch::take_requests() {
 
 // The three levels form a pipeline. An upper level has priority only until it is far enough ahead to keep the windows
 // full, because what it has fetched ahead is wasted when the transfer switches to a newer checkpoint.
-bool StateFetch::ask_next() {
-    if (upper_requests_ >= upper_requests_max && ask_records()) {
+bool StateFetch::request_next() {
+    if (upper_requests_ >= upper_requests_max && request_records()) {
         return true;
     }
     const bool needs_subtrees =
-        cursors_.empty() && wanted_.buckets.size() < buckets_ahead && subtrees_asked_ < subtrees_ahead;
+        cursors_.empty() && wanted_.buckets.size() < buckets_ahead && subtrees_requested_ < subtrees_ahead;
     const double records_ahead =
-        static_cast<double>(wanted_.records.size()) + static_cast<double>(buckets_asked_) * bucket_leaves_.value;
+        static_cast<double>(wanted_.records.size()) + static_cast<double>(buckets_requested_) * bucket_leaves_.value;
     const bool needs_leaves = records_ahead * record_bytes_.value < 2 * static_cast<double>(peers_.windows_bytes());
-    return (needs_subtrees && ask_subtree()) || (needs_leaves && ask_leaves()) || ask_records() || ask_leaves() ||
-           ask_subtree();
+    return (needs_subtrees && request_subtree()) || (needs_leaves && request_leaves()) || request_records() ||
+           request_leaves() || request_subtree();
 }
 
 StateFetch::PeerChoice StateFetch::choose(StatePart part, std::uint32_t index, PeerChoice avoid) {
@@ -320,17 +320,17 @@ StateFetch::PeerChoice StateFetch::choose(StatePart part, std::uint32_t index, P
 
 void StateFetch::send(ReplicaIndex peer, StateRequest request, Outstanding one, FetchPeers::ResponseSize size) {
     const RequestKey key{peer, request.part, request.index};
-    one.ticket = peers_.asked(peer, size, now_ms_);
+    one.ticket = peers_.request_sent(peer, size, now_ms_);
     one.ticket.is_repeat = given_up_.contains(key) || late_.contains(key);
     ++counts_.requests;
-    subtrees_asked_ += request.part == StatePart::subtree ? 1U : 0U;
-    buckets_asked_ += one.filled;
+    subtrees_requested_ += request.part == StatePart::subtree ? 1U : 0U;
+    buckets_requested_ += one.filled;
     upper_requests_ = request.part == StatePart::records ? 0 : upper_requests_ + 1;
     outstanding_[key] = std::move(one);
     requests_.emplace_back(peer, std::move(request));
 }
 
-bool StateFetch::ask_subtree() {
+bool StateFetch::request_subtree() {
     if (wanted_.subtrees.empty()) {
         return false;
     }
@@ -352,7 +352,7 @@ bool StateFetch::extends(Bucket first, std::uint32_t count, const WantedBucket& 
     return tree_.are_empty(first + count, next.bucket);
 }
 
-bool StateFetch::ask_leaves() {
+bool StateFetch::request_leaves() {
     if (wanted_.buckets.empty() || !may_open()) {
         return false;
     }
@@ -375,7 +375,7 @@ bool StateFetch::ask_leaves() {
     return true;
 }
 
-bool StateFetch::ask_records() {
+bool StateFetch::request_records() {
     if (wanted_.records.empty()) {
         return false;
     }
@@ -404,9 +404,9 @@ bool StateFetch::ask_records() {
 StateFetch::Outstanding StateFetch::retire(Requests::iterator at, PeerChoice avoid) {
     const RequestKey key = at->first;
     Outstanding request = std::move(outstanding_.extract(at).mapped());
-    buckets_asked_ -= request.filled;
+    buckets_requested_ -= request.filled;
     if (key.part == StatePart::subtree) {
-        --subtrees_asked_;
+        --subtrees_requested_;
         if (!tree_.knows(key.index)) {
             wanted_.subtrees.emplace_front(key.index, avoid);
         }
@@ -464,7 +464,7 @@ void StateFetch::on_chunk(ReplicaIndex from, const StateChunk& chunk) {
     const RequestKey key{from, chunk.part, chunk.index};
     const auto found = chunk.checkpoint == target_.height ? outstanding_.find(key) : outstanding_.end();
     if (found == outstanding_.end()) {
-        if (!take_late(key, chunk) && peers_.unasked(from)) {
+        if (!take_late(key, chunk) && peers_.unsolicited(from)) {
             drop(from, "it sent too many unrequested chunks");
         }
         return;
@@ -487,7 +487,7 @@ void StateFetch::on_chunk(ReplicaIndex from, const StateChunk& chunk) {
         if (--excused->second == 0) {
             given_up_.erase(excused);
         }
-        (void)peers_.unasked(from);
+        (void)peers_.unsolicited(from);
         return;
     }
     drop(from, wrong);

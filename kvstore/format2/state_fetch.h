@@ -122,11 +122,11 @@ class StateFetch : public StateFetcher {
     void mark_done(Bucket bucket);
 
     // ---- Functions that send requests to peers and handle their timeouts
-    [[nodiscard]] bool ask_next();
-    [[nodiscard]] bool ask_subtree();
-    [[nodiscard]] bool ask_leaves();
+    [[nodiscard]] bool request_next();
+    [[nodiscard]] bool request_subtree();
+    [[nodiscard]] bool request_leaves();
     [[nodiscard]] bool extends(Bucket first, std::uint32_t count, const WantedBucket& next) const;
-    [[nodiscard]] bool ask_records();
+    [[nodiscard]] bool request_records();
     [[nodiscard]] PeerChoice choose(consensus::StatePart part, std::uint32_t index, PeerChoice avoid);
     void send(consensus::ReplicaIndex peer, consensus::StateRequest request, Outstanding one,
               FetchPeers::ResponseSize size);
@@ -166,8 +166,8 @@ class StateFetch : public StateFetcher {
 
     Wanted wanted_;
     Requests outstanding_;
-    std::size_t subtrees_asked_ = 0, buckets_asked_ = 0;  // The totals of `outstanding_`.
-    std::size_t upper_requests_ = 0;                      // The number of requests since the last one for records.
+    std::size_t subtrees_requested_ = 0, buckets_requested_ = 0;  // The totals of `outstanding_`.
+    std::size_t upper_requests_ = 0;  // The number of requests since the last one for records.
     // The latest requests for the current checkpoint that timed out, but whose responses may still arrive.
     Requests late_;
     // The number of timeouts for each key. That many responses with the key may fail to match the latest request.

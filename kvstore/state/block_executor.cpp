@@ -67,7 +67,7 @@ struct BlockExecutor::Submission {
     bool expired = false;
     bool beyond = false;
     bool is_repeated = false;  // True if the current operation's outcome came from the session's cache.
-    bool asked_again = false;
+    bool has_retried_query = false;
     std::uint64_t work_units = 0;
     bool has_deferred = false;  // Once a write is deferred, the later writes are deferred too, which keeps their order.
 
@@ -210,7 +210,7 @@ Result<Replies> BlockExecutor::execute(const consensus::Envelope& envelope) {
         context_.overlay.count_session_change(before, submission.session->size());
         touch_session(submission);
     }
-    replies.asked_again = submission.asked_again;
+    replies.has_retried_query = submission.has_retried_query;
     // Replicas charge for the bytes of an envelope, but a journal can write many times as much.
     replies.work_units = submission.work_units + writer_.journal().end_envelope();
     // A block that changes any client ends with a copy of all clients (ExecutedBlock::clients). The first envelope that
@@ -306,7 +306,7 @@ Result<Outcome> BlockExecutor::execute_operation(Submission& submission, std::si
             if (!submission.is_query_at(index)) {
                 return outcome_of(seq, Status::invalid);
             }
-            submission.asked_again = true;
+            submission.has_retried_query = true;
             auto again = TRY(apply(submission, index));
             return outcome_of(seq, again.status, std::move(again.result));
         }

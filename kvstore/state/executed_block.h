@@ -22,7 +22,7 @@ struct Replies {
     std::vector<Outcome> outcomes;
     // True if at least one of the outcomes is for a retried query. Such a query is executed again, because query
     // results are not cached.
-    bool asked_again = false;
+    bool has_retried_query = false;
     std::uint64_t work_units = 0;  // The work that the operations took. Each replica charges it to the client.
     bool scans = false;            // See EnvelopeCost.
     crypto::Digest envelope{};     // The digest of the executed envelope.

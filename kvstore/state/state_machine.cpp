@@ -224,7 +224,7 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
     return executed;
 }
 
-bool StateMachine::may_ask(const consensus::ClientId& client, const Query& query) const {
+bool StateMachine::may_query(const consensus::ClientId& client, const Query& query) const {
     const ClientRecord* record = live_.clients.find(client);
     return record != nullptr && allows(*record, query);
 }
@@ -331,7 +331,7 @@ AdmissionResult StateMachine::judge(const Envelope& envelope, const ExecutedWind
 
 Result<ReadAnswer> StateMachine::read(const consensus::ClientId& client, const Query& query,
                                       const ReadCancel& cancel) const {
-    if (may_ask(client, query)) {
+    if (may_query(client, query)) {
         return read_as(live_.clients.find(client), query, cancel);
     }
     if (rights_at_door_) {
@@ -370,7 +370,7 @@ Result<ReadAnswer> StateMachine::read_versions(const consensus::ClientId& client
     const auto* range = std::get_if<Range>(&query);
     if (format_ != StateFormat::tree || last_feature_version_ < feature_version_version_pages ||
         live_.meta.height.value == 0 || range == nullptr || !KeyReader::lists_versions(*range) ||
-        !may_ask(client, query)) {
+        !may_query(client, query)) {
         return read(client, query, cancel);
     }
     StateView view(*engine_, overlay_);

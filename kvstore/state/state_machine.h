@@ -126,7 +126,7 @@ class StateMachine {
                                                    std::size_t bytes_max, const ReadCancel& cancel = {}) const;
     // Returns a page of key changes from the history, up to the last block that this replica has executed.
     [[nodiscard]] Result<ChangePage> changes(const ChangeQuery& query) const;
-    [[nodiscard]] bool may_ask(const consensus::ClientId& client, const Query& query) const;
+    [[nodiscard]] bool may_query(const consensus::ClientId& client, const Query& query) const;
     // Returns an immutable copy of the clients as of the last executed block, for use by other threads. Never returns
     // null.
     [[nodiscard]] std::shared_ptr<const ClientDirectory> clients() const {

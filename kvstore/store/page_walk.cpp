@@ -78,12 +78,12 @@ class File {
 // Inside this class, corruption is reported as an Errc::corrupted error.
 class Walk {
  public:
-    explicit Walk(const PageWalk& asked) : asked_(asked) {}
+    explicit Walk(const PageWalk& options) : options_(options) {}
 
     Result<void> run() {
-        TRY(file_.open(asked_.file));
+        TRY(file_.open(options_.file));
         std::error_code error;
-        file_bytes_ = std::filesystem::file_size(asked_.file, error);
+        file_bytes_ = std::filesystem::file_size(options_.file, error);
         if (file_bytes_ == 0 && !error) {
             return {};  // a first start that went no further
         }
@@ -121,10 +121,10 @@ class Walk {
             return wrong(
                 "a meta page has an older transaction number than the data it points to, so a commit would be lost");
         }
-        return asked_.look_only ? Result<void>() : write_meta(place);
+        return options_.look_only ? Result<void>() : write_meta(place);
     }
     Result<void> write_meta(std::uint64_t place) const {
-        const int file = ::open(asked_.file.c_str(), O_WRONLY | O_CLOEXEC);
+        const int file = ::open(options_.file.c_str(), O_WRONLY | O_CLOEXEC);
         const auto at = static_cast<off_t>(place * page_bytes_ + page_header_bytes);
         const bool written =
             file >= 0 && ::pwrite(file, &meta_, sizeof meta_, at) == ssize_t{sizeof meta_} && ::fdatasync(file) == 0;
@@ -133,7 +133,7 @@ class Walk {
             ::close(file);
         }
         return written ? Result<void>()
-                       : fail(Errc::io, "cannot write a meta page of " + asked_.file.string() + ": " +
+                       : fail(Errc::io, "cannot write a meta page of " + options_.file.string() + ": " +
                                             std::system_category().message(error));
     }
 
@@ -352,8 +352,9 @@ class Walk {
         ++seen_.leaf_pages;
         for (const Node& node : nodes) {
             TRY(check_record(number, node));
-            if (++seen_.entries; kind_ == Kind::table && ++records_ % pages_between_progress == 0 && asked_.progress) {
-                asked_.progress(records_);
+            if (++seen_.entries;
+                kind_ == Kind::table && ++records_ % pages_between_progress == 0 && options_.progress) {
+                options_.progress(records_);
             }
         }
         return {};
@@ -424,7 +425,7 @@ class Walk {
         if (found_.empty()) {
             return {};
         }
-        for (const std::string& name : asked_.tables) {
+        for (const std::string& name : options_.tables) {
             if (std::none_of(found_.begin(), found_.end(), [&](const auto& table) { return table.first == name; })) {
                 return wrong("the table " + name + " is missing");
             }
@@ -445,7 +446,7 @@ class Walk {
         std::vector<Node> nodes;  // views of `page`
     };
 
-    const PageWalk& asked_;
+    const PageWalk& options_;
     File file_;
     std::uintmax_t file_bytes_ = 0;
     std::size_t page_bytes_ = 0;

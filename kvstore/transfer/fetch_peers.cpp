@@ -106,7 +106,7 @@ std::optional<ReplicaIndex> FetchPeers::pick(std::optional<ReplicaIndex> avoid, 
 
 // ---- Requests and responses
 
-FetchPeers::Ticket FetchPeers::asked(ReplicaIndex id, ResponseSize size, std::uint64_t now_ms) {
+FetchPeers::Ticket FetchPeers::request_sent(ReplicaIndex id, ResponseSize size, std::uint64_t now_ms) {
     Peer& peer = peers_[id.value];
     const Ticket ticket{id, ++tickets_, now_ms, peer.flights.empty()};
     Flight flight{size.expected, size.most, 0, now_ms, 0};
@@ -164,20 +164,20 @@ void FetchPeers::answered(const Ticket& ticket, std::size_t bytes, std::uint64_t
     // order, so any earlier responses that are still missing were lost.
     if (ticket.number >= peer.newest_late) {
         peer.rest_until_ms = std::min(peer.rest_until_ms, now_ms);
-        peer.spare_until_ms = std::min(peer.spare_until_ms, now_ms + limits_.ask_again_ms);
+        peer.spare_until_ms = std::min(peer.spare_until_ms, now_ms + limits_.retry_after_ms);
     }
 }
 
 void FetchPeers::measure(const Ticket& ticket, std::size_t bytes, std::uint64_t now_ms) {
     Peer& peer = peers_[ticket.peer.value];
     ConnectionEstimate& connection = peer.connection;
-    const std::uint64_t took_us = (now_ms - ticket.asked_ms) * 1'000;
+    const std::uint64_t took_us = (now_ms - ticket.requested_ms) * 1'000;
     const bool is_small = bytes <= small_response_bytes;
     if ((ticket.is_first && is_small) || took_us < connection.least_us()) {
         connection.add_round_trip(took_us);
     }
     // The response began to arrive one round trip after the request, or else directly after the previous response.
-    const std::uint64_t earliest_ms = ticket.asked_ms + connection.least_us() / 1'000;
+    const std::uint64_t earliest_ms = ticket.requested_ms + connection.least_us() / 1'000;
     if (!is_small || earliest_ms <= peer.answered_ms) {
         const std::uint64_t began_ms = std::min(std::max(earliest_ms, peer.answered_ms), now_ms);
         connection.add_transfer(bytes, (now_ms - began_ms) * 1'000);
@@ -227,7 +227,7 @@ bool FetchPeers::is_overdue(const Ticket& ticket, std::uint64_t now_ms) const {
     const std::uint64_t silence = std::min(silence_ms(peer) << flight.backoff, limits_.timeout_max_ms);
     const bool is_silent = now_ms >= std::max(flight.advanced_ms, peer.arriving_ms) + silence;
     return (is_silent && limits_.reports_arrivals) ||
-           now_ms >= ticket.asked_ms + silence + (transfer_ms(ticket.peer, flight) << flight.backoff);
+           now_ms >= ticket.requested_ms + silence + (transfer_ms(ticket.peer, flight) << flight.backoff);
 }
 
 void FetchPeers::late(const Ticket& ticket, std::uint64_t now_ms) {
@@ -245,7 +245,7 @@ void FetchPeers::late(const Ticket& ticket, std::uint64_t now_ms) {
     // A peer that keeps timing out gets requests less and less often, but is never dropped: it may be slow but correct.
     // While other peers respond, the pause must be long enough for the transfer to finish without waiting for this one.
     if (peer.lateness >= lateness_paused) {
-        peer.rest_until_ms = now_ms + limits_.ask_again_ms;
+        peer.rest_until_ms = now_ms + limits_.retry_after_ms;
         peer.spare_until_ms = peer.rest_until_ms + 2 * limits_.timeout_max_ms;
     }
 }
@@ -259,7 +259,7 @@ void FetchPeers::forgotten(const Ticket& ticket) {
 // Without the penalty, a Byzantine peer could hold requests until just before their deadline in every pass.
 void FetchPeers::refused(const Ticket& ticket, std::uint64_t now_ms) {
     Peer& peer = peers_[ticket.peer.value];
-    if (now_ms > ticket.asked_ms + silence_ms(peer)) {
+    if (now_ms > ticket.requested_ms + silence_ms(peer)) {
         late(ticket, now_ms);
     } else {
         forgotten(ticket);
@@ -270,14 +270,14 @@ void FetchPeers::refused(const Ticket& ticket, std::uint64_t now_ms) {
 
 // ---- Which peers take part
 
-bool FetchPeers::unasked(ReplicaIndex id) {
+bool FetchPeers::unsolicited(ReplicaIndex id) {
     Peer& peer = peers_[id.value];
     if (peer.owes > 0) {
         --peer.owes;
         return false;
     }
-    ++unasked_;
-    return ++peer.unasked > limits_.unasked_max && !peer.dropped;
+    ++unsolicited_;
+    return ++peer.unsolicited > limits_.unsolicited_max && !peer.dropped;
 }
 
 void FetchPeers::drop(ReplicaIndex id) {
@@ -286,7 +286,7 @@ void FetchPeers::drop(ReplicaIndex id) {
 
 void FetchPeers::has_no_checkpoint(ReplicaIndex id, std::uint64_t now_ms) {
     peers_[id.value].without = true;
-    peers_[id.value].rest_until_ms = now_ms + limits_.ask_again_ms;
+    peers_[id.value].rest_until_ms = now_ms + limits_.retry_after_ms;
 }
 
 void FetchPeers::retarget() {
@@ -305,7 +305,7 @@ void FetchPeers::forgive_if_all_are_dropped() {
     }
     for (Peer& peer : peers_) {
         peer.dropped = false;
-        peer.unasked = 0;
+        peer.unsolicited = 0;
     }
 }
 

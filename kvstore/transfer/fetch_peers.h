@@ -24,9 +24,9 @@ struct FetchPeerLimits {
     std::uint64_t timeout_first_ms = 1'000;
     std::uint64_t timeout_max_ms = 8'000;
     // How long to wait before sending requests again to a peer that lacked the checkpoint or timed out repeatedly.
-    std::uint64_t ask_again_ms = 2'000;
+    std::uint64_t retry_after_ms = 2'000;
     // A peer that sends more than this many unrequested state chunks is dropped from the transfer.
-    std::size_t unasked_max = 64;
+    std::size_t unsolicited_max = 64;
     // True if the caller reports partly received responses (FetchPeers::arriving). Otherwise a silent peer cannot be
     // told from one that is sending a large response, and gets as much time.
     bool reports_arrivals = true;
@@ -48,7 +48,7 @@ class FetchPeers {
     struct Ticket {
         consensus::ReplicaIndex peer;
         std::uint64_t number = 0;  // Increases with each request.
-        std::uint64_t asked_ms = 0;
+        std::uint64_t requested_ms = 0;
         bool is_first = false;  // True if no other request to the peer was outstanding.
         // Set by the caller if the response could also belong to an earlier request that timed out.
         bool is_repeat = false;
@@ -64,7 +64,7 @@ class FetchPeers {
     // Returns the sum of the windows of all usable peers.
     [[nodiscard]] std::size_t windows_bytes() const;
 
-    [[nodiscard]] Ticket asked(consensus::ReplicaIndex id, ResponseSize size, std::uint64_t now_ms);
+    [[nodiscard]] Ticket request_sent(consensus::ReplicaIndex id, ResponseSize size, std::uint64_t now_ms);
     // Records that a part of a large message has arrived from the peer.
     void arriving(consensus::ReplicaIndex id, std::uint64_t now_ms) { peers_[id.value].arriving_ms = now_ms; }
     // Records a valid response of `bytes`. The request may have timed out already.
@@ -80,7 +80,7 @@ class FetchPeers {
     void stalled() { last_before_stall_ = tickets_; }
     // Records that a peer sent a state chunk that was not requested. Returns true if the peer has sent too many such
     // chunks.
-    [[nodiscard]] bool unasked(consensus::ReplicaIndex id);
+    [[nodiscard]] bool unsolicited(consensus::ReplicaIndex id);
 
     void drop(consensus::ReplicaIndex id);
     void has_no_checkpoint(consensus::ReplicaIndex id, std::uint64_t now_ms);
@@ -100,7 +100,7 @@ class FetchPeers {
     // is connected and has not been dropped from the transfer. Returns false if no peer is available.
     [[nodiscard]] bool nobody_has_it() const;
     [[nodiscard]] std::size_t dropped_count() const;
-    [[nodiscard]] std::uint64_t unasked_count() const { return unasked_; }
+    [[nodiscard]] std::uint64_t unsolicited_count() const { return unsolicited_; }
 
  private:
     // An outstanding request. A peer responds in order, so the request waits for the earlier ones.
@@ -127,7 +127,7 @@ class FetchPeers {
         std::uint64_t round_end = 0;       // Timeouts of tickets up to this number belong to a counted round.
         std::uint64_t newest_late = 0;     // The highest number of a ticket that timed out.
         std::size_t owes = 0;              // The number of abandoned requests whose responses may still arrive.
-        std::size_t unasked = 0;
+        std::size_t unsolicited = 0;
     };
     [[nodiscard]] bool usable(consensus::ReplicaIndex peer) const {
         return peer != self_ && !peers_[peer.value].dropped && (!is_linked_ || is_linked_(peer));
@@ -157,7 +157,7 @@ class FetchPeers {
     std::uint64_t tickets_ = 0;
     std::uint64_t last_before_stall_ = 0;  // The number of the last ticket before the latest stall.
     std::size_t turn_ = 0;
-    std::uint64_t unasked_ = 0;
+    std::uint64_t unsolicited_ = 0;
 };
 
 }  // namespace loyal::kvstore

@@ -7,13 +7,13 @@ consensus::Height LogRelease::below(consensus::Height durable, bool room, std::u
         return released_;
     }
     consensus::Height height = stable_;
-    for (auto each = asked_.begin(); each != asked_.end();) {
-        const Asked& asked = each->second;
-        if (asked.at_ms + kept_ms < now_ms || asked.checkpoint.plus(kept_blocks) < stable_) {
-            each = asked_.erase(each);
+    for (auto each = requests_.begin(); each != requests_.end();) {
+        const PeerRequest& request = each->second;
+        if (request.at_ms + kept_ms < now_ms || request.checkpoint.plus(kept_blocks) < stable_) {
+            each = requests_.erase(each);
             continue;
         }
-        height = room ? std::min(height, asked.checkpoint) : height;
+        height = room ? std::min(height, request.checkpoint) : height;
         ++each;
     }
     released_ = std::max(released_, height);

@@ -24,20 +24,20 @@ class LogRelease {
     void stable(consensus::Height checkpoint) { stable_ = std::max(stable_, checkpoint); }
     [[nodiscard]] consensus::Height stable() const { return stable_; }
     // Records that `peer` requested part of `checkpoint`. `now_ms` is a monotonic time.
-    void asked(consensus::ReplicaIndex peer, consensus::Height checkpoint, std::uint64_t now_ms) {
-        asked_[peer] = {checkpoint, now_ms};
+    void request_received(consensus::ReplicaIndex peer, consensus::Height checkpoint, std::uint64_t now_ms) {
+        requests_[peer] = {checkpoint, now_ms};
     }
     // Returns the height below which the log may be truncated; the result never decreases. `durable` is the height that
     // the local state has durably reached. If `room` is false, disk space is low and no blocks are kept for peers.
     [[nodiscard]] consensus::Height below(consensus::Height durable, bool room, std::uint64_t now_ms);
 
  private:
-    struct Asked {
+    struct PeerRequest {
         consensus::Height checkpoint;
         std::uint64_t at_ms = 0;
     };
     consensus::Height stable_, released_;
-    std::map<consensus::ReplicaIndex, Asked> asked_;
+    std::map<consensus::ReplicaIndex, PeerRequest> requests_;
 };
 
 }  // namespace loyal::kvstore

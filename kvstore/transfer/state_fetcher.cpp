@@ -55,7 +55,7 @@ bool StateFetcher::stale() const {
 
 FetchProgress StateFetcher::progress() const {
     FetchProgress result = counts_;
-    result.unasked = peers_.unasked_count();
+    result.unsolicited = peers_.unsolicited_count();
     result.peers_dropped = peers_.dropped_count();
     return result;
 }

@@ -107,7 +107,7 @@ std::optional<std::pair<ReplicaIndex, StateRequest>> TreeFetch::next_request() {
     const FetchPeers::ResponseSize size{
         static_cast<std::size_t>(static_cast<double>(count) * each_bytes),
         std::min(count * limits::state_record_bytes_max, limits::state_chunk_bytes_max)};
-    request.ticket = peers_.asked(*peer, size, now_ms_);
+    request.ticket = peers_.request_sent(*peer, size, now_ms_);
     ++counts_.requests;
     return std::pair(*peer, std::move(message));
 }
@@ -160,7 +160,7 @@ void TreeFetch::on_chunk(ReplicaIndex from, const StateChunk& chunk) {
     const auto timely = find_in(outstanding_), late = find_in(late_);
     const bool is_timely = timely != outstanding_.end();
     if (!is_timely && late == late_.end()) {
-        if (peers_.unasked(from)) {
+        if (peers_.unsolicited(from)) {
             drop(from, "it sent too many unrequested chunks");
         }
         return;

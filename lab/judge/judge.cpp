@@ -174,20 +174,20 @@ void judge_liveness(const Scenario& scenario, const Record& record, Verdict& ver
 
 // Checks liveness in a scenario with only scripted clients: each of their operations must have got a response.
 void judge_scripted(const Scenario& scenario, const Record& record, Verdict& verdict) {
-    std::map<std::uint16_t, double> asked_s;
+    std::map<std::uint16_t, double> requested_s;
     std::optional<double> in_vain_s;
     for (const Fact& fact : record.facts) {
         if (fact.what == "asks") {
-            asked_s[fact.who] = fact.at_s;
+            requested_s[fact.who] = fact.at_s;
         } else if (fact.what == "told") {
             const std::string outcome = text_in(fact, "outcome");
             const bool answered = outcome != "unknown" && outcome != "failed" && fact.at_s <= scenario.times.total();
-            in_vain_s = answered || in_vain_s ? in_vain_s : asked_s[fact.who];
-            verdict.longest_gap_s = std::max(verdict.longest_gap_s, fact.at_s - asked_s[fact.who]);
-            asked_s.erase(fact.who);
+            in_vain_s = answered || in_vain_s ? in_vain_s : requested_s[fact.who];
+            verdict.longest_gap_s = std::max(verdict.longest_gap_s, fact.at_s - requested_s[fact.who]);
+            requested_s.erase(fact.who);
         }
     }
-    in_vain_s = in_vain_s || asked_s.empty() ? in_vain_s : asked_s.begin()->second;
+    in_vain_s = in_vain_s || requested_s.empty() ? in_vain_s : requested_s.begin()->second;
     verdict.live = !in_vain_s;
     if (in_vain_s && scenario.expect.live) {
         verdict.violations.push_back({Property::live,
@@ -382,9 +382,9 @@ void expect_evidence(const Scenario& scenario, const Record& record, Verdict& ve
 bool is_undecided(const Scenario& scenario, const Verdict& verdict) {
     // A property that is expected to hold, and that nobody could look at. Without progress there may be nothing to
     // read.
-    const bool asks_all = scenario.expect.violated.empty() && scenario.expect.live && !scenario.expect.live_is_open &&
-                          scenario.workload.clients > 0;
-    return asks_all && (!verdict.agreement || !verdict.linearizable || !verdict.durable);
+    const bool expects_all = scenario.expect.violated.empty() && scenario.expect.live &&
+                             !scenario.expect.live_is_open && scenario.workload.clients > 0;
+    return expects_all && (!verdict.agreement || !verdict.linearizable || !verdict.durable);
 }
 
 std::string undecided_text(const Verdict& verdict) {

@@ -48,7 +48,7 @@ struct Observer::Shared {
 
     const consensus::Membership membership;
     mutable std::mutex mutex;
-    bool asking = false;
+    bool is_polling = false;
     double next_sample_s = 0, next_evidence_s = 0, next_verdict_s = 0;
     health::Condition condition = health::Condition::healthy;
     std::vector<Sample> samples;
@@ -66,11 +66,11 @@ struct Observer::Shared {
     std::map<std::string, std::uint16_t> parties;
     struct Cursor {
         double seen_until_s = 0;
-        bool asking = false;
+        bool is_polling = false;
     };
     std::map<std::uint16_t, Cursor> cursors;
 
-    void take_trace(std::uint16_t replica, Trace fetched, const RunClock& clock, double asked_s) {
+    void take_trace(std::uint16_t replica, Trace fetched, const RunClock& clock, double requested_s) {
         const auto is_followed = [this](double at_s, double spare_s) {
             return std::any_of(followed.begin(), followed.end(),
                                [&](const auto& time) { return time.first <= at_s && at_s <= time.second + spare_s; });
@@ -88,7 +88,7 @@ struct Observer::Shared {
             }
         }
         const double last_s = clock.seconds_of((fetched.last_us + 1) * 1'000);
-        cursors[replica].seen_until_s = fetched.more ? last_s : std::max(last_s, asked_s);
+        cursors[replica].seen_until_s = fetched.more ? last_s : std::max(last_s, requested_s);
     }
 
     void add_event(Event event) {
@@ -174,10 +174,10 @@ void Observer::look() {
     const double now = clock_.now_s();
     {
         const std::lock_guard lock(shared_->mutex);
-        if (shared_->asking || now < shared_->next_sample_s) {
+        if (shared_->is_polling || now < shared_->next_sample_s) {
             return;
         }
-        shared_->asking = true;
+        shared_->is_polling = true;
         shared_->next_sample_s = now + sample_every_s;
     }
     admin_.status(
@@ -189,10 +189,10 @@ void Observer::look() {
                 shared->take_status(status, at_s, replicas);
             }
             shared->take_verdict(all, at_s);
-            shared->asking = false;
+            shared->is_polling = false;
         },
         status_timeout_ms);
-    ask_traces();
+    poll_traces();
     bool due = false;
     {
         const std::lock_guard lock(shared_->mutex);
@@ -200,11 +200,11 @@ void Observer::look() {
         shared_->next_evidence_s = due ? now + evidence_every_s : shared_->next_evidence_s;
     }
     if (due) {
-        ask_evidence();
+        poll_evidence();
     }
 }
 
-void Observer::ask_evidence() {
+void Observer::poll_evidence() {
     for (std::uint16_t id = 0; id < replicas_; ++id) {
         admin_.control(consensus::ReplicaId(id), "evidence",
                        [shared = shared_, clock = clock_, id](const Result<std::string>& answer) {
@@ -227,7 +227,7 @@ void Observer::follow(double from_s, double to_s, const std::map<std::string, st
 }
 
 // Fetches each replica's trace from where its last response ended, so that a paused replica loses no entries.
-void Observer::ask_traces() {
+void Observer::poll_traces() {
     for (std::uint16_t id = 0; id < replicas_; ++id) {
         const double now = clock_.now_s();
         std::unique_lock lock(shared_->mutex);
@@ -235,16 +235,16 @@ void Observer::ask_traces() {
         const auto next = std::find_if(shared_->followed.begin(), shared_->followed.end(), [&](const auto& time) {
             return time.second + arrives_within_s > cursor.seen_until_s;
         });
-        if (cursor.asking || next == shared_->followed.end() || next->first > now) {
+        if (cursor.is_polling || next == shared_->followed.end() || next->first > now) {
             continue;
         }
-        cursor.asking = true;
+        cursor.is_polling = true;
         const double since_s = std::max({0.0, cursor.seen_until_s, next->first});
         const auto since_us = (clock_.start_ns + static_cast<std::uint64_t>(since_s * 1e9) + 500) / 1'000;
         auto take = [shared = shared_, parties = shared_->parties, clock = clock_, id, now](const auto& answer) {
             Trace fetched = answer ? trace_of_answer(id, *answer, parties) : Trace();
             const std::lock_guard guard(shared->mutex);
-            shared->cursors[id].asking = false;
+            shared->cursors[id].is_polling = false;
             if (answer) {
                 shared->take_trace(id, std::move(fetched), clock, now);
             }

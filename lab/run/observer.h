@@ -35,7 +35,7 @@ class Observer {
     // Polls the replicas if the next poll is due, and otherwise does nothing. It is cheap enough to call often.
     void look();
     // Requests the stored evidence from all replicas.
-    void ask_evidence();
+    void poll_evidence();
     // Schedules the tracing of all messages that are sent between the times `from_s` and `to_s`. Intervals must be
     // added in time order. `parties` maps client IDs (in hex) to the numbers that identify those clients in the run's
     // record.
@@ -55,7 +55,7 @@ class Observer {
 
  private:
     struct Shared;
-    void ask_traces();
+    void poll_traces();
 
     client::Client& admin_;
     std::uint16_t replicas_;

@@ -93,16 +93,16 @@ People::StepResult People::put(Person& person, const ScriptedOperation& scripted
         operation.op = "cas";
         operation.expect = *std::exchange(person.read_under_lock, std::nullopt);
     }
-    kvstore::Put asked{bytes_of(scripted.key), bytes_of(scripted.value)};
+    kvstore::Put request{bytes_of(scripted.key), bytes_of(scripted.value)};
     if (scripted.kind == ScriptedOperation::Kind::fenced_put) {
-        asked.fence = kvstore::Fence{bytes_of(person.lock), person.token};
+        request.fence = kvstore::Fence{bytes_of(person.lock), person.token};
     }
     operation.call_ns = RunClock::now_ns();
     std::unique_lock guard(mutex_);
     const std::size_t place = operations_.size();
     operations_.push_back(operation);
     guard.unlock();
-    const client::WriteResult result = person.client->write_sync(std::move(asked));
+    const client::WriteResult result = person.client->write_sync(std::move(request));
     guard.lock();
     if (result.verdict() != client::Verdict::maybe_applied) {
         const bool done = result.verdict() == client::Verdict::success;
@@ -131,14 +131,14 @@ People::StepResult People::get(Person& person, const ScriptedOperation& scripted
 }
 
 People::StepResult People::lock(Person& person, const ScriptedOperation& scripted) {
-    constexpr std::uint64_t asks_again_ms = 250;
+    constexpr std::uint64_t retry_interval_ms = 250;
     client::WriteResult result = person.client->write_sync(kvstore::LeaseGrant{scripted.duration_ms});
     person.lock = scripted.key;
     person.lease = kvstore::LeaseId(kvstore::decode_count(result.outcome.result).value_or(0));
     person.token = 0;
     person.read_under_lock.reset();
     for (bool first = true; result.verdict() == client::Verdict::success && person.token == 0; first = false) {
-        if (!first && !sleep(asks_again_ms)) {
+        if (!first && !sleep(retry_interval_ms)) {
             return {"failed", "the run is over"};
         }
         result = person.client->write_sync(kvstore::LockAcquire{bytes_of(scripted.key), person.lease, {}});

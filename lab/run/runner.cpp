@@ -248,7 +248,7 @@ bool ProcessRun::waits_for_recovery() const {
     const Expectation& expect = scenario_.expect;
     const Load::Counts counts = load_->counts();
     const double now = clock_.now_s(), last_step_s = scenario_.steps.back().at_s;
-    if (clock_.seconds_of(counts.last_asked_ok_ns) < last_step_s) {
+    if (clock_.seconds_of(counts.last_ok_call_ns) < last_step_s) {
         return now < last_step_s + expect.recovery_max_s;
     }
     const double silence_s = now - clock_.seconds_of(counts.last_ok_ns);
@@ -349,7 +349,7 @@ void ProcessRun::read_back() {
     // Where safety broke they may never meet again.
     const double patience = scenario_.expect.violated.empty() ? settle_max_s : settle_broken_max_s;
     (void)await([&] { return observer_->level(ids); }, patience, "comparing states");
-    observer_->ask_evidence();
+    observer_->poll_evidence();
     (void)await([] { return false; }, 0.4, "collecting evidence");
 }
 

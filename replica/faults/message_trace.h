@@ -31,8 +31,8 @@ class MessageTrace {
     void received(consensus::ReplicaIndex from, const consensus::PeerMessage& message, std::uint64_t now_us) {
         add({now_us, Way::received, summarize(message), from});
     }
-    void asked(const consensus::ClientId& by, MessageSummary summary, std::uint64_t now_us, Delay delay) {
-        add({now_us, Way::asked, std::move(summary), {}, by, delay});
+    void requested(const consensus::ClientId& by, MessageSummary summary, std::uint64_t now_us, Delay delay) {
+        add({now_us, Way::requested, std::move(summary), {}, by, delay});
     }
     void answered(const consensus::ClientId& to, MessageSummary summary, std::uint64_t now_us, Delay delay) {
         add({now_us, Way::answered, std::move(summary), {}, to, delay});
@@ -51,7 +51,7 @@ class MessageTrace {
                                    std::size_t bytes_max = limits::control_text_bytes_max) const;
 
  private:
-    enum class Way : std::uint8_t { sent, received, asked, answered, executed };
+    enum class Way : std::uint8_t { sent, received, requested, answered, executed };
     struct Entry {
         std::uint64_t at_us = 0;
         Way way = Way::sent;

@@ -29,13 +29,13 @@ class EpochWatch {
     void look(const std::set<Address>& addresses, bool alone);
     // Asks the replica at `address` for newer epoch-change certificates, without the delay that normally precedes the
     // first poll of a new address.
-    void ask(const Address& address);
+    void poll_now(const Address& address);
     // Returns the public key that the replica at `address` reported when it was last polled, or nullopt if it did not
     // respond.
     [[nodiscard]] std::optional<crypto::PublicKey> who_is_at(const Address& address) const;
     // Returns the response to a request for epoch-change certificates. `filter` may alter the certificates in it, which
     // experiments use to inject faults.
-    [[nodiscard]] Bytes answer(ByteView question, const std::string& from_host,
+    [[nodiscard]] Bytes answer(ByteView query, const std::string& from_host,
                                const std::function<Bytes(Bytes page)>& filter);
     void stop();
 

@@ -78,10 +78,10 @@ void LinkSet::accepted(Link::Socket socket) {
     auto channel = wire::SecureChannel::responder(options_.identity, may_connect);
     channel.greet_early([this] { return greeting(); });
     if (epochs_handler_) {
-        channel.answer_strangers([this, id = next_id_, from](ByteView asked) {
+        channel.answer_strangers([this, id = next_id_, from](ByteView request) {
             slot_of_.at(id)->progressed();
-            only_asked_.insert(id);
-            return epochs_handler_(asked, from);
+            query_only_.insert(id);
+            return epochs_handler_(request, from);
         });
     }
     begin(std::move(socket), std::move(channel), stranger);
@@ -198,7 +198,7 @@ void LinkSet::on_down(Link& link, const std::string& why, bool hostile) {
     release(link);
     const bool is_incoming = slot_of_.erase(link.id()) > 0;
     if (handshakes_.erase(link.id()) > 0) {
-        if (only_asked_.erase(link.id()) > 0) {
+        if (query_only_.erase(link.id()) > 0) {
             return;
         }
         ++stats_.refused;

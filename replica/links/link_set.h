@@ -58,9 +58,9 @@ class LinkSet {
     void bound_memory();
     // Pauses or resumes reading on all connections, including those established while paused.
     void pause_all(bool paused);
-    // A callback that builds the response to an unauthenticated request (`question`) for the certificates of past
+    // A callback that builds the response to an unauthenticated request (`request`) for the certificates of past
     // membership changes.
-    using EpochsHandler = std::function<Bytes(ByteView question, const std::string& from_host)>;
+    using EpochsHandler = std::function<Bytes(ByteView request, const std::string& from_host)>;
     void answer_strangers(EpochsHandler epochs_handler) { epochs_handler_ = std::move(epochs_handler); }
     // Closes all listening sockets except the first one that was opened.
     void stop_listening_elsewhere();
@@ -140,9 +140,9 @@ class LinkSet {
     OncePerMinute full_warning_;
     Links handshakes_;  // Connections whose handshake is still in progress.
     Links links_;
-    // IDs of connections that will not complete the handshake. `kept_out_` holds those from a banned key. `only_asked_`
+    // IDs of connections that will not complete the handshake. `kept_out_` holds those from a banned key. `query_only_`
     // holds those that were opened only to request epoch-change certificates.
-    std::set<std::uint64_t> kept_out_, only_asked_;
+    std::set<std::uint64_t> kept_out_, query_only_;
     EpochsHandler epochs_handler_;
     std::vector<std::shared_ptr<Link>> to_flush_;
     std::vector<std::shared_ptr<Listener>> listeners_;

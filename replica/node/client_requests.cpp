@@ -279,7 +279,7 @@ void ClientRequests::reply(const kvstore::Replies& replies) {
     if (links.empty()) {
         return;
     }
-    wire::Reply reply = make_reply(reply_context(), replies, crash_model || replies.asked_again);
+    wire::Reply reply = make_reply(reply_context(), replies, crash_model || replies.has_retried_query);
     if (!is_primary() && monotonic_ms_ >= next_copy_ms_ && !state_.rule_off("C2-copy")) {
         reply.wants_copy = true;
         next_copy_ms_ = monotonic_ms_ + state_.options.core.heartbeat_ms;
@@ -375,11 +375,11 @@ void ClientRequests::read_done(LinkId link, const wire::Read& request, consensus
 
 // ---- Receipts and proofs
 
-void ClientRequests::receipt(LinkId link, const consensus::ClientId& client, const wire::ReceiptAsk& ask) {
+void ClientRequests::receipt(LinkId link, const consensus::ClientId& client, const wire::ReceiptAsk& request) {
     if (routes_.client_of(link) != client) {
         return;
     }
-    auto answer = receipts_.answer(client, ask, signer_);
+    auto answer = receipts_.answer(client, request, signer_);
     if (answer) {
         send(link, client, std::move(*answer));
         return;
@@ -391,7 +391,7 @@ void ClientRequests::receipt(LinkId link, const consensus::ClientId& client, con
                        later ? wire::RefusalCode::busy : wire::RefusalCode::invalid,
                        true,
                        {},
-                       ask.nonce,
+                       request.nonce,
                        answer.error().message});
 }
 
@@ -454,7 +454,7 @@ void ClientRequests::send_on_link(std::uint64_t link, const wire::ReplicaMessage
 
 void ClientRequests::watch(LinkId link, const consensus::ClientId& client, wire::Watch request) {
     if (routes_.client_of(link) == client) {  // the link did not close meanwhile
-        watches_.ask(link, std::move(request));
+        watches_.subscribe(link, std::move(request));
     }
 }
 

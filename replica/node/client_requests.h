@@ -84,7 +84,7 @@ class ClientRequests final : private ReadView, private WatchPort {
     // See ReadQueue::submit() for `wants_block`.
     void read(LinkId link, const consensus::ClientId& client, wire::Read&& request, bool wants_block);
     void read_done(LinkId link, const wire::Read& request, consensus::Height lock, Result<kvstore::ReadAnswer> answer);
-    void receipt(LinkId link, const consensus::ClientId& client, const wire::ReceiptAsk& ask);
+    void receipt(LinkId link, const consensus::ClientId& client, const wire::ReceiptAsk& request);
     void state_proof(LinkId link, std::uint64_t nonce, Result<wire::StateProofAnswer> answer);
     void snapshot(LinkId link, wire::CheckpointAnswer answer);
     void send(LinkId link, const wire::ReplicaMessage& message);

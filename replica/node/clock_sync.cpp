@@ -137,17 +137,17 @@ std::optional<consensus::ClockAnswer> ClockSync::probed(consensus::ReplicaIndex 
 std::optional<std::uint64_t> ClockSync::answered(consensus::ReplicaIndex from, const consensus::ClockAnswer& answer,
                                                  std::uint64_t own_us) {
     if (from.value >= peers_.size() || from == options_.self) {
-        ++unasked_;
+        ++unsolicited_;
         return std::nullopt;
     }
     observe_own(own_us);
     Peer& peer = peers_[from.value];
-    const auto asked = std::find(peer.under_way.begin(), peer.under_way.end(), answer.probe_us);
-    if (asked == peer.under_way.end()) {
-        ++unasked_;
+    const auto probe = std::find(peer.under_way.begin(), peer.under_way.end(), answer.probe_us);
+    if (probe == peer.under_way.end()) {
+        ++unsolicited_;
         return std::nullopt;
     }
-    peer.under_way.erase(asked);
+    peer.under_way.erase(probe);
     const std::optional<Sample> sample = sample_of(answer, own_us);
     if (!sample) {
         ++impossible_;
@@ -251,7 +251,7 @@ ClockView ClockSync::view(std::uint64_t own_us) const {
     }
     view.probes = probes_;
     view.answers = answers_;
-    view.unasked = unasked_;
+    view.unsolicited = unsolicited_;
     view.impossible = impossible_;
     view.own_jumps = own_jumps_;
 

@@ -77,8 +77,8 @@ struct ClockView {
     // Number of clock probes sent, and of responses to them. These and the following counters start at 0 when ClockSync
     // is created.
     std::uint64_t probes = 0, answers = 0;
-    std::uint64_t unasked = 0;     // Number of clock probe responses that matched no outstanding probe.
-    std::uint64_t impossible = 0;  // Number of clock probe responses with timestamps that no real clock could produce.
+    std::uint64_t unsolicited = 0;  // Number of clock probe responses that matched no outstanding probe.
+    std::uint64_t impossible = 0;   // Number of clock probe responses with timestamps that no real clock could produce.
     std::uint64_t own_jumps = 0;
     std::vector<std::uint64_t> peer_jumps;  // Number of detected jumps of each peer's clock, by replica index.
 };
@@ -193,7 +193,7 @@ class ClockSync {
     std::optional<Jump> last_own_jump_;
     std::optional<std::uint64_t> own_noted_ms_;
     std::vector<std::string> notes_;
-    std::uint64_t probes_ = 0, answers_ = 0, unasked_ = 0, impossible_ = 0, own_jumps_ = 0;
+    std::uint64_t probes_ = 0, answers_ = 0, unsolicited_ = 0, impossible_ = 0, own_jumps_ = 0;
 };
 
 }  // namespace loyal::replica

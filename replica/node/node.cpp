@@ -287,7 +287,7 @@ bool Node::on_epoch_entry_message(consensus::ReplicaIndex from,
     if (state_.is_guest()) {
         return is_echo;
     }
-    if (const auto* asked = std::get_if<consensus::Recover>(&*message); asked != nullptr && asked->nonce == 0) {
+    if (const auto* recover = std::get_if<consensus::Recover>(&*message); recover != nullptr && recover->nonce == 0) {
         // An ECHO is far larger than the request. A correct member sends one request per heartbeat interval.
         if (std::uint64_t& next_ms = next_echo_ms_[from]; monotonic_ms_ >= next_ms) {
             next_ms = monotonic_ms_ + state_.options.core.heartbeat_ms / 2;

@@ -121,8 +121,8 @@ class Node {
     }
     // Handles a client's request for a receipt, which is a signed proof of the result of one of the client's
     // operations.
-    void client_receipt(LinkId link, const consensus::ClientId& client, const wire::ReceiptAsk& ask) {
-        clients_.receipt(link, client, ask);
+    void client_receipt(LinkId link, const consensus::ClientId& client, const wire::ReceiptAsk& request) {
+        clients_.receipt(link, client, request);
     }
     // Sends a client the state proof that it requested. This replica first signs a statement about a gap, and the root
     // in the crash fault model, where checkpoints have no quorum certificate.

@@ -32,10 +32,10 @@ PeerSender::PeerSender(const NodeState& state, const crypto::Signer& key, const 
       port_(port),
       guard_off_(state.rule_off("guard")),
       gate_off_(state.rule_off("D1")),
-      asked_off_(state.rule_off("N10-asked")),
+      accepts_unsolicited_(state.rule_off("N10-asked")),
       quorum_first_off_(state.rule_off("W2-quorum")),
       guard_(key, state.membership.context, state.quorum.n, state.self, recovered),
-      questions_(consensus::places_max),
+      outstanding_fetches_(consensus::places_max),
       quorum_first_(quorum_first_options(state), port) {
     for (std::size_t i = 0; i < state.quorum.n; ++i) {
         if (const ReplicaIndex id(static_cast<std::uint16_t>(i)); id != state.self) {
@@ -81,7 +81,7 @@ void PeerSender::leave(consensus::Send send) {
         return;  // Members do not serve requests from a removed member.
     }
     if (send.to) {
-        questions_.sent(*send.to, send.message);
+        outstanding_fetches_.sent(*send.to, send.message);
     }
     if (!fault_ || (send.to && send.to->value >= state_.quorum.n)) {
         const OutgoingFrame frame(std::move(send.message));

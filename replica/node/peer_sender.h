@@ -11,7 +11,7 @@
 #include "faults/fault_model.h"
 #include "replica/node/node_port.h"
 #include "replica/node/node_state.h"
-#include "replica/node/open_questions.h"
+#include "replica/node/outstanding_fetches.h"
 #include "replica/node/quorum_first.h"
 #include "replica/node/send_gate.h"
 #include "replica/node/signing_guard.h"
@@ -33,7 +33,9 @@ class PeerSender {
     void send(consensus::ReplicaIndex to, consensus::PeerMessage message);
     // Returns true if this replica has requested blocks from this peer and is still waiting for the response. The
     // request then counts as answered. Call it once for each incoming BLOCKS message.
-    [[nodiscard]] bool expects_blocks(consensus::ReplicaIndex from) { return questions_.answered(from) || asked_off_; }
+    [[nodiscard]] bool expects_blocks(consensus::ReplicaIndex from) {
+        return outstanding_fetches_.answered(from) || accepts_unsolicited_;
+    }
     // Sends the messages that an injected Byzantine behavior has fabricated. They are not checked for contradictions
     // with earlier messages, and do not wait for log writes.
     void send_lies(std::vector<faults::PeerSend> lies);
@@ -62,11 +64,11 @@ class PeerSender {
     std::vector<consensus::ReplicaIndex> others_;
     const bool guard_off_;
     const bool gate_off_;
-    const bool asked_off_;
+    const bool accepts_unsolicited_;
     const bool quorum_first_off_;
     SigningGuard guard_;
     SendGate gate_;
-    OpenQuestions questions_;
+    OutstandingFetches outstanding_fetches_;
     QuorumFirst quorum_first_;
 };
 

@@ -46,24 +46,24 @@ void ReceiptCache::clear() {
     bytes_ = 0;
 }
 
-Result<wire::ReceiptAnswer> ReceiptCache::answer(const consensus::ClientId& client, const wire::ReceiptAsk& ask,
+Result<wire::ReceiptAnswer> ReceiptCache::answer(const consensus::ClientId& client, const wire::ReceiptAsk& request,
                                                  const crypto::Signer& signer) {
-    if (pages_.empty() || ask.height > pages_.back().results->height) {
+    if (pages_.empty() || request.height > pages_.back().results->height) {
         return fail(Errc::unavailable,
-                    "block " + std::to_string(ask.height.value) + " has not been executed on this replica yet");
+                    "block " + std::to_string(request.height.value) + " has not been executed on this replica yet");
     }
     const consensus::Height first = pages_.front().results->height;
-    if (ask.height < first) {
+    if (request.height < first) {
         return fail(Errc::not_found, "this replica can issue receipts only from block " + std::to_string(first.value) +
                                          " onward; request a receipt soon after the write");
     }
     Page& page = *std::partition_point(pages_.begin(), pages_.end(),
-                                       [&](const Page& each) { return each.results->height < ask.height; });
+                                       [&](const Page& each) { return each.results->height < request.height; });
     const kvstore::BlockResults& results = *page.results;
     const auto found = std::find_if(results.operations.begin(), results.operations.end(), [&](const auto& each) {
-        return each.client == client && each.session == ask.session && each.outcome.seq == ask.seq;
+        return each.client == client && each.session == request.session && each.outcome.seq == request.seq;
     });
-    if (results.height != ask.height || found == results.operations.end()) {
+    if (results.height != request.height || found == results.operations.end()) {
         return fail(Errc::not_found, "that block does not contain the requested operation of this client");
     }
     if (!page.tree) {
@@ -82,7 +82,7 @@ Result<wire::ReceiptAnswer> ReceiptCache::answer(const consensus::ClientId& clie
         }
         page.signature = signature;
     }
-    return wire::ReceiptAnswer{ask.nonce, std::move(receipt), *page.signature};
+    return wire::ReceiptAnswer{request.nonce, std::move(receipt), *page.signature};
 }
 
 }  // namespace loyal::replica

@@ -44,7 +44,7 @@ class ReceiptCache {
     // only once. Errors:
     // - Errc::unavailable: the block is not executed yet, or the signer refused. The client may retry.
     // - Errc::not_found: the block was evicted from the cache or does not contain the operation.
-    [[nodiscard]] Result<wire::ReceiptAnswer> answer(const consensus::ClientId& client, const wire::ReceiptAsk& ask,
+    [[nodiscard]] Result<wire::ReceiptAnswer> answer(const consensus::ClientId& client, const wire::ReceiptAsk& request,
                                                      const crypto::Signer& signer);
 
     [[nodiscard]] std::size_t heights() const { return pages_.size(); }

@@ -44,16 +44,16 @@ bool is_oversized(const kvstore::ChangePage& page) {
     return !page.changes.empty() && bytes_of_change(page.changes.front()) > limits::watch_read_bytes_max;
 }
 
-std::size_t long_key_bytes_of(const wire::Watch& asked) {
-    const std::size_t bytes = asked.begin.size() + (asked.end ? asked.end->size() : 0);
+std::size_t long_key_bytes_of(const wire::Watch& spec) {
+    const std::size_t bytes = spec.begin.size() + (spec.end ? spec.end->size() : 0);
     return bytes - std::min(bytes, WatchBounds::short_key_bytes);
 }
 
-bool covers(const wire::Watch& asked, const Bytes& key) {
-    if (!asked.end) {
-        return key == asked.begin;
+bool covers(const wire::Watch& spec, const Bytes& key) {
+    if (!spec.end) {
+        return key == spec.begin;
     }
-    return asked.begin <= key && (asked.end->empty() || key < *asked.end);
+    return spec.begin <= key && (spec.end->empty() || key < *spec.end);
 }
 
 consensus::Principal lane_of(const consensus::Party& party) {
@@ -62,11 +62,11 @@ consensus::Principal lane_of(const consensus::Party& party) {
     return lane;
 }
 
-kvstore::ChangeQuery query_of(const wire::Watch& asked) {
+kvstore::ChangeQuery query_of(const wire::Watch& spec) {
     kvstore::ChangeQuery query;
-    query.begin = asked.begin;
-    query.end = asked.end;
-    query.keys_only = asked.keys_only;
+    query.begin = spec.begin;
+    query.end = spec.end;
+    query.keys_only = spec.keys_only;
     return query;
 }
 
@@ -78,11 +78,11 @@ void sort_by_watch(auto& matches) {
 // Collects changes for one WatchEvents message, up to the message's size limit.
 class Run {
  public:
-    explicit Run(const wire::Watch& asked)
-        : want_previous_(asked.want_previous),
-          want_authors_(asked.want_authors),
-          want_organizations_(asked.want_organizations),
-          keys_only_(asked.keys_only) {}
+    explicit Run(const wire::Watch& spec)
+        : want_previous_(spec.want_previous),
+          want_authors_(spec.want_authors),
+          want_organizations_(spec.want_organizations),
+          keys_only_(spec.keys_only) {}
     [[nodiscard]] bool full() const {
         return changes.size() >= limits::watch_run_changes_max || bytes >= limits::watch_run_bytes_max;
     }
@@ -128,7 +128,7 @@ WatchHub::~WatchHub() = default;
 
 // ---- Watch requests
 
-void WatchHub::ask(std::uint64_t link, wire::Watch request) {
+void WatchHub::subscribe(std::uint64_t link, wire::Watch request) {
     if (!closed_.empty()) {
         remove_closed(*closed_.begin(), 1);  // A client that reconnects must not be refused for its old watches.
     }
@@ -137,16 +137,16 @@ void WatchHub::ask(std::uint64_t link, wire::Watch request) {
     if (known != state.watches.end()) {
         const Handle old = known->second;
         Watch& watch = watches_.at(old);
-        if (request.nonce <= watch.asked.nonce) {
+        if (request.nonce <= watch.spec.nonce) {
             return;  // A newer request for this watch has already arrived.
         }
         // The watch keeps its confirmed permission, so the request must need the same one.
-        if (request.begin == watch.asked.begin && request.end == watch.asked.end &&
-            request.keys_only == watch.asked.keys_only) {
+        if (request.begin == watch.spec.begin && request.end == watch.spec.end &&
+            request.keys_only == watch.spec.keys_only) {
             watch.ticket = watch.retry_at = 0;
             watch.sent_upto = request.after;
             set_live(watch, false);
-            watch.asked = std::move(request);
+            watch.spec = std::move(request);
             if (!watch.waits) {
                 queue(old, watch, watch.allowed ? for_work : for_read);
             }
@@ -180,12 +180,12 @@ void WatchHub::add(std::uint64_t link, wire::Watch request) {
     state.watches[request.id.value] = handle;
     watch.link = link;
     watch.sent_upto = request.after;
-    watch.asked = std::move(request);
+    watch.spec = std::move(request);
     watch.checked = rechecks_;
     if (in_shared_index_.held(state.owner.party) < bounds_.shared_per_party ||
         in_shared_index_.held(state.owner) == 0) {
         in_shared_index_.add(state.owner);
-        shared_index_.add(handle, watch.asked.begin, watch.asked.end);
+        shared_index_.add(handle, watch.spec.begin, watch.spec.end);
     } else {
         add_to_lane(handle, watch);
     }
@@ -194,7 +194,7 @@ void WatchHub::add(std::uint64_t link, wire::Watch request) {
 
 void WatchHub::add_to_lane(Handle handle, Watch& watch) {
     Lane& lane = lanes_.try_emplace(links_.at(watch.link).owner.party, seed_ + handle).first->second;
-    lane.index.add(handle, watch.asked.begin, watch.asked.end);
+    lane.index.add(handle, watch.spec.begin, watch.spec.end);
     lane.watches.insert(handle);
     watch.in_lane = true;
 }
@@ -205,7 +205,7 @@ void WatchHub::unwatch(std::uint64_t link, const wire::Unwatch& request) {
         return;
     }
     const auto found = state->second.watches.find(request.id.value);
-    if (found != state->second.watches.end() && watches_.at(found->second).asked.nonce <= request.nonce) {
+    if (found != state->second.watches.end() && watches_.at(found->second).spec.nonce <= request.nonce) {
         remove(found->second);
     }
 }
@@ -240,13 +240,13 @@ void WatchHub::remove(Handle handle) {
     holdings_.remove(state.owner, handle);
     if (watch.in_lane) {
         Lane& lane = lanes_.at(state.owner.party);
-        lane.index.remove(handle, watch.asked.begin, watch.asked.end);
+        lane.index.remove(handle, watch.spec.begin, watch.spec.end);
         lane.watches.erase(handle);
     } else {
         in_shared_index_.remove(state.owner);
-        shared_index_.remove(handle, watch.asked.begin, watch.asked.end);
+        shared_index_.remove(handle, watch.spec.begin, watch.spec.end);
     }
-    state.watches.erase(watch.asked.id.value);
+    state.watches.erase(watch.spec.id.value);
     watches_.erase(found);
 }
 
@@ -261,7 +261,7 @@ void WatchHub::recheck(Permission may) {
 
 // Returns false, and removes the watch, if its client has lost the permission.
 bool WatchHub::confirm(Handle handle, Watch& watch) {
-    if (std::exchange(watch.checked, rechecks_) == rechecks_ || !may_ || may_(watch.link, query_of(watch.asked))) {
+    if (std::exchange(watch.checked, rechecks_) == rechecks_ || !may_ || may_(watch.link, query_of(watch.spec))) {
         return true;
     }
     end(handle, wire::WatchEndReason::denied);
@@ -292,8 +292,8 @@ void WatchHub::set_live(Watch& watch, bool live) {
 void WatchHub::send_events(Watch& watch, std::vector<Change> changes, const ChangeId& upto, bool live) {
     LinkState& link = links_.at(watch.link);
     wire::WatchEvents events;
-    events.id = watch.asked.id;
-    events.nonce = watch.asked.nonce;
+    events.id = watch.spec.id;
+    events.nonce = watch.spec.nonce;
     events.number = ++link.sent;
     events.after = watch.sent_upto;
     events.upto = std::max(watch.sent_upto, upto);
@@ -311,7 +311,7 @@ void WatchHub::end(Handle handle, wire::WatchEndReason reason, kvstore::Revision
     const Watch& watch = watches_.at(handle);
     const std::uint64_t to = watch.link;
     LinkState& link = links_.at(to);
-    const wire::WatchEnd message{watch.asked.id, watch.asked.nonce, ++link.sent, reason, oldest};
+    const wire::WatchEnd message{watch.spec.id, watch.spec.nonce, ++link.sent, reason, oldest};
     link.sent_since_progress = true;
     ++counters_.refused;
     remove(handle);
@@ -401,7 +401,7 @@ void WatchHub::move_to_lanes(std::vector<Match>& matches) {
         if (counts.total() > shared_matches_max || counts.held(owner_of(handle).party) > shared_matches_of_party) {
             Watch& watch = watches_.at(handle);
             in_shared_index_.remove(owner_of(handle));
-            shared_index_.remove(handle, watch.asked.begin, watch.asked.end);
+            shared_index_.remove(handle, watch.spec.begin, watch.spec.end);
             add_to_lane(handle, watch);
             moved.insert(handle);
         }
@@ -456,7 +456,7 @@ std::size_t WatchHub::send_next(Slice& slice, bool may_send) {
         fall_back(handle, watch, slice.after);
         return message_cost;
     }
-    Run run(watch.asked);
+    Run run(watch.spec);
     auto match = first;
     for (; match != last && !run.full(); ++match) {
         if (match->change->now.id > watch.sent_upto) {
@@ -648,14 +648,14 @@ bool WatchHub::is_behind_progress(std::uint64_t link) const {
 }
 
 std::size_t WatchHub::feed_recent(Handle handle, Watch& watch) {
-    Run run(watch.asked);
+    Run run(watch.spec);
     std::size_t scanned = 0;
     const ChangeId upto = visit_recent(watch.sent_upto, [&](const Change& change) {
         if (run.full() || scanned == scan_changes_max) {
             return false;
         }
         ++scanned;
-        if (covers(watch.asked, change.key)) {
+        if (covers(watch.spec, change.key)) {
             run.add(change);
         }
         return true;
@@ -691,7 +691,7 @@ void WatchHub::begin_read(Handle handle, Watch& watch) {
     const consensus::Principal& owner = links_.at(watch.link).owner;
     reads_[watch.ticket] = {handle, owner};
     reading_.add(owner);
-    kvstore::ChangeQuery query = query_of(watch.asked);
+    kvstore::ChangeQuery query = query_of(watch.spec);
     query.after = watch.sent_upto;
     query.changes_max = limits::watch_run_changes_max;
     query.bytes_max = limits::watch_read_bytes_max;
@@ -740,7 +740,7 @@ void WatchHub::changes_read(std::uint64_t ticket, const Result<kvstore::ChangePa
         queue(handle, watch, for_work);  // The page is read again once the connection can take it.
     } else {
         watch.allowed = true;
-        Run run(watch.asked);
+        Run run(watch.spec);
         ChangeId upto = page->upto;
         for (const Change& change : page->changes) {
             if (run.full()) {

@@ -85,7 +85,7 @@ class WatchHub {
     WatchHub(WatchPort& port, WatchScheduler& scheduler, std::uint64_t seed, WatchBounds bounds = {});
     ~WatchHub();
 
-    void ask(std::uint64_t link, wire::Watch request);
+    void subscribe(std::uint64_t link, wire::Watch request);
     void unwatch(std::uint64_t link, const wire::Unwatch& request);
     void drop_link(std::uint64_t link);
     // Checks the read permission of every watch again, and cancels those for which the callback `may` returns false.
@@ -120,7 +120,7 @@ class WatchHub {
     enum Wait : std::uint8_t { for_work, for_read };
     struct Watch {
         std::uint64_t link = 0;
-        wire::Watch asked;
+        wire::Watch spec;
         // Position in the change history up to which events have been sent to this watch. A live watch has also had
         // every matching change after that, but was not sent the new position if there was none.
         kvstore::ChangeId sent_upto;

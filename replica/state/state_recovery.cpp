@@ -294,7 +294,7 @@ Result<StateRecovery::Delay> StateRecovery::fetch_step(const std::function<bool(
     report("transfer_whole",
            " fetched=" + std::to_string(total.records_fetched) + " local=" + std::to_string(total.records_local) +
                " kept=" + std::to_string(total.records_kept) + " bytes=" + std::to_string(total.bytes) +
-               " late=" + std::to_string(total.late) + " unasked=" + std::to_string(total.unasked));
+               " late=" + std::to_string(total.late) + " unasked=" + std::to_string(total.unsolicited));
     status_.phase = TransferPhase::opening;
     return Delay(0);
 }

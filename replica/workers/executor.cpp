@@ -519,7 +519,7 @@ void Executor::handle(ReadTask& task) {
 }
 
 void Executor::handle(ChangesTask& task) {
-    if (!machine_.may_ask(task.client, range_of(task.query))) {
+    if (!machine_.may_query(task.client, range_of(task.query))) {
         finish(ChangesDone{
             task.ticket, fail(Errc::permission, "this client does not have permission to read these keys"), {}, task});
         return;

@@ -7,26 +7,26 @@
 namespace loyal::replica {
 namespace {
 
-kvstore::PageRequest page_request_of(const wire::StateProofAsk& ask) {
-    return {ask.key, ask.end, ask.limit, ask.reverse};
+kvstore::PageRequest page_request_of(const wire::StateProofAsk& request) {
+    return {request.key, request.end, request.limit, request.reverse};
 }
 
 }  // namespace
 
-Result<void> check_proof_request(const wire::StateProofAsk& ask, const kvstore::CheckpointOptions& options,
+Result<void> check_proof_request(const wire::StateProofAsk& request, const kvstore::CheckpointOptions& options,
                                  std::optional<consensus::Height> height) {
     using consensus::StateFormat;
     const StateFormat format = height ? options.formats.at(*height) : options.formats.newest();
-    const bool names_checkpoint = ask.checkpoint != consensus::Height(0);
-    if (format == StateFormat::tree && !ask.knows_format_3) {
+    const bool names_checkpoint = request.checkpoint != consensus::Height(0);
+    if (format == StateFormat::tree && !request.knows_format_3) {
         return fail(Errc::invalid_argument,
                     "this cluster has state format 3, whose state proofs this client cannot verify; upgrade the client "
                     "to a release newer than 0.2.0");
     }
-    if (names_checkpoint ? !ask.end : ask.wants_gap) {
+    if (names_checkpoint ? !request.end : request.wants_gap) {
         return fail(Errc::invalid_argument, "a request for a page or a gap must name a checkpoint and a range");
     }
-    if (format == StateFormat::tree || (!ask.end && ask.key.size() <= limits::key_bytes_max)) {
+    if (format == StateFormat::tree || (!request.end && request.key.size() <= limits::key_bytes_max)) {
         return {};
     }
     if (options.formats.newest() == StateFormat::tree) {
@@ -35,7 +35,7 @@ Result<void> check_proof_request(const wire::StateProofAsk& ask, const kvstore::
                     "conversion; try again after two checkpoint intervals");
     }
     return fail(Errc::invalid_argument,
-                kvstore::needs_format_3_text(ask.end ? "a proof of a range" : "a key this long"));
+                kvstore::needs_format_3_text(request.end ? "a proof of a range" : "a key this long"));
 }
 
 Result<wire::StateProofAnswer> answer_with_proof(const kvstore::Checkpoints& checkpoints, const kvstore::Salt& salt,
@@ -43,32 +43,32 @@ Result<wire::StateProofAnswer> answer_with_proof(const kvstore::Checkpoints& che
     const consensus::Height height = proof.root().height;
     if (checkpoints.format_at(height) == consensus::StateFormat::tree) {
         const kvstore::KeptTree tree = TRY(checkpoints.tree(height));
-        kvstore::TreeProof records = TRY(kvstore::make_tree_proof(tree, page_request_of(task.ask), task.reader));
+        kvstore::TreeProof records = TRY(kvstore::make_tree_proof(tree, page_request_of(task.request), task.reader));
         proof.set_tree(std::move(records));
     } else {
         kvstore::StateProof records =
-            TRY(kvstore::make_state_proof(checkpoints, height, salt, kvstore::StateTable::keys, task.ask.key));
+            TRY(kvstore::make_state_proof(checkpoints, height, salt, kvstore::StateTable::keys, task.request.key));
         proof.record = std::move(records.record);
         proof.meta = std::move(records.meta);
     }
-    return wire::StateProofAnswer{task.ask.nonce, std::move(proof)};
+    return wire::StateProofAnswer{task.request.nonce, std::move(proof)};
 }
 
 Result<wire::StateProofAnswer> answer_with_part(const kvstore::Checkpoints& checkpoints, const ProofTask& task,
                                                 consensus::ReplicaIndex self) {
-    const wire::StateProofAsk& ask = task.ask;
-    const kvstore::KeptTree tree = TRY(checkpoints.tree(ask.checkpoint));
-    wire::StateProofAnswer answer{ask.nonce, {}};
-    if (!ask.wants_gap) {
-        answer.page = TRY(kvstore::prove_page(tree, page_request_of(ask), task.reader));
+    const wire::StateProofAsk& request = task.request;
+    const kvstore::KeptTree tree = TRY(checkpoints.tree(request.checkpoint));
+    wire::StateProofAnswer answer{request.nonce, {}};
+    if (!request.wants_gap) {
+        answer.page = TRY(kvstore::prove_page(tree, page_request_of(request), task.reader));
         return answer;
     }
-    kvstore::KeyGap gap{ask.key, *ask.end};
+    kvstore::KeyGap gap{request.key, *request.end};
     const bool is_empty = TRY(kvstore::is_empty_gap(tree, gap));
     if (!is_empty) {
         return fail(Errc::invalid_argument, "the range is not empty at that checkpoint");
     }
-    answer.gap = kvstore::SignedGap{{{ask.checkpoint, tree.root.node.digest}, std::move(gap), self}, {}};
+    answer.gap = kvstore::SignedGap{{{request.checkpoint, tree.root.node.digest}, std::move(gap), self}, {}};
     return answer;
 }
 

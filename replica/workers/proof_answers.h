@@ -11,14 +11,14 @@
 namespace loyal::replica {
 
 struct ProofTask {
-    wire::StateProofAsk ask;
+    wire::StateProofAsk request;
     // The client, which may read the requested keys. Its permissions also decide which boundary keys a proof reveals.
     kvstore::ClientRecord reader;
 };
 
 // Checks that the checkpoint at `height` has a state format that can serve the request. `height` is nullopt if the
 // replica has no stable checkpoint.
-[[nodiscard]] Result<void> check_proof_request(const wire::StateProofAsk& ask,
+[[nodiscard]] Result<void> check_proof_request(const wire::StateProofAsk& request,
                                                const kvstore::CheckpointOptions& options,
                                                std::optional<consensus::Height> height);
 // Completes `proof`, which has only its root, for a request that names no checkpoint.

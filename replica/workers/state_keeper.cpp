@@ -126,7 +126,7 @@ void StateKeeper::send_snapshot_status(std::uint64_t link, std::uint64_t nonce, 
 }
 
 void StateKeeper::prove(std::uint64_t link, const ProofTask& task) {
-    notify_(AnswerClient{link, task.ask.nonce, proof_of(task)});
+    notify_(AnswerClient{link, task.request.nonce, proof_of(task)});
 }
 
 // Returns a state proof that has only its root. It never uses an extra checkpoint, so every release can verify it.
@@ -171,13 +171,13 @@ Result<kvstore::StateProof> StateKeeper::newest_snapshot_root() const {
 
 Result<wire::StateProofAnswer> StateKeeper::proof_of(const ProofTask& task) {
     const kvstore::CheckpointOptions& settings = options_.setup.checkpoints;
-    const bool names_checkpoint = task.ask.checkpoint != consensus::Height(0);
-    auto root = names_checkpoint         ? kvstore::StateProof()
-                : task.ask.from_snapshot ? newest_snapshot_root()
-                                         : newest_certified_root();
+    const bool names_checkpoint = task.request.checkpoint != consensus::Height(0);
+    auto root = names_checkpoint             ? kvstore::StateProof()
+                : task.request.from_snapshot ? newest_snapshot_root()
+                                             : newest_certified_root();
     const auto height =
-        !root ? std::nullopt : std::optional(names_checkpoint ? task.ask.checkpoint : root->root().height);
-    TRY(check_proof_request(task.ask, settings, height));
+        !root ? std::nullopt : std::optional(names_checkpoint ? task.request.checkpoint : root->root().height);
+    TRY(check_proof_request(task.request, settings, height));
     if (!root) {
         return tl::unexpected(root.error());
     }
@@ -256,7 +256,7 @@ StateKeeper::Clock::time_point StateKeeper::recover(Clock::time_point now) {
 }
 
 void StateKeeper::request_part(consensus::ReplicaIndex peer, consensus::StateRequest request) {
-    notify_(AskPeer{peer, std::move(request)});
+    notify_(RequestToPeer{peer, std::move(request)});
 }
 
 void StateKeeper::peer_dropped(const kvstore::DroppedPeer& dropped) {

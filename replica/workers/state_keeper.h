@@ -41,7 +41,7 @@ struct CheckpointTaken {
 struct StateDamaged {
     std::string why;
 };
-struct AskPeer {
+struct RequestToPeer {
     consensus::ReplicaIndex to;
     consensus::StateRequest request;
 };
@@ -68,7 +68,7 @@ struct AnswerClient {
                  SnapshotNews, Result<std::string>>
         answer;
 };
-using KeeperEvent = std::variant<CheckpointTaken, StateDamaged, AskPeer, AnswerPeer, AnswerClient, StateRebuilt>;
+using KeeperEvent = std::variant<CheckpointTaken, StateDamaged, RequestToPeer, AnswerPeer, AnswerClient, StateRebuilt>;
 
 // Progress and counters of checkpointing, corruption checks and state transfer, for `loyal status` and the metrics.
 struct KeeperStatus : TransferStatus {

@@ -71,9 +71,9 @@ SimClient::SimClient(std::size_t index, const ClientContext& context, const cryp
     if (const WorkloadShape& w = context.scenario.workload; index + (w.newcomer ? 2 : 1) == w.clients) {
         large_writes_.assign(w.large_writes.begin(), w.large_writes.end());
     }
-    may_ask_ = !is_newcomer();
+    may_submit_ = !is_newcomer();
     newcomer_waits_ = context.scenario.workload.newcomer && index == 0;
-    if (may_ask_) {
+    if (may_submit_) {
         add_watches();
     }
 }
@@ -119,7 +119,7 @@ void SimClient::start_get() {
 }
 
 void SimClient::admitted() {
-    may_ask_ = true;
+    may_submit_ = true;
     issue();
     pump();
 }
@@ -191,16 +191,16 @@ std::size_t SimClient::last_operations() const {
 }
 
 bool SimClient::finished() const {
-    const bool asked = reading_back_ ? to_read_back_.empty() : last_phase_ && last_done_ >= last_operations();
+    const bool all_issued = reading_back_ ? to_read_back_.empty() : last_phase_ && last_done_ >= last_operations();
     const bool all_caught_up = reading_back_ || std::all_of(watches_.begin(), watches_.end(),
                                                             [](const auto& watch) { return watch->caught_up(); });
-    return asked && all_caught_up && outstanding_ == 0;
+    return all_issued && all_caught_up && outstanding_ == 0;
 }
 
 bool SimClient::completed() const {
     const WorkloadShape& w = context_.scenario.workload;
-    const bool asked = last_phase_ ? last_done_ >= last_operations() : issued_ == w.operations;
-    return asked && outstanding_ == 0 && counters_.unknown == 0;
+    const bool all_issued = last_phase_ ? last_done_ >= last_operations() : issued_ == w.operations;
+    return all_issued && outstanding_ == 0 && counters_.unknown == 0;
 }
 
 void SimClient::read_back(std::vector<std::string> keys) {
@@ -254,7 +254,7 @@ SimClient::Call SimClient::begin(bool last) {
 void SimClient::issue() {
     const WorkloadShape& w = context_.scenario.workload;
     const TimeUs now = context_.scheduler.now();
-    if (!may_ask_) {
+    if (!may_submit_) {
         return;
     }
     if (newcomer_waits_ && (now >= next_issue_ || last_phase_)) {
@@ -672,12 +672,12 @@ void SimClient::issue_any(Call call) {
         operation = kvstore::UsageQuery{};
     }
     if (kvstore::is_query(operation)) {
-        return ask(std::move(call), kvstore::to_query(operation));
+        return issue_query(std::move(call), kvstore::to_query(operation));
     }
     write(std::move(call), std::move(operation));
 }
 
-void SimClient::ask(Call call, const kvstore::Query& query) {
+void SimClient::issue_query(Call call, const kvstore::Query& query) {
     open_[calls_] = {call.begun, call.op.who + " (query)"};
     context_.trace.event("query", index_, calls_, query.index());
     const auto done = [this, number = calls_, call, query](const client::ReadResult& result) {
@@ -769,8 +769,8 @@ void SimClient::begin_scripted() {
 }
 
 void SimClient::acquire() {
-    const kvstore::LockAcquire asked{bytes_of(held_.key), held_.lease};
-    session_->write(asked, context_.scheduler.now_ms(), [this](const client::WriteResult& result) {
+    const kvstore::LockAcquire request{bytes_of(held_.key), held_.lease};
+    session_->write(request, context_.scheduler.now_ms(), [this](const client::WriteResult& result) {
         held_.token = kvstore::decode_lock_place(result.outcome.result).value_or(kvstore::LockPlace{}).token;
         if (!succeeded(result) || held_.token != 0) {
             return end_scripted(result, "locked");

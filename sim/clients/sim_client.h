@@ -142,7 +142,7 @@ class SimClient {
     void issue_txn(Call call);
     void issue_lease(Call call);
     void issue_any(Call call);
-    void ask(Call call, const kvstore::Query& query);
+    void issue_query(Call call, const kvstore::Query& query);
     [[nodiscard]] kvstore::LeaseId some_lease();
     void learn_lease(const kvstore::Operation& operation, const kvstore::Outcome& outcome);
     void read_back_next();
@@ -178,7 +178,7 @@ class SimClient {
 
     // True if this client may send requests. A client that starts without permissions must wait until it is granted
     // them.
-    bool may_ask_ = true;
+    bool may_submit_ = true;
     // True if this client still has to grant permissions to the "newcomer", a client that started the run without any.
     bool newcomer_waits_ = false;
     bool last_phase_ = false, reading_back_ = false, abandoned_ = false;

@@ -65,11 +65,11 @@ void RecoveryPremises::lost_votes(std::size_t host) {
     Life& life = history_.lives[host];
     life.forgotten.merge(life.signed_in);
     life = {life.losses + 1, std::move(life.forgotten)};
-    askers_[host].stale_responses = responses_.size();
+    requesters_[host].stale_responses = responses_.size();
 }
 
 void RecoveryPremises::observe(std::size_t host, bool is_amnesiac, View promised, const Lock& lock) {
-    std::optional<Lock>& last = askers_[host].lock;
+    std::optional<Lock>& last = requesters_[host].lock;
     if (is_amnesiac && !last) {
         lost_votes(host);
     } else if (!is_amnesiac && last) {
@@ -87,7 +87,7 @@ void RecoveryPremises::responded(std::size_t host, const consensus::RecoverAck& 
 
 // The responses that the replica has counted are not visible, so it suffices that enough suitable ones were sent.
 void RecoveryPremises::recovered(std::size_t host, View promised, const Lock& lock) {
-    const std::size_t fresh = askers_[host].stale_responses;
+    const std::size_t fresh = requesters_[host].stale_responses;
     const auto is_high = [&](const Lock& each) { return has_responses(host, promised, fresh, view_of(each).minus(2)); };
     const auto ends_epoch = [&](const Lock& each) {
         const auto header = history_.headers.find(each.block.id);
@@ -113,7 +113,7 @@ void RecoveryPremises::recovered(std::size_t host, View promised, const Lock& lo
 // Returns the locks, from the lowest, with one of which the replica has recovered since it was last observed. It may
 // have taken a lock of the promised view since then. In the crash model it locks the base of every view that it enters.
 std::vector<Lock> RecoveryPremises::possible_locks(std::size_t host, View promised, const Lock& now) const {
-    std::vector<Lock> locks{*askers_.at(host).lock};
+    std::vector<Lock> locks{*requesters_.at(host).lock};
     const auto& chains = history_.chains;
     for (auto chain = chains.upper_bound(view_of(locks.front())); chain != chains.end() && chain->first < promised;
          ++chain) {
@@ -128,7 +128,7 @@ std::vector<Lock> RecoveryPremises::possible_locks(std::size_t host, View promis
 }
 
 bool RecoveryPremises::has_responses(std::size_t host, View promised, std::size_t first, View limit) {
-    const std::set<std::uint64_t>& nonces = askers_[host].nonces;
+    const std::set<std::uint64_t>& nonces = requesters_[host].nonces;
     const auto has_responded = [&](std::size_t member) {
         return std::ranges::any_of(std::span(responses_).subspan(first), [&](const Response& each) {
             return each.host == member && nonces.contains(each.nonce) && epoch_of(each.proven) == epoch_of(promised) &&

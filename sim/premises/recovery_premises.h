@@ -20,10 +20,12 @@ class RecoveryPremises {
 
     void lost_votes(std::size_t host);
     // Call it when the replica's core is created from the disk, which can undo a change of the amnesiac flag.
-    void started(std::size_t host) { askers_[host].lock.reset(); }
+    void started(std::size_t host) { requesters_[host].lock.reset(); }
     // Notes the voting state in memory. Becoming an amnesiac counts as a loss, and ceasing to be one as a recovery.
     void observe(std::size_t host, bool is_amnesiac, View promised, const consensus::Lock& lock);
-    void requested(std::size_t host, const consensus::Recover& request) { askers_[host].nonces.insert(request.nonce); }
+    void requested(std::size_t host, const consensus::Recover& request) {
+        requesters_[host].nonces.insert(request.nonce);
+    }
     void responded(std::size_t host, const consensus::RecoverAck& response);
 
  private:
@@ -32,7 +34,7 @@ class RecoveryPremises {
         std::uint64_t nonce = 0;
         View proven;
     };
-    struct Asker {
+    struct Requester {
         std::set<std::uint64_t> nonces;
         std::size_t stale_responses = 0;      // The size of `responses_` at the last loss.
         std::optional<consensus::Lock> lock;  // The last one observed. Absent unless the replica was an amnesiac then.
@@ -48,7 +50,7 @@ class RecoveryPremises {
 
     History& history_;
     std::vector<Response> responses_;
-    std::map<std::size_t, Asker> askers_;
+    std::map<std::size_t, Requester> requesters_;
 };
 
 }  // namespace loyal::sim::premises

@@ -58,7 +58,7 @@ void BlockSource::sent(RangeRequest request, std::uint64_t now_ms) {
     if (exceeded_ms_ && now_ms - *exceeded_ms_ > source_unlimited_ms) {
         exceeded_ms_.reset();
     }
-    request.sent_ms = asked_ms_ = now_ms;
+    request.sent_ms = requested_ms_ = now_ms;
     requests_.push_back(request);
 }
 

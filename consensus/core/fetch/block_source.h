@@ -80,7 +80,7 @@ class BlockSource {
     // Returns true if the peer seems to run release 0.2.0 or older, which always sends the largest response.
     [[nodiscard]] bool ignores_limits() const { return exceeded_ms_.has_value(); }
     [[nodiscard]] std::uint64_t failed_ms() const { return failed_ms_; }
-    [[nodiscard]] std::uint64_t asked_ms() const { return asked_ms_; }
+    [[nodiscard]] std::uint64_t requested_ms() const { return requested_ms_; }
     [[nodiscard]] std::uint64_t last_received_ms() const { return last_received_ms_; }
     // Returns true if the oldest request has taken much longer than the idle peer `other` would need. `busy` peers
     // share this replica's downlink. The round trip counts for at most `wait_ms_max`.
@@ -115,7 +115,7 @@ class BlockSource {
     ConnectionEstimate latency_;
     std::optional<std::uint64_t> timed_since_ms_;  // The start of the latency sample that is being taken.
     std::uint64_t bytes_per_ms_ = ConnectionEstimate::uplink_bytes_per_ms_min;  // Of the last large response.
-    std::uint64_t asked_ms_ = 0, last_received_ms_ = 0;
+    std::uint64_t requested_ms_ = 0, last_received_ms_ = 0;
     std::uint64_t turn_ms_ = 0;                   // The time since which the next response has been first in line.
     std::uint64_t last_turn_ms_ = 0;              // How long the last response was first in line.
     std::optional<std::uint64_t> arrived_bytes_;  // The size of the chunks since the last response, if there were any.

@@ -116,8 +116,8 @@ TEST(MembershipEpochConfig, the_cached_cluster_membership_is_never_replaced_by_t
 }
 
 // What a scout makes of a server that answers its question with these bytes.
-Result<net::EpochAnswer> scout_with(const std::function<Bytes(const net::EpochQuestion&)>& answer,
-                                    const net::EpochQuestion& asked) {
+Result<net::EpochAnswer> scout_with(const std::function<Bytes(const net::EpochQuery&)>& answer,
+                                    const net::EpochQuery& asked) {
     namespace asio = boost::asio;
     asio::io_context loop, servers_loop;
     asio::ip::tcp::acceptor door(servers_loop, {asio::ip::address_v4::loopback(), 0});
@@ -127,20 +127,18 @@ Result<net::EpochAnswer> scout_with(const std::function<Bytes(const net::EpochQu
         Bytes frame(4 + 1 + 32 + 4 + 2);
         asio::read(socket, asio::buffer(frame));
         boost::system::error_code closed;
-        asio::write(socket, asio::buffer(answer(net::decode_epoch_question(ByteView(frame).subspan(5)).value())),
-                    closed);
+        asio::write(socket, asio::buffer(answer(net::decode_epoch_query(ByteView(frame).subspan(5)).value())), closed);
     });
     Result<net::EpochAnswer> got = fail(Errc::internal, "it was not told");
     net::EpochFetcher scout;
-    scout.ask(loop, "127.0.0.1", port, asked, 60'000, [&got](const Result<net::EpochAnswer>& told) { got = told; });
+    scout.fetch(loop, "127.0.0.1", port, asked, 60'000, [&got](const Result<net::EpochAnswer>& told) { got = told; });
     loop.run();
     return got;
 }
 
-Bytes honest_answer(const net::EpochQuestion& question) {
+Bytes honest_answer(const net::EpochQuery& question) {
     crypto::CanonicalWriter frame;
-    frame.number(std::uint8_t{3})
-        .raw(net::answer_epoch_question(question, later_cluster().membership(), test::key_of(1)));
+    frame.number(std::uint8_t{3}).raw(net::answer_epoch_query(question, later_cluster().membership(), test::key_of(1)));
     return crypto::CanonicalWriter().sized(frame.view()).take();
 }
 
@@ -156,9 +154,9 @@ TEST(EpochFetcher, fetches_the_missing_epoch_change_certificates) {
 }
 
 TEST(EpochFetcher, rejects_truncated_and_oversized_responses) {
-    const net::EpochQuestion question{founded_cluster().cluster_id, Epoch(0)};
+    const net::EpochQuery question{founded_cluster().cluster_id, Epoch(0)};
     for (const std::size_t size : {std::size_t{0}, std::size_t{3}, std::size_t{100}, std::size_t{4} << 20U}) {
-        const auto resized = [size](const net::EpochQuestion& asked) {
+        const auto resized = [size](const net::EpochQuery& asked) {
             Bytes frame = honest_answer(asked);
             frame.resize(size);
             return frame;

@@ -20,7 +20,7 @@ class ProtectedPrivateKeyFile : public testing::Test {
         ASSERT_TRUE(write_stored_key(path, {"client", "alice", identity.public_key(), seed}));
         text = loyal::test::read_text(path);
     }
-    static AskPassphrase typing(const std::string& typed) {
+    static PassphrasePrompt typing(const std::string& typed) {
         return [typed](const std::string&) { return Result<Passphrase>(Passphrase(typed)); };
     }
     // Replaces the text from `from` to the end of the line that contains `to`, and corrects the checksum.

@@ -64,7 +64,7 @@ Report with_numbers() {
     report.clock.own_jumps = 1;
     report.clock.probes = 30;
     report.clock.answers = 20;
-    report.clock.unasked = 2;
+    report.clock.unsolicited = 2;
     report.clock.impossible = 4;
     report.clock_steps = 6;
     report.peer_frames_out = 11;

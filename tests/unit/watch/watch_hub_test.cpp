@@ -44,7 +44,7 @@ Committed some_writes(int count) {
 void start_live_watches(HubWorld& world, std::uint64_t count) {
     world.execute_all();
     for (std::uint64_t id = 1; id <= count; ++id) {
-        world.hub.ask(link, watch_of(id, "a", {}, world.committed.blocks().size()));
+        world.hub.subscribe(link, watch_of(id, "a", {}, world.committed.blocks().size()));
     }
     world.answer_reads();
 }
@@ -53,7 +53,7 @@ TEST(ReplicaWatchServer, sends_the_history_and_then_live_changes) {
     Committed log = some_writes(20);
     HubWorld world(log);
     world.execute_all();
-    world.hub.ask(link, watch_of(1, "a", {}, 4));
+    world.hub.subscribe(link, watch_of(1, "a", {}, 4));
     EXPECT_TRUE(world.told_of<WatchEvents>(link).empty());  // not before the executor was asked whether it may
     world.answer_reads();
     world.tick();
@@ -72,7 +72,7 @@ TEST(ReplicaWatchServer, a_keys_only_watch_omits_values_and_is_reauthorized_when
     world.execute_all();
     wire::Watch watch = watch_of(1, "a");
     watch.want_previous = watch.keys_only = true;
-    world.hub.ask(link, watch);
+    world.hub.subscribe(link, watch);
     world.answer_reads();
     const auto told = world.changes_told(link, WatchId(1));
     ASSERT_EQ(told.size(), 2U);
@@ -80,7 +80,7 @@ TEST(ReplicaWatchServer, a_keys_only_watch_omits_values_and_is_reauthorized_when
         EXPECT_TRUE(change.now.value.empty() && (!change.previous || change.previous->value.empty()));
     }
     const std::size_t messages = world.told_of<WatchEvents>(link).size();
-    world.hub.ask(link, watch_of(1, "a", {}, 4, 2));
+    world.hub.subscribe(link, watch_of(1, "a", {}, 4, 2));
     world.tick();
     EXPECT_EQ(world.told_of<WatchEvents>(link).size(), messages);
     EXPECT_EQ(world.hub.counters().reads, 2U);
@@ -92,7 +92,7 @@ TEST(ReplicaWatchServer, a_long_history_is_delivered_completely_in_many_batches)
     bounds.recent_bytes = 0;
     HubWorld world(log, bounds);
     world.execute_all();
-    world.hub.ask(link, watch_of(1, "a", "c"));
+    world.hub.subscribe(link, watch_of(1, "a", "c"));
     for (int i = 0; i < 100; ++i) {
         world.answer_reads();
         world.tick();
@@ -106,8 +106,8 @@ TEST(ReplicaWatchServer, progress_notifications_carry_the_number_of_sent_message
     Committed log = some_writes(3);
     HubWorld world(log);
     world.execute_all();
-    world.hub.ask(link, watch_of(1, "nothing", {}, 3));
-    world.hub.ask(link, watch_of(2, "a", {}, 3));
+    world.hub.subscribe(link, watch_of(1, "nothing", {}, 3));
+    world.hub.subscribe(link, watch_of(2, "a", {}, 3));
     world.answer_reads();
     log.change("a", "x");
     log.block();
@@ -148,7 +148,7 @@ TEST(ReplicaWatchServer, a_large_event_read_from_history_is_postponed_if_the_sen
     log.block();
     HubWorld world(log);
     world.execute_all();
-    world.hub.ask(link, watch_of(1, "a"));
+    world.hub.subscribe(link, watch_of(1, "a"));
     world.slow.insert(link);
     world.answer_reads();
     EXPECT_TRUE(world.told_of<WatchEvents>(link).empty());
@@ -166,7 +166,7 @@ TEST(ReplicaWatchServer,
     for (const bool is_party_full : {true, false}) {
         HubWorld world(log);
         world.execute_all();
-        world.hub.ask(link, watch_of(1, "a"));
+        world.hub.subscribe(link, watch_of(1, "a"));
         world.is_party_full = is_party_full;
         world.debtor = world.principal_of(link).party;
         world.answer_reads();
@@ -180,8 +180,8 @@ TEST(ReplicaWatchServer, a_slow_reader_is_marked_behind_and_catches_up_when_it_r
     bounds.recent_bytes = 1'000;
     HubWorld world(log, bounds);
     world.execute_all();
-    world.hub.ask(link, watch_of(1, "a", {}, 2));
-    world.hub.ask(link + 1, watch_of(1, "a", {}, 2));
+    world.hub.subscribe(link, watch_of(1, "a", {}, 2));
+    world.hub.subscribe(link + 1, watch_of(1, "a", {}, 2));
     world.answer_reads();
     world.slow.insert(link);
     for (int i = 0; i < 200; ++i) {
@@ -262,7 +262,7 @@ TEST(ReplicaWatchServer, reading_past_events_is_paused_while_the_client_does_not
     HubWorld world(log);
     world.execute_all();
     for (std::uint64_t id = 1; id <= watches; ++id) {
-        world.hub.ask(link, watch_of(id, "a"));
+        world.hub.subscribe(link, watch_of(id, "a"));
     }
     world.slow.insert(link);
     world.answer_reads();
@@ -279,9 +279,9 @@ TEST(ReplicaWatchServer, a_request_with_an_existing_watch_id_replaces_that_watch
     const Committed log = some_writes(6);
     HubWorld world(log);
     world.execute_all();
-    world.hub.ask(link, watch_of(1, "a", {}, 0, 5));
-    world.hub.ask(link, watch_of(1, "b", {}, 0, 9));
-    world.hub.ask(link, watch_of(1, "a", {}, 0, 7));
+    world.hub.subscribe(link, watch_of(1, "a", {}, 0, 5));
+    world.hub.subscribe(link, watch_of(1, "b", {}, 0, 9));
+    world.hub.subscribe(link, watch_of(1, "a", {}, 0, 7));
     world.hub.unwatch(link, {WatchId(1), 8});  // of an earlier one
     world.answer_reads();
     EXPECT_EQ(world.hub.size(), 1U);
@@ -299,9 +299,9 @@ TEST(ReplicaWatchServer, cancelled_watches_leave_no_entries_or_queued_history_re
     bounds.reads = 1;
     HubWorld world(log, bounds);
     world.execute_all();
-    world.hub.ask(link, watch_of(1, "a", {}, 2));  // its read is not answered: the others wait behind it
+    world.hub.subscribe(link, watch_of(1, "a", {}, 2));  // its read is not answered: the others wait behind it
     for (std::uint64_t id = 2; id < 10'000; ++id) {
-        world.hub.ask(link, watch_of(id, "a", {}, 2));
+        world.hub.subscribe(link, watch_of(id, "a", {}, 2));
         world.hub.unwatch(link, {WatchId(id), 1'000'000});
     }
     EXPECT_EQ(world.hub.size(), 1U);
@@ -317,12 +317,12 @@ TEST(ReplicaWatchServer, a_cancelled_watch_reports_compaction_permission_denied_
     HubWorld world(log, bounds);
     world.execute_all();
     world.compacted = Revision(6);
-    world.hub.ask(link, watch_of(1, "a", {}, 5));
-    world.hub.ask(link, watch_of(2, "a", {}, 6));
-    world.hub.ask(link, watch_of(3, "a", {}, 6));
+    world.hub.subscribe(link, watch_of(1, "a", {}, 5));
+    world.hub.subscribe(link, watch_of(2, "a", {}, 6));
+    world.hub.subscribe(link, watch_of(3, "a", {}, 6));
     world.answer_reads();
     world.denied.insert(link + 1);
-    world.hub.ask(link + 1, watch_of(1, "a", {}, 6));
+    world.hub.subscribe(link + 1, watch_of(1, "a", {}, 6));
     world.answer_reads();
     const auto ends = world.told_of<WatchEnd>(link);
     ASSERT_EQ(ends.size(), 2U);
@@ -341,8 +341,8 @@ TEST(ReplicaWatchServer, history_reads_started_before_a_state_transfer_are_disca
     for (int i = 0; i < 4; ++i) {
         world.execute();
     }
-    world.hub.ask(link, watch_of(1, "a", {}, 4));
-    world.hub.ask(link, watch_of(2, "a", {}, 0));
+    world.hub.subscribe(link, watch_of(1, "a", {}, 4));
+    world.hub.subscribe(link, watch_of(2, "a", {}, 0));
     world.answer_read();  // the first one is live; the other's read is never answered
     const auto stale = world.reads;
     world.reads.clear();
@@ -363,7 +363,7 @@ TEST(ReplicaWatchServer, watch_permissions_are_checked_again_after_a_state_trans
     const Committed log = some_writes(10);
     HubWorld world(log);
     world.execute();
-    world.hub.ask(link, watch_of(1, "a", {}, 1));
+    world.hub.subscribe(link, watch_of(1, "a", {}, 1));
     world.answer_reads();
     world.hub.restart();
     world.denied.insert(link);  // In a block that the state transfer skipped.
@@ -380,14 +380,14 @@ TEST(ReplicaWatchServer,
     const Committed log = some_writes(10);
     HubWorld world(log);
     world.execute_all();
-    world.hub.ask(link, watch_of(1, "b", {}, 10));
+    world.hub.subscribe(link, watch_of(1, "b", {}, 10));
     world.answer_reads();
     world.tick(200);
     ASSERT_EQ(world.told_of<WatchProgress>(link).back().upto, wire::end_of(Revision(10)));
     world.hub.restart();
     world.executed = 3;
     world.told.clear();
-    world.hub.ask(link, watch_of(2, "a", {}, 0));
+    world.hub.subscribe(link, watch_of(2, "a", {}, 0));
     do {
         world.answer_reads();
         world.tick(200);
@@ -412,7 +412,7 @@ TEST(ReplicaWatchServer, long_keys_reduce_the_number_of_accepted_watches_so_that
     const auto accepted = [&](std::size_t key_bytes) {
         HubWorld world(log, bounds);
         for (std::uint64_t id = 1; id <= bounds.total; ++id) {
-            world.hub.ask(link, watch_of(id, std::string(key_bytes, 'k'), std::string(key_bytes, 'l')));
+            world.hub.subscribe(link, watch_of(id, std::string(key_bytes, 'k'), std::string(key_bytes, 'l')));
         }
         const auto ends = world.told_of<WatchEnd>(link);
         EXPECT_EQ(world.hub.size() + ends.size(), bounds.total);
@@ -435,11 +435,11 @@ TEST(ReplicaWatchServer, long_keys_take_bounded_memory) {
     bounds.long_key_bytes = 9'000;
     HubWorld world(log, bounds);
     const std::string key(limits::tree_key_bytes_max, 'k');
-    world.hub.ask(link, watch_of(1, key, std::string(key.size(), 'l')));
-    world.hub.ask(link, watch_of(2, key));
-    world.hub.ask(link, watch_of(3, key.substr(0, limits::key_bytes_max)));
+    world.hub.subscribe(link, watch_of(1, key, std::string(key.size(), 'l')));
+    world.hub.subscribe(link, watch_of(2, key));
+    world.hub.subscribe(link, watch_of(3, key.substr(0, limits::key_bytes_max)));
     world.hub.unwatch(link, {WatchId(1), 1});
-    world.hub.ask(link, watch_of(4, key));
+    world.hub.subscribe(link, watch_of(4, key));
     ASSERT_EQ(world.told_of<WatchEnd>(link).size(), 1U);
     EXPECT_EQ(world.told_of<WatchEnd>(link)[0].id, WatchId(2));
     EXPECT_EQ(world.told_of<WatchEnd>(link)[0].reason, WatchEndReason::too_many);
@@ -451,10 +451,10 @@ TEST(ReplicaWatchServer, a_client_that_exhausts_the_memory_for_long_watch_keys_h
     bounds.long_key_bytes = 9'000;
     HubWorld world(log, bounds);
     const std::string key(limits::tree_key_bytes_max, 'k');
-    world.hub.ask(link, watch_of(1, key));
-    world.hub.ask(link, watch_of(2, key));
-    world.hub.ask(link, watch_of(3, "short"));
-    world.hub.ask(other_party, watch_of(1, key));
+    world.hub.subscribe(link, watch_of(1, key));
+    world.hub.subscribe(link, watch_of(2, key));
+    world.hub.subscribe(link, watch_of(3, "short"));
+    world.hub.subscribe(other_party, watch_of(1, key));
     ASSERT_EQ(world.told_of<WatchEnd>(link).size(), 1U);
     EXPECT_EQ(world.told_of<WatchEnd>(link)[0].id, WatchId(2));
     EXPECT_TRUE(world.told_of<WatchEnd>(other_party).empty());
@@ -466,11 +466,11 @@ TEST(ReplicaWatchServer, a_client_that_fills_the_global_watch_limit_has_watches_
     bounds.total = 90;
     HubWorld world(log, bounds);
     for (std::uint64_t i = 0; i < 90; ++i) {
-        world.hub.ask(i, watch_of(1, "a", {}, 0, 7));
+        world.hub.subscribe(i, watch_of(1, "a", {}, 0, 7));
     }
     EXPECT_TRUE(world.throttles.empty());
     for (std::uint64_t id = 1; id <= 30; ++id) {
-        world.hub.ask(other_party, watch_of(id, "a"));
+        world.hub.subscribe(other_party, watch_of(id, "a"));
     }
     EXPECT_EQ(world.hub.size(), 90U);
     ASSERT_EQ(world.told.size(), 30U);
@@ -481,7 +481,7 @@ TEST(ReplicaWatchServer, a_client_that_fills_the_global_watch_limit_has_watches_
     }
     ASSERT_EQ(world.throttles.size(), 30U);
     EXPECT_EQ(world.throttles.back().party, world.principal_of(0).party);
-    world.hub.ask(99, watch_of(1, "a"));
+    world.hub.subscribe(99, watch_of(1, "a"));
     EXPECT_EQ(world.told_of<WatchEnd>(99).size(), 1U) << "another key and connection gain nothing";
 }
 
@@ -491,14 +491,14 @@ TEST(ReplicaWatchServer, reads_of_past_events_are_scheduled_fairly_between_clien
     bounds.reads = 2;
     HubWorld world(log, bounds);
     for (std::uint64_t nonce = 1; nonce <= 5; ++nonce) {
-        world.hub.ask(link, watch_of(1, "a", {}, 0, nonce));
+        world.hub.subscribe(link, watch_of(1, "a", {}, 0, nonce));
     }
     EXPECT_EQ(world.reads.size(), 2U) << "a read counts although its request was replaced";
     for (std::uint64_t i = 10; i < 99; ++i) {
-        world.hub.ask(i, watch_of(1, "a"));
+        world.hub.subscribe(i, watch_of(1, "a"));
     }
     for (std::uint64_t id = 1; id <= 9; ++id) {
-        world.hub.ask(other_party, watch_of(id, "a"));
+        world.hub.subscribe(other_party, watch_of(id, "a"));
     }
     std::deque<HubWorld::Read> slow = std::exchange(world.reads, {});
     ASSERT_EQ(slow.back().link, other_party);
@@ -520,9 +520,9 @@ TEST(ReplicaWatchServer, a_client_with_many_events_in_one_block_does_not_delay_o
     HubWorld world(log);
     world.execute_all();
     for (std::uint64_t id = 0; id < 32; ++id) {
-        world.hub.ask(link, watch_of(id, "", "", 1));
+        world.hub.subscribe(link, watch_of(id, "", "", 1));
     }
-    world.hub.ask(other_party, watch_of(1, "k8999", {}, 1));
+    world.hub.subscribe(other_party, watch_of(1, "k8999", {}, 1));
     world.answer_reads();
     for (int i = 0; i < 9'000; ++i) {
         log.change("k" + std::to_string(i), "v");
@@ -551,10 +551,10 @@ class WatchServerHotKey : public ::testing::Test {
         world_.emplace(log_, bounds);
         world_->execute_all();
         for (std::uint64_t id = 0; id < many; ++id) {
-            world_->hub.ask(link, watch_of(id, "a", {}, 1));
+            world_->hub.subscribe(link, watch_of(id, "a", {}, 1));
         }
         for (std::uint64_t id = 0; id < few; ++id) {
-            world_->hub.ask(other_party, watch_of(id, "a", {}, 1));
+            world_->hub.subscribe(other_party, watch_of(id, "a", {}, 1));
         }
         world_->answer_reads();
         world_->told.clear();
@@ -672,7 +672,7 @@ TEST(ReplicaWatchServer, a_watch_from_a_future_revision_gets_no_earlier_events) 
     Committed log = some_writes(3);
     HubWorld world(log);
     world.execute_all();
-    world.hub.ask(link, watch_of(1, "", "", 8));
+    world.hub.subscribe(link, watch_of(1, "", "", 8));
     world.answer_reads();
     for (int i = 0; i < 8; ++i) {
         log.change("a", "x" + std::to_string(i));
@@ -689,7 +689,7 @@ TEST(ReplicaWatchServer, each_write_notifies_only_one_of_ten_thousand_watches_on
     world.execute_all();
     for (std::uint64_t i = 0; i < 10'000; ++i) {
         const std::string prefix = "p" + std::to_string(100'000 + i);
-        world.hub.ask(link, watch_of(i, prefix + "/", prefix + "0", 1));
+        world.hub.subscribe(link, watch_of(i, prefix + "/", prefix + "0", 1));
         world.answer_reads();
     }
     EXPECT_EQ(world.hub.behind(), 0U);
@@ -708,7 +708,7 @@ TEST(ReplicaWatchServer, events_are_read_from_the_stored_history_if_block_execut
     EXPECT_EQ(world.hub.wanted(), kvstore::Changes::left_out);
     for (int i = 0; i < 30; ++i) {
         if (i == 12) {
-            world.hub.ask(link, watch_of(1, "a"));
+            world.hub.subscribe(link, watch_of(1, "a"));
             EXPECT_EQ(world.hub.wanted(), kvstore::Changes::listed);
         }
         world.lists_changes = i / 5 % 2 == 0;

@@ -191,7 +191,7 @@ class Way {
             const wire::ClientMessage message = std::move(to_hub_[i].front());
             to_hub_[i].pop_front();
             if (const auto* watch = std::get_if<wire::Watch>(&message)) {
-                hubs_[i]->hub.ask(links_[i], *watch);
+                hubs_[i]->hub.subscribe(links_[i], *watch);
             } else {
                 hubs_[i]->hub.unwatch(links_[i], std::get<wire::Unwatch>(message));
             }

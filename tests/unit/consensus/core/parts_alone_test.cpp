@@ -438,7 +438,7 @@ TEST_F(CatchUpBlockFetcher, peers_with_an_unknown_round_trip_time_are_first_aske
     hear(2, 5);
     hear(3, 9);
     std::vector<ReplicaIndex> asked;
-    for (const FetchRequest& request : catch_up.questions(at(5, 5, 100))) {
+    for (const FetchRequest& request : catch_up.due_requests(at(5, 5, 100))) {
         EXPECT_EQ(request.what.from, Height(6));
         EXPECT_EQ(request.what.blocks_max, 0U);
         asked.push_back(request.to);
@@ -455,7 +455,7 @@ TEST_F(CatchUpBlockFetcher, requests_for_a_missing_block_or_new_view_message_are
     for (std::uint64_t tick = 100; tick < 300; ++tick) {
         CatchUp::Position position = at(5, 5, tick);
         position.missing = {{Height(6), crypto::digest_of("test", view_of("base"))}};
-        for (const FetchRequest& request : catch_up.questions(position)) {
+        for (const FetchRequest& request : catch_up.due_requests(position)) {
             ++asked[request.what.what];
         }
     }
@@ -473,10 +473,10 @@ TEST_F(CatchUpBlockFetcher, only_one_block_that_votes_have_named_is_kept_in_each
             const MemberIndex voter = setup.members.find(ReplicaIndex(peer)).value();
             const BlockPtr block = keys.block(view.value, view, keys.genesis(), Hlc(), std::to_string(peer));
             const Height claimed(peer == 1 ? 2 : 1);  // The first voter lies.
-            ASSERT_TRUE(catch_up.ask_for_sibling(voter, view, {claimed, block->id}));
+            ASSERT_TRUE(catch_up.request_sibling(voter, view, {claimed, block->id}));
             EXPECT_FALSE(catch_up.take_wanted(ReplicaIndex(peer % 3 + 1), *block)) << "another peer was not asked";
             kept.push_back(catch_up.take_wanted(voter, *block));
-            EXPECT_FALSE(catch_up.ask_for_sibling(voter, view, block->ref())) << "a response earns no further request";
+            EXPECT_FALSE(catch_up.request_sibling(voter, view, block->ref())) << "a response earns no further request";
         }
         EXPECT_EQ(kept, (std::vector{false, true, false}));
     }
@@ -489,13 +489,13 @@ TEST_F(CatchUpBlockFetcher, a_distant_peer_is_asked_for_blocks_after_a_near_peer
     }
     std::vector<ReplicaIndex> asked;
     for (std::uint64_t tick = 100; tick < 300 && asked.size() < 3; ++tick) {
-        for (const FetchRequest& request : catch_up.questions(at(5, 5, tick))) {
+        for (const FetchRequest& request : catch_up.due_requests(at(5, 5, tick))) {
             asked.push_back(request.to);
             if (request.to == ReplicaIndex(1)) {
                 catch_up.answered(request.to, {}, at(5, 5, tick), [](const auto&) { return BlockPtr(); });
             } else {
                 for (std::uint64_t later = tick; later < tick + 30; ++later) {
-                    EXPECT_TRUE(catch_up.questions(at(5, 5, later)).empty());
+                    EXPECT_TRUE(catch_up.due_requests(at(5, 5, later)).empty());
                 }
                 EXPECT_EQ(asked, (std::vector{ReplicaIndex(1), ReplicaIndex(2)}));
                 return;
@@ -513,13 +513,13 @@ TEST_F(CatchUpBlockFetcher, a_block_fetch_switches_away_from_a_very_slow_peer_ev
     // Peers 2 and 3 lose requests until both are avoided for 32 s.
     std::uint64_t tick = 100;
     for (; tick < 3'000; ++tick) {
-        (void)catch_up.questions(at(5, 5, tick));
+        (void)catch_up.due_requests(at(5, 5, tick));
     }
     hear(1, 9);
     std::optional<std::uint64_t> given, taken_away;
     for (; tick < 4'000 && !taken_away; ++tick) {
         catch_up.receives_response(ReplicaIndex(1), 10);
-        for (const FetchRequest& request : catch_up.questions(at(5, 5, tick))) {
+        for (const FetchRequest& request : catch_up.due_requests(at(5, 5, tick))) {
             if (request.to == ReplicaIndex(1)) {
                 given = given.value_or(tick);
             } else if (given) {
@@ -539,7 +539,7 @@ TEST_F(CatchUpBlockFetcher, an_unanswered_fetch_is_retried_promptly_even_if_paus
     }
     std::vector<std::uint64_t> asked_ms;
     for (std::uint64_t tick = 100; tick < 1'000; ++tick) {
-        if (!catch_up.questions(at(5, 5, tick)).empty()) {
+        if (!catch_up.due_requests(at(5, 5, tick)).empty()) {
             asked_ms.push_back(setup.ms_of(tick));
         }
     }
@@ -552,7 +552,7 @@ TEST_F(CatchUpBlockFetcher, one_peer_that_streams_an_endless_response_cannot_sup
     for (std::uint64_t tick = 100; tick < 140; ++tick) {
         CatchUp::Position position = at(5, 5, tick);
         position.missing = {{Height(6), crypto::digest_of("test", view_of("base"))}};
-        asked += catch_up.questions(position).size();
+        asked += catch_up.due_requests(position).size();
         catch_up.receives_response(ReplicaIndex(1), 100'000);
     }
     EXPECT_GT(asked, 1U);
@@ -569,7 +569,7 @@ TEST_F(CatchUpBlockFetcher, a_missing_block_is_not_requested_again_while_f_plus_
             CatchUp::Position position = at(5, 5, tick);
             position.entered = view;
             position.missing = {{Height(6), crypto::digest_of("test", view_of("base"))}};
-            count += catch_up.questions(position).size();
+            count += catch_up.due_requests(position).size();
         }
         return count;
     };
@@ -584,7 +584,7 @@ TEST_F(CatchUpBlockFetcher, a_missing_block_is_not_requested_again_while_f_plus_
 // Replica 1 led view 1, and keeps sending chunks in view 2. The other peers never respond.
 TEST_F(CatchUpBlockFetcher, a_fetch_waits_only_briefly_for_a_proposal_still_arriving_from_the_previous_primary) {
     const ReplicaIndex previous(1);
-    (void)catch_up.questions(at(5, 5, 100));
+    (void)catch_up.due_requests(at(5, 5, 100));
     for (std::uint16_t peer = 1; peer <= 3; ++peer) {
         distances.add_round_trip(ReplicaIndex(peer), 1'000, 100);
         hear(peer, 6);
@@ -599,7 +599,7 @@ TEST_F(CatchUpBlockFetcher, a_fetch_waits_only_briefly_for_a_proposal_still_arri
         CatchUp::Position position = at(5, 5, tick);
         position.entered = start.view;
         position.missing = {{Height(6), crypto::digest_of("test", view_of("base"))}};
-        for (const FetchRequest& request : catch_up.questions(position)) {
+        for (const FetchRequest& request : catch_up.due_requests(position)) {
             if (request.what.what == Fetch::What::by_id || request.what.blocks_max > 0) {
                 first_ms.emplace(request.what.what, setup.ms_of(tick - 100));
             }
@@ -623,7 +623,7 @@ TEST_F(CatchUpBlockFetcher, peers_that_never_finish_their_messages_delay_a_block
             hear(peer, tick < 150 ? 5 : 9);
             catch_up.receives_response(ReplicaIndex(peer), 16'384);
         }
-        for (const FetchRequest& request : catch_up.questions(position)) {
+        for (const FetchRequest& request : catch_up.due_requests(position)) {
             if (request.what.what == Fetch::What::committed && request.what.blocks_max > 0) {
                 range_ms = setup.ms_of(tick - 150);
             }
@@ -636,7 +636,7 @@ TEST_F(CatchUpBlockFetcher, peers_that_never_finish_their_messages_delay_a_block
 TEST_F(CatchUpBlockFetcher, a_late_proposal_is_kept_only_if_its_sender_was_asked_for_a_block_at_or_above_its_height) {
     CatchUp::Position position = at(5, 5, 100);
     position.missing = {{Height(7), crypto::digest_of("test", view_of("base"))}};
-    const std::vector<FetchRequest> requests = catch_up.questions(position);
+    const std::vector<FetchRequest> requests = catch_up.due_requests(position);
     ASSERT_EQ(requests.size(), 1U);
     const auto is_kept = [&](ReplicaIndex from, std::uint64_t height) {
         const BlockRef parent{Height(height - 1), {}};
@@ -649,7 +649,7 @@ TEST_F(CatchUpBlockFetcher, a_late_proposal_is_kept_only_if_its_sender_was_asked
 }
 
 TEST_F(CatchUpBlockFetcher, a_primary_that_never_finishes_sending_a_proposal_delays_catch_up_only_for_a_bounded_time) {
-    (void)catch_up.questions(at(5, 5, 99));
+    (void)catch_up.due_requests(at(5, 5, 99));
     hear(1, 9);
     hear(2, 9);
     hear(3, 9);
@@ -660,7 +660,7 @@ TEST_F(CatchUpBlockFetcher, a_primary_that_never_finishes_sending_a_proposal_del
         CatchUp::Position position = at(5, 5, tick);
         position.entered = View(1);
         catch_up.receives_proposal(primary, 5'000);
-        for (const FetchRequest& request : catch_up.questions(position)) {
+        for (const FetchRequest& request : catch_up.due_requests(position)) {
             fetches = fetches || request.what.blocks_max > 0;
             EXPECT_GT(tick, 200U);
             EXPECT_NE(request.to, primary);
@@ -687,7 +687,7 @@ class BlockFetchBackoff : public CatchUpBlockFetcher {
         std::size_t count = 0;
         for (const std::uint64_t end = position.now.tick + setup.ticks_of(ms); position.now.tick < end;) {
             ++position.now.tick;
-            for (const FetchRequest& request : catch_up.questions(position)) {
+            for (const FetchRequest& request : catch_up.due_requests(position)) {
                 count += request.to == ReplicaIndex(2) ? 1 : 0;
                 if (gets_empty_responses) {
                     catch_up.answered(request.to, {}, position, [](const auto&) { return BlockPtr(); });
@@ -765,19 +765,19 @@ TEST_F(CatchUpBlockFetcher, a_replica_that_is_up_to_date_sends_no_fetch) {
         }
         CatchUp::Position position = at(tick, tick, tick);
         position.last_commit = tick;
-        EXPECT_TRUE(catch_up.questions(position).empty());
+        EXPECT_TRUE(catch_up.due_requests(position).empty());
     }
 }
 
 TEST_F(CatchUpBlockFetcher, a_block_that_the_log_lost_is_requested_until_it_arrives) {
     const BlockRef lost{Height(3), crypto::digest_of("test", view_of("lost"))};
     catch_up.log_damaged({lost});
-    const auto questions = catch_up.questions(at(5, 5, 100));
-    ASSERT_EQ(questions.size(), 1U);
-    EXPECT_EQ(questions[0].what.from, Height(3));
+    const auto due_requests = catch_up.due_requests(at(5, 5, 100));
+    ASSERT_EQ(due_requests.size(), 1U);
+    EXPECT_EQ(due_requests[0].what.from, Height(3));
     EXPECT_TRUE(catch_up.take_damaged(lost.id));
     EXPECT_FALSE(catch_up.take_damaged(lost.id));
-    EXPECT_TRUE(catch_up.questions(at(5, 5, 200)).empty());
+    EXPECT_TRUE(catch_up.due_requests(at(5, 5, 200)).empty());
 }
 
 }  // namespace

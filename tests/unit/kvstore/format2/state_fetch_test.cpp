@@ -711,9 +711,9 @@ TEST(StateTransferPeerChoiceTest,
     const consensus::ReplicaIndex dead(1), alive(2);
     const kvstore::FetchPeerLimits bounds;
     kvstore::FetchPeers peers(consensus::ReplicaIndex(0), 3, bounds);
-    peers.answered(peers.asked(alive, {}, 0), 1, 0);
+    peers.answered(peers.request_sent(alive, {}, 0), 1, 0);
     for (int i = 0; i < 3; ++i) {
-        peers.late(peers.asked(dead, {}, 0), 0);
+        peers.late(peers.request_sent(dead, {}, 0), 0);
     }
     peers.retarget();
     const auto is_busy = [&](consensus::ReplicaIndex peer) { return peer == alive; };

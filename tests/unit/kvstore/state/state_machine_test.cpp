@@ -286,9 +286,9 @@ TEST(StateMachine, permissions_are_checked_separately_for_each_operation_of_a_re
     submission.key = test::key_of('?');
     outcomes = machine.submit(submission);
     EXPECT_EQ(outcomes.at(0).status, Status::denied);
-    EXPECT_TRUE(machine->may_ask(client_of('r'), get("k")));
-    EXPECT_FALSE(machine->may_ask(client_of('w'), get("k")));
-    EXPECT_FALSE(machine->may_ask(client_of('?'), get("k")));
+    EXPECT_TRUE(machine->may_query(client_of('r'), get("k")));
+    EXPECT_FALSE(machine->may_query(client_of('w'), get("k")));
+    EXPECT_FALSE(machine->may_query(client_of('?'), get("k")));
 }
 
 TEST(StateMachine, execution_digests_match_for_equal_blocks_and_differ_otherwise) {
@@ -412,8 +412,8 @@ TEST(StateMachineBlockExecution, the_reply_to_a_retried_read_is_marked_as_a_retr
     test::Machine machine;
     test::Submission query;
     query.operations = {test::get("sky")};
-    EXPECT_FALSE(machine.execute({test::envelope_of(query)}).replies.at(0).asked_again);
-    EXPECT_TRUE(machine.execute({test::envelope_of(query)}).replies.at(0).asked_again);
+    EXPECT_FALSE(machine.execute({test::envelope_of(query)}).replies.at(0).has_retried_query);
+    EXPECT_TRUE(machine.execute({test::envelope_of(query)}).replies.at(0).has_retried_query);
 }
 
 TEST(StateMachineBlockExecution, executing_without_collecting_watch_events_changes_neither_the_digest_nor_the_history) {

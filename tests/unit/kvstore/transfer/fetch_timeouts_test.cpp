@@ -73,7 +73,7 @@ TEST_F(StateTransferTimeoutTest, a_peer_that_is_slow_to_refuse_one_checkpoint_is
     ASSERT_EQ(fetch_->progress().late, 0U);
     refuse_and_switch();
     EXPECT_EQ(requests_.size(), 1U);
-    wait(kvstore::FetchPeerLimits().ask_again_ms);
+    wait(kvstore::FetchPeerLimits().retry_after_ms);
     EXPECT_EQ(requests_.size(), 2U);
 }
 
@@ -102,7 +102,7 @@ class StateTransferPeerPenaltyTest : public ::testing::Test {
     kvstore::FetchPeers::Ticket lose_window() {
         std::vector<kvstore::FetchPeers::Ticket> tickets(8);
         for (auto& ticket : tickets) {
-            ticket = peers_.asked(suspect_, {}, 0);
+            ticket = peers_.request_sent(suspect_, {}, 0);
         }
         for (const auto& ticket : tickets) {
             peers_.late(ticket, 0);
@@ -119,9 +119,9 @@ class StateTransferPeerPenaltyTest : public ::testing::Test {
 
 TEST_F(StateTransferPeerPenaltyTest, state_transfer_times_out_a_consistently_slow_peer_unless_it_is_the_only_source) {
     peers_.has_no_checkpoint(ReplicaIndex(3), 0);
-    peers_.answered(peers_.asked(ReplicaIndex(2), {}, 0), 1'000'000, 100);
-    peers_.answered(peers_.asked(suspect_, {}, 0), 32'000, 2'000);
-    const auto ticket = peers_.asked(suspect_, {128'000, 128'000}, 2'000);
+    peers_.answered(peers_.request_sent(ReplicaIndex(2), {}, 0), 1'000'000, 100);
+    peers_.answered(peers_.request_sent(suspect_, {}, 0), 32'000, 2'000);
+    const auto ticket = peers_.request_sent(suspect_, {128'000, 128'000}, 2'000);
     peers_.arriving(suspect_, 5'000);
     EXPECT_TRUE(peers_.is_overdue(ticket, 5'000));
     peers_.has_no_checkpoint(ReplicaIndex(2), 5'000);
@@ -141,7 +141,7 @@ TEST_F(StateTransferPeerPenaltyTest, a_response_to_the_newest_timed_out_request_
     const auto older = lose_window();
     lose_window();
     const auto newest = lose_window();
-    const std::uint64_t soon_ms = kvstore::FetchPeerLimits().ask_again_ms;
+    const std::uint64_t soon_ms = kvstore::FetchPeerLimits().retry_after_ms;
     peers_.answered(older, 100, 0);
     EXPECT_FALSE(is_asked(soon_ms));
     peers_.answered(newest, 100, 0);

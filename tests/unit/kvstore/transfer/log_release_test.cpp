@@ -24,11 +24,11 @@ TEST(LogTruncationTest, blocks_after_a_checkpoint_that_a_peer_fetches_are_kept_f
     kvstore::LogRelease release;
     release.stable(Height(100));
     ASSERT_EQ(release.below(all, true, 0), Height(100));
-    release.asked(ReplicaIndex(1), Height(100), 1'000);
-    release.asked(ReplicaIndex(2), Height(200), 1'000);
+    release.request_received(ReplicaIndex(1), Height(100), 1'000);
+    release.request_received(ReplicaIndex(2), Height(200), 1'000);
     release.stable(Height(300));
     EXPECT_EQ(release.below(all, true, 2'000), Height(100));
-    release.asked(ReplicaIndex(1), Height(300), 2'000);  // it moved on
+    release.request_received(ReplicaIndex(1), Height(300), 2'000);  // it moved on
     EXPECT_EQ(release.below(all, true, 3'000), Height(200));
     EXPECT_EQ(release.below(all, true, 1'000 + kvstore::LogRelease::kept_ms), Height(200));
     EXPECT_EQ(release.below(all, true, 1'001 + kvstore::LogRelease::kept_ms), Height(300));
@@ -37,7 +37,7 @@ TEST(LogTruncationTest, blocks_after_a_checkpoint_that_a_peer_fetches_are_kept_f
 TEST(LogTruncationTest, a_peer_that_keeps_fetching_pins_a_bounded_number_of_blocks) {
     kvstore::LogRelease release;
     for (std::uint64_t i = 1; i < 100; ++i) {
-        release.asked(ReplicaIndex(1), Height(100), i);
+        release.request_received(ReplicaIndex(1), Height(100), i);
         release.stable(Height(100 * i));
         const Height below = release.below(all, true, i);
         EXPECT_GE(below.plus(kvstore::LogRelease::kept_blocks), Height(100 * i));
@@ -46,10 +46,10 @@ TEST(LogTruncationTest, a_peer_that_keeps_fetching_pins_a_bounded_number_of_bloc
 
 TEST(LogTruncationTest, low_disk_space_irrevocably_releases_blocks_kept_for_fetching_peers) {
     kvstore::LogRelease release;
-    release.asked(ReplicaIndex(1), Height(100), 0);
+    release.request_received(ReplicaIndex(1), Height(100), 0);
     release.stable(Height(300));
     EXPECT_EQ(release.below(all, false, 0), Height(300));
-    release.asked(ReplicaIndex(1), Height(100), 1);
+    release.request_received(ReplicaIndex(1), Height(100), 1);
     EXPECT_EQ(release.below(all, true, 1), Height(300));
 }
 

@@ -165,7 +165,7 @@ TEST_F(MerkleStateTransfer, does_not_blame_a_peer_for_responses_to_an_earlier_tr
     must(begin());
     finish();
     EXPECT_TRUE(earlier.empty());
-    EXPECT_GT(fetch_->progress().unasked, 0U);
+    EXPECT_GT(fetch_->progress().unsolicited, 0U);
     EXPECT_TRUE(fetch_->take_dropped().empty());
 }
 
@@ -173,7 +173,7 @@ TEST_F(MerkleStateTransfer, completes_although_a_peer_puts_a_false_request_id_in
     fault_ = changing([](Bytes& content) { content.front() ^= 1U; });
     must(begin());
     finish();
-    EXPECT_GT(fetch_->progress().unasked, 0U);
+    EXPECT_GT(fetch_->progress().unsolicited, 0U);
     EXPECT_EQ(fetch_->progress().records_fetched, parts());
 }
 
@@ -193,7 +193,7 @@ TEST_F(MerkleStateTransfer, uses_late_responses_and_does_not_hold_them_against_t
     }
     finish();
     EXPECT_GT(fetch_->progress().late, 0U);
-    EXPECT_EQ(fetch_->progress().unasked, 0U);
+    EXPECT_EQ(fetch_->progress().unsolicited, 0U);
     EXPECT_EQ(fetch_->progress().records_fetched, parts());
 }
 

@@ -152,11 +152,11 @@ TEST(ClockSyncTest, unsolicited_responses_are_dropped) {
     bench.answer(1, {probe.sent_us + 1, right.sent_us, right.sent_us});  // a guess
     bench.answer(0, right);                                              // of nobody
     bench.sync.answered(ReplicaIndex(77), right, bench.own_us());
-    EXPECT_EQ(bench.view().unasked, 4U);
+    EXPECT_EQ(bench.view().unsolicited, 4U);
     EXPECT_FALSE(bench.view().peers[2]);
     bench.answer(1, right);
     bench.answer(1, right);  // once more
-    EXPECT_EQ(bench.view().unasked, 5U);
+    EXPECT_EQ(bench.view().unsolicited, 5U);
     EXPECT_EQ(bench.view().answers, 1U);
 }
 
@@ -316,7 +316,7 @@ TEST_F(PeerClockJumpDetection, a_backward_jump_of_the_local_clock_is_detected_im
     bench.ahead_us[0] = -4'000'000;
     bench.answer(1, {before.sent_us, bench.clock_of(1), bench.clock_of(1)});
     EXPECT_EQ(bench.view().own_jumps, 1U);
-    EXPECT_EQ(bench.view().unasked, 1U) << "nobody knows how long that answer was under way";
+    EXPECT_EQ(bench.view().unsolicited, 1U) << "nobody knows how long that answer was under way";
     EXPECT_FALSE(bench.view().peers[1]) << "what was known holds no more";
     all_answer(4);
     const ClockView view = bench.view();

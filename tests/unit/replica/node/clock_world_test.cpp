@@ -154,7 +154,7 @@ TEST(ClusterClockSkewTest, nodes_find_out_how_far_apart_their_clocks_are) {
     }
     EXPECT_EQ(view.verdict, ClockVerdict::inside);
     EXPECT_EQ(view.impossible, 0U);
-    EXPECT_EQ(view.unasked, 0U);
+    EXPECT_EQ(view.unsolicited, 0U);
 }
 
 TEST(ClusterClockSkewTest, a_crash_tolerant_cluster_compares_clocks_too) {

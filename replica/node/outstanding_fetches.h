@@ -1,7 +1,7 @@
-// OpenQuestions counts the unanswered block requests (FETCH) sent to each peer, so that unsolicited responses (BLOCKS)
-// can be dropped before decoding. Such a response could otherwise force the replica to verify thousands of valid but
-// useless signatures (protocol rule N10). The count is capped. Without a cap, lost requests would add up and allow the
-// peer to send any number of responses.
+// OutstandingFetches counts the unanswered block requests (FETCH) sent to each peer, so that unsolicited responses
+// (BLOCKS) can be dropped before decoding. Such a response could otherwise force the replica to verify thousands of
+// valid but useless signatures (protocol rule N10). The count is capped. Without a cap, lost requests would add up and
+// allow the peer to send any number of responses.
 #pragma once
 
 #include <algorithm>
@@ -12,12 +12,12 @@
 
 namespace loyal::replica {
 
-class OpenQuestions {
+class OutstandingFetches {
  public:
     // Maximum number of unanswered requests counted per peer.
     static constexpr std::size_t open_max = consensus::ServeCommitted::pipelined_max + 8;
 
-    explicit OpenQuestions(std::size_t replicas) : open_(replicas, 0) {}
+    explicit OutstandingFetches(std::size_t replicas) : open_(replicas, 0) {}
 
     void sent(consensus::ReplicaIndex to, const consensus::PeerMessage& message) {
         const auto* fetch = std::get_if<consensus::Fetch>(&message);
