@@ -24,7 +24,7 @@ inline constexpr std::size_t client_bytes_per_organization_max = 16U << 20;  // 
 inline constexpr std::uint64_t views_per_epoch = 1'000'000'000;
 inline constexpr std::size_t approvers_max = 32;
 inline constexpr std::size_t host_bytes_max = 255;
-inline constexpr std::size_t roster_bytes_max = 16U << 10;
+inline constexpr std::size_t configuration_bytes_max = 16U << 10;
 inline constexpr std::uint64_t proposal_ms_max = std::uint64_t{30} * 24 * 3600 * 1000;
 // How long a replica's statement that it is ready for a membership change (READY) stays valid.
 inline constexpr std::uint64_t ready_ms = 60'000;
@@ -250,5 +250,10 @@ inline constexpr std::uint64_t disk_reserve_bytes = std::uint64_t{256} << 20;
 // limited. A batch with the maximum number of deletes always fits.
 inline constexpr std::size_t roomless_bytes_max = std::size_t{128} << 10;
 static_assert(envelope_ops_max * (key_bytes_max + 16) <= roomless_bytes_max);
+
+#ifndef LOYAL_INTERNAL
+// The names that releases up to 0.5.0 used.
+inline constexpr std::size_t roster_bytes_max = configuration_bytes_max;
+#endif
 
 }  // namespace loyal::limits

@@ -9,23 +9,24 @@ namespace {
 
 using ApproversOfMembers = std::map<consensus::MemberNumber, consensus::Approver>;
 
-const consensus::Approver* approver_named(const consensus::Roster& roster, const std::string& name) {
-    const auto found = std::find_if(roster.approvers.begin(), roster.approvers.end(),
+const consensus::Approver* approver_named(const consensus::Configuration& configuration, const std::string& name) {
+    const auto found = std::find_if(configuration.approvers.begin(), configuration.approvers.end(),
                                     [&](const consensus::Approver& each) { return each.name == name; });
-    return found == roster.approvers.end() ? nullptr : &*found;
+    return found == configuration.approvers.end() ? nullptr : &*found;
 }
 
-// Returns the only approver of `roster` whose key `other` lacks, or null if there is none or more than one.
-const consensus::Approver* only_approver_not_in(const consensus::Roster& roster, const consensus::Roster& other) {
+// Returns the only approver of `configuration` whose key `other` lacks, or null if there is none or more than one.
+const consensus::Approver* only_approver_not_in(const consensus::Configuration& configuration,
+                                                const consensus::Configuration& other) {
     const auto is_missing = [&](const consensus::Approver& each) { return other.approver(each.key) == nullptr; };
-    const auto& all = roster.approvers;
+    const auto& all = configuration.approvers;
     return std::count_if(all.begin(), all.end(), is_missing) == 1 ? &*std::find_if(all.begin(), all.end(), is_missing)
                                                                   : nullptr;
 }
 
 // `before` holds the approvers of the members of `previous`.
-ApproversOfMembers approvers_in_next_epoch(const ApproversOfMembers& before, const consensus::Roster& previous,
-                                           const consensus::Roster& roster) {
+ApproversOfMembers approvers_in_next_epoch(const ApproversOfMembers& before, const consensus::Configuration& previous,
+                                           const consensus::Configuration& configuration) {
     ApproversOfMembers after;
     const auto assign = [&after](consensus::MemberNumber number, const consensus::Approver* approver) {
         const auto is_taken = [approver](const auto& each) { return each.second.key == approver->key; };
@@ -34,20 +35,20 @@ ApproversOfMembers approvers_in_next_epoch(const ApproversOfMembers& before, con
         }
     };
     for (const auto& [number, approver] : before) {
-        if (roster.member(number) != nullptr) {
-            const consensus::Approver* same = roster.approver(approver.key);
-            assign(number, same != nullptr ? same : approver_named(roster, approver.name));
+        if (configuration.member(number) != nullptr) {
+            const consensus::Approver* same = configuration.approver(approver.key);
+            assign(number, same != nullptr ? same : approver_named(configuration, approver.name));
         }
     }
-    for (const consensus::Member& member : roster.members) {
-        assign(member.id(), approver_named(roster, admin_name_of(member.name)));
+    for (const consensus::Member& member : configuration.members) {
+        assign(member.id(), approver_named(configuration, admin_name_of(member.name)));
     }
     // A change that swaps exactly one approver for another replaces a key, as after a leak.
-    const consensus::Approver* replaced = only_approver_not_in(previous, roster);
+    const consensus::Approver* replaced = only_approver_not_in(previous, configuration);
     for (const auto& [number, approver] : before) {
-        if (replaced != nullptr && replaced->key == approver.key && roster.member(number) != nullptr &&
+        if (replaced != nullptr && replaced->key == approver.key && configuration.member(number) != nullptr &&
             !after.contains(number)) {
-            assign(number, only_approver_not_in(roster, previous));
+            assign(number, only_approver_not_in(configuration, previous));
         }
     }
     return after;
@@ -55,14 +56,15 @@ ApproversOfMembers approvers_in_next_epoch(const ApproversOfMembers& before, con
 
 }  // namespace
 
-ApproversOfMembers approvers_of_members(const consensus::Membership& membership, const consensus::Roster& roster) {
+ApproversOfMembers approvers_of_members(const consensus::Membership& membership,
+                                        const consensus::Configuration& configuration) {
     ApproversOfMembers approvers;
-    consensus::Roster previous;
-    for (consensus::Epoch epoch; epoch < roster.epoch && epoch <= membership.epoch(); epoch = epoch.next()) {
-        approvers = approvers_in_next_epoch(approvers, previous, membership.roster(epoch));
-        previous = membership.roster(epoch);
+    consensus::Configuration previous;
+    for (consensus::Epoch epoch; epoch < configuration.epoch && epoch <= membership.epoch(); epoch = epoch.next()) {
+        approvers = approvers_in_next_epoch(approvers, previous, membership.configuration(epoch));
+        previous = membership.configuration(epoch);
     }
-    return approvers_in_next_epoch(approvers, previous, roster);
+    return approvers_in_next_epoch(approvers, previous, configuration);
 }
 
 }  // namespace loyal::config

@@ -45,26 +45,26 @@ std::uint8_t rights_of_letters(std::string_view letters) noexcept {
 }
 
 // The initial members get no address here: theirs comes from cluster.toml, where it may be edited.
-consensus::Roster founders_of(const Cluster& cluster) {
-    consensus::Roster roster;
-    roster.previous = cluster.cluster_id;
-    roster.window = cluster.window;
-    roster.checkpoint_interval = cluster.checkpoint_interval;
-    roster.history_revisions = cluster.history_revisions;
-    roster.unused_number = static_cast<std::uint16_t>(cluster.replicas.size());
-    roster.approvals = cluster.approvals;
-    roster.policy = cluster.policy;
+consensus::Configuration founders_of(const Cluster& cluster) {
+    consensus::Configuration configuration;
+    configuration.previous = cluster.cluster_id;
+    configuration.window = cluster.window;
+    configuration.checkpoint_interval = cluster.checkpoint_interval;
+    configuration.history_revisions = cluster.history_revisions;
+    configuration.unused_number = static_cast<std::uint16_t>(cluster.replicas.size());
+    configuration.approvals = cluster.approvals;
+    configuration.policy = cluster.policy;
     for (const ReplicaEntry& replica : cluster.replicas) {
-        roster.members.push_back({replica.id, replica.name, replica.public_key, {}});
+        configuration.members.push_back({replica.id, replica.name, replica.public_key, {}});
     }
     for (const ClientEntry& client : cluster.clients) {
         if ((client.rights & right_admin) != 0) {
-            roster.approvers.push_back({client.name, client.public_key});
+            configuration.approvers.push_back({client.name, client.public_key});
         }
     }
-    std::sort(roster.approvers.begin(), roster.approvers.end(),
+    std::sort(configuration.approvers.begin(), configuration.approvers.end(),
               [](const auto& a, const auto& b) { return a.key < b.key; });
-    return roster;
+    return configuration;
 }
 
 std::string stem_of(const Cluster& cluster, std::uint16_t id) {
@@ -116,7 +116,7 @@ consensus::Membership Cluster::membership() const {
         return *as_changed;
     }
     consensus::Membership membership;
-    membership.founders = std::make_shared<const consensus::Roster>(founders_of(*this));
+    membership.founders = std::make_shared<const consensus::Configuration>(founders_of(*this));
     membership.context = {cluster_id, consensus::Epoch(epoch)};
     membership.fault_model = fault_model;
     membership.first_state_format = first_state_format();

@@ -115,7 +115,7 @@ struct Cluster {
     // administrator is enough. The value is hashed into the cluster ID.
     std::uint8_t approvals = 0;
     // The initial policy of a cluster that was created governed. It is hashed into the cluster ID. The current policy
-    // is in membership().roster().
+    // is in membership().configuration().
     std::optional<consensus::Policy> policy = {};
 
     // The cluster as it was originally created, or null if its membership has never changed. The original is kept here

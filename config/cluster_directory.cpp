@@ -92,7 +92,7 @@ std::vector<DirectoryReplica> replicas_of_directory(const Cluster& cluster) {
     const consensus::Membership membership = cluster.membership();
     const std::uint32_t now = membership.epoch().value;
     for (std::uint32_t epoch = now; epoch-- > 0;) {
-        for (const consensus::Member& member : membership.roster(consensus::Epoch(epoch)).members) {
+        for (const consensus::Member& member : membership.configuration(consensus::Epoch(epoch)).members) {
             add(entry_of(cluster, member), epoch + 1 == now ? Standing::leaver : Standing::gone);
         }
     }

@@ -8,7 +8,7 @@
 #include <optional>
 #include <span>
 
-#include "consensus/roster.h"
+#include "consensus/configuration.h"
 
 namespace loyal::config {
 

@@ -112,15 +112,15 @@ Cluster in_epoch(const Cluster& cluster, const consensus::Membership& membership
     if (membership.handovers.empty()) {
         return now;
     }
-    const consensus::Roster& roster = membership.roster();
+    const consensus::Configuration& configuration = membership.configuration();
     now.as_founded = std::make_shared<const Cluster>(now);
     now.as_changed = std::make_shared<const consensus::Membership>(membership);
-    now.window = roster.window;
-    now.checkpoint_interval = roster.checkpoint_interval;
-    now.history_revisions = roster.history_revisions;
+    now.window = configuration.window;
+    now.checkpoint_interval = configuration.checkpoint_interval;
+    now.history_revisions = configuration.history_revisions;
     now.timers = membership.agreed_timers().value_or(now.timers);
     now.replicas.clear();
-    for (const consensus::Member& member : roster.members) {
+    for (const consensus::Member& member : configuration.members) {
         now.replicas.push_back(entry_of(cluster, member));
     }
     return now;

@@ -223,7 +223,7 @@ void find_in_policy(const Cluster& cluster, Findings& found) {
         return;
     }
     // Every later configuration repeats the policy, and must still fit into a proposal with its members and approvers.
-    constexpr std::size_t policy_bytes_max = limits::roster_bytes_max / 2;
+    constexpr std::size_t policy_bytes_max = limits::configuration_bytes_max / 2;
     std::vector<std::string> approvers;
     for (const ClientEntry& client : cluster.clients) {
         if ((client.rights & right_admin) != 0) {

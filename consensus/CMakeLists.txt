@@ -3,7 +3,7 @@
 loyal_library(loyal_consensus
     SOURCES
         timers.cpp envelope.cpp evidence.cpp evidence_check.cpp messages.cpp receipt.cpp verifier.cpp view_change_safety.cpp
-        verifier_messages.cpp safety_check.cpp rules.cpp working_quorum.cpp governance.cpp membership.cpp roster.cpp codec.cpp
+        verifier_messages.cpp safety_check.cpp rules.cpp working_quorum.cpp governance.cpp membership.cpp configuration.cpp codec.cpp
         core/accountability.cpp core/amnesia.cpp core/block_tree.cpp core/catch_up.cpp core/chain.cpp
         core/checkpoints.cpp core/conductor.cpp core/conductor_blocks.cpp core/conductor_catch_up.cpp
         core/conductor_time.cpp core/conductor_views.cpp core/core.cpp core/envelope_pool.cpp core/accused_set.cpp

@@ -9,7 +9,7 @@ namespace loyal::consensus {
 Result<Membership> carried_epoch(const Membership& known, const crypto::SignatureVerifier& signatures,
                                  ByteView handovers) {
     Membership then = known.in(Epoch());
-    const Vouched vouched{false, known.handovers.empty() ? crypto::Digest() : known.roster(Epoch(1)).id()};
+    const Vouched vouched{false, known.handovers.empty() ? crypto::Digest() : known.configuration(Epoch(1)).id()};
     if (const auto learnt = then.learn(handovers, signatures, vouched); !learnt) {
         return fail(Errc::unauthentic, "invalid epoch-change certificates: " + learnt.error().message);
     }

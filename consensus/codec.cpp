@@ -1,5 +1,5 @@
-// Canonical encodings of the types in messages.h, roster.h and governance.h. Each layout is defined once, and is used
-// for both encoding and decoding.
+// Canonical encodings of the types in messages.h, configuration.h and governance.h. Each layout is defined once, and is
+// used for both encoding and decoding.
 #include <algorithm>
 #include <type_traits>
 
@@ -12,7 +12,7 @@ namespace loyal::consensus {
 namespace {
 
 // Releases up to 0.2.0 know only the first format. The second one adds the policy and the actions.
-constexpr std::uint16_t roster_format = 1, governed_roster_format = 2;
+constexpr std::uint16_t configuration_format = 1, governed_configuration_format = 2;
 constexpr std::size_t entries_max = 32;  // Maximum number of entries in a list without a limit of its own.
 static_assert(limits::replicas_max <= entries_max && limits::approvers_max <= entries_max);
 static_assert(organizations_max <= entries_max && client_actions_max <= entries_max);
@@ -65,26 +65,27 @@ std::optional<TimerChange> timers_in_name(const std::string& name) {
     return name_for_timers(change) == name ? std::optional(change) : std::nullopt;
 }
 
-Roster with_setting_packed(Roster roster) {
-    if (roster.timers || roster.starts_tree) {
-        roster.expires.packed |= packed_setting_bit;
-        const std::string name = roster.timers ? name_for_timers(*roster.timers) : std::string(conversion_name);
-        roster.approvers.insert(roster.approvers.begin(), Approver{name, {}});
+Configuration with_setting_packed(Configuration configuration) {
+    if (configuration.timers || configuration.starts_tree) {
+        configuration.expires.packed |= packed_setting_bit;
+        const std::string name =
+            configuration.timers ? name_for_timers(*configuration.timers) : std::string(conversion_name);
+        configuration.approvers.insert(configuration.approvers.begin(), Approver{name, {}});
     }
-    return roster;
+    return configuration;
 }
 
 // A configuration with the bit but without a well-formed setting stays as it is, and its deadline makes it invalid.
-void unpack_setting(Roster& roster) {
-    if ((roster.expires.packed & packed_setting_bit) == 0 || roster.approvers.empty() ||
-        roster.approvers.front().key != crypto::PublicKey()) {
+void unpack_setting(Configuration& configuration) {
+    if ((configuration.expires.packed & packed_setting_bit) == 0 || configuration.approvers.empty() ||
+        configuration.approvers.front().key != crypto::PublicKey()) {
         return;
     }
-    roster.timers = timers_in_name(roster.approvers.front().name);
-    roster.starts_tree = roster.approvers.front().name == conversion_name;
-    if (roster.timers || roster.starts_tree) {
-        roster.expires.packed &= ~packed_setting_bit;
-        roster.approvers.erase(roster.approvers.begin());
+    configuration.timers = timers_in_name(configuration.approvers.front().name);
+    configuration.starts_tree = configuration.approvers.front().name == conversion_name;
+    if (configuration.timers || configuration.starts_tree) {
+        configuration.expires.packed &= ~packed_setting_bit;
+        configuration.approvers.erase(configuration.approvers.begin());
     }
 }
 
@@ -204,7 +205,7 @@ void lay_out(auto& bytes, Is<ClientAction> auto& of) {
 void lay_out(auto& bytes, Is<Actions> auto& of) {
     bytes(of.clients, of.compact_revision, of.erase);
 }
-void lay_out(auto& bytes, Is<Roster> auto& of) {
+void lay_out(auto& bytes, Is<Configuration> auto& of) {
     bytes.format(of.policy);
     bytes(of.epoch.value, of.previous, of.expires.packed, of.window, of.checkpoint_interval, of.history_revisions,
           of.unused_number, of.approvals, of.approvers, of.members);
@@ -234,7 +235,9 @@ struct LayoutWriter {
     crypto::CanonicalWriter out;
 
     void operator()(const auto&... fields) { (put(fields), ...); }
-    void format(const std::optional<Policy>& policy) { out.number(policy ? governed_roster_format : roster_format); }
+    void format(const std::optional<Policy>& policy) {
+        out.number(policy ? governed_configuration_format : configuration_format);
+    }
     // Only for the last field, so that a record without entries has the layout of the releases that lack the field.
     void unless_empty(const auto& values, std::size_t /*most*/) {
         if (!values.empty()) {
@@ -258,8 +261,8 @@ struct LayoutWriter {
     void set(const auto& /*field*/, auto /*value*/) {}
 
     void put(const std::string& text) { out.sized(view_of(text)); }
-    void put(const Roster& roster) {
-        const Roster packed = with_setting_packed(roster);
+    void put(const Configuration& configuration) {
+        const Configuration packed = with_setting_packed(configuration);
         lay_out(*this, packed);
     }
     template <class Value>
@@ -293,8 +296,8 @@ struct LayoutReader {
     void operator()(auto&... fields) { (take(fields), ...); }
     void format(std::optional<Policy>& policy) {
         const auto number = in.number<std::uint16_t>();
-        expect(number == roster_format || number == governed_roster_format);
-        if (number == governed_roster_format) {
+        expect(number == configuration_format || number == governed_configuration_format);
+        if (number == governed_configuration_format) {
             policy.emplace();
         }
     }
@@ -333,9 +336,9 @@ struct LayoutReader {
         flag = number == 1;
     }
     void take(std::string& text) { text = string_of(in.sized(limits::host_bytes_max)); }
-    void take(Roster& roster) {
-        lay_out(*this, roster);
-        unpack_setting(roster);
+    void take(Configuration& configuration) {
+        lay_out(*this, configuration);
+        unpack_setting(configuration);
     }
     template <class Value>
     void take(std::optional<Value>& value) {
@@ -481,12 +484,12 @@ Bytes encode_policy(const Policy& policy) {
     return laid_out(policy);
 }
 
-Bytes encode_roster(const Roster& roster) {
-    return laid_out(roster);
+Bytes encode_configuration(const Configuration& configuration) {
+    return laid_out(configuration);
 }
 
-Result<Roster> decode_roster(ByteView bytes) {
-    return read_laid_out<Roster>(bytes, "configuration");
+Result<Configuration> decode_configuration(ByteView bytes) {
+    return read_laid_out<Configuration>(bytes, "configuration");
 }
 
 Bytes encode_handover(const Handover& handover) {

@@ -2,7 +2,7 @@
 // (protocol.md G3, G4). Only kvstore/state/governor.h modifies it.
 #pragma once
 
-#include "consensus/roster.h"
+#include "consensus/configuration.h"
 
 namespace loyal::consensus {
 
@@ -16,7 +16,7 @@ struct Readiness {
 
 // A proposed membership change, with the approvals and the members' readiness statements collected so far.
 struct Proposal {
-    Roster roster;
+    Configuration roster;
     crypto::PublicKey author;
     Hlc since;
     // True if the proposal has enough approvals. No other proposal exists alongside an approved one.
@@ -38,8 +38,8 @@ struct Retraction {
 };
 
 struct Governance {
-    std::optional<Roster> roster;     // The current configuration; nullopt while the one in cluster.toml applies.
-    std::vector<Proposal> proposals;  // Open proposals, at most limits::approvers_max.
+    std::optional<Configuration> roster;  // The current configuration; nullopt while the one in cluster.toml applies.
+    std::vector<Proposal> proposals;      // Open proposals, at most limits::approvers_max.
     std::optional<Decision> decision;
     Height last;  // Height of the current epoch's last block. Valid only once a membership change has been decided.
     std::vector<Retraction> retractions = {};  // At most one per author, from cluster feature version 7 on.

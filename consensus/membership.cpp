@@ -20,12 +20,12 @@ std::vector<crypto::PublicKey> keys_of(const std::vector<Member>& members) {
 
 void follow_handovers(Membership& membership) {
     const Epoch epoch(static_cast<std::uint32_t>(membership.handovers.size()));
-    const Roster& roster = membership.roster(epoch);
+    const Configuration& configuration = membership.configuration(epoch);
     membership.context.changes = epoch;
-    membership.replicas = keys_of(roster.members);
-    membership.leavers = keys_of(membership.roster(epoch.minus(1)).members_not_in(roster));
-    membership.window = roster.window;
-    membership.checkpoint_interval = roster.checkpoint_interval;
+    membership.replicas = keys_of(configuration.members);
+    membership.leavers = keys_of(membership.configuration(epoch.minus(1)).members_not_in(configuration));
+    membership.window = configuration.window;
+    membership.checkpoint_interval = configuration.checkpoint_interval;
 }
 
 }  // namespace
@@ -82,8 +82,8 @@ MemberNumber Membership::id_of(ReplicaIndex place) const {
         return MemberNumber{place.value};
     }
     return MemberNumber{place.value < replicas.size()
-                            ? roster().members[place.value].number
-                            : roster(epoch().minus(1)).member(leavers[place.value - replicas.size()])->number};
+                            ? configuration().members[place.value].number
+                            : configuration(epoch().minus(1)).member(leavers[place.value - replicas.size()])->number};
 }
 
 ReplicaIndex Membership::place_of(const crypto::PublicKey& key) const {
@@ -120,19 +120,19 @@ Result<void> Membership::check(const Handover& handover, const crypto::Signature
         epoch_of(last.view) != epoch() || last.height <= first_block().height) {
         return fail(Errc::unauthentic, "the epoch-change certificate's block does not end this epoch with that change");
     }
-    TRY(check_successor(fault_model, roster(), decision.roster));
+    TRY(check_successor(fault_model, configuration(), decision.roster));
 
     const crypto::Digest id = decision.roster.id();
     const Bytes approved = approval_bytes(context.cluster_id, id);
     std::set<crypto::PublicKey> approvers;
     for (const Approval& approval : decision.approvals) {
-        if (roster().approver(approval.key) != nullptr &&
+        if (configuration().approver(approval.key) != nullptr &&
             signatures.verify(approval.key, approved, approval.signature)) {
             approvers.insert(approval.key);
         }
     }
-    const bool excused = roster().approvals == 0 && (vouched.all || vouched.roster == id);
-    if (approvers.size() < roster().approvals_needed() && !excused) {
+    const bool excused = configuration().approvals == 0 && (vouched.all || vouched.roster == id);
+    if (approvers.size() < configuration().approvals_needed() && !excused) {
         return fail(Errc::unauthentic, "the epoch-change certificate does not have enough valid approvals");
     }
 

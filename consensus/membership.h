@@ -10,8 +10,8 @@
 #include <memory>
 
 #include "consensus/checkpoint_grid.h"
+#include "consensus/configuration.h"
 #include "consensus/quorum.h"
-#include "consensus/roster.h"
 
 namespace loyal::consensus {
 
@@ -37,7 +37,7 @@ struct Membership {
     std::uint64_t window = 8;
     std::uint64_t checkpoint_interval = 0;  // Number of blocks between checkpoints; 0 disables checkpoints.
     // The cluster's initial configuration (epoch 0). If it is null, membership cannot change.
-    std::shared_ptr<const Roster> founders = {};
+    std::shared_ptr<const Configuration> founders = {};
     // The certificates that prove each membership change so far. Entry i proves the change from epoch i to epoch i+1.
     std::vector<std::shared_ptr<const Handover>> handovers = {};
     std::vector<crypto::PublicKey> leavers = {};         // Public keys of the members removed in the last epoch change.
@@ -70,10 +70,10 @@ struct Membership {
 
     // ---- The following functions require the initial configuration (`founders`) to be set. An epoch passed to them
     // must not be later than the current epoch.
-    [[nodiscard]] const Roster& roster(Epoch of) const {
+    [[nodiscard]] const Configuration& configuration(Epoch of) const {
         return of.value == 0 ? *founders : handovers.at(of.value - 1)->decision.roster;
     }
-    [[nodiscard]] const Roster& roster() const { return roster(epoch()); }
+    [[nodiscard]] const Configuration& configuration() const { return configuration(epoch()); }
     [[nodiscard]] bool was_ever_member(const crypto::PublicKey& key) const;
     [[nodiscard]] Membership in(Epoch earlier) const;
 
@@ -90,6 +90,16 @@ struct Membership {
     // first certificate that is invalid or that conflicts with an already known one.
     [[nodiscard]] Result<void> learn(ByteView encoded, const crypto::SignatureVerifier& signatures,
                                      const Vouched& vouched = {});
+
+#ifndef LOYAL_INTERNAL
+    // The names that releases up to 0.5.0 used.
+    [[nodiscard]] const Roster& roster(Epoch of) const {
+        return configuration(of);
+    }
+    [[nodiscard]] const Roster& roster() const {
+        return configuration();
+    }
+#endif
 };
 
 }  // namespace loyal::consensus

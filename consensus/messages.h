@@ -53,7 +53,7 @@ enum class SignDomain : std::uint8_t {
 // - flag_end marks an END block, the last block of a view before a planned rotation of the primary.
 // - flag_empty marks an EMPTY block, which contains no client requests.
 // - flag_last marks a LAST block, the last one before a membership change. It is empty, and its body_root field holds
-//   the ID of that change (Decision in roster.h).
+//   the ID of that change (Decision in configuration.h).
 enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, flag_last = 4 };
 
 // The newest cluster feature version.

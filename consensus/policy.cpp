@@ -16,9 +16,9 @@ const Organization* organization_where(const Policy& policy, const Matches& matc
 
 Result<void> check_organization(const Organization& organization) {
     TRY(demand(!organization.name.empty(), "an organization has no name"));
-    TRY(check_roster_name("an organization", organization.name));
+    TRY(check_name_in_configuration("an organization", organization.name));
     const std::string who = "organization " + organization.name;
-    TRY(check_roster_name("the admin of " + who, organization.admin));
+    TRY(check_name_in_configuration("the admin of " + who, organization.admin));
     TRY(demand_within("the quota of " + who, organization.quota_bytes, 0, quota_bytes_max));
     TRY(demand_within("the number of prefixes of " + who, organization.prefixes.size(), 1,
                       prefixes_per_organization_max));
@@ -53,8 +53,8 @@ Result<void> check_prefixes_are_disjoint(const Policy& policy) {
 Result<void> check_client_action(const ClientAction& action) {
     using Kind = ClientAction::Kind;
     TRY(demand(!action.client.empty(), "the client's name is empty"));
-    TRY(check_roster_name("the client", action.client));
-    TRY(check_roster_name("the client's organization", action.organization));
+    TRY(check_name_in_configuration("the client", action.client));
+    TRY(check_name_in_configuration("the client's organization", action.organization));
     TRY(demand_length("the prefix", action.prefix, action_prefix_bytes_max));
     const bool changes_rights = action.kind == Kind::grant || action.kind == Kind::revoke;
     return demand(action.kind <= Kind::revoke &&

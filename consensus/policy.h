@@ -1,6 +1,6 @@
 // A Policy makes a cluster governed: it divides the keys among organizations and fixes how long their history is kept.
 // Actions are the operations that reach beyond one organization, which such a cluster executes only as part of an
-// approved membership change. Both belong to a configuration (roster.h); see protocol rules G20 to G22.
+// approved membership change. Both belong to a configuration (configuration.h); see protocol rules G20 to G22.
 #pragma once
 
 #include <cstdint>

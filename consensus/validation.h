@@ -35,7 +35,7 @@ namespace loyal::consensus {
 }
 
 // Accepts an empty name. The messages do not quote the name, because an invalid one is not safe to log.
-[[nodiscard]] inline Result<void> check_roster_name(const std::string& owner, const std::string& name) {
+[[nodiscard]] inline Result<void> check_name_in_configuration(const std::string& owner, const std::string& name) {
     const std::string what = "the name of " + owner;
     TRY(demand_length(what, name, limits::client_name_bytes_max));
     TRY(demand(is_plain(name, "._-"),

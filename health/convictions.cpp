@@ -16,7 +16,7 @@ ReplicaIds convicted_members(const consensus::Membership& members, const crypto:
                 consensus::decode_evidence(status.conviction_proofs[i]).and_then([&](const auto& evidence) {
                     return consensus::convict(members, signatures, evidence);
                 });
-            if (const consensus::Member* member = culprit ? members.roster().member(culprit->key) : nullptr) {
+            if (const consensus::Member* member = culprit ? members.configuration().member(culprit->key) : nullptr) {
                 convicted.insert(member->id());
             }
         }

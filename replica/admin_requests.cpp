@@ -59,7 +59,7 @@ void AdminRequests::submit(ServeClient task) {
 // Until a replica has a state of the governed epochs, it knows only permissions that the policy has replaced.
 const kvstore::ClientRecord* AdminRequests::current_record(const consensus::ClientId& client) const {
     const kvstore::ClientRecord* record = clients_.clients().find(client);
-    const bool is_governed = node_.state().membership.roster().policy.has_value();
+    const bool is_governed = node_.state().membership.configuration().policy.has_value();
     return record != nullptr && (record->affiliation || !is_governed) ? record : nullptr;
 }
 
@@ -76,7 +76,7 @@ void AdminRequests::control(LinkId link, const consensus::ClientId& client, cons
         return deny();
     }
     const Result<faults::ControlCommand> command =
-        faults::parse_control(request.command, node_.state().membership.roster().unused_number);
+        faults::parse_control(request.command, node_.state().membership.configuration().unused_number);
     if (!command) {
         return refuse(link, request.nonce, wire::RefusalCode::invalid, command.error().message);
     }

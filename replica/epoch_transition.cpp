@@ -238,7 +238,7 @@ std::optional<ChangeReport> EpochTransition::report() const {
     ChangeReport report{waiting->roster.id().hex(), now.wall_ms() - std::min(now, waiting->since).wall_ms(), {}, {}};
     if (!waiting->approved) {
         report.problem = "it has " + std::to_string(waiting->approvals.size()) + " of " +
-                         std::to_string(membership_.roster().approvals_needed()) + " approvals";
+                         std::to_string(membership_.configuration().approvals_needed()) + " approvals";
         return report;
     }
     for (const consensus::Member& member : waiting->roster.members) {

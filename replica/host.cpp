@@ -128,7 +128,7 @@ StartResult<void> Host::check_claims(const HostOptions& options) const {
     const std::string key = "the key in " + key_path_.string();
     std::error_code error;
     if (fs::exists(data_ / "retired", error)) {
-        const bool was_removed = member && cluster_.membership().roster().member(key_.public_key()) == nullptr;
+        const bool was_removed = member && cluster_.membership().configuration().member(key_.public_key()) == nullptr;
         return refuse_start(
             FatalCode::retired,
             retired_text(key_path_) + (was_removed ? ". Warning: the key file is not erased; erase it manually" : ""));
@@ -168,7 +168,7 @@ StartResult<void> Host::check_claims(const HostOptions& options) const {
 std::optional<consensus::Member> Host::last_as(const crypto::PublicKey& key) const {
     const consensus::Membership membership = cluster_.membership();
     for (std::uint32_t epoch = membership.epoch().value + 1; epoch-- > 0;) {
-        if (const consensus::Member* member = membership.roster(consensus::Epoch(epoch)).member(key)) {
+        if (const consensus::Member* member = membership.configuration(consensus::Epoch(epoch)).member(key)) {
             return *member;
         }
     }
@@ -191,8 +191,8 @@ config::ReplicaEntry Host::entry() const {
     if (!description_->address) {
         return entry_as(*last_as(*description_->previous_key));
     }
-    return entry_as(
-        {cluster_.membership().roster().unused_number, description_->name, key_.public_key(), *description_->address});
+    return entry_as({cluster_.membership().configuration().unused_number, description_->name, key_.public_key(),
+                     *description_->address});
 }
 
 std::string Host::label() const {

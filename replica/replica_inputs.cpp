@@ -276,7 +276,8 @@ void Replica::on_client_request(LinkId link, const consensus::ClientId& client, 
     } else if (const auto* unwatch = std::get_if<wire::Unwatch>(&request)) {
         node_.client_unwatch(link, *unwatch);
     } else if (const auto* status = std::get_if<wire::StatusRequest>(&request)) {
-        const Report visible = visible_to(report(), clients_.clients().find(client), membership_.roster().policy);
+        const Report visible =
+            visible_to(report(), clients_.clients().find(client), membership_.configuration().policy);
         sockets_.send(link, wire::StatusReply{status->nonce, status_json(visible)});
     } else if (const auto* fault = std::get_if<wire::Control>(&request)) {
         admin_.control(link, client, *fault);

@@ -99,7 +99,7 @@ void RandomChanges::betray(Host& host) {
 
 void RandomChanges::change() {
     --left_;
-    consensus::Roster next = world_.next_roster();
+    consensus::Configuration next = world_.next_configuration();
     const std::size_t least = world_.scenario().fault_model == consensus::FaultModel::byzantine ? 4 : 3;
     for (std::uint64_t out = random_.one_in(3) ? random_.between(1, 3) : 0; out > 0 && next.members.size() > least;
          --out) {

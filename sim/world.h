@@ -152,8 +152,8 @@ class World final : private ClientWorld {
     // ---- Functions that inspect and make membership changes (implemented in world_epochs.cpp)
     // Returns the newest membership that any host knows of.
     [[nodiscard]] const consensus::Membership& membership() const { return membership_; }
-    [[nodiscard]] consensus::Roster next_roster() const;
-    void propose(const consensus::Roster& roster);
+    [[nodiscard]] consensus::Configuration next_configuration() const;
+    void propose(const consensus::Configuration& configuration);
     [[nodiscard]] bool is_changing() const { return proposed_epoch_ > membership_.epoch(); }
     // Returns the height of the last block of `epoch`. Returns nullopt if no membership change that ends the epoch has
     // been decided yet.
@@ -304,8 +304,8 @@ class World final : private ClientWorld {
     // world_epochs.cpp.
     void make_reconfigurable();
     // `signer` is 0 for the operator, and 1 for the approver that signs after it.
-    void sign_change(const consensus::Roster& roster, std::size_t signer, bool was_in_doubt = false);
-    void make_governed(consensus::Roster& founders);
+    void sign_change(const consensus::Configuration& configuration, std::size_t signer, bool was_in_doubt = false);
+    void make_governed(consensus::Configuration& founders);
     void on_handovers(ByteView handovers);
     void hosts_follow_epochs();
     void client_follows_epochs(std::size_t client);

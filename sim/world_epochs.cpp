@@ -17,7 +17,7 @@ using consensus::ReplicaIndex;
 void World::make_reconfigurable() {
     const crypto::PublicKey& approver = client_keys_.back().public_key();
     kvstore::add_rights(state_options_.clients.at(client_ids_.back()), {}, kvstore::right_admin);
-    consensus::Roster founders;
+    consensus::Configuration founders;
     founders.previous = membership_.context.cluster_id;
     founders.window = scenario_.window;
     founders.checkpoint_interval = scenario_.checkpoint_interval;
@@ -40,14 +40,14 @@ void World::make_reconfigurable() {
             signatures_.learn(approver_key(i));
         }
     }
-    membership_.founders = std::make_shared<const consensus::Roster>(std::move(founders));
+    membership_.founders = std::make_shared<const consensus::Configuration>(std::move(founders));
     chain_.set_founders(membership_.founders);
     state_options_.charter = {membership_.fault_model, membership_.founders, &signatures_};
 }
 
 // The workload's clients keep their permissions on all keys, and write to shared prefixes. The hostile client is the
 // admin of an organization with a small quota, and can add the other guests to it.
-void World::make_governed(consensus::Roster& founders) {
+void World::make_governed(consensus::Configuration& founders) {
     for (std::size_t i = 0; i < guest_names.size(); ++i) {
         state_options_.clients.erase(consensus::client_id_of(guest_key(i).public_key()));
     }
@@ -99,48 +99,49 @@ Host* World::holder_of(const crypto::PublicKey& key) {
 
 // ---- The operator
 
-consensus::Roster World::next_roster() const {
+consensus::Configuration World::next_configuration() const {
     constexpr std::uint64_t day_ms = 86'400'000;
-    consensus::Roster next = membership_.roster().successor();
+    consensus::Configuration next = membership_.configuration().successor();
     next.expires = consensus::Hlc(SimClock::epoch_ms + day_ms, 0);
     return next;
 }
 
-void World::propose(const consensus::Roster& roster) {
-    proposed_epoch_ = roster.epoch;
-    trace_.event("change", roster.epoch.value, roster.members.size(), roster.window);
-    sign_change(roster, 0);
+void World::propose(const consensus::Configuration& configuration) {
+    proposed_epoch_ = configuration.epoch;
+    trace_.event("change", configuration.epoch.value, configuration.members.size(), configuration.window);
+    sign_change(configuration, 0);
 }
 
-void World::sign_change(const consensus::Roster& roster, std::size_t signer, bool was_in_doubt) {
+void World::sign_change(const consensus::Configuration& configuration, std::size_t signer, bool was_in_doubt) {
     const std::size_t index = clients_.size() - 1 - signer;
     const kvstore::MembersStep step{
         kvstore::MembersStep::Kind::propose,
-        encode_roster(roster),
+        encode_configuration(configuration),
         {},
-        client_keys_[index].sign(consensus::approval_bytes(membership_.context.cluster_id, roster.id()))};
-    clients_[index]->submit(step, [this, roster, signer, was_in_doubt](const client::WriteResult& result) {
+        client_keys_[index].sign(consensus::approval_bytes(membership_.context.cluster_id, configuration.id()))};
+    clients_[index]->submit(step, [this, configuration, signer, was_in_doubt](const client::WriteResult& result) {
         // A client does not send writes while too many disks are full. If the change is never applied, the run fails
         // because it is still pending at the end. When the cluster's time steps ahead, a pending write can become too
         // old to be signed again (C4). Its outcome is then unknown, and the operator repeats it.
         const bool is_in_doubt = scenario_.steps_clocks && result.verdict() == client::Verdict::maybe_applied;
         const bool is_stale = was_in_doubt && result.outcome.status == kvstore::Status::mismatch;
-        if ((is_in_doubt || is_stale) && membership_.epoch() >= roster.epoch) {
+        if ((is_in_doubt || is_stale) && membership_.epoch() >= configuration.epoch) {
             return;
         }
         if (result.verdict() == client::Verdict::not_applied || is_in_doubt) {
-            scheduler_.after(100 * ms, [this, roster, signer, doubt = was_in_doubt || is_in_doubt] {
-                sign_change(roster, signer, doubt);
+            scheduler_.after(100 * ms, [this, configuration, signer, doubt = was_in_doubt || is_in_doubt] {
+                sign_change(configuration, signer, doubt);
             });
-        } else if (result.outcome.status == kvstore::Status::no_client && !roster.actions.clients.empty()) {
-            consensus::Roster without_actions = roster;  // They were drawn without regard to the current clients.
+        } else if (result.outcome.status == kvstore::Status::no_client && !configuration.actions.clients.empty()) {
+            consensus::Configuration without_actions =
+                configuration;  // They were drawn without regard to the current clients.
             without_actions.actions.clients.clear();
             scheduler_.after(ms, [this, without_actions] { propose(without_actions); });
         } else if (result.verdict() != client::Verdict::success) {
             violation(
                 fmt::format("a membership change was rejected: {} {}", to_string(result.outcome.status), result.why));
         } else if (signer + 1 < scenario_.approvals) {
-            sign_change(roster, signer + 1);
+            sign_change(configuration, signer + 1);
         }
     });
 }

@@ -38,19 +38,21 @@ std::string spoken(const crypto::Digest& id) {
     return text;
 }
 
-// The clients in a cluster file are those of epoch 0, so after a membership change the approvers come from `roster`.
+// The clients in a cluster file are those of epoch 0, so after a membership change the approvers come from
+// `configuration`.
 void add_client_rows(std::vector<std::vector<std::string>>& rows, const config::Cluster& cluster,
-                     const consensus::Roster& roster) {
-    const bool has_changed = roster.epoch.value > 0;
+                     const consensus::Configuration& configuration) {
+    const bool has_changed = configuration.epoch.value > 0;
     if (has_changed) {
-        std::vector<consensus::Approver> approvers = roster.approvers;
+        std::vector<consensus::Approver> approvers = configuration.approvers;
         std::ranges::sort(approvers, {}, &consensus::Approver::name);
         for (const consensus::Approver& each : approvers) {
             rows.push_back({"client", each.name, "approver"});
         }
     }
     for (const config::ClientEntry& each : cluster.clients) {
-        if (has_changed && ((each.rights & config::right_admin) != 0 || roster.approver(each.public_key) != nullptr)) {
+        if (has_changed &&
+            ((each.rights & config::right_admin) != 0 || configuration.approver(each.public_key) != nullptr)) {
             continue;
         }
         std::vector<std::string> shown = config::names_of_rights(each.rights);
@@ -106,7 +108,7 @@ Answer<Exit> assemble(const Globals& globals, const AssembleArguments& arguments
     for (const std::string& warning : config::warnings_about(cluster.fault_model, cluster.replicas.size())) {
         print_error("warning: " + warning + "\n");
     }
-    if (cluster.approvals == cluster.membership().roster().approvers.size()) {
+    if (cluster.approvals == cluster.membership().configuration().approvers.size()) {
         print_error(
             "warning: membership changes need the approval of every admin key; if one key is lost, the membership can "
             "never be changed\n");
@@ -142,7 +144,7 @@ Answer<std::string> holder_of(const config::Cluster& cluster, const std::filesys
         }
     }
     const consensus::Membership membership = cluster.membership();
-    if (const consensus::Approver* approver = membership.roster().approver(key)) {
+    if (const consensus::Approver* approver = membership.configuration().approver(key)) {
         more["key"] = {{"client", approver->name}};
         return "client " + approver->name;
     }
@@ -215,7 +217,7 @@ Answer<config::Description> check_described(const config::Cluster& cluster, cons
 void print_charter(const Globals& globals, const config::Cluster& cluster, const Json& more, const std::string& last) {
     const consensus::Membership membership = cluster.membership();
     const consensus::Quorum quorum = membership.quorum();
-    const consensus::Roster& roster = membership.roster();
+    const consensus::Configuration& configuration = membership.configuration();
     Json replicas = Json::array(), clients = Json::array(), approvers = Json::array();
     std::vector<std::vector<std::string>> rows;
     for (const config::ReplicaEntry& each : cluster.replicas) {
@@ -232,10 +234,10 @@ void print_charter(const Globals& globals, const config::Cluster& cluster, const
         const std::vector<std::string> rights = config::names_of_rights(each.rights);
         clients.push_back({{"name", each.name}, {"rights", rights}, {"public_key", to_hex(each.public_key.bytes)}});
     }
-    for (const consensus::Approver& each : roster.approvers) {
+    for (const consensus::Approver& each : configuration.approvers) {
         approvers.push_back({{"name", each.name}, {"public_key", to_hex(each.key.bytes)}});
     }
-    add_client_rows(rows, cluster, roster);
+    add_client_rows(rows, cluster, configuration);
     if (globals.format == OutputFormat::json) {
         Json document = {{"cluster_id", cluster.cluster_id.hex()},
                          {"epoch", membership.epoch().value},
@@ -243,21 +245,21 @@ void print_charter(const Globals& globals, const config::Cluster& cluster, const
                          {"n", quorum.n},
                          {"f", quorum.f},
                          {"quorum", quorum.q},
-                         {"approvals", roster.approvals_needed()},
+                         {"approvals", configuration.approvals_needed()},
                          {"experiments", cluster.experiments},
                          {"replicas", replicas},
                          {"clients", clients},
                          {"approvers", approvers},
-                         {"governance", policy_json(roster.policy)}};
+                         {"governance", policy_json(configuration.policy)}};
         document.update(more);
         print_json(document);
         return;
     }
     print(table(rows));
-    print(roster.policy ? policy_text(*roster.policy) : "");
+    print(configuration.policy ? policy_text(*configuration.policy) : "");
     print(fmt::format("tolerates {} faulty {} ({} fault model); a membership change needs {} of {} approvals\n",
                       quorum.f, quorum.f == 1 ? "replica" : "replicas", config::fault_model_name(cluster),
-                      roster.approvals_needed(), roster.approvers.size()));
+                      configuration.approvals_needed(), configuration.approvers.size()));
     print(cluster.experiments
               ? "experiments are allowed: any admin key can make any replica crash or behave maliciously\n"
               : "");

@@ -45,13 +45,13 @@ tl::unexpected<Failure> refuse_beyond_organization(const std::string& note = "")
 }
 
 bool is_governed(const client::Client& client) {
-    return client.cluster().membership().roster().policy.has_value();
+    return client.cluster().membership().configuration().policy.has_value();
 }
 
 // Fails if `name` is reserved for another organization. The only admin that an organization sees with its admin
 // permission is its own.
 Answer<void> check_name_is_unreserved(client::Client& client, const std::string& name) {
-    const consensus::Policy policy = *client.cluster().membership().roster().policy;
+    const consensus::Policy policy = *client.cluster().membership().configuration().policy;
     for (const kvstore::ClientRecord& each : known_clients(client).value_or(std::vector<kvstore::ClientRecord>())) {
         if (each.affiliation && each.affiliation->manages && kvstore::may_anything(each, kvstore::right_admin)) {
             const std::string& own = each.affiliation->organization;

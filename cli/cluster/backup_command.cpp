@@ -268,7 +268,7 @@ Answer<Exit> verify_restored(const Globals& globals, const BackupArguments& argu
         TRY(backup::check_restored(arguments.file, decryption, facts, restored, arguments.skipped)
                 .map_error(input_failure_of));
     const bool is_governed = restored.founded().policy.has_value();
-    if (!is_governed && facts.cluster.membership().roster().policy) {
+    if (!is_governed && facts.cluster.membership().configuration().policy) {
         print_error("warning: the old cluster was governed, but the restored one is not\n");
     }
     Json new_clients = Json::array();

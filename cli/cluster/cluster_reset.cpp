@@ -85,7 +85,7 @@ Answer<config::Cluster> load_resettable_cluster(const fs::path& path) {
     if (std::error_code ignored; fs::is_regular_file(path, ignored) && path.filename() != "cluster.toml") {
         return refuse_reset(path.string() + " is not the cluster.toml of its directory", "give the cluster directory");
     }
-    if (!cluster.experiments || cluster.membership().roster().policy) {
+    if (!cluster.experiments || cluster.membership().configuration().policy) {
         return refuse(
             Exit::not_allowed, "experiments_off",
             fmt::format("the cluster was not reset, because it does not allow experiments; {}", wipe_instead));

@@ -80,7 +80,7 @@ struct Restored {
 };
 
 void warn_of_lost_governance(const config::Cluster& old, const config::Cluster& made) {
-    const std::optional<consensus::Policy> before = old.membership().roster().policy;
+    const std::optional<consensus::Policy> before = old.membership().configuration().policy;
     if (!before) {
         return;
     }
@@ -102,7 +102,7 @@ void warn_of_lost_governance(const config::Cluster& old, const config::Cluster& 
 }
 
 void warn_of_members_without_organization(const config::Cluster& old, const config::Cluster& made) {
-    const consensus::Roster before = old.membership().roster(), after = made.membership().roster();
+    const consensus::Configuration before = old.membership().configuration(), after = made.membership().configuration();
     for (const consensus::Member& member : after.members) {
         const std::string admin = config::admin_name_of(member.name);
         const auto is_admin = [&admin](const consensus::Approver& each) { return each.name == admin; };
@@ -122,7 +122,7 @@ void warn_of_reused_keys(const config::Cluster& old, const config::Cluster& made
     std::set<std::string> names;
     for (std::uint32_t epoch = 0; epoch <= membership.epoch().value; ++epoch) {
         for (const config::ReplicaEntry& each : made.replicas) {
-            if (membership.roster(consensus::Epoch(epoch)).member(each.public_key) != nullptr) {
+            if (membership.configuration(consensus::Epoch(epoch)).member(each.public_key) != nullptr) {
                 names.insert(each.stem());
             }
         }

@@ -17,7 +17,7 @@ namespace {
 
 Json restored_settings_of(const config::Cluster& cluster) {
     const consensus::Membership membership = cluster.membership();
-    const consensus::Roster& roster = membership.roster();
+    const consensus::Configuration& configuration = membership.configuration();
     std::multiset<std::string> replicas, approvers, faults;
     std::set<std::string> listen, http_listen;
     for (const config::ReplicaEntry& replica : cluster.replicas) {
@@ -28,14 +28,14 @@ Json restored_settings_of(const config::Cluster& cluster) {
             faults.insert(replica.stem() + ": " + replica.fault);
         }
     }
-    for (const consensus::Approver& approver : roster.approvers) {
+    for (const consensus::Approver& approver : configuration.approvers) {
         approvers.insert(approver.name);
     }
     // The order of the fields is that in which differences are printed.
     Json settings{{"replicas", replicas},
                   {"approvers", approvers},
-                  {"approvals", roster.approvals_needed()},
-                  {"governed", roster.policy.has_value()},
+                  {"approvals", configuration.approvals_needed()},
+                  {"governed", configuration.policy.has_value()},
                   {"fault_model", config::name_of(cluster.fault_model)},
                   {"crash_mode", cluster.crash_mode == config::CrashMode::stop ? "stop" : "recovery"},
                   {"experiments", cluster.experiments},
@@ -105,8 +105,8 @@ class RestoreChanges {
                                     name});
             }
         }
-        if (const std::optional<consensus::Policy> policy = made_.membership().roster().policy) {
-            for (const std::string& line : policy_differences(old.membership().roster().policy, *policy)) {
+        if (const std::optional<consensus::Policy> policy = made_.membership().configuration().policy) {
+            for (const std::string& line : policy_differences(old.membership().configuration().policy, *policy)) {
                 changes_.push_back({"policy", line});
             }
         }

@@ -52,7 +52,7 @@ Answer<Exit> show_storage_usage(const Globals& globals) {
     if (!report) {
         return refuse_malformed_answer();
     }
-    if (!connection.client->cluster().membership().roster().policy) {
+    if (!connection.client->cluster().membership().configuration().policy) {
         return refuse(Exit::negative, "not_governed",
                       "this cluster is not governed, so it has no storage quotas; `loyal status` shows its disk usage");
     }

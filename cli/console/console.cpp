@@ -63,15 +63,15 @@ std::string client_name_of(const config::Cluster& cluster, const crypto::PublicK
             return client.name;
         }
     }
-    return selected.empty() ? approver_name(cluster.membership().roster(), key) : selected;
+    return selected.empty() ? approver_name(cluster.membership().configuration(), key) : selected;
 }
 
 // Returns the first prefix of the organization whose admin has `key`, or an empty prefix if there is none.
 Bytes managed_prefix_of(const config::Cluster& cluster, const crypto::PublicKey& key) {
-    const consensus::Roster roster = cluster.membership().roster();
-    const consensus::Approver* approver = roster.approver(key);
+    const consensus::Configuration configuration = cluster.membership().configuration();
+    const consensus::Approver* approver = configuration.approver(key);
     const consensus::Organization* managed =
-        approver != nullptr && roster.policy ? roster.policy->managed_by(approver->name) : nullptr;
+        approver != nullptr && configuration.policy ? configuration.policy->managed_by(approver->name) : nullptr;
     return managed == nullptr || managed->prefixes.empty() ? Bytes() : bytes_of(managed->prefixes.front());
 }
 
@@ -152,7 +152,7 @@ Answer<Json> Console::respond(const std::string& path, const Json& request) {
     }
     if (path == "/evidence") {
         const CollectedEvidence found = TRY(collect_evidence(client));
-        const bool is_approver = client.cluster().membership().roster().approver(approver_.key()) != nullptr;
+        const bool is_approver = client.cluster().membership().configuration().approver(approver_.key()) != nullptr;
         return evidence_view(found, commands_, is_approver);
     }
     if (path == "/traitors") {

@@ -25,13 +25,13 @@ Json escaped_lines(const Json& lines) {
 Json proposal_json(const ApproverClient& approver, const Outlook& outlook, const consensus::Proposal& proposal,
                    const CommandLines& commands) {
     const ChangeProgress progress = progress_of(approver, outlook, proposal);
-    Json change = change_json(outlook.cluster, outlook.roster, proposal.roster, progress);
+    Json change = change_json(outlook.cluster, outlook.configuration, proposal.roster, progress);
     change["differences"] =
-        escaped_lines(differences(outlook.cluster, outlook.roster, proposal.roster, progress.faulty));
-    change["proposer"] = approver_name(outlook.roster, proposal.author);
+        escaped_lines(differences(outlook.cluster, outlook.configuration, proposal.roster, progress.faulty));
+    change["proposer"] = approver_name(outlook.configuration, proposal.author);
     change["warnings"] =
-        warnings_of_change(outlook.cluster.fault_model, outlook.roster, proposal.roster, outlook.faulty);
-    const bool is_approver = outlook.roster.approver(approver.key()) != nullptr;
+        warnings_of_change(outlook.cluster.fault_model, outlook.configuration, proposal.roster, outlook.faulty);
+    const bool is_approver = outlook.configuration.approver(approver.key()) != nullptr;
     const bool has_approved = std::ranges::any_of(
         proposal.approvals, [&](const consensus::Approval& approval) { return approval.key == approver.key(); });
     const auto line = [&](const std::string& verb, bool with_own_key) {
@@ -70,7 +70,7 @@ Json usage_json(client::Client& client) {
 Json members_view(ApproverClient& approver, const CommandLines& commands) {
     Outlook outlook = approver.query_members();
     const Answer<void> queried = approver.query_proposals(outlook, Patience::brief);
-    Json document = roster_json(outlook.cluster, outlook.roster);
+    Json document = configuration_json(outlook.cluster, outlook.configuration);
     document["timers"] = consensus::timers_as<Json>(outlook.timers);
     document["changes"] = Json::array();
     for (const consensus::Proposal& proposal : outlook.proposals) {
@@ -78,7 +78,7 @@ Json members_view(ApproverClient& approver, const CommandLines& commands) {
     }
     document["changes_failure"] = queried ? Json() : failure_json(queried.error());
     const bool has_quorum = queried || queried.error().exit == Exit::not_allowed;
-    document["usage"] = outlook.roster.policy && has_quorum ? usage_json(approver.client()) : Json::array();
+    document["usage"] = outlook.configuration.policy && has_quorum ? usage_json(approver.client()) : Json::array();
     return document;
 }
 

@@ -25,8 +25,8 @@ Json displayed_lines(const std::vector<std::string>& lines) {
 Json proposal_card(const ProposalFormatter& formatter, const ProposalRecord& record, const crypto::PublicKey& own_key,
                    const CommandLines& commands) {
     const std::vector<std::string> parties = record.parties();
-    const bool is_approver = formatter.roster.approver(own_key) != nullptr;
-    const bool has_approved = std::ranges::count(parties, approver_name(formatter.roster, own_key)) > 0;
+    const bool is_approver = formatter.configuration.approver(own_key) != nullptr;
+    const bool has_approved = std::ranges::count(parties, approver_name(formatter.configuration, own_key)) > 0;
     const auto command = [&](const char* label, const std::string& verb, bool with_own_key) {
         return Json{{"label", label},
                     {"line", commands.as_approver("members " + verb + " " + record.full_id(), with_own_key)}};
@@ -45,7 +45,7 @@ Json proposal_card(const ProposalFormatter& formatter, const ProposalRecord& rec
 }  // namespace
 
 Answer<Json> proposals_view(ApproverClient& approver, const CommandLines& commands) {
-    const ProposalFormatter formatter{approver.client().cluster().membership().roster(), kvstore::RuleBook()};
+    const ProposalFormatter formatter{approver.client().cluster().membership().configuration(), kvstore::RuleBook()};
     std::vector<ProposalRecord> records =
         TRY(list_proposals_under(approver.client(), formatter.rules, nullptr).map_error(failure_of_read));
     std::erase_if(records, [](const ProposalRecord& each) { return each.state != ProposalState::proposed; });

@@ -141,7 +141,7 @@ Answer<Exit> compact(const Globals& globals, const CompactOptions& options) {
         TRY(connect(globals, {.fallback_key = options.erase ? "admin" : "default", .shared = !options.erase}));
     const client::WriteResult result = connection.client->write_sync(
         kvstore::Compact{.revision = kvstore::Revision(revision), .erase = options.erase});
-    if (result.denied && connection.client->cluster().membership().roster().policy) {
+    if (result.denied && connection.client->cluster().membership().configuration().policy) {
         return refuse(Exit::not_allowed, "not_allowed",
                       "not applied: in a governed cluster, all organizations share the history, so a compaction needs "
                       "approvals; use `loyal propose compact`");

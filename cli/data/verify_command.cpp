@@ -144,12 +144,13 @@ std::string name_of_client(const config::Cluster& cluster, const consensus::Clie
 std::string organization_of_client(const config::Cluster& cluster, consensus::Epoch epoch,
                                    const consensus::ClientId& id) {
     const consensus::Membership members = cluster.membership();
-    const consensus::Roster roster = epoch == members.epoch() ? members.roster() : *members.founders;
-    if (roster.epoch != epoch || !roster.policy) {
+    const consensus::Configuration configuration =
+        epoch == members.epoch() ? members.configuration() : *members.founders;
+    if (configuration.epoch != epoch || !configuration.policy) {
         return {};
     }
-    for (const consensus::Approver& approver : roster.approvers) {
-        const consensus::Organization* managed = roster.policy->managed_by(approver.name);
+    for (const consensus::Approver& approver : configuration.approvers) {
+        const consensus::Organization* managed = configuration.policy->managed_by(approver.name);
         if (managed != nullptr && consensus::client_id_of(approver.key) == id) {
             return managed->name;
         }

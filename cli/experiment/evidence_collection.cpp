@@ -43,7 +43,7 @@ void take_answer(const consensus::Membership& members, MemberNumber replica, con
         }
         HeldEvidence& held = all.proofs[consensus::evidence_id(*evidence).hex()];
         held.charge = {*evidence, members.in(culprit->epoch)};
-        held.is_member = members.roster().member(culprit->key) != nullptr;
+        held.is_member = members.configuration().member(culprit->key) != nullptr;
         held.holders.push_back(replica);
     }
 }

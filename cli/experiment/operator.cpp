@@ -81,7 +81,7 @@ std::string separate_cluster_advice(const std::filesystem::path& in_use) {
 
 tl::unexpected<Failure> refuse_without_experiments(const config::Cluster& cluster, const std::filesystem::path& path) {
     std::string message = "this cluster does not allow injected faults.\n" + separate_cluster_advice(cluster.directory);
-    if (!cluster.membership().roster().policy) {
+    if (!cluster.membership().configuration().policy) {
         message += fmt::format(
             "\nTo allow faults in this cluster instead (never in production), set `experiments = true` in {0} and "
             "restart its replicas:\n  loyal cluster down {1} && loyal cluster up {1}",

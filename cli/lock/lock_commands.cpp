@@ -232,7 +232,7 @@ Answer<Exit> evict_from_lock(const Globals& globals, const LockOptions& options)
     // Eviction needs only the leases, so it must work without the keyring of an encrypted value.
     const kvstore::LockReport lock =
         TRY(client::read_lock(client, options.name, {.raw_values = true}).map_error(failure_of_read));
-    if (!client.cluster().membership().roster().policy) {
+    if (!client.cluster().membership().configuration().policy) {
         return refuse(Exit::negative, "not_governed",
                       "this cluster is not governed, so an admin frees a lock with `loyal lease revoke`; `loyal elect "
                       "NAME --query -w json` shows the holder's lease");

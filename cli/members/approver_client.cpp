@@ -70,7 +70,7 @@ std::string why_action_fails(const consensus::ClientAction& action) {
 
 }  // namespace
 
-const consensus::Proposal* Outlook::proposal(const consensus::Roster& next) const {
+const consensus::Proposal* Outlook::proposal(const consensus::Configuration& next) const {
     const auto found =
         std::find_if(proposals.begin(), proposals.end(), [&](const auto& each) { return each.roster == next; });
     return found == proposals.end() ? nullptr : &*found;
@@ -94,7 +94,7 @@ Outlook ApproverClient::query_members() {
     }
     outlook.cluster = client_->cluster();
     outlook.faulty = faulty_members(outlook.cluster, answers);
-    outlook.roster = roster_in_force(outlook.cluster, outlook.members);
+    outlook.configuration = configuration_in_force(outlook.cluster, outlook.members);
     outlook.timers = timers_in_force(outlook.cluster, outlook.members);
     return outlook;
 }
@@ -127,10 +127,11 @@ Answer<void> ApproverClient::query_proposals(Outlook& outlook, Patience patience
             break;
         }
     }
-    if (client_->cluster().membership().epoch() != outlook.roster.epoch) {
+    if (client_->cluster().membership().epoch() != outlook.configuration.epoch) {
         outlook = query_members();
     }
-    if (governance.epoch() == outlook.roster.epoch) {  // the state stays in an epoch until the next epoch's first block
+    if (governance.epoch() ==
+        outlook.configuration.epoch) {  // the state stays in an epoch until the next epoch's first block
         outlook.proposals = std::move(governance.proposals);
         outlook.decided = governance.decision.has_value();
     }
@@ -143,23 +144,24 @@ Answer<Outlook> ApproverClient::look(Patience patience) {
     return outlook;
 }
 
-Answer<kvstore::Status> ApproverClient::propose(const consensus::Roster& next) {
+Answer<kvstore::Status> ApproverClient::propose(const consensus::Configuration& next) {
     return take_step(kvstore::MembersStep::Kind::propose, next);
 }
 
-Answer<kvstore::Status> ApproverClient::approve(const consensus::Roster& next) {
+Answer<kvstore::Status> ApproverClient::approve(const consensus::Configuration& next) {
     return take_step(kvstore::MembersStep::Kind::approve, next);
 }
 
-Answer<kvstore::Status> ApproverClient::withdraw(const consensus::Roster& next) {
+Answer<kvstore::Status> ApproverClient::withdraw(const consensus::Configuration& next) {
     return take_step(kvstore::MembersStep::Kind::withdraw, next);
 }
 
-Answer<kvstore::Status> ApproverClient::take_step(kvstore::MembersStep::Kind kind, const consensus::Roster& next) {
+Answer<kvstore::Status> ApproverClient::take_step(kvstore::MembersStep::Kind kind,
+                                                  const consensus::Configuration& next) {
     kvstore::MembersStep step;
     step.kind = kind;
     if (kind == kvstore::MembersStep::Kind::propose) {
-        step.roster = consensus::encode_roster(next);
+        step.roster = consensus::encode_configuration(next);
     } else {
         step.change = next.id();
     }
@@ -177,7 +179,7 @@ Answer<kvstore::Status> ApproverClient::take_step(kvstore::MembersStep::Kind kin
                           "command again");
     }
     if (status == kvstore::Status::denied) {
-        return refuse_no_approver(client_->cluster().membership().roster());
+        return refuse_no_approver(client_->cluster().membership().configuration());
     }
     if (status == kvstore::Status::invalid && result.certainty == client::Certainty::done) {
         return refuse_input(
@@ -220,7 +222,7 @@ Result<net::EpochAnswer> ApproverClient::probe(const config::HostPort& where) co
     return result;
 }
 
-void ApproverClient::vouch_for(const consensus::Roster& next) {
+void ApproverClient::vouch_for(const consensus::Configuration& next) {
     const config::Cluster known = client_->cluster();
     std::vector<config::ReplicaEntry> members;
     for (const consensus::Member& member : next.members) {
@@ -270,11 +272,11 @@ tl::unexpected<Failure> refuse_older_releases(const ReplicaNumbers& numbers) {
                               numbers.size() > 1 ? "s" : "", list_of(numbers)));
 }
 
-tl::unexpected<Failure> refuse_no_approver(const consensus::Roster& roster) {
+tl::unexpected<Failure> refuse_no_approver(const consensus::Configuration& configuration) {
     return refuse(
         Exit::not_allowed, "not_allowed",
         fmt::format("this key cannot approve membership changes; use --as or --key to select one of the approvers: {}",
-                    approver_names(roster)));
+                    approver_names(configuration)));
 }
 
 std::string why_inapplicable(const consensus::Actions& actions) {

@@ -13,7 +13,7 @@ namespace loyal::cli {
 // A snapshot of the cluster's membership, the status of its members and the pending membership changes.
 struct Outlook {
     config::Cluster cluster;
-    consensus::Roster roster;  // The cluster's current configuration: its members and settings.
+    consensus::Configuration configuration;  // The cluster's current configuration: its members and settings.
     std::vector<MemberStatus> members;
     std::vector<consensus::Proposal> proposals;
     // True if the cluster has committed to the pending membership change, which is about to take effect.
@@ -22,7 +22,7 @@ struct Outlook {
     health::Faults faulty;     // The members that are faulty, or that neither respond nor are seen to participate.
 
     // Returns the pending proposal to change the cluster configuration to `next`, or null if there is none.
-    [[nodiscard]] const consensus::Proposal* proposal(const consensus::Roster& next) const;
+    [[nodiscard]] const consensus::Proposal* proposal(const consensus::Configuration& next) const;
 };
 
 // Selects the timeout for reading the pending membership changes from the cluster.
@@ -51,9 +51,9 @@ class ApproverClient {
     // These three functions propose, approve or withdraw the membership change that leads to the configuration `next`.
     // Each returns the status code of the cluster's response (see kvstore/state/governor.h). If that code is `denied`
     // or `invalid`, the function fails instead.
-    [[nodiscard]] Answer<kvstore::Status> propose(const consensus::Roster& next);
-    [[nodiscard]] Answer<kvstore::Status> approve(const consensus::Roster& next);
-    [[nodiscard]] Answer<kvstore::Status> withdraw(const consensus::Roster& next);
+    [[nodiscard]] Answer<kvstore::Status> propose(const consensus::Configuration& next);
+    [[nodiscard]] Answer<kvstore::Status> approve(const consensus::Configuration& next);
+    [[nodiscard]] Answer<kvstore::Status> withdraw(const consensus::Configuration& next);
 
     // Requests the status of the replica at the address in `entry`. The replica need not be a member yet, so this also
     // works for a learner.
@@ -67,13 +67,14 @@ class ApproverClient {
     // proof of the change (the epoch-change certificate) from the new members.
     // Normally a client accepts such a proof only if an admin listed in its own cluster.toml approved the change. That
     // check is skipped here, because this client requested the change itself (protocol rule G3).
-    void vouch_for(const consensus::Roster& next);
+    void vouch_for(const consensus::Configuration& next);
 
  private:
     ApproverClient(client::ClientOptions options, std::shared_ptr<const crypto::Signer> signer,
                    std::unique_ptr<client::Client> client)
         : options_(std::move(options)), signer_(std::move(signer)), client_(std::move(client)) {}
-    [[nodiscard]] Answer<kvstore::Status> take_step(kvstore::MembersStep::Kind kind, const consensus::Roster& next);
+    [[nodiscard]] Answer<kvstore::Status> take_step(kvstore::MembersStep::Kind kind,
+                                                    const consensus::Configuration& next);
 
     client::ClientOptions options_;
     // The private key with which the calling thread signs. It is thread-safe, and shared with the client library.
@@ -89,7 +90,7 @@ class ApproverClient {
 // Returns the failure (exit code 1) that asks the user to upgrade the given replicas before changing the membership.
 [[nodiscard]] tl::unexpected<Failure> refuse_older_releases(const ReplicaNumbers& numbers);
 // Returns the failure (exit code 5) for a key that may not approve membership changes. The message lists the approvers.
-[[nodiscard]] tl::unexpected<Failure> refuse_no_approver(const consensus::Roster& roster);
+[[nodiscard]] tl::unexpected<Failure> refuse_no_approver(const consensus::Configuration& configuration);
 // Lists the possible causes of Status::no_client for these actions. The replicas do not say which one applies.
 [[nodiscard]] std::string why_inapplicable(const consensus::Actions& actions);
 // Returns the timestamp `ms` milliseconds from now, by the local clock.

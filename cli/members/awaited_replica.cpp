@@ -31,7 +31,7 @@ AwaitedReplica awaited_new_key(const ApproverClient& approver, const Outlook& ou
     if (const auto problem = client_port_problem(approver, outlook, member, answer)) {
         return *problem;
     }
-    if (answer->key != member.key && outlook.roster.member(member.number)->name != member.name) {
+    if (answer->key != member.key && outlook.configuration.member(member.number)->name != member.name) {
         return {"wrong_replica",
                 "has the address of the replica that it replaces, which still responds there; stop that replica, and "
                 "start the new one"};
@@ -42,7 +42,7 @@ AwaitedReplica awaited_new_key(const ApproverClient& approver, const Outlook& ou
                 "old_key",
                 "has not responded with its new key yet; `loyal key next` writes the new key next to the old one"});
     }
-    if (answer->epoch < outlook.roster.epoch) {
+    if (answer->epoch < outlook.configuration.epoch) {
         return {"old_epoch",
                 "does not know the current members; restart it with a cluster file from `loyal members export`"};
     }
@@ -64,9 +64,10 @@ std::optional<AwaitedReplica> client_port_problem(const ApproverClient& approver
             "client_port",
             fmt::format("is unreachable at {} ({}); check that `loyald{}` runs there with this cluster's file, and "
                         "that the port is open to clients",
-                        where, answer.error().message, outlook.roster.member(member.key) == nullptr ? " --join" : "")};
+                        where, answer.error().message,
+                        outlook.configuration.member(member.key) == nullptr ? " --join" : "")};
     }
-    const consensus::Member* before = outlook.roster.member(member.number);
+    const consensus::Member* before = outlook.configuration.member(member.number);
     if (answer->key != member.key && (before == nullptr || answer->key != before->key)) {
         return AwaitedReplica{
             "wrong_replica",
@@ -100,7 +101,7 @@ AwaitedReplica awaited_learner(const MemberStatus& status) {
 
 std::optional<AwaitedReplica> why_not_ready(const ApproverClient& approver, const Outlook& outlook,
                                             const consensus::Member& member) {
-    if (outlook.roster.member(member.key) != nullptr) {
+    if (outlook.configuration.member(member.key) != nullptr) {
         return awaited_member(outlook, member.id());
     }
     AwaitedReplica learner = awaited_new_key(approver, outlook, member);

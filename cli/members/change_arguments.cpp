@@ -58,8 +58,8 @@ Answer<void> read_setting(ChangeRequest& request, const std::string& word) {
                    : refuse_input("expected governed=true; a governed cluster cannot become ungoverned");
     }
     const bool is_number = setting.left == "approvals" || setting.left == state_format_setting ||
-                           std::any_of(roster_settings.begin(), roster_settings.end(),
-                                       [&](const RosterSetting& each) { return setting.left == each.name; });
+                           std::any_of(agreed_settings.begin(), agreed_settings.end(),
+                                       [&](const AgreedSetting& each) { return setting.left == each.name; });
     if (!setting.right || (!is_number && setting.left != "approvers")) {
         std::string timers;
         for (const consensus::TimerSetting& timer : consensus::timer_settings) {
@@ -104,7 +104,7 @@ Answer<std::pair<MemberNumber, consensus::Address>> read_move(const std::string&
         number, to.right ? address : consensus::Address{host, entry->peer_port, entry->client_port, entry->http_port});
 }
 
-Answer<consensus::Approver> read_approver(const std::string& word, const consensus::Roster& roster,
+Answer<consensus::Approver> read_approver(const std::string& word, const consensus::Configuration& configuration,
                                           const std::vector<kvstore::ClientRecord>& clients) {
     if (word.ends_with(".toml")) {
         const config::Description description = TRY(typed_description(word));
@@ -117,8 +117,8 @@ Answer<consensus::Approver> read_approver(const std::string& word, const consens
         return consensus::Approver{description.name, description.key};
     }
     const auto has_name = [&word](const auto& each) { return each.name == word; };
-    const auto approver = std::find_if(roster.approvers.begin(), roster.approvers.end(), has_name);
-    if (approver != roster.approvers.end()) {
+    const auto approver = std::find_if(configuration.approvers.begin(), configuration.approvers.end(), has_name);
+    if (approver != configuration.approvers.end()) {
         return *approver;
     }
     const auto client = std::find_if(clients.begin(), clients.end(), has_name);
@@ -194,7 +194,7 @@ Answer<consensus::Actions> actions_with_organizations(const ChangeArguments& wor
 Answer<void> complete_change_request(ChangeRequest& request, const ChangeArguments& words,
                                      const config::Cluster& cluster, const std::vector<kvstore::ClientRecord>& clients,
                                      LocalNewcomers& newcomers) {
-    const consensus::Roster roster = cluster.membership().roster();
+    const consensus::Configuration configuration = cluster.membership().configuration();
     request.actions = TRY(actions_with_organizations(words, clients));
     for (const std::string& word : words.move) {
         request.move.push_back(TRY(read_move(word, cluster)));
@@ -203,7 +203,7 @@ Answer<void> complete_change_request(ChangeRequest& request, const ChangeArgumen
         const WordHalves setting = halves_of(word, '=');
         for (auto rest = setting.right; setting.left == "approvers" && rest;) {
             const WordHalves list = halves_of(*rest, ',');
-            request.approvers->push_back(TRY(read_approver(list.left, roster, clients)));
+            request.approvers->push_back(TRY(read_approver(list.left, configuration, clients)));
             rest = list.right;
         }
     }
@@ -214,8 +214,8 @@ Answer<void> complete_change_request(ChangeRequest& request, const ChangeArgumen
         }
     }
     const auto from_files = std::count_if(request.add.begin(), request.add.end(),
-                                          [&](const auto& each) { return roster.member(each.key) == nullptr; });
-    auto number = static_cast<std::uint16_t>(roster.unused_number + from_files);
+                                          [&](const auto& each) { return configuration.member(each.key) == nullptr; });
+    auto number = static_cast<std::uint16_t>(configuration.unused_number + from_files);
     for (std::size_t i = 0; i < words.add_here; ++i) {
         request.add.push_back(TRY(newcomers.describe(MemberNumber{number++})));
     }

@@ -24,7 +24,7 @@ constexpr const char* discards_others =
 
 // Names the replicas that the change removes, such as "the old replicas 2, 5", or returns an empty string. A replica
 // that only rotates its key is not included.
-std::string leavers_text(const consensus::Roster& now, const consensus::Roster& next) {
+std::string leavers_text(const consensus::Configuration& now, const consensus::Configuration& next) {
     ReplicaNumbers numbers;
     for (const consensus::Member& member : now.members_not_in(next)) {
         const consensus::Member* after = next.member(member.number);
@@ -46,7 +46,7 @@ std::vector<std::string> awaited_lines(const ChangeProgress& progress) {
 
 class ChangeFollower {
  public:
-    ChangeFollower(ApproverClient& approver, const consensus::Roster& now, const consensus::Roster& next,
+    ChangeFollower(ApproverClient& approver, const consensus::Configuration& now, const consensus::Configuration& next,
                    const Waiting& waiting, const Proposer& proposer, const health::Faults& faulty)
         : approver_(approver), now_(now), next_(next), waiting_(waiting) {
         progress_.proposer = proposer;
@@ -89,11 +89,11 @@ class ChangeFollower {
         const bool is_locked_out = !queried && queried.error().exit == Exit::not_allowed &&
                                    now_.approver(approver_.key()) != nullptr &&
                                    next_.approver(approver_.key()) == nullptr;
-        if (is_locked_out && outlook.roster.epoch < next_.epoch) {
+        if (is_locked_out && outlook.configuration.epoch < next_.epoch) {
             approver_.vouch_for(next_);
             outlook = approver_.query_members();
         }
-        if (outlook.roster.epoch >= next_.epoch) {
+        if (outlook.configuration.epoch >= next_.epoch) {
             return take_new_epoch(outlook, queried.has_value(), is_locked_out);
         }
         if (!queried) {
@@ -120,7 +120,7 @@ class ChangeFollower {
 
     [[nodiscard]] Answer<void> take_new_epoch(const Outlook& outlook, bool serves, bool is_locked_out) {
         const consensus::Membership membership = outlook.cluster.membership();
-        if (membership.roster(next_.epoch).id() != next_.id()) {
+        if (membership.configuration(next_.epoch).id() != next_.id()) {
             return over(std::string("another change took effect first") + discards_others);
         }
         if (now_ != next_) {
@@ -138,9 +138,10 @@ class ChangeFollower {
         // A key that is locked out may never see the confirmations, which matter only before a replica is shut down.
         const bool is_done =
             is_locked_out ? is_confirmed_ || leavers_text(now_, next_).empty() : serves && is_confirmed_;
-        if (is_done && waiting_.checks_client_ports && !is_locked_out && outlook.roster.epoch == next_.epoch &&
+        if (is_done && waiting_.checks_client_ports && !is_locked_out && outlook.configuration.epoch == next_.epoch &&
             next_.epoch.value > 0) {
-            progress_.waits_for = unreachable_new_members(approver_, outlook, membership.roster(next_.epoch.minus(1)));
+            progress_.waits_for =
+                unreachable_new_members(approver_, outlook, membership.configuration(next_.epoch.minus(1)));
         }
         progress_.state = is_done && progress_.waits_for.empty() ? "done" : "in_force";
         hindrance_ =
@@ -225,7 +226,7 @@ class ChangeFollower {
     }
 
     ApproverClient& approver_;
-    const consensus::Roster &now_, &next_;
+    const consensus::Configuration &now_, &next_;
     const Waiting& waiting_;
     ChangeProgress progress_;
     bool is_confirmed_ = false;  // True if a quorum of the new epoch has confirmed the change.
@@ -239,11 +240,11 @@ ChangeProgress progress_of(const ApproverClient& approver, const Outlook& outloo
                            const consensus::Proposal& proposal) {
     ChangeProgress progress;
     progress.state = outlook.decided ? "decided" : proposal.approved ? "approved" : "proposed";
-    progress.proposer = proposer_with(outlook.roster, proposal.author);
+    progress.proposer = proposer_with(outlook.configuration, proposal.author);
     progress.faulty = outlook.faulty;
     progress.withdrawals = proposal.withdrawals.size();
     for (const consensus::Approval& approval : proposal.approvals) {
-        progress.approved_by.push_back(approver_name(outlook.roster, approval.key));
+        progress.approved_by.push_back(approver_name(outlook.configuration, approval.key));
     }
     if (!proposal.approved) {
         return progress;
@@ -258,7 +259,7 @@ ChangeProgress progress_of(const ApproverClient& approver, const Outlook& outloo
     return progress;
 }
 
-std::vector<std::string> progress_lines(const consensus::Roster& now, const consensus::Roster& next,
+std::vector<std::string> progress_lines(const consensus::Configuration& now, const consensus::Configuration& next,
                                         const ChangeProgress& progress) {
     std::vector<std::string> lines{fmt::format(
         "approvals {} of {}: {}{}", progress.approved_by.size(), now.approvals_needed(),
@@ -277,8 +278,8 @@ std::vector<std::string> progress_lines(const consensus::Roster& now, const cons
     return lines;
 }
 
-std::string change_text(const Outlook& outlook, const consensus::Roster& next) {
-    const consensus::Roster& now = outlook.roster;
+std::string change_text(const Outlook& outlook, const consensus::Configuration& next) {
+    const consensus::Configuration& now = outlook.configuration;
     return fmt::format(
         "change {} of epoch {}, open until {}:\n  {}\n{}", change_id(next), now.epoch.value,
         rfc3339(next.expires.wall_ms()), fmt::join(differences(outlook.cluster, now, next, outlook.faulty), "\n  "),
@@ -287,8 +288,8 @@ std::string change_text(const Outlook& outlook, const consensus::Roster& next) {
             : "  after this change, these settings override every copy of cluster.toml: " + settings_text(next) + "\n");
 }
 
-Json change_json(const config::Cluster& cluster, const consensus::Roster& now, const consensus::Roster& next,
-                 const ChangeProgress& progress) {
+Json change_json(const config::Cluster& cluster, const consensus::Configuration& now,
+                 const consensus::Configuration& next, const ChangeProgress& progress) {
     const bool is_change = now != next;
     Json waits_for = Json::array();
     for (const auto& [number, awaited] : progress.waits_for) {
@@ -313,7 +314,7 @@ Json change_json(const config::Cluster& cluster, const consensus::Roster& now, c
                      {"new_epoch", is_change},
                      {"id", is_change ? Json(next.id().hex()) : Json()}};
     document.update(proposer_json(progress.proposer));
-    document.update(roster_json(cluster, next));
+    document.update(configuration_json(cluster, next));
     return document;
 }
 
@@ -327,8 +328,9 @@ Waiting waiting_of(const Globals& globals, bool no_wait, bool skips_client_ports
     return waiting;
 }
 
-Answer<Exit> follow_change(ApproverClient& approver, const consensus::Roster& now, const consensus::Roster& next,
-                           const Waiting& waiting, const Proposer& proposer, const health::Faults& faulty) {
+Answer<Exit> follow_change(ApproverClient& approver, const consensus::Configuration& now,
+                           const consensus::Configuration& next, const Waiting& waiting, const Proposer& proposer,
+                           const health::Faults& faulty) {
     return ChangeFollower(approver, now, next, waiting, proposer, faulty).follow();
 }
 

@@ -29,13 +29,14 @@ struct ChangeProgress {
 [[nodiscard]] ChangeProgress progress_of(const ApproverClient& approver, const Outlook& outlook,
                                          const consensus::Proposal& proposal);
 // Formats the progress of the change from configuration `now` to `next`, one line per fact.
-[[nodiscard]] std::vector<std::string> progress_lines(const consensus::Roster& now, const consensus::Roster& next,
+[[nodiscard]] std::vector<std::string> progress_lines(const consensus::Configuration& now,
+                                                      const consensus::Configuration& next,
                                                       const ChangeProgress& progress);
 // Describes the membership change from the current configuration to `next`. A heading gives the change's ID, epoch and
 // expiry time, and one line follows for each difference.
-[[nodiscard]] std::string change_text(const Outlook& outlook, const consensus::Roster& next);
-[[nodiscard]] Json change_json(const config::Cluster& cluster, const consensus::Roster& now,
-                               const consensus::Roster& next, const ChangeProgress& progress);
+[[nodiscard]] std::string change_text(const Outlook& outlook, const consensus::Configuration& next);
+[[nodiscard]] Json change_json(const config::Cluster& cluster, const consensus::Configuration& now,
+                               const consensus::Configuration& next, const ChangeProgress& progress);
 
 // The output format and deadline to use while waiting for a membership change.
 struct Waiting {
@@ -49,8 +50,8 @@ struct Waiting {
 // to confirm the current configuration.
 // Fails with exit code 1 if the change was withdrawn, expired or was superseded, and with exit code 4 on timeout or
 // Ctrl-C.
-[[nodiscard]] Answer<Exit> follow_change(ApproverClient& approver, const consensus::Roster& now,
-                                         const consensus::Roster& next, const Waiting& waiting,
+[[nodiscard]] Answer<Exit> follow_change(ApproverClient& approver, const consensus::Configuration& now,
+                                         const consensus::Configuration& next, const Waiting& waiting,
                                          const Proposer& proposer = {}, const health::Faults& faulty = {});
 
 }  // namespace loyal::cli

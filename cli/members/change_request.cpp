@@ -18,10 +18,10 @@
 namespace loyal::cli {
 namespace {
 
-class RosterDraft {
+class ConfigurationDraft {
  public:
-    RosterDraft(const config::Cluster& cluster, const consensus::Roster& now, consensus::Roster unchanged,
-                const ChangeRequest& request)
+    ConfigurationDraft(const config::Cluster& cluster, const consensus::Configuration& now,
+                       consensus::Configuration unchanged, const ChangeRequest& request)
         : cluster_(cluster),
           now_(now),
           request_(request),
@@ -33,7 +33,7 @@ class RosterDraft {
             (!approvers_of_members_.empty() || std::any_of(now.approvers.begin(), now.approvers.end(), is_admin));
     }
 
-    [[nodiscard]] Answer<consensus::Roster> write() {
+    [[nodiscard]] Answer<consensus::Configuration> write() {
         for (const auto& [number, description] : request_.replace) {
             TRY(replace(number, description));
         }
@@ -49,7 +49,7 @@ class RosterDraft {
         TRY(settle_approvers());
         TRY(settle_policy());
         next_.actions = request_.actions;
-        for (const RosterSetting& setting : roster_settings) {
+        for (const AgreedSetting& setting : agreed_settings) {
             if (const auto given = request_.settings.find(setting.name); given != request_.settings.end()) {
                 next_.*setting.value = given->second;
             }
@@ -155,8 +155,8 @@ class RosterDraft {
         next_.approvers = request_.approvers.value_or(next_.approvers);
         std::sort(next_.approvers.begin(), next_.approvers.end(),
                   [](const auto& a, const auto& b) { return a.key < b.key; });
-        const auto usual = [this](const consensus::Roster& roster) {
-            return config::usual_approvals(cluster_.fault_model, roster.approvers.size());
+        const auto usual = [this](const consensus::Configuration& configuration) {
+            return config::usual_approvals(cluster_.fault_model, configuration.approvers.size());
         };
         std::uint64_t approvals = approvers_follow_ && now_.approvals == usual(now_) ? usual(next_) : next_.approvals;
         if (const auto given = request_.settings.find("approvals"); given != request_.settings.end()) {
@@ -215,9 +215,9 @@ class RosterDraft {
     }
 
     const config::Cluster& cluster_;
-    const consensus::Roster& now_;
+    const consensus::Configuration& now_;
     const ChangeRequest& request_;
-    consensus::Roster next_;
+    consensus::Configuration next_;
     std::map<MemberNumber, consensus::Approver> approvers_of_members_;
     std::set<std::string> dismissed_, appointed_;  // The approvers that leave and join with their replicas.
     std::set<MemberNumber> named_;
@@ -251,12 +251,14 @@ std::string machine_named(std::string host) {
 
 }  // namespace
 
-Answer<std::optional<consensus::Roster>> next_roster(const config::Cluster& cluster, const consensus::Roster& now,
-                                                     const std::vector<consensus::Approver>& in_office,
-                                                     const consensus::Timers& timers, const ChangeRequest& request) {
-    consensus::Roster unchanged = now.successor();
+Answer<std::optional<consensus::Configuration>> next_configuration(const config::Cluster& cluster,
+                                                                   const consensus::Configuration& now,
+                                                                   const std::vector<consensus::Approver>& in_office,
+                                                                   const consensus::Timers& timers,
+                                                                   const ChangeRequest& request) {
+    consensus::Configuration unchanged = now.successor();
     unchanged.approvers = in_office;
-    consensus::Roster next = TRY(RosterDraft(cluster, now, unchanged, request).write());
+    consensus::Configuration next = TRY(ConfigurationDraft(cluster, now, unchanged, request).write());
     next.timers = timer_change_of(request.timers, timers, cluster.membership().agreed_timers().has_value());
     if (const auto format = request.settings.find(state_format_setting); format != request.settings.end()) {
         next.starts_tree = TRY(needs_conversion(cluster, format->second));
@@ -266,7 +268,7 @@ Answer<std::optional<consensus::Roster>> next_roster(const config::Cluster& clus
             "--erase requires state format 3; convert the cluster with `loyal members set state_format=3`");
     }
     if (next == unchanged) {
-        return std::optional<consensus::Roster>();
+        return std::optional<consensus::Configuration>();
     }
     TRY(check_tolerance(cluster.fault_model, now.members.size(), next.members.size(), request.fewer_faults));
     TRY(check_members_differ(cluster, next));
@@ -274,12 +276,12 @@ Answer<std::optional<consensus::Roster>> next_roster(const config::Cluster& clus
     return std::optional(next);
 }
 
-Answer<void> check_members_differ(const config::Cluster& cluster, const consensus::Roster& next) {
+Answer<void> check_members_differ(const config::Cluster& cluster, const consensus::Configuration& next) {
     const consensus::Membership membership = cluster.membership();
     std::map<std::string, std::uint16_t> taken;
     for (const consensus::Member& member : next.members) {
         const config::ReplicaEntry entry = config::entry_of(cluster, member);
-        if (membership.roster().member(member.key) == nullptr && membership.was_ever_member(member.key)) {
+        if (membership.configuration().member(member.key) == nullptr && membership.was_ever_member(member.key)) {
             return refuse_input(
                 fmt::format("the key of {} belonged to a former member and cannot be reused; generate a new one with "
                             "`loyal key new`",
@@ -305,18 +307,18 @@ Answer<void> check_members_differ(const config::Cluster& cluster, const consensu
     return next.policy ? config::check_governed_approvals(next.approvals).map_error(failure_of) : Answer<void>();
 }
 
-bool serves_old_clients(const config::Cluster& cluster, const consensus::Roster& roster) {
+bool serves_old_clients(const config::Cluster& cluster, const consensus::Configuration& configuration) {
     const config::Cluster& founded = cluster.founded();
-    const auto known = std::count_if(roster.members.begin(), roster.members.end(), [&](const auto& each) {
+    const auto known = std::count_if(configuration.members.begin(), configuration.members.end(), [&](const auto& each) {
         const config::ReplicaEntry* founder = founded.replica(each.number);
         return founder != nullptr && founder->public_key == each.key && each.address.host.empty();
     });
     const std::size_t believed = consensus::Quorum::of(cluster.fault_model, founded.replicas.size()).w;
-    return consensus::Quorum::of(cluster.fault_model, roster.members.size()).w <= believed &&
+    return consensus::Quorum::of(cluster.fault_model, configuration.members.size()).w <= believed &&
            static_cast<std::size_t>(known) >= believed;
 }
 
-bool is_same_change(consensus::Roster a, const consensus::Roster& b) {
+bool is_same_change(consensus::Configuration a, const consensus::Configuration& b) {
     a.expires = b.expires;
     return a == b;
 }

@@ -14,15 +14,15 @@
 namespace loyal::cli {
 
 // Describes a numeric setting that must be the same on all replicas, such as the checkpoint interval. Such settings are
-// stored with the member list in the cluster configuration (Roster).
-struct RosterSetting {
+// stored with the member list in the cluster configuration (Configuration).
+struct AgreedSetting {
     const char* name;
-    std::uint64_t consensus::Roster::*value;
+    std::uint64_t consensus::Configuration::*value;
 };
-inline constexpr std::array<RosterSetting, 3> roster_settings{
-    {{"window", &consensus::Roster::window},
-     {"checkpoint_interval", &consensus::Roster::checkpoint_interval},
-     {"history_revisions", &consensus::Roster::history_revisions}}};
+inline constexpr std::array<AgreedSetting, 3> agreed_settings{
+    {{"window", &consensus::Configuration::window},
+     {"checkpoint_interval", &consensus::Configuration::checkpoint_interval},
+     {"history_revisions", &consensus::Configuration::history_revisions}}};
 
 // A membership change as requested by the user. The integers in `replace`, `remove` and `move` are replica IDs.
 struct ChangeRequest {
@@ -55,11 +55,9 @@ struct ChangeRequest {
 // - If the number of required approvals was a quorum of the approvers, it is adjusted to a quorum of the new approvers.
 // - If a replacement replica comes without an admin key, the old replica's approver stays. The replacement is assumed
 //   to belong to the same organization.
-[[nodiscard]] Answer<std::optional<consensus::Roster>> next_roster(const config::Cluster& cluster,
-                                                                   const consensus::Roster& now,
-                                                                   const std::vector<consensus::Approver>& in_office,
-                                                                   const consensus::Timers& timers,
-                                                                   const ChangeRequest& request);
+[[nodiscard]] Answer<std::optional<consensus::Configuration>> next_configuration(
+    const config::Cluster& cluster, const consensus::Configuration& now,
+    const std::vector<consensus::Approver>& in_office, const consensus::Timers& timers, const ChangeRequest& request);
 
 // Checks the proposed configuration `next` for mistakes that the replicas themselves would not reject. It fails in any
 // of these cases:
@@ -67,12 +65,12 @@ struct ChangeRequest {
 // - Two replicas have the same name or port.
 // - Two approvers (admins that may approve membership changes) have the same name.
 // - The cluster is governed, and one approval would be enough for later changes.
-[[nodiscard]] Answer<void> check_members_differ(const config::Cluster& cluster, const consensus::Roster& next);
-// Returns true if old clients can still safely use the cluster under the configuration `roster`. An old client runs a
-// release that predates membership changes. It contacts only the cluster's original replicas, and waits for only as
-// many matching responses as the original cluster required.
-[[nodiscard]] bool serves_old_clients(const config::Cluster& cluster, const consensus::Roster& roster);
+[[nodiscard]] Answer<void> check_members_differ(const config::Cluster& cluster, const consensus::Configuration& next);
+// Returns true if old clients can still safely use the cluster under the configuration `configuration`. An old client
+// runs a release that predates membership changes. It contacts only the cluster's original replicas, and waits for only
+// as many matching responses as the original cluster required.
+[[nodiscard]] bool serves_old_clients(const config::Cluster& cluster, const consensus::Configuration& configuration);
 // Returns true if two proposed configurations are equal apart from their expiry times.
-[[nodiscard]] bool is_same_change(consensus::Roster a, const consensus::Roster& b);
+[[nodiscard]] bool is_same_change(consensus::Configuration a, const consensus::Configuration& b);
 
 }  // namespace loyal::cli

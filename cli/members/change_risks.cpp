@@ -10,8 +10,8 @@
 
 namespace loyal::cli {
 
-RealTolerance tolerance_after(consensus::FaultModel model, const consensus::Roster& now, const consensus::Roster& next,
-                              const health::Faults& faulty) {
+RealTolerance tolerance_after(consensus::FaultModel model, const consensus::Configuration& now,
+                              const consensus::Configuration& next, const health::Faults& faulty) {
     RealTolerance result;
     int byzantine = 0;
     for (const auto& [id, kind] : faulty) {
@@ -29,7 +29,7 @@ RealTolerance tolerance_after(consensus::FaultModel model, const consensus::Rost
     return result;
 }
 
-std::set<crypto::PublicKey> approver_keys_here(const config::Cluster& cluster, const consensus::Roster& next) {
+std::set<crypto::PublicKey> approver_keys_here(const config::Cluster& cluster, const consensus::Configuration& next) {
     std::set<crypto::PublicKey> keys;
     for (const consensus::Approver& each : next.approvers) {
         for (const auto& path : {client::key_path_for(cluster, each.name), std::filesystem::path(each.name + ".key")}) {
@@ -41,7 +41,7 @@ std::set<crypto::PublicKey> approver_keys_here(const config::Cluster& cluster, c
     return keys;
 }
 
-std::string unproven_approvers_warning(const consensus::Roster& now, const consensus::Roster& next,
+std::string unproven_approvers_warning(const consensus::Configuration& now, const consensus::Configuration& next,
                                        const std::set<crypto::PublicKey>& signers,
                                        const std::set<crypto::PublicKey>& held) {
     std::set<std::string> unproven;

@@ -33,7 +33,7 @@ bool has_approved(const consensus::Proposal& proposal, const crypto::PublicKey& 
 }
 
 // Returns the first pending proposal equivalent to `next`, so that all approvers converge on one, or null if none is.
-const consensus::Proposal* same_change_in(const Outlook& outlook, const consensus::Roster& next) {
+const consensus::Proposal* same_change_in(const Outlook& outlook, const consensus::Configuration& next) {
     const auto found = std::find_if(outlook.proposals.begin(), outlook.proposals.end(),
                                     [&](const auto& each) { return is_same_change(each.roster, next); });
     return found == outlook.proposals.end() ? nullptr : &*found;
@@ -49,7 +49,7 @@ tl::unexpected<Failure> refuse_second_change(const std::string& which) {
 // Returns the approvers that still have admin permission on all keys, and fails if `own` is not among them. If
 // cluster.toml does not set `approvals`, approvers can lose that permission; once all have, any client with it may
 // approve (G3).
-Answer<std::vector<consensus::Approver>> approvers_in_office(const consensus::Roster& roster,
+Answer<std::vector<consensus::Approver>> approvers_in_office(const consensus::Configuration& configuration,
                                                              const std::vector<kvstore::ClientRecord>& clients,
                                                              const crypto::PublicKey& own) {
     const auto operator_with = [&clients](const crypto::PublicKey& key) {
@@ -57,25 +57,26 @@ Answer<std::vector<consensus::Approver>> approvers_in_office(const consensus::Ro
             return each.key == key && kvstore::is_operator_or_approver(each);
         });
     };
-    std::vector<consensus::Approver> in_office = roster.approvers;
-    if (!roster.policy) {  // In a governed cluster, only a change removes an approver, and `clients` is incomplete.
+    std::vector<consensus::Approver> in_office = configuration.approvers;
+    if (!configuration
+             .policy) {  // In a governed cluster, only a change removes an approver, and `clients` is incomplete.
         std::erase_if(in_office, [&](const auto& each) { return operator_with(each.key) == clients.end(); });
     }
-    if (in_office.empty() && roster.approvals == 0 && operator_with(own) != clients.end()) {
+    if (in_office.empty() && configuration.approvals == 0 && operator_with(own) != clients.end()) {
         in_office.push_back({operator_with(own)->name, own});
     }
     if (std::none_of(in_office.begin(), in_office.end(), [&](const auto& each) { return each.key == own; })) {
-        return refuse_no_approver(roster);
+        return refuse_no_approver(configuration);
     }
     return in_office;
 }
 
 // Checks that the releases of replicas and clients support the change. Replicas that are being removed are ignored,
 // because a Byzantine replica could otherwise block its own removal.
-Answer<void> check_releases(const Outlook& outlook, const consensus::Roster& next, bool old_clients_may_break) {
+Answer<void> check_releases(const Outlook& outlook, const consensus::Configuration& next, bool old_clients_may_break) {
     ReplicaNumbers older = of_older_releases(outlook.members);
     std::erase_if(older, [&](MemberNumber number) {
-        const consensus::Member* member = outlook.roster.member(number);
+        const consensus::Member* member = outlook.configuration.member(number);
         return member == nullptr || next.member(member->key) == nullptr;
     });
     if (!older.empty()) {
@@ -99,7 +100,7 @@ Answer<void> check_releases(const Outlook& outlook, const consensus::Roster& nex
                       "the state can be converted only when all replicas run release 0.3.0 or later and the upgrade is "
                       "complete; `loyal status` shows what it is waiting for");
     }
-    const bool governs = next.policy && !outlook.roster.policy;
+    const bool governs = next.policy && !outlook.configuration.policy;
     if (governs && timers_await_upgrade(outlook.cluster, outlook.members)) {
         return refuse(Exit::negative, "upgrade_first",
                       "a cluster can become governed only when all replicas run release 0.3.0 or later and the upgrade "
@@ -117,7 +118,7 @@ Answer<void> check_releases(const Outlook& outlook, const consensus::Roster& nex
                       "some connected clients run an older release, which cannot take backups or verify state proofs "
                       "in state format 3. Upgrade those clients first, or use --old-clients-may-break");
     }
-    if (any_old && !old_clients_may_break && serves_old_clients(outlook.cluster, outlook.roster) &&
+    if (any_old && !old_clients_may_break && serves_old_clients(outlook.cluster, outlook.configuration) &&
         !serves_old_clients(outlook.cluster, next)) {
         return refuse(Exit::negative, "old_clients",
                       "some connected clients run a release that does not support membership changes; after this "
@@ -127,7 +128,8 @@ Answer<void> check_releases(const Outlook& outlook, const consensus::Roster& nex
     return {};
 }
 
-void note_competing_changes(const Outlook& outlook, const consensus::Roster& next, const crypto::PublicKey& own) {
+void note_competing_changes(const Outlook& outlook, const consensus::Configuration& next,
+                            const crypto::PublicKey& own) {
     std::vector<std::string> ids;
     for (const consensus::Proposal& each : outlook.proposals) {
         const bool is_replaced = each.author == own && has_approved(each, own) && outlook.proposal(next) == nullptr;
@@ -144,9 +146,9 @@ void note_competing_changes(const Outlook& outlook, const consensus::Roster& nex
     }
 }
 
-void warn_of_risks(const Outlook& outlook, const consensus::Roster& next, const crypto::PublicKey& own) {
+void warn_of_risks(const Outlook& outlook, const consensus::Configuration& next, const crypto::PublicKey& own) {
     std::vector<std::string> warnings =
-        warnings_of_change(outlook.cluster.fault_model, outlook.roster, next, outlook.faulty);
+        warnings_of_change(outlook.cluster.fault_model, outlook.configuration, next, outlook.faulty);
     if (next.starts_tree) {
         std::ranges::move(conversion_warnings(outlook.cluster, outlook.members), std::back_inserter(warnings));
     }
@@ -156,9 +158,10 @@ void warn_of_risks(const Outlook& outlook, const consensus::Roster& next, const 
             signers.insert(approval.key);
         }
     }
-    if (next.approvers != outlook.roster.approvers || next.approvals_needed() != outlook.roster.approvals_needed()) {
-        warnings.push_back(
-            unproven_approvers_warning(outlook.roster, next, signers, approver_keys_here(outlook.cluster, next)));
+    if (next.approvers != outlook.configuration.approvers ||
+        next.approvals_needed() != outlook.configuration.approvals_needed()) {
+        warnings.push_back(unproven_approvers_warning(outlook.configuration, next, signers,
+                                                      approver_keys_here(outlook.cluster, next)));
     }
     for (const std::string& warning : warnings) {
         print_error(warning.empty() ? "" : "warning: " + warning + "\n");
@@ -167,13 +170,13 @@ void warn_of_risks(const Outlook& outlook, const consensus::Roster& next, const 
 
 // Returns the description of the change, which it has printed unless the output is JSON.
 std::string show_change(const Globals& globals, ApproverClient& approver, const Outlook& outlook,
-                        const consensus::Roster& next, const Proposer& proposer) {
+                        const consensus::Configuration& next, const Proposer& proposer) {
     note_competing_changes(outlook, next, approver.key());
-    const consensus::Roster in_file = outlook.cluster.membership().roster();
-    if (in_file != outlook.roster) {
+    const consensus::Configuration in_file = outlook.cluster.membership().configuration();
+    if (in_file != outlook.configuration) {
         print_error(fmt::format(
             "warning: the local cluster file has {}, but the replicas run with {}; the replicas' values apply\n",
-            settings_text(in_file), settings_text(outlook.roster)));
+            settings_text(in_file), settings_text(outlook.configuration)));
     }
     if (const std::string local = consensus::timers_unlike(outlook.cluster.timers, outlook.timers);
         next.timers && !local.empty()) {
@@ -181,10 +184,11 @@ std::string show_change(const Globals& globals, ApproverClient& approver, const 
                                 consensus::timers_unlike(outlook.timers, outlook.cluster.timers)));
     }
     std::string text = change_text(outlook, next);
-    for (const std::string& line : departure_lines(approver.client(), outlook.roster, next, proposer.organization)) {
+    for (const std::string& line :
+         departure_lines(approver.client(), outlook.configuration, next, proposer.organization)) {
         text += "  " + line + "\n";
     }
-    text += proposer_line(outlook.roster, proposer);
+    text += proposer_line(outlook.configuration, proposer);
     if (globals.format != OutputFormat::json) {
         print(text);
         (void)std::fflush(stdout);
@@ -193,8 +197,8 @@ std::string show_change(const Globals& globals, ApproverClient& approver, const 
 }
 
 // Warns of the clients that would lose access if the cluster became governed with its current clients.
-void warn_of_lost_permissions(const std::vector<kvstore::ClientRecord>& clients, const consensus::Roster& now,
-                              const consensus::Roster& next) {
+void warn_of_lost_permissions(const std::vector<kvstore::ClientRecord>& clients, const consensus::Configuration& now,
+                              const consensus::Configuration& next) {
     if (!next.policy) {
         return;
     }
@@ -204,8 +208,8 @@ void warn_of_lost_permissions(const std::vector<kvstore::ClientRecord>& clients,
     }
     std::set<std::string> names;
     if (now.policy) {
-        const auto owner = [](const consensus::Roster& roster, const kvstore::Grant& grant) {
-            const consensus::Organization* found = roster.policy->owner_of(grant.prefix);
+        const auto owner = [](const consensus::Configuration& configuration, const kvstore::Grant& grant) {
+            const consensus::Organization* found = configuration.policy->owner_of(grant.prefix);
             return found != nullptr ? found->name : std::string();
         };
         for (const kvstore::ClientRecord& client : clients) {
@@ -235,7 +239,7 @@ void warn_of_lost_permissions(const std::vector<kvstore::ClientRecord>& clients,
     }
 }
 
-void note_unused_admin_keys(const ChangeRequest& request, const consensus::Roster& next) {
+void note_unused_admin_keys(const ChangeRequest& request, const consensus::Configuration& next) {
     std::vector<config::Description> newcomers = request.add;
     for (const auto& replacement : request.replace) {
         newcomers.push_back(replacement.second);
@@ -251,8 +255,8 @@ void note_unused_admin_keys(const ChangeRequest& request, const consensus::Roste
 
 // Proposes `next` and returns the configuration to wait for: `next`, or an equivalent one that another approver
 // proposed just before, which then becomes the `author`.
-Answer<consensus::Roster> put_forward(ApproverClient& approver, const consensus::Roster& next,
-                                      crypto::PublicKey& author) {
+Answer<consensus::Configuration> put_forward(ApproverClient& approver, const consensus::Configuration& next,
+                                             crypto::PublicKey& author) {
     const kvstore::Status status = TRY(approver.propose(next));
     if (status == kvstore::Status::mismatch) {
         return refuse(Exit::negative, "another_change",
@@ -266,7 +270,8 @@ Answer<consensus::Roster> put_forward(ApproverClient& approver, const consensus:
         author = first->author;
         return first->roster;
     }
-    return status == kvstore::Status::ok ? Answer<consensus::Roster>(next) : refuse_second_change("another change");
+    return status == kvstore::Status::ok ? Answer<consensus::Configuration>(next)
+                                         : refuse_second_change("another change");
 }
 
 struct ChosenChange {
@@ -437,21 +442,21 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
     ChangeRequest request = TRY(read_change_request(arguments.words));
     const Outlook outlook = TRY(approver.look());
     const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
-    const auto in_office = TRY(approvers_in_office(outlook.roster, clients, approver.key()));
+    const auto in_office = TRY(approvers_in_office(outlook.configuration, clients, approver.key()));
     LocalNewcomers newcomers(outlook.cluster);
     TRY(complete_change_request(request, arguments.words, outlook.cluster, clients, newcomers));
 
     const consensus::Proposal* approved =
         !outlook.proposals.empty() && outlook.proposals.front().approved ? &outlook.proposals.front() : nullptr;
-    std::optional<consensus::Roster> next =
-        TRY(next_roster(outlook.cluster, outlook.roster, in_office, outlook.timers, request));
+    std::optional<consensus::Configuration> next =
+        TRY(next_configuration(outlook.cluster, outlook.configuration, in_office, outlook.timers, request));
     if (!next) {
         print(globals.format == OutputFormat::json
                   ? ""
                   : fmt::format("nothing to change: epoch {} already has the requested configuration\n",
-                                outlook.roster.epoch.value));
+                                outlook.configuration.epoch.value));
         waiting.checks_client_ports &= request.replace.size() + request.add.size() + request.move.size() > 0;
-        return follow_change(approver, outlook.roster, outlook.roster, waiting, {}, outlook.faulty);
+        return follow_change(approver, outlook.configuration, outlook.configuration, waiting, {}, outlook.faulty);
     }
     crypto::PublicKey author = approver.key();
     if (const consensus::Proposal* same = same_change_in(outlook, *next)) {
@@ -472,18 +477,18 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
         warn_of_risks(outlook, *next, approver.key());
         TRY(await_client_ports(approver, outlook, *next, waiting, arguments.no_wait));
         next->expires = hlc_in(lifetime_ms);
-        Answer<consensus::Roster> proposed = put_forward(approver, *next, author);
+        Answer<consensus::Configuration> proposed = put_forward(approver, *next, author);
         if (proposed || proposed.error().exit == Exit::maybe_applied) {
             newcomers.keep();
         }
         next = TRY(std::move(proposed));
     }
     note_unused_admin_keys(request, *next);
-    warn_of_lost_permissions(clients, outlook.roster, *next);
-    const Proposer proposer = proposer_with(outlook.roster, author);
+    warn_of_lost_permissions(clients, outlook.configuration, *next);
+    const Proposer proposer = proposer_with(outlook.configuration, author);
     show_change(globals, approver, outlook, *next, proposer);
     TRY(start_local_newcomers(outlook.cluster, *next));
-    return follow_change(approver, outlook.roster, *next, waiting, proposer, outlook.faulty);
+    return follow_change(approver, outlook.configuration, *next, waiting, proposer, outlook.faulty);
 }
 
 Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) {
@@ -495,7 +500,7 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
     if (!proposal) {
         const consensus::Membership membership = outlook.cluster.membership();
         if (const auto made = epoch_made_by(membership, choice.id); made && !chosen.record) {
-            return follow_change(approver, membership.roster(made->minus(1)), membership.roster(*made),
+            return follow_change(approver, membership.configuration(made->minus(1)), membership.configuration(*made),
                                  waiting_of(globals, choice.no_wait, choice.skips_client_ports));
         }
         const auto record =
@@ -508,16 +513,16 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
         return is_over ? refuse_unknown_change(choice.id)
                        : approve_proposal(globals, choice, approver, chosen.list, *record);
     }
-    const consensus::Roster& next = proposal->roster;
-    const Proposer proposer = proposer_with(outlook.roster, proposal->author);
+    const consensus::Configuration& next = proposal->roster;
+    const Proposer proposer = proposer_with(outlook.configuration, proposal->author);
     if (choice.only_waits) {
         show_change(globals, approver, outlook, next, proposer);
-        return follow_change(approver, outlook.roster, next,
+        return follow_change(approver, outlook.configuration, next,
                              waiting_of(globals, choice.no_wait, choice.skips_client_ports), proposer, outlook.faulty);
     }
     const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
-    TRY(approvers_in_office(outlook.roster, clients, approver.key()));
-    warn_of_lost_permissions(clients, outlook.roster, next);
+    TRY(approvers_in_office(outlook.configuration, clients, approver.key()));
+    warn_of_lost_permissions(clients, outlook.configuration, next);
     warn_of_risks(outlook, next, approver.key());
     const std::string text = show_change(globals, approver, outlook, next, proposer);
     const bool approves = !proposal->approved && !has_approved(*proposal, approver.key());
@@ -535,7 +540,7 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
         TRY(approver.approve(next));
     }
     TRY(start_local_newcomers(outlook.cluster, next));
-    return follow_change(approver, outlook.roster, next, waiting, proposer, outlook.faulty);
+    return follow_change(approver, outlook.configuration, next, waiting, proposer, outlook.faulty);
 }
 
 Answer<Exit> reject_change(const Globals& globals, const ChangeChoice& choice) {
@@ -573,7 +578,7 @@ Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice)
     const consensus::Proposal* left = after.proposal(proposal->roster);
     if (left == nullptr) {
         std::set<crypto::PublicKey> unwanted;
-        for (const consensus::Member& member : proposal->roster.members_not_in(after.roster)) {
+        for (const consensus::Member& member : proposal->roster.members_not_in(after.configuration)) {
             if (std::none_of(after.proposals.begin(), after.proposals.end(),
                              [&](const auto& each) { return each.roster.member(member.key) != nullptr; })) {
                 unwanted.insert(member.key);
@@ -581,11 +586,11 @@ Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice)
         }
         remove_local_newcomers(after.cluster, unwanted);
     } else if (left->approved) {
-        return refuse(
-            Exit::maybe_applied, "change_under_way",
-            fmt::format("withdrawals {} of {}: change {} is already approved, and continues until enough "
-                        "other approvers run: loyal members withdraw {}",
-                        left->withdrawals.size(), after.roster.approvals_needed(), id, proposal->roster.id().hex()));
+        return refuse(Exit::maybe_applied, "change_under_way",
+                      fmt::format("withdrawals {} of {}: change {} is already approved, and continues until enough "
+                                  "other approvers run: loyal members withdraw {}",
+                                  left->withdrawals.size(), after.configuration.approvals_needed(), id,
+                                  proposal->roster.id().hex()));
     }
     return report_withdrawal(
         globals, id, left != nullptr ? progress_of(approver, after, *left).approved_by : std::vector<std::string>());

@@ -47,8 +47,8 @@ std::string member_difference(const config::Cluster& cluster, const consensus::M
                        key_prefix(before->key));
 }
 
-void add_approver_differences(std::vector<std::string>& lines, const consensus::Roster& now,
-                              const consensus::Roster& next) {
+void add_approver_differences(std::vector<std::string>& lines, const consensus::Configuration& now,
+                              const consensus::Configuration& next) {
     for (const consensus::Approver& each : next.approvers) {
         const consensus::Approver* before = now.approver(each.key);
         if (before == nullptr) {
@@ -70,17 +70,17 @@ void add_approver_differences(std::vector<std::string>& lines, const consensus::
     }
 }
 
-const consensus::Approver* admin_of(const consensus::Roster& roster, const std::string& organization) {
-    const consensus::Organization* found = roster.policy ? roster.policy->named(organization) : nullptr;
-    const auto admin = std::find_if(roster.approvers.begin(), roster.approvers.end(), [found](const auto& each) {
-        return found != nullptr && each.name == found->admin;
-    });
-    return admin == roster.approvers.end() ? nullptr : &*admin;
+const consensus::Approver* admin_of(const consensus::Configuration& configuration, const std::string& organization) {
+    const consensus::Organization* found = configuration.policy ? configuration.policy->named(organization) : nullptr;
+    const auto admin =
+        std::find_if(configuration.approvers.begin(), configuration.approvers.end(),
+                     [found](const auto& each) { return found != nullptr && each.name == found->admin; });
+    return admin == configuration.approvers.end() ? nullptr : &*admin;
 }
 
 // A policy names its admins, so renaming approvers is enough to hand an organization to another key.
-void add_admin_key_differences(std::vector<std::string>& lines, const consensus::Roster& now,
-                               const consensus::Roster& next) {
+void add_admin_key_differences(std::vector<std::string>& lines, const consensus::Configuration& now,
+                               const consensus::Configuration& next) {
     for (const consensus::Organization& each : next.policy->organizations) {
         const consensus::Approver *before = admin_of(now, each.name), *after = admin_of(next, each.name);
         if (before != nullptr && after != nullptr && before->key != after->key) {
@@ -92,7 +92,7 @@ void add_admin_key_differences(std::vector<std::string>& lines, const consensus:
 
 // The last line has all timers, because the change also fixes those that equal the values in the local file.
 void add_timer_differences(std::vector<std::string>& lines, const config::Cluster& cluster,
-                           const consensus::Roster& now, const consensus::TimerChange& change) {
+                           const consensus::Configuration& now, const consensus::TimerChange& change) {
     const consensus::Timers& in_file = cluster.founded().timers;
     const consensus::Timers before = cluster.membership().agreed_timers(now.epoch).value_or(in_file);
     const consensus::Timers after = change.agreed.value_or(in_file);
@@ -112,8 +112,8 @@ std::string faulty_replicas_text(const ReplicaNumbers& ids) {
                        ids.size() > 1 ? "are" : "is");
 }
 
-std::string tolerance_line(consensus::FaultModel model, const consensus::Roster& now, const consensus::Roster& next,
-                           const health::Faults& faulty) {
+std::string tolerance_line(consensus::FaultModel model, const consensus::Configuration& now,
+                           const consensus::Configuration& next, const health::Faults& faulty) {
     const RealTolerance after = tolerance_after(model, now, next, faulty);
     const int spare = std::max(after.spare, 0), before = std::max(tolerance_after(model, now, now, faulty).spare, 0);
     return fmt::format("n = {}, tolerates {}{}: {}", next.members.size(), spare,
@@ -127,39 +127,39 @@ std::string tolerance_line(consensus::FaultModel model, const consensus::Roster&
 
 }  // namespace
 
-std::string change_id(const consensus::Roster& roster) {
-    return roster.id().hex().substr(0, 16);
+std::string change_id(const consensus::Configuration& configuration) {
+    return configuration.id().hex().substr(0, 16);
 }
 
 std::string key_prefix(const crypto::PublicKey& key) {
     return to_hex(ByteView(key.bytes).first(8));
 }
 
-std::string approver_name(const consensus::Roster& roster, const crypto::PublicKey& key) {
-    const consensus::Approver* approver = roster.approver(key);
+std::string approver_name(const consensus::Configuration& configuration, const crypto::PublicKey& key) {
+    const consensus::Approver* approver = configuration.approver(key);
     return approver != nullptr ? approver->name : "key " + key_prefix(key);
 }
 
-std::string approver_names(const consensus::Roster& roster) {
+std::string approver_names(const consensus::Configuration& configuration) {
     std::set<std::string> names;
-    for (const consensus::Approver& approver : roster.approvers) {
+    for (const consensus::Approver& approver : configuration.approvers) {
         names.insert(approver.name);
     }
     return fmt::format("{}", fmt::join(names, ", "));
 }
 
-Proposer proposer_with(const consensus::Roster& roster, const crypto::PublicKey& key) {
-    const std::string name = approver_name(roster, key);
-    const consensus::Organization* own = roster.policy ? roster.policy->managed_by(name) : nullptr;
+Proposer proposer_with(const consensus::Configuration& configuration, const crypto::PublicKey& key) {
+    const std::string name = approver_name(configuration, key);
+    const consensus::Organization* own = configuration.policy ? configuration.policy->managed_by(name) : nullptr;
     return {name, own != nullptr ? own->name : ""};
 }
 
-std::string proposer_line(const consensus::Roster& roster, const Proposer& proposer) {
+std::string proposer_line(const consensus::Configuration& configuration, const Proposer& proposer) {
     if (proposer.name.empty()) {
         return "";
     }
     const std::string organization = proposer.organization.empty() ? "manages no organization" : proposer.organization;
-    return fmt::format("proposed by {}{}\n", proposer.name, roster.policy ? " (" + organization + ")" : "");
+    return fmt::format("proposed by {}{}\n", proposer.name, configuration.policy ? " (" + organization + ")" : "");
 }
 
 Json proposer_json(const Proposer& proposer) {
@@ -167,16 +167,17 @@ Json proposer_json(const Proposer& proposer) {
             {"proposer_organization", proposer.organization.empty() ? Json() : Json(proposer.organization)}};
 }
 
-std::string settings_text(const consensus::Roster& roster) {
+std::string settings_text(const consensus::Configuration& configuration) {
     std::string text;
-    for (const RosterSetting& setting : roster_settings) {
-        text += fmt::format("{}{} = {}", text.empty() ? "" : ", ", setting.name, roster.*setting.value);
+    for (const AgreedSetting& setting : agreed_settings) {
+        text += fmt::format("{}{} = {}", text.empty() ? "" : ", ", setting.name, configuration.*setting.value);
     }
     return text;
 }
 
-std::vector<std::string> differences(const config::Cluster& cluster, const consensus::Roster& now,
-                                     const consensus::Roster& next, const health::Faults& faulty, Audience audience) {
+std::vector<std::string> differences(const config::Cluster& cluster, const consensus::Configuration& now,
+                                     const consensus::Configuration& next, const health::Faults& faulty,
+                                     Audience audience) {
     std::vector<std::string> lines;
     for (const consensus::Member& member : next.members) {
         if (std::string line = member_difference(cluster, now.member(member.number), member); !line.empty()) {
@@ -189,7 +190,7 @@ std::vector<std::string> differences(const config::Cluster& cluster, const conse
                 fmt::format("replica {} ({}) is removed", member.number, config::entry_of(cluster, member).stem()));
         }
     }
-    for (const RosterSetting& setting : roster_settings) {
+    for (const AgreedSetting& setting : agreed_settings) {
         if (now.*setting.value != next.*setting.value) {
             lines.push_back(
                 fmt::format("{} becomes {} instead of {}", setting.name, next.*setting.value, now.*setting.value));
@@ -214,8 +215,8 @@ std::vector<std::string> differences(const config::Cluster& cluster, const conse
     return lines;
 }
 
-std::vector<std::string> warnings_of_change(consensus::FaultModel model, const consensus::Roster& now,
-                                            const consensus::Roster& next, const health::Faults& faulty) {
+std::vector<std::string> warnings_of_change(consensus::FaultModel model, const consensus::Configuration& now,
+                                            const consensus::Configuration& next, const health::Faults& faulty) {
     std::vector<std::string> warnings;
     if (now.members.size() != next.members.size()) {
         warnings = config::warnings_about(model, next.members.size());
@@ -239,11 +240,11 @@ std::vector<std::string> warnings_of_change(consensus::FaultModel model, const c
     return warnings;
 }
 
-Json roster_json(const config::Cluster& cluster, const consensus::Roster& roster) {
-    const auto quorum = consensus::Quorum::of(cluster.fault_model, roster.members.size());
+Json configuration_json(const config::Cluster& cluster, const consensus::Configuration& configuration) {
+    const auto quorum = consensus::Quorum::of(cluster.fault_model, configuration.members.size());
     Json members = Json::array(), settings = Json::object(), approvers = Json::array();
-    const auto approvers_of_members = config::approvers_of_members(cluster.membership(), roster);
-    for (const consensus::Member& member : roster.members) {
+    const auto approvers_of_members = config::approvers_of_members(cluster.membership(), configuration);
+    for (const consensus::Member& member : configuration.members) {
         const auto own = approvers_of_members.find(member.id());
         const config::ReplicaEntry entry = config::entry_of(cluster, member);
         members.push_back({{"id", entry.id},
@@ -255,16 +256,16 @@ Json roster_json(const config::Cluster& cluster, const consensus::Roster& roster
                            {"public_key", to_hex(member.key.bytes)},
                            {"approver", own != approvers_of_members.end() ? Json(own->second.name) : Json()}});
     }
-    for (const RosterSetting& setting : roster_settings) {
-        settings[setting.name] = roster.*setting.value;
+    for (const AgreedSetting& setting : agreed_settings) {
+        settings[setting.name] = configuration.*setting.value;
     }
-    settings[state_format_setting] = static_cast<unsigned>(state_format_under(cluster, roster));
-    for (const consensus::Approver& approver : roster.approvers) {
+    settings[state_format_setting] = static_cast<unsigned>(state_format_under(cluster, configuration));
+    for (const consensus::Approver& approver : configuration.approvers) {
         approvers.push_back({{"name", approver.name}, {"public_key", to_hex(approver.key.bytes)}});
     }
     const std::optional<consensus::Timers> agreed =
-        roster.timers ? roster.timers->agreed : cluster.membership().agreed_timers(roster.epoch);
-    return {{"epoch", roster.epoch.value},
+        configuration.timers ? configuration.timers->agreed : cluster.membership().agreed_timers(configuration.epoch);
+    return {{"epoch", configuration.epoch.value},
             {"n", quorum.n},
             {"f", quorum.f},
             {"quorum", quorum.q},
@@ -272,9 +273,9 @@ Json roster_json(const config::Cluster& cluster, const consensus::Roster& roster
             {"settings", settings},
             {"timers", consensus::timers_as<Json>(agreed.value_or(cluster.founded().timers))},
             {"timers_agreed", agreed.has_value()},
-            {"approvals", roster.approvals_needed()},
+            {"approvals", configuration.approvals_needed()},
             {"approvers", approvers},
-            {"governance", policy_json(roster.policy)}};
+            {"governance", policy_json(configuration.policy)}};
 }
 
 }  // namespace loyal::cli

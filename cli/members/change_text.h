@@ -11,42 +11,44 @@
 namespace loyal::cli {
 
 // Returns the short ID that labels a membership change: the first 16 hexadecimal digits of the hash of the new
-// configuration (`roster`). Printed commands have the whole hash, because a proposer can make short IDs collide.
-[[nodiscard]] std::string change_id(const consensus::Roster& roster);
+// configuration (`configuration`). Printed commands have the whole hash, because a proposer can make short IDs collide.
+[[nodiscard]] std::string change_id(const consensus::Configuration& configuration);
 // Returns the first 16 hexadecimal digits of a public key.
 [[nodiscard]] std::string key_prefix(const crypto::PublicKey& key);
 // Returns the name of the approver (an admin that may approve membership changes) with this key. If no approver has the
 // key, returns the abbreviated key.
-[[nodiscard]] std::string approver_name(const consensus::Roster& roster, const crypto::PublicKey& key);
+[[nodiscard]] std::string approver_name(const consensus::Configuration& configuration, const crypto::PublicKey& key);
 // Returns the sorted names of the admins that may approve membership changes, such as "admin, org-a-admin".
-[[nodiscard]] std::string approver_names(const consensus::Roster& roster);
+[[nodiscard]] std::string approver_names(const consensus::Configuration& configuration);
 
 // The client that proposed a change, and its organization. Each is empty if it is unknown, or if there is none.
 struct Proposer {
     std::string name = {}, organization = {};
 };
-[[nodiscard]] Proposer proposer_with(const consensus::Roster& roster, const crypto::PublicKey& key);
+[[nodiscard]] Proposer proposer_with(const consensus::Configuration& configuration, const crypto::PublicKey& key);
 // Returns a line such as "proposed by org-a-admin (org-a)", or an empty string if the proposer is unknown.
-[[nodiscard]] std::string proposer_line(const consensus::Roster& roster, const Proposer& proposer);
+[[nodiscard]] std::string proposer_line(const consensus::Configuration& configuration, const Proposer& proposer);
 // Returns an object with the fields proposer and proposer_organization.
 [[nodiscard]] Json proposer_json(const Proposer& proposer);
 
 // Formats the cluster-wide settings, such as "window = 8, checkpoint_interval = ...".
-[[nodiscard]] std::string settings_text(const consensus::Roster& roster);
+[[nodiscard]] std::string settings_text(const consensus::Configuration& configuration);
 
 // Returns one line for each difference between two configurations. The list must be complete, because approvers review
 // it before they sign the change.
-[[nodiscard]] std::vector<std::string> differences(const config::Cluster& cluster, const consensus::Roster& now,
-                                                   const consensus::Roster& next, const health::Faults& faulty = {},
+[[nodiscard]] std::vector<std::string> differences(const config::Cluster& cluster, const consensus::Configuration& now,
+                                                   const consensus::Configuration& next,
+                                                   const health::Faults& faulty = {},
                                                    Audience audience = Audience::person);
 // Returns warnings about a membership change that is allowed but risky. For example, if later changes would need the
 // signature of every approver, losing one key would block them.
-[[nodiscard]] std::vector<std::string> warnings_of_change(consensus::FaultModel model, const consensus::Roster& now,
-                                                          const consensus::Roster& next,
+[[nodiscard]] std::vector<std::string> warnings_of_change(consensus::FaultModel model,
+                                                          const consensus::Configuration& now,
+                                                          const consensus::Configuration& next,
                                                           const health::Faults& faulty = {});
 
 // Returns a configuration as a JSON object with the fields epoch, n, f, quorum, members, settings, timers,
 // timers_agreed, approvals, approvers and governance.
-[[nodiscard]] Json roster_json(const config::Cluster& cluster, const consensus::Roster& roster);
+[[nodiscard]] Json configuration_json(const config::Cluster& cluster, const consensus::Configuration& configuration);
 
 }  // namespace loyal::cli

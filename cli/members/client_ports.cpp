@@ -33,17 +33,17 @@ TcpResponse tcp_response_at(const config::HostPort& where) {
     return dialer.was_refused() ? TcpResponse::accepts_or_refuses : response;
 }
 
-bool is_added_or_moved(const consensus::Roster& before, const consensus::Member& member) {
+bool is_added_or_moved(const consensus::Configuration& before, const consensus::Member& member) {
     const consensus::Member* old = before.member(member.number);
     return old == nullptr || old->name != member.name || old->address != member.address;
 }
 
 bool may_rotate_key(const Outlook& outlook, const consensus::Member& member) {
-    const consensus::Member* old = outlook.roster.member(member.number);
+    const consensus::Member* old = outlook.configuration.member(member.number);
     return old != nullptr && old->name == member.name && !outlook.faulty.contains(member.id());
 }
 
-bool may_need_approval(ApproverClient& approver, const consensus::Roster& next) {
+bool may_need_approval(ApproverClient& approver, const consensus::Configuration& next) {
     const Answer<Outlook> latest = approver.look(Patience::brief);
     const consensus::Proposal* pending = latest ? latest->proposal(next) : nullptr;
     return !latest || (pending != nullptr && !pending->approved);
@@ -67,7 +67,8 @@ void check_client_port(const ApproverClient& approver, const Outlook& outlook, c
     const bool is_running = answer || approver.probe(peer_address);
     const TcpResponse response = tcp_response_at(where);
     // A member that moves opens its new client port only in the next epoch, so only the path to it can be checked.
-    const bool moves = outlook.roster.member(member.key) != nullptr || (!is_running && may_rotate_key(outlook, member));
+    const bool moves =
+        outlook.configuration.member(member.key) != nullptr || (!is_running && may_rotate_key(outlook, member));
     if (moves && !answer && response == TcpResponse::accepts_or_refuses) {
         return;
     }
@@ -77,10 +78,10 @@ void check_client_port(const ApproverClient& approver, const Outlook& outlook, c
 }
 
 ClientPortFindings check_client_ports(const ApproverClient& approver, const Outlook& outlook,
-                                      const consensus::Roster& next) {
+                                      const consensus::Configuration& next) {
     ClientPortFindings findings;
     for (const consensus::Member& member : next.members) {
-        if (is_added_or_moved(outlook.roster, member) && !is_local_newcomer(outlook.cluster, member.key)) {
+        if (is_added_or_moved(outlook.configuration, member) && !is_local_newcomer(outlook.cluster, member.key)) {
             check_client_port(approver, outlook, member, findings);
         }
     }
@@ -91,11 +92,11 @@ ClientPortFindings check_client_ports(const ApproverClient& approver, const Outl
 
 // A change may be proposed before its machines exist, if other approvers follow. A script may also approve with
 // --no-wait or --timeout, and start the learner afterwards.
-Answer<void> await_client_ports(ApproverClient& approver, const Outlook& outlook, const consensus::Roster& next,
+Answer<void> await_client_ports(ApproverClient& approver, const Outlook& outlook, const consensus::Configuration& next,
                                 const Waiting& waiting, bool no_wait) {
     const consensus::Proposal* pending = outlook.proposal(next);
     const bool is_pending = pending != nullptr;
-    const bool is_last = (is_pending ? pending->approvals.size() : 0) + 1 >= outlook.roster.approvals_needed();
+    const bool is_last = (is_pending ? pending->approvals.size() : 0) + 1 >= outlook.configuration.approvals_needed();
     for (std::string shown; waiting.checks_client_ports;) {
         const ClientPortFindings findings = check_client_ports(approver, outlook, next);
         if (findings.problems.empty() || (is_pending && !may_need_approval(approver, next))) {
@@ -123,10 +124,10 @@ Answer<void> await_client_ports(ApproverClient& approver, const Outlook& outlook
 }
 
 std::map<MemberNumber, AwaitedReplica> unreachable_new_members(const ApproverClient& approver, const Outlook& outlook,
-                                                               const consensus::Roster& before) {
+                                                               const consensus::Configuration& before) {
     std::map<MemberNumber, AwaitedReplica> found;
     for (const MemberStatus& status : outlook.members) {
-        const consensus::Member* member = outlook.roster.member(status.number);
+        const consensus::Member* member = outlook.configuration.member(status.number);
         if (status.reachable || member == nullptr || !is_added_or_moved(before, *member)) {
             continue;
         }

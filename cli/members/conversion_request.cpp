@@ -18,8 +18,9 @@ std::uint64_t whole_mib(std::uint64_t bytes) {
 
 }  // namespace
 
-StateFormat state_format_under(const config::Cluster& cluster, const consensus::Roster& roster) {
-    return roster.starts_tree ? StateFormat::tree : cluster.membership().in(roster.epoch).state_formats().newest();
+StateFormat state_format_under(const config::Cluster& cluster, const consensus::Configuration& configuration) {
+    return configuration.starts_tree ? StateFormat::tree
+                                     : cluster.membership().in(configuration.epoch).state_formats().newest();
 }
 
 Answer<bool> needs_conversion(const config::Cluster& cluster, std::uint64_t wanted) {
@@ -36,7 +37,7 @@ Answer<bool> needs_conversion(const config::Cluster& cluster, std::uint64_t want
 }
 
 // The new state can be a little larger than the old one, and a replica accepts no writes without its reserve.
-Answer<void> check_conversion_space(const std::vector<MemberStatus>& members, const consensus::Roster& next) {
+Answer<void> check_conversion_space(const std::vector<MemberStatus>& members, const consensus::Configuration& next) {
     for (const MemberStatus& member : members) {
         const std::uint64_t needed_mib = whole_mib(member.state_bytes) * 5 / 4 + (limits::disk_reserve_bytes >> 20U);
         if (next.member(member.number) != nullptr && member.free_bytes && *member.free_bytes >> 20U < needed_mib) {

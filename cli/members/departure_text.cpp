@@ -52,8 +52,9 @@ void add_affected_rules(std::vector<std::string>& lines, const std::string& leav
     }
 }
 
-Answer<void> add_departures(std::vector<std::string>& lines, client::Client& client, const consensus::Roster& now,
-                            const consensus::Roster& next, const std::string& sponsor) {
+Answer<void> add_departures(std::vector<std::string>& lines, client::Client& client,
+                            const consensus::Configuration& now, const consensus::Configuration& next,
+                            const std::string& sponsor) {
     const bool is_upgraded = TRY(has_feature_version_7(client));
     const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(client, is_upgraded));
     const kvstore::RuleBook book = TRY(read_prefix_rules(client).map_error(failure_of_read));
@@ -92,8 +93,8 @@ Answer<void> add_departures(std::vector<std::string>& lines, client::Client& cli
 
 }  // namespace
 
-std::vector<std::string> departure_lines(client::Client& client, const consensus::Roster& now,
-                                         const consensus::Roster& next, const std::string& sponsor) {
+std::vector<std::string> departure_lines(client::Client& client, const consensus::Configuration& now,
+                                         const consensus::Configuration& next, const std::string& sponsor) {
     std::vector<std::string> lines;
     const auto stays = [&](const consensus::Organization& each) { return next.policy->named(each.name) != nullptr; };
     if (!now.policy || !next.policy || std::ranges::all_of(now.policy->organizations, stays)) {

@@ -10,7 +10,8 @@ namespace loyal::cli {
 
 // Returns one line each for the clients, the leases and the rules of every organization that `next` removes, as far as
 // `client` may read them. `sponsor` is the organization that proposed the change. A failed read becomes a line too.
-[[nodiscard]] std::vector<std::string> departure_lines(client::Client& client, const consensus::Roster& now,
-                                                       const consensus::Roster& next, const std::string& sponsor);
+[[nodiscard]] std::vector<std::string> departure_lines(client::Client& client, const consensus::Configuration& now,
+                                                       const consensus::Configuration& next,
+                                                       const std::string& sponsor);
 
 }  // namespace loyal::cli

@@ -88,7 +88,7 @@ bool is_local_newcomer(const config::Cluster& cluster, const crypto::PublicKey& 
     return std::ranges::any_of(newcomers_here(cluster), [&](const auto& each) { return each.entry.public_key == key; });
 }
 
-Answer<void> start_local_newcomers(const config::Cluster& cluster, const consensus::Roster& next) {
+Answer<void> start_local_newcomers(const config::Cluster& cluster, const consensus::Configuration& next) {
     for (const config::DirectoryReplica& newcomer : newcomers_here(cluster)) {
         if (next.member(newcomer.entry.public_key) != nullptr) {
             const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
@@ -101,7 +101,7 @@ Answer<void> start_local_newcomers(const config::Cluster& cluster, const consens
     return {};
 }
 
-std::string end_of_local_newcomer(const config::Cluster& cluster, const consensus::Roster& next) {
+std::string end_of_local_newcomer(const config::Cluster& cluster, const consensus::Configuration& next) {
     for (const config::DirectoryReplica& newcomer : newcomers_here(cluster)) {
         if (next.member(newcomer.entry.public_key) == nullptr) {
             continue;

@@ -31,10 +31,10 @@ class LocalNewcomers {
 // Returns true if the learner with this key runs from the cluster directory.
 [[nodiscard]] bool is_local_newcomer(const config::Cluster& cluster, const crypto::PublicKey& key);
 // Starts each learner in the cluster directory that is a member of the configuration `next` and is not running yet.
-[[nodiscard]] Answer<void> start_local_newcomers(const config::Cluster& cluster, const consensus::Roster& next);
+[[nodiscard]] Answer<void> start_local_newcomers(const config::Cluster& cluster, const consensus::Configuration& next);
 // Checks whether a learner that runs on this machine and is joining the configuration `next` has exited. If so, returns
 // text for an error message that includes the learner's last log lines. Otherwise returns an empty string.
-[[nodiscard]] std::string end_of_local_newcomer(const config::Cluster& cluster, const consensus::Roster& next);
+[[nodiscard]] std::string end_of_local_newcomer(const config::Cluster& cluster, const consensus::Configuration& next);
 // Kills the local learners that have one of these keys, and deletes their files.
 void remove_local_newcomers(const config::Cluster& cluster, const std::set<crypto::PublicKey>& keys);
 

@@ -78,7 +78,7 @@ MemberStatus member_status_of(const client::ReplicaStatus& answer) {
         status.problem = reported_problem(reported.change->problem);
     }
     read_learner_status(reported.learner, status);
-    for (const RosterSetting& setting : roster_settings) {
+    for (const AgreedSetting& setting : agreed_settings) {
         if (const auto value = reported.settings.find(setting.name); value != reported.settings.end()) {
             status.settings.insert(*value);
         }
@@ -121,16 +121,18 @@ ReplicaNumbers of_older_releases(const std::vector<MemberStatus>& members) {
     return numbers;
 }
 
-consensus::Roster roster_in_force(const config::Cluster& cluster, const std::vector<MemberStatus>& members) {
+consensus::Configuration configuration_in_force(const config::Cluster& cluster,
+                                                const std::vector<MemberStatus>& members) {
     const consensus::Membership membership = cluster.membership();
-    consensus::Roster roster = membership.roster();
-    if (roster.epoch.value > 0) {
-        return roster;
+    consensus::Configuration configuration = membership.configuration();
+    if (configuration.epoch.value > 0) {
+        return configuration;
     }
-    for (const RosterSetting& setting : roster_settings) {
-        roster.*setting.value = reported_setting(members, setting.name, roster.*setting.value, membership.quorum().w);
+    for (const AgreedSetting& setting : agreed_settings) {
+        configuration.*setting.value =
+            reported_setting(members, setting.name, configuration.*setting.value, membership.quorum().w);
     }
-    return roster;
+    return configuration;
 }
 
 consensus::Timers timers_in_force(const config::Cluster& cluster, const std::vector<MemberStatus>& members) {

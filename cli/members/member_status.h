@@ -44,8 +44,8 @@ struct MemberStatus {
 // Before the first membership change, the settings come from each machine's own cluster.toml, so the local copy may be
 // wrong. The function then overrides a local setting with the value that replicas report most often, provided that at
 // least f+1 of them (1 in the crash fault model) report it.
-[[nodiscard]] consensus::Roster roster_in_force(const config::Cluster& cluster,
-                                                const std::vector<MemberStatus>& members);
+[[nodiscard]] consensus::Configuration configuration_in_force(const config::Cluster& cluster,
+                                                              const std::vector<MemberStatus>& members);
 // Returns the timers that the cluster is running with: the agreed ones, or else those that replicas report, chosen in
 // the same way.
 [[nodiscard]] consensus::Timers timers_in_force(const config::Cluster& cluster,

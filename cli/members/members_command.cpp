@@ -43,13 +43,14 @@ std::string timer_lines(const Outlook& outlook) {
 
 std::string member_approvers_line(const Outlook& outlook) {
     std::vector<std::string> pairs;
-    for (const auto& [number, approver] : config::approvers_of_members(outlook.cluster.membership(), outlook.roster)) {
+    for (const auto& [number, approver] :
+         config::approvers_of_members(outlook.cluster.membership(), outlook.configuration)) {
         pairs.push_back(fmt::format("{} {}", number, approver.name));
     }
     return pairs.empty() ? "" : fmt::format("approver of each replica: {}\n", fmt::join(pairs, ", "));
 }
 
-std::string roster_text(const Outlook& outlook, std::size_t knowing) {
+std::string configuration_text(const Outlook& outlook, std::size_t knowing) {
     const consensus::Quorum quorum = outlook.cluster.membership().quorum();
     std::vector<std::vector<std::string>> rows{{"ID", "NAME", "ADDRESS", "KEY", "ANSWERS"}};
     for (const config::ReplicaEntry& each : outlook.cluster.replicas) {
@@ -65,11 +66,12 @@ std::string roster_text(const Outlook& outlook, std::size_t knowing) {
         "epoch {}: {} replicas, tolerates {} faulty, quorum {}\n{}settings: {}, state_format = {}\n{}a change needs {} "
         "of {} approvals: "
         "{}\n{}membership changes are {}: {} of {} replicas support them\n{}",
-        outlook.roster.epoch.value, quorum.n, quorum.f, quorum.q, table(rows), settings_text(outlook.roster),
-        static_cast<unsigned>(state_format_under(outlook.cluster, outlook.roster)), timer_lines(outlook),
-        outlook.roster.approvals_needed(), outlook.roster.approvers.size(), approver_names(outlook.roster),
-        member_approvers_line(outlook), possible ? "possible" : "not possible", knowing, quorum.n,
-        outlook.roster.policy ? policy_text(*outlook.roster.policy) : "");
+        outlook.configuration.epoch.value, quorum.n, quorum.f, quorum.q, table(rows),
+        settings_text(outlook.configuration),
+        static_cast<unsigned>(state_format_under(outlook.cluster, outlook.configuration)), timer_lines(outlook),
+        outlook.configuration.approvals_needed(), outlook.configuration.approvers.size(),
+        approver_names(outlook.configuration), member_approvers_line(outlook), possible ? "possible" : "not possible",
+        knowing, quorum.n, outlook.configuration.policy ? policy_text(*outlook.configuration.policy) : "");
 }
 
 // The pending changes of both kinds, in both output formats.
@@ -80,16 +82,16 @@ struct PendingChanges {
     void add_membership_changes(ApproverClient& approver, const Outlook& outlook) {
         for (const consensus::Proposal& proposal : outlook.proposals) {
             const ChangeProgress progress = progress_of(approver, outlook, proposal);
-            const std::vector<std::string> departures =
-                departure_lines(approver.client(), outlook.roster, proposal.roster, progress.proposer.organization);
-            documents.push_back(change_json(outlook.cluster, outlook.roster, proposal.roster, progress));
+            const std::vector<std::string> departures = departure_lines(
+                approver.client(), outlook.configuration, proposal.roster, progress.proposer.organization);
+            documents.push_back(change_json(outlook.cluster, outlook.configuration, proposal.roster, progress));
             documents.back()["leaves_behind"] = departures;
             text += "\n" + change_text(outlook, proposal.roster);
             for (const std::string& line : departures) {
                 text += "  " + line + "\n";
             }
-            text += fmt::format("{}{}\n", proposer_line(outlook.roster, progress.proposer),
-                                fmt::join(progress_lines(outlook.roster, proposal.roster, progress), "\n"));
+            text += fmt::format("{}{}\n", proposer_line(outlook.configuration, progress.proposer),
+                                fmt::join(progress_lines(outlook.configuration, proposal.roster, progress), "\n"));
         }
     }
 
@@ -100,7 +102,7 @@ struct PendingChanges {
         for (const ProposalRecord& record : list.records) {
             if (record.state == ProposalState::proposed) {
                 documents.push_back(formatter.json(record));
-                documents.back().update(roster_json(outlook.cluster, outlook.roster));
+                documents.back().update(configuration_json(outlook.cluster, outlook.configuration));
                 text += "\n" + formatter.text(record) + formatter.progress(record) + "\n";
             }
         }
@@ -122,7 +124,7 @@ Answer<Exit> show_members(const Globals& globals) {
     const Answer<void> listed =
         queried || is_no_operator ? pending.add_other_proposals(globals, approver, outlook) : Answer<void>();
     if (globals.format == OutputFormat::json) {
-        Json document = roster_json(outlook.cluster, outlook.roster);
+        Json document = configuration_json(outlook.cluster, outlook.configuration);
         document["timers"] = consensus::timers_as<Json>(outlook.timers);
         document["know_changes"] = knowing;
         document["changes"] = queried || !pending.documents.empty() ? pending.documents : Json();
@@ -133,7 +135,7 @@ Answer<Exit> show_members(const Globals& globals) {
                                  "key changes to their readers\n"
                            : queried && outlook.proposals.empty() ? "no membership change is pending\n"
                                                                   : "";
-        print(roster_text(outlook, knowing) + note + pending.text);
+        print(configuration_text(outlook, knowing) + note + pending.text);
     }
     TRY(listed);
     return queried || is_no_operator || queried.error().exit == Exit::negative ? Answer<Exit>(Exit::done)
@@ -145,7 +147,7 @@ Answer<Exit> export_members(const Globals& globals, const std::string& file) {
     const Outlook outlook = approver.query_members();
     TRY(check_key_is_known(outlook));
     const std::size_t confirmed = confirming(outlook.cluster, outlook.members).size();
-    const std::uint32_t epoch = outlook.roster.epoch.value;
+    const std::uint32_t epoch = outlook.configuration.epoch.value;
     if (const std::size_t needed = outlook.cluster.membership().quorum().q; confirmed < needed) {
         return refuse(Exit::not_applied, "unavailable",
                       fmt::format("nothing was written: only {} replicas confirm that epoch {} is current, but {} are "

@@ -28,15 +28,15 @@ bool has_action(const kvstore::Proposal& proposal) {
 }
 
 // Warns of a grant or rule that is probably a typo, because nobody can write a key that no organization owns.
-void warn_of_unowned_prefixes(const consensus::Roster& roster, const kvstore::Proposal& proposal) {
-    const auto warn_if_unowned = [&roster](std::string_view prefix) {
+void warn_of_unowned_prefixes(const consensus::Configuration& configuration, const kvstore::Proposal& proposal) {
+    const auto warn_if_unowned = [&configuration](std::string_view prefix) {
         const auto overlaps = [prefix](std::string_view owned) {
             return kvstore::overlap(view_of(owned), view_of(prefix));
         };
         const auto owns_part = [&](const consensus::Organization& each) {
             return std::ranges::any_of(each.prefixes, overlaps);
         };
-        if (roster.policy && std::ranges::none_of(roster.policy->organizations, owns_part)) {
+        if (configuration.policy && std::ranges::none_of(configuration.policy->organizations, owns_part)) {
             print_error(
                 fmt::format("warning: no organization owns {}, so keys there cannot be written; check the prefix, or "
                             "first assign it with `loyal members set prefixes.ORG=...` and then propose again\n",
@@ -82,7 +82,7 @@ Answer<void> check_step_executed(client::Client& client, const client::StepOutco
     const bool is_denied = result.denied || result.outcome.status == kvstore::Status::denied;
     if (is_denied && !kvstore::decode_violation(result.outcome.result)) {
         if (record.rule_prefix().empty()) {
-            return refuse_no_approver(client.cluster().membership().roster());
+            return refuse_no_approver(client.cluster().membership().configuration());
         }
         return refuse(Exit::not_allowed, "not_allowed",
                       "this client does not belong to a party that the rule names, or may not write the key; `loyal "
@@ -194,7 +194,7 @@ Json proposal_document(ApproverClient& approver, const ProposalFormatter& format
     if (record.state == ProposalState::done) {
         document["confirmed_by"] = confirming(outlook.cluster, outlook.members);
     }
-    document.update(roster_json(outlook.cluster, outlook.roster));
+    document.update(configuration_json(outlook.cluster, outlook.configuration));
     return document;
 }
 
@@ -222,7 +222,8 @@ Answer<Exit> follow_proposal(ApproverClient& approver, const ProposalFormatter& 
     }
     if (record.state != ProposalState::proposed && record.state != ProposalState::done) {
         if (record.content &&
-            record.approvals.size() >= (formatter.roster.policy ? formatter.roster.approvals_needed() : 1U) &&
+            record.approvals.size() >=
+                (formatter.configuration.policy ? formatter.configuration.approvals_needed() : 1U) &&
             std::ranges::any_of(record.content->actions, can_take_steps)) {
             print_error(
                 "note: if the change had all its approvals for a time, it may have deleted or erased some data\n");
@@ -249,7 +250,7 @@ Answer<Exit> follow_proposal(ApproverClient& approver, const ProposalFormatter& 
     if (record.content && has_action<kvstore::RecordErasure>(*record.content)) {
         print_error(
             fmt::format("note: the erased value stays in the history until you run: loyal {}compact {} --erase\n",
-                        formatter.roster.policy ? "propose " : "", record.ended.value));
+                        formatter.configuration.policy ? "propose " : "", record.ended.value));
         const auto needs_proposals = [&](const kvstore::Action& action) {
             const auto* erasure = std::get_if<kvstore::RecordErasure>(&action);
             const kvstore::PrefixRule* rule = erasure != nullptr ? formatter.rules.covering(erasure->key) : nullptr;
@@ -353,7 +354,7 @@ tl::unexpected<Failure> refuse_unlisted(const ProposalFormatter& formatter,
     return rule ? refuse(Exit::not_allowed, "not_allowed",
                          "proposing a change needs the read permission on the rule's whole prefix, " +
                              shown_key(text_of(rule->prefix)))
-                : refuse_no_approver(formatter.roster);
+                : refuse_no_approver(formatter.configuration);
 }
 
 // Completes a key change with the keyring, and returns its rule.
@@ -391,7 +392,7 @@ Answer<Exit> propose_without_epoch(const Globals& globals, ApproverClient& appro
     if (is_repeated) {
         return Exit::done;
     }
-    warn_of_unowned_prefixes(formatter.roster, proposal);
+    warn_of_unowned_prefixes(formatter.configuration, proposal);
     warn_of_same_value(client, proposal, formatter.keyring);
 
     const auto identical = list_identical(client, formatter.rules, proposal, formatter.keyring);
@@ -429,13 +430,13 @@ Answer<Exit> propose_without_epoch(const Globals& globals, ApproverClient& appro
 
 // Returns true if an approver has already proposed these actions as a membership change.
 bool is_pending_as_epoch(const Outlook& outlook, const consensus::Actions& actions) {
-    consensus::Roster next = outlook.roster.successor();
+    consensus::Configuration next = outlook.configuration.successor();
     next.actions = actions;
     return std::ranges::any_of(outlook.proposals, [&](const auto& each) { return is_same_change(each.roster, next); });
 }
 
 Answer<bool> needs_epoch(ApproverClient& approver, const Outlook& outlook, const consensus::Actions& actions) {
-    if (!outlook.roster.policy || is_pending_as_epoch(outlook, actions)) {
+    if (!outlook.configuration.policy || is_pending_as_epoch(outlook, actions)) {
         return true;
     }
     const Answer<void> supported = require_shared_records(approver.client());
@@ -446,21 +447,22 @@ Answer<bool> needs_epoch(ApproverClient& approver, const Outlook& outlook, const
 }
 
 // Returns true if the proposer has retracted a membership change that would still be open.
-Answer<bool> replaces_membership_change(client::Client& client, const consensus::Roster& roster,
+Answer<bool> replaces_membership_change(client::Client& client, const consensus::Configuration& configuration,
                                         const ProposalRecord& record) {
     if (!record.rule_prefix().empty() || std::ranges::count(record.parties(), record.party) == 0) {
         return false;
     }
     const consensus::Governance governance = TRY(read_retractions(client));
     return std::ranges::any_of(governance.retractions, [&](const consensus::Retraction& each) {
-        return each.until >= hlc_in(0) && approver_name(roster, each.author) == record.party;
+        return each.until >= hlc_in(0) && approver_name(configuration, each.author) == record.party;
     });
 }
 
 }  // namespace
 
 ProposalFormatter formatter_for(const Globals& globals, const client::Client& client, kvstore::RuleBook rules) {
-    return {client.cluster().membership().roster(), std::move(rules), keyring_of(globals).value_or(crypto::Keyring())};
+    return {client.cluster().membership().configuration(), std::move(rules),
+            keyring_of(globals).value_or(crypto::Keyring())};
 }
 
 Answer<Exit> propose_operations(const Globals& globals, const ProposedOperations& operations) {
@@ -501,13 +503,15 @@ Answer<Exit> approve_proposal(const Globals& globals, const ChangeChoice& choice
     (void)std::fflush(stdout);
     ProposalRecord latest = record;
     if (record.state == ProposalState::proposed) {
-        warn_of_unowned_prefixes(formatter.roster, *record.content);
+        warn_of_unowned_prefixes(formatter.configuration, *record.content);
         warn_of_same_value(approver.client(), *record.content, formatter.keyring);
         // A client does not know for which party it approves a key change, so only an approver skips the confirmation.
         const std::vector<std::string> parties = record.parties();
-        const bool has_approved = record.rule_prefix().empty() &&
-                                  std::ranges::count(parties, approver_name(formatter.roster, approver.key())) > 0;
-        const bool replaces_change = TRY(replaces_membership_change(approver.client(), formatter.roster, record));
+        const bool has_approved =
+            record.rule_prefix().empty() &&
+            std::ranges::count(parties, approver_name(formatter.configuration, approver.key())) > 0;
+        const bool replaces_change =
+            TRY(replaces_membership_change(approver.client(), formatter.configuration, record));
         const bool replaces_another =
             replaces_change || list.has_retracted(record.party, record.organization, record.key);
         TRY(has_approved

@@ -21,7 +21,7 @@ struct ActionDescriber {
     Audience audience = Audience::person;
 
     [[nodiscard]] std::string line_of(const consensus::Actions& actions) const {
-        return action_lines(actions, formatter.roster.policy.value_or(consensus::Policy()), audience).front();
+        return action_lines(actions, formatter.configuration.policy.value_or(consensus::Policy()), audience).front();
     }
     [[nodiscard]] std::string value_of_change(const kvstore::KeyChange& change) const {
         Bytes value = *change.value;
@@ -105,11 +105,11 @@ std::vector<std::string> ProposalFormatter::differences(const ProposalRecord& re
 std::string ProposalFormatter::text(const ProposalRecord& record) const {
     const bool is_open = record.content && record.ended.value == 0;
     // Scripts take the ID from this line, so it has the same form as for a membership change.
-    const std::string validity =
-        is_open ? fmt::format(" of epoch {}, open until {}", roster.epoch.value, rfc3339(record.content->expires_ms))
-                : "";
+    const std::string validity = is_open ? fmt::format(" of epoch {}, open until {}", configuration.epoch.value,
+                                                       rfc3339(record.content->expires_ms))
+                                         : "";
     return fmt::format("change {}{}:\n  {}\n{}", record.id(), validity, fmt::join(differences(record), "\n  "),
-                       proposer_line(roster, {record.proposer, record.organization}));
+                       proposer_line(configuration, {record.proposer, record.organization}));
 }
 
 std::string ProposalFormatter::progress(const ProposalRecord& record) const {
@@ -128,7 +128,7 @@ std::string ProposalFormatter::progress(const ProposalRecord& record) const {
         const std::string voids = lapsed.empty() ? ""
                                                  : fmt::format("; void, because the client may no longer approve: {}",
                                                                fmt::join(lapsed, ", "));
-        const std::size_t needed = approvals_needed(record, roster, rules);
+        const std::size_t needed = approvals_needed(record, configuration, rules);
         const char* who = approvers.size() >= needed     ? "to continue it, any of them"
                           : record.rule_prefix().empty() ? "other approvers"
                                                          : "other parties";
@@ -150,7 +150,7 @@ Json ProposalFormatter::json(const ProposalRecord& record) const {
                      {"state", state_name(record.state)},
                      {"expires", record.content ? Json(rfc3339(record.content->expires_ms)) : Json()},
                      {"differences", differences(record, Audience::program)},
-                     {"approvals_needed", approvals_needed(record, roster, rules)},
+                     {"approvals_needed", approvals_needed(record, configuration, rules)},
                      {"approved_by", record.parties()},
                      {"withdrawals", record.parties(kvstore::ApprovalState::withdrawn).size()},
                      {"ready", Json::array()},

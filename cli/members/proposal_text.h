@@ -15,7 +15,7 @@ using client::ProposalState;
 [[nodiscard]] std::string rule_text(const kvstore::PrefixRule& rule);
 
 struct ProposalFormatter {
-    consensus::Roster roster;
+    consensus::Configuration configuration;
     kvstore::RuleBook rules;
     crypto::Keyring keyring = {};  // Decrypts proposed values.
     // If true, `differences` cuts long values. Never set it for a proposal that the user is about to approve.

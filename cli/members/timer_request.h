@@ -7,7 +7,7 @@
 #include <string>
 
 #include "cli/terminal/failure.h"
-#include "consensus/roster.h"
+#include "consensus/configuration.h"
 
 namespace loyal::cli {
 

@@ -16,14 +16,15 @@ std::uint8_t rights_to_all_keys(const kvstore::ClientRecord& client) {
 
 // cluster.toml lists only the approvers, and the state holds the records of all clients.
 std::vector<kvstore::ClientRecord> keep_governed_clients(const kvstore::ClientDirectory& clients,
-                                                         const consensus::Roster& roster, config::Founders& founders) {
+                                                         const consensus::Configuration& configuration,
+                                                         config::Founders& founders) {
     if (founders.clients.empty()) {
-        founders.approvals = roster.approvals;
-        for (const consensus::Approver& approver : roster.approvers) {
+        founders.approvals = configuration.approvals;
+        for (const consensus::Approver& approver : configuration.approvers) {
             founders.clients.push_back({approver.name, approver.key});
         }
     }
-    consensus::Roster next = roster.successor();
+    consensus::Configuration next = configuration.successor();
     next.approvers.clear();
     for (config::ClientEntry& approver : founders.clients) {
         approver.rights = config::right_admin;
@@ -36,7 +37,7 @@ std::vector<kvstore::ClientRecord> keep_governed_clients(const kvstore::ClientDi
         }
     }
     founders.policy = next.policy;
-    const kvstore::ClientDirectory after = kvstore::clients_after_change(clients, roster, next);
+    const kvstore::ClientDirectory after = kvstore::clients_after_change(clients, configuration, next);
     std::vector<kvstore::ClientRecord> records;
     for (const auto& [id, client] : after.all()) {
         records.push_back(client);
@@ -52,7 +53,7 @@ kvstore::StateRecord state_record_of(const kvstore::ClientRecord& client) {
 }  // namespace
 
 Result<std::vector<kvstore::ClientRecord>> keep_clients(const kvstore::ClientDirectory& clients,
-                                                        const consensus::Roster& roster,
+                                                        const consensus::Configuration& configuration,
                                                         const std::vector<config::ClientRequest>& made,
                                                         config::Founders& founders) {
     kvstore::ClientDirectory kept = clients;
@@ -68,13 +69,13 @@ Result<std::vector<kvstore::ClientRecord>> keep_clients(const kvstore::ClientDir
                                                     "; choose another name, or use --new-clients");
         }
     }
-    if (roster.policy) {
-        return keep_governed_clients(kept, roster, founders);
+    if (configuration.policy) {
+        return keep_governed_clients(kept, configuration, founders);
     }
     const bool keeps_approvers = founders.clients.empty();
     const auto approves = [&](const kvstore::ClientRecord& client) {
         return keeps_approvers && kvstore::is_operator(client) &&
-               (roster.approvals == 0 || roster.approver(client.key) != nullptr);
+               (configuration.approvals == 0 || configuration.approver(client.key) != nullptr);
     };
     std::vector<kvstore::ClientRecord> all;
     for (const auto& [name, id] : kept.names()) {
@@ -82,7 +83,7 @@ Result<std::vector<kvstore::ClientRecord>> keep_clients(const kvstore::ClientDir
     }
     const auto approvers = std::stable_partition(all.begin(), all.end(), approves) - all.begin();
     if (keeps_approvers) {
-        founders.approvals = static_cast<std::uint8_t>(std::min<std::ptrdiff_t>(roster.approvals, approvers));
+        founders.approvals = static_cast<std::uint8_t>(std::min<std::ptrdiff_t>(configuration.approvals, approvers));
     }
     std::vector<kvstore::ClientRecord> for_the_state;
     for (kvstore::ClientRecord& client : all) {
@@ -112,13 +113,13 @@ std::size_t count_kept(const kvstore::ClientDirectory& clients, const config::Fo
     return kept.size();
 }
 
-ClientCollector::ClientCollector(const config::Cluster& cluster) : roster_(*cluster.membership().founders) {
+ClientCollector::ClientCollector(const config::Cluster& cluster) : configuration_(*cluster.membership().founders) {
     for (const config::ClientEntry& client : cluster.clients) {
         clients_[consensus::client_id_of(client.public_key)] =
             kvstore::client_with(client.name, client.public_key, client.rights);
     }
-    if (roster_.policy) {
-        clients_ = kvstore::founding_clients(clients(), roster_).all();
+    if (configuration_.policy) {
+        clients_ = kvstore::founding_clients(clients(), configuration_).all();
     }
 }
 
@@ -129,7 +130,7 @@ Result<void> ClientCollector::add(const kvstore::StateRecord& record) {
         if (!governance) {
             return fail(Errc::corrupted, "the state's record of the members is malformed");
         }
-        roster_ = governance->roster.value_or(roster_);
+        configuration_ = governance->roster.value_or(configuration_);
     } else if (record.table == kvstore::StateTable::clients) {
         auto stored = kvstore::decode_client(record.content);
         consensus::ClientId id;

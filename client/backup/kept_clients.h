@@ -15,7 +15,7 @@ namespace loyal::backup {
 // changes. The function returns a record for each client that needs such a restriction, and the caller must store those
 // records in the replicated state.
 //
-// - `roster` is the old cluster's configuration. It lists the approvers, the clients that may approve membership
+// - `configuration` is the old cluster's configuration. It lists the approvers, the clients that may approve membership
 //   changes.
 // - Any clients that `founders` already lists become the approvers instead. Each also replaces an old client that has
 //   the same name or key.
@@ -24,7 +24,7 @@ namespace loyal::backup {
 //
 // A governed cluster stays governed. An organization whose admin is not among the new approvers loses its admin.
 [[nodiscard]] Result<std::vector<kvstore::ClientRecord>> keep_clients(const kvstore::ClientDirectory& clients,
-                                                                      const consensus::Roster& roster,
+                                                                      const consensus::Configuration& configuration,
                                                                       const std::vector<config::ClientRequest>& made,
                                                                       config::Founders& founders);
 
@@ -40,11 +40,11 @@ class ClientCollector {
     // Ignores records that concern neither. Fails with Errc::corrupted if a record is malformed.
     [[nodiscard]] Result<void> add(const kvstore::StateRecord& record);
     [[nodiscard]] kvstore::ClientDirectory clients() const { return kvstore::ClientDirectory(clients_); }
-    [[nodiscard]] const consensus::Roster& roster() const { return roster_; }
+    [[nodiscard]] const consensus::Configuration& configuration() const { return configuration_; }
 
  private:
     kvstore::ClientDirectory::Clients clients_;
-    consensus::Roster roster_;
+    consensus::Configuration configuration_;
 };
 
 // These two functions insert the records for `clients` at the right places into a state that has no such records.

@@ -116,7 +116,7 @@ Result<config::InitReport> Restoring::found(const BackupFacts& from, const confi
     std::vector<kvstore::ClientRecord> clients;
     if (old_clients_) {
         const kvstore::ClientDirectory old = old_clients_->clients();
-        clients = TRY(keep_clients(old, old_clients_->roster(), init.clients, founders));
+        clients = TRY(keep_clients(old, old_clients_->configuration(), init.clients, founders));
         clients_kept_ = count_kept(old, founders, clients);
     }
     const Genesis state = TRY(genesis(from, format, clients));
@@ -190,13 +190,13 @@ Result<std::optional<RestoreCheck>> Restoring::compare_with(const config::Cluste
     // cluster.toml does not record whether the approvers are those of the backup or came with the new members.
     const kvstore::ClientDirectory old = old_clients_->clients();
     config::Founders with_old_approvers;
-    TRY(keep_clients(old, old_clients_->roster(), {}, with_old_approvers));
+    TRY(keep_clients(old, old_clients_->configuration(), {}, with_old_approvers));
     std::vector<config::Founders> candidates(1);
     if (auto admins = admins_of_members(made); !admins.empty()) {
         candidates.emplace(candidates.begin())->clients = std::move(admins);
     }
     for (config::Founders& founders : candidates) {
-        const Clients clients = TRY(keep_clients(old, old_clients_->roster(), {}, founders));
+        const Clients clients = TRY(keep_clients(old, old_clients_->configuration(), {}, founders));
         if (founders.policy != made.policy) {
             continue;
         }

@@ -149,8 +149,8 @@ Result<void> DataRestoring::count_directories() {
         }
         is_epoch_unknown = is_epoch_unknown || consensus::epoch_of(survivor.voting.entered) > membership.epoch();
     }
-    report_.sound = left_->sound_in(membership.roster());
-    report_.needed = left_->needed_in(membership.roster());
+    report_.sound = left_->sound_in(membership.configuration());
+    report_.needed = left_->needed_in(membership.configuration());
     if (is_epoch_unknown) {
         TRY(
             may_lose("the membership changed again, and no data directory has the epoch-change certificate; pass a "
@@ -172,7 +172,7 @@ Result<void> DataRestoring::check_next_epoch() {
         state_->machine().executed() < governance.last) {
         return {};
     }
-    const consensus::Roster& next = governance.decision->roster;
+    const consensus::Configuration& next = governance.decision->roster;
     if (left_->sound_in(next) >= left_->needed_in(next)) {
         return {};
     }
@@ -476,8 +476,9 @@ Result<void> DataRestoring::found() {
         TRY(reproduction_ != nullptr ? reproduction_->founders() : founders_of(options_.members, init.fault_model));
     std::vector<kvstore::ClientRecord> recorded;
     if (!options_.new_clients) {
-        const auto& roster = machine.governance()->roster;
-        recorded = TRY(keep_clients(*clients, roster.value_or(*left_->membership().founders), init.clients, founders));
+        const auto& configuration = machine.governance()->roster;
+        recorded =
+            TRY(keep_clients(*clients, configuration.value_or(*left_->membership().founders), init.clients, founders));
         report_.clients_kept = count_kept(*clients, founders, recorded);
         report_.old_clients = clients->all();
     }

@@ -136,7 +136,7 @@ std::optional<std::uint16_t> id_of(const config::DataDirIdentity& birth, const c
         return birth.replica;
     }
     for (consensus::Epoch epoch; epoch <= membership.epoch(); epoch = epoch.next()) {
-        if (const consensus::Member* member = membership.roster(epoch).member(birth.joined_with)) {
+        if (const consensus::Member* member = membership.configuration(epoch).member(birth.joined_with)) {
             return member->number;
         }
     }

@@ -21,7 +21,7 @@ namespace {
 // Returns the epoch in which this key became a member.
 Epoch member_since(const consensus::Membership& membership, const crypto::PublicKey& key) {
     Epoch since = membership.epoch();
-    while (since.value > 0 && membership.roster(since.minus(1)).member(key) != nullptr) {
+    while (since.value > 0 && membership.configuration(since.minus(1)).member(key) != nullptr) {
         since = since.minus(1);
     }
     return since;
@@ -129,7 +129,7 @@ std::string Survivors::doubt_of(const Survivor& survivor) const {
         return fmt::format("it is in epoch {}, whose epoch-change certificate is not available",
                            consensus::epoch_of(voting.entered).value);
     }
-    const consensus::Member* member = survivor.number ? membership_.roster().member(*survivor.number) : nullptr;
+    const consensus::Member* member = survivor.number ? membership_.configuration().member(*survivor.number) : nullptr;
     if (member == nullptr) {
         return fmt::format("its replica is not a member in epoch {}", membership_.epoch().value);
     }
@@ -158,17 +158,18 @@ std::string Survivors::doubt_of(const Survivor& survivor) const {
                : "";
 }
 
-std::size_t Survivors::sound_in(const consensus::Roster& roster) const {
-    return static_cast<std::size_t>(std::count_if(roster.members.begin(), roster.members.end(), [&](const auto& each) {
-        return membership_.roster().member(each.key) != nullptr &&
-               std::any_of(all_.begin(), all_.end(), [&](const Survivor& survivor) {
-                   return survivor.doubt.empty() && survivor.number == each.number;
-               });
-    }));
+std::size_t Survivors::sound_in(const consensus::Configuration& configuration) const {
+    return static_cast<std::size_t>(
+        std::count_if(configuration.members.begin(), configuration.members.end(), [&](const auto& each) {
+            return membership_.configuration().member(each.key) != nullptr &&
+                   std::any_of(all_.begin(), all_.end(), [&](const Survivor& survivor) {
+                       return survivor.doubt.empty() && survivor.number == each.number;
+                   });
+        }));
 }
 
-std::size_t Survivors::needed_in(const consensus::Roster& roster) const {
-    const auto quorum = consensus::Quorum::of(membership_.fault_model, roster.members.size());
+std::size_t Survivors::needed_in(const consensus::Configuration& configuration) const {
+    const auto quorum = consensus::Quorum::of(membership_.fault_model, configuration.members.size());
     return quorum.n - quorum.q + 1;
 }
 
@@ -224,8 +225,8 @@ Heads Survivors::heads(std::optional<Height> top) {
             heads.commits.push_back({LockView(consensus::first_view_of(epoch)), first});
         }
     }
-    const std::size_t sound = sound_in(membership_.roster());
-    heads.votes_needed = std::clamp<std::size_t>(sound, 1, needed_in(membership_.roster()));
+    const std::size_t sound = sound_in(membership_.configuration());
+    heads.votes_needed = std::clamp<std::size_t>(sound, 1, needed_in(membership_.configuration()));
     for (Survivor& survivor : all_) {
         if (const auto commit = commit_of(survivor, limit)) {
             heads.commits.push_back(*commit);

@@ -54,12 +54,12 @@ class Survivors {
     [[nodiscard]] const config::Cluster& cluster() const { return cluster_; }
     [[nodiscard]] const consensus::Membership& membership() const { return membership_; }
     [[nodiscard]] std::vector<Survivor>& all() { return all_; }
-    // Returns how many members of the configuration `roster` left a sound data directory, meaning one that holds all
-    // votes that the replica cast.
-    [[nodiscard]] std::size_t sound_in(const consensus::Roster& roster) const;
-    // Returns how many members of the configuration `roster` must survive so that every possible quorum includes one of
-    // them. For n members and quorum size q, that is n-q+1.
-    [[nodiscard]] std::size_t needed_in(const consensus::Roster& roster) const;
+    // Returns how many members of the configuration `configuration` left a sound data directory, meaning one that holds
+    // all votes that the replica cast.
+    [[nodiscard]] std::size_t sound_in(const consensus::Configuration& configuration) const;
+    // Returns how many members of the configuration `configuration` must survive so that every possible quorum includes
+    // one of them. For n members and quorum size q, that is n-q+1.
+    [[nodiscard]] std::size_t needed_in(const consensus::Configuration& configuration) const;
 
     // Reconstructs the chain up to the last block that the cluster may have committed. If the height limit `top` is
     // given, the chain stops at the highest certified block within that limit. Fails with Errc::unauthentic if two

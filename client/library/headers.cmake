@@ -1,7 +1,7 @@
 # Copies loyalkv.h and every header that it includes to include/loyalkv/ in the build directory. The copies include each
 # other as <loyalkv/...>, so that they cannot clash with an application's headers of the same names. The macro TRY is
 # removed from the copies.
-set(left client/library/loyalkv.h client/released/client/watch_book.h)
+set(left client/library/loyalkv.h client/released/client/watch_book.h client/released/consensus/roster.h)
 set(copied)
 while(left)
     list(POP_FRONT left header)

@@ -149,34 +149,35 @@ ProposalState outcome_of_deletion(const std::string& author) {
     return author.empty() ? ProposalState::expired : ProposalState::done;
 }
 
-bool is_rejected(const ProposalRecord& record, const consensus::Roster& roster, const kvstore::RuleBook& rules) {
+bool is_rejected(const ProposalRecord& record, const consensus::Configuration& configuration,
+                 const kvstore::RuleBook& rules) {
     const bool changes_key = kvstore::is_change_key(record.key);
     const kvstore::PrefixRule* rule = changes_key ? rules.covering(record.rule_prefix()) : nullptr;
     const bool has_same_approvers =
-        !record.content || record.content->approvers ==
-                               (rule != nullptr ? kvstore::approvers_digest(*rule) : kvstore::approvers_digest(roster));
+        !record.content || record.content->approvers == (rule != nullptr ? kvstore::approvers_digest(*rule)
+                                                                         : kvstore::approvers_digest(configuration));
     return has_same_approvers && changes_key == (rule != nullptr) &&
            kvstore::is_rejected(record.parties(kvstore::ApprovalState::rejected).size(),
                                 record.parties(kvstore::ApprovalState::withdrawn).size(),
-                                rule != nullptr ? rule->parties.size() : roster.approvers.size(),
-                                approvals_needed(record, roster, rules));
+                                rule != nullptr ? rule->parties.size() : configuration.approvers.size(),
+                                approvals_needed(record, configuration, rules));
 }
 
-void settle_proposal(ProposalRecord& record, const consensus::Roster& roster, const kvstore::RuleBook& rules,
-                     std::uint64_t now_ms) {
+void settle_proposal(ProposalRecord& record, const consensus::Configuration& configuration,
+                     const kvstore::RuleBook& rules, std::uint64_t now_ms) {
     const bool changes_key = kvstore::is_change_key(record.key);
     if (record.proposer.empty()) {
         record.proposer = record.party;
     }
-    if (record.organization.empty() && roster.policy && !record.party.empty()) {
+    if (record.organization.empty() && configuration.policy && !record.party.empty()) {
         const consensus::Organization* own =
-            changes_key ? roster.policy->named(record.party) : roster.policy->managed_by(record.party);
+            changes_key ? configuration.policy->named(record.party) : configuration.policy->managed_by(record.party);
         record.organization = own != nullptr ? own->name : "";
     }
     if (record.state == ProposalState::done) {
         return;
     }
-    if (is_rejected(record, roster, rules)) {
+    if (is_rejected(record, configuration, rules)) {
         record.state = ProposalState::rejected;
     } else if (!record.approvals.empty() && record.parties().empty() &&
                record.parties(kvstore::ApprovalState::lapsed).empty()) {
@@ -187,7 +188,7 @@ void settle_proposal(ProposalRecord& record, const consensus::Roster& roster, co
         const kvstore::KeyChange* change = record.content->key_change();
         const kvstore::PrefixRule* rule = change != nullptr ? rules.covering(change->key) : nullptr;
         const crypto::Digest approvers =
-            rule != nullptr ? kvstore::approvers_digest(*rule) : kvstore::approvers_digest(roster);
+            rule != nullptr ? kvstore::approvers_digest(*rule) : kvstore::approvers_digest(configuration);
         record.state = record.content->approvers == approvers ? ProposalState::proposed : ProposalState::stale;
     }
 }
@@ -272,9 +273,9 @@ Answer<std::vector<ProposalRecord>> settled_proposals(Client& client, const kvst
         TRY(settle_approvals(client, records, are_events, false));
     }
     const config::Cluster cluster = client.cluster();
-    const consensus::Roster roster = cluster.membership().roster();
+    const consensus::Configuration configuration = cluster.membership().configuration();
     for (ProposalRecord& record : records) {
-        settle_proposal(record, roster, rules, now_ms);
+        settle_proposal(record, configuration, rules, now_ms);
         if (record.state == ProposalState::proposed && record.content &&
             record.content->cluster != cluster.cluster_id) {
             record.state = ProposalState::stale;  // A restore keeps the proposals of the old cluster.
@@ -525,7 +526,7 @@ std::vector<std::string> ProposalRecord::parties(kvstore::ApprovalState with) co
     return names;
 }
 
-std::size_t approvals_needed(const ProposalRecord& record, const consensus::Roster& roster,
+std::size_t approvals_needed(const ProposalRecord& record, const consensus::Configuration& configuration,
                              const kvstore::RuleBook& rules) {
     if (const Bytes prefix = record.rule_prefix(); !prefix.empty()) {
         const kvstore::PrefixRule* rule = rules.covering(prefix);
@@ -533,8 +534,8 @@ std::size_t approvals_needed(const ProposalRecord& record, const consensus::Rost
     }
     const auto is_rule = [](const kvstore::Action& each) { return std::holds_alternative<kvstore::PrefixRule>(each); };
     const bool is_up_to_operator =
-        !roster.policy && record.content && std::ranges::all_of(record.content->actions, is_rule);
-    return is_up_to_operator ? 1 : roster.approvals_needed();
+        !configuration.policy && record.content && std::ranges::all_of(record.content->actions, is_rule);
+    return is_up_to_operator ? 1 : configuration.approvals_needed();
 }
 
 bool ProposalList::has_retracted(const std::string& party, const std::string& organization, const Bytes& key) const {

@@ -57,7 +57,7 @@ struct ProposalRecord {
 };
 
 // Returns 0 if the proposal's rule has been removed.
-[[nodiscard]] std::size_t approvals_needed(const ProposalRecord& record, const consensus::Roster& roster,
+[[nodiscard]] std::size_t approvals_needed(const ProposalRecord& record, const consensus::Configuration& configuration,
                                            const kvstore::RuleBook& rules);
 
 struct ProposalList {

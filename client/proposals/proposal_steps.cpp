@@ -171,8 +171,8 @@ kvstore::Proposal draft_proposal(const Client& client, const kvstore::PrefixRule
     proposal.cluster = cluster.cluster_id;
     crypto::fill_random(proposal.nonce);
     proposal.expires_ms = local_time_ms() + std::min(lifetime_ms, proposal_lifetime_ms_max);
-    proposal.approvers =
-        rule != nullptr ? kvstore::approvers_digest(*rule) : kvstore::approvers_digest(cluster.membership().roster());
+    proposal.approvers = rule != nullptr ? kvstore::approvers_digest(*rule)
+                                         : kvstore::approvers_digest(cluster.membership().configuration());
     proposal.actions = std::move(actions);
     return proposal;
 }

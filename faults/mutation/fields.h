@@ -8,7 +8,7 @@
 #include <variant>
 #include <vector>
 
-#include "consensus/roster.h"
+#include "consensus/configuration.h"
 #include "wire/client_messages.h"
 
 namespace loyal::faults::mutation {

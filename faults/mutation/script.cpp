@@ -207,8 +207,8 @@ class Script final : public FaultModel {
 Result<std::unique_ptr<FaultModel>> make_script(const FaultContext& context, const std::string& argument) {
     const TraitorFile file = TRY(unpack_traitor_file(argument));
     const consensus::Membership& members = context.membership;
-    auto rules =
-        TRY(parse_script(file, members.handovers.empty() ? members.replicas.size() : members.roster().unused_number));
+    auto rules = TRY(parse_script(
+        file, members.handovers.empty() ? members.replicas.size() : members.configuration().unused_number));
     return std::make_unique<Script>(context, std::move(rules));
 }
 

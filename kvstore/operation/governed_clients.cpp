@@ -50,8 +50,8 @@ ClientRecord newly_governed(ClientRecord client, const Policy& policy) {
 // Returns nullopt if the client is removed, because its organization has left or has replaced it as its admin. With
 // `has_sponsors`, an organization sponsors a replaced admin that stays an approver, and its clients if it loses its
 // admin.
-std::optional<ClientRecord> carried_over(ClientRecord client, const Policy& before, const consensus::Roster& next,
-                                         bool has_sponsors) {
+std::optional<ClientRecord> carried_over(ClientRecord client, const Policy& before,
+                                         const consensus::Configuration& next, bool has_sponsors) {
     const Policy& policy = *next.policy;
     const consensus::Approver* approver = next.approver(client.key);
     const Affiliation was = client.affiliation.value_or(Affiliation());
@@ -114,7 +114,7 @@ void appoint(ClientDirectory& clients, const consensus::Approver& approver, cons
 }
 
 // Removes the clients that have registered the name of a new approver.
-void free_name_of(ClientDirectory& clients, const consensus::Approver& approver, const consensus::Roster& next) {
+void free_name_of(ClientDirectory& clients, const consensus::Approver& approver, const consensus::Configuration& next) {
     for (const consensus::ClientId& id : clients.all_named(approver.name)) {
         if (next.approver(clients.find(id)->key) == nullptr) {
             clients.remove(id);
@@ -192,7 +192,7 @@ ClientDirectory clients_affected(const ClientDirectory& clients, const std::vect
 
 }  // namespace
 
-ClientDirectory founding_clients(const ClientDirectory& listed, const consensus::Roster& founders) {
+ClientDirectory founding_clients(const ClientDirectory& listed, const consensus::Configuration& founders) {
     ClientDirectory clients;
     for (const auto& [id, client] : listed.all()) {
         clients.put(id, unaffiliated(client));
@@ -203,8 +203,8 @@ ClientDirectory founding_clients(const ClientDirectory& listed, const consensus:
     return clients;
 }
 
-ClientDirectory clients_after_change(const ClientDirectory& clients, const consensus::Roster& now,
-                                     const consensus::Roster& next, const std::optional<std::string>& sponsor) {
+ClientDirectory clients_after_change(const ClientDirectory& clients, const consensus::Configuration& now,
+                                     const consensus::Configuration& next, const std::optional<std::string>& sponsor) {
     ClientDirectory after;
     for (const auto& [id, client] : clients.all()) {
         if (!now.policy) {

@@ -10,14 +10,14 @@ namespace loyal::kvstore {
 
 // Returns the initial clients of a cluster that is governed from genesis. `listed` are the clients of cluster.toml,
 // where the admin permission marks an approver.
-[[nodiscard]] ClientDirectory founding_clients(const ClientDirectory& listed, const consensus::Roster& founders);
+[[nodiscard]] ClientDirectory founding_clients(const ClientDirectory& listed, const consensus::Configuration& founders);
 
 // Returns the clients after the configuration `now` is replaced by `next`, which must have a policy. The actions of
 // `next` are executed too, except for those that no longer apply. From cluster feature version 7 on, `sponsor` is the
 // organization that proposed the change, or empty for none, and a new approver takes its name from any client that has
 // it.
-[[nodiscard]] ClientDirectory clients_after_change(const ClientDirectory& clients, const consensus::Roster& now,
-                                                   const consensus::Roster& next,
+[[nodiscard]] ClientDirectory clients_after_change(const ClientDirectory& clients, const consensus::Configuration& now,
+                                                   const consensus::Configuration& next,
                                                    const std::optional<std::string>& sponsor = {});
 // Returns the records that the actions change, with nullopt for a removed client. Skips actions that do not apply.
 [[nodiscard]] std::map<consensus::ClientId, std::optional<ClientRecord>> changes_by(

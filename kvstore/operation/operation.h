@@ -280,7 +280,7 @@ struct SnapshotTake {
 struct MembersStep {
     enum class Kind : std::uint8_t { propose, approve, withdraw, ready };
     Kind kind = Kind::propose;
-    // The proposed cluster configuration, encoded by consensus::encode_roster. Set only when proposing a change.
+    // The proposed cluster configuration, encoded by consensus::encode_configuration. Set only when proposing a change.
     Bytes roster{};
     // The ID of the proposed membership change that this step refers to. Not set in the proposal itself.
     crypto::Digest change{};

@@ -248,7 +248,7 @@ struct Checker {
     }
     Result<void> operator()(const SnapshotTake&) const { return {}; }
     Result<void> operator()(const MembersStep& step) const {
-        return check_value(step.roster, "proposed configuration", limits::roster_bytes_max);
+        return check_value(step.roster, "proposed configuration", limits::configuration_bytes_max);
     }
     Result<void> operator()(const ProposalStep& step) const {
         TRY(check_key(step.key, "proposal's key"));

@@ -314,8 +314,8 @@ MembersStep read_members_step(CanonicalReader& in, std::uint8_t flags) {
     allow(in, flags, static_cast<unsigned>(MembersStep::Kind::ready));
     MembersStep step{static_cast<MembersStep::Kind>(flags)};
     if (step.kind == MembersStep::Kind::propose) {
-        const ByteView roster = in.sized(limits::roster_bytes_max);
-        step.roster.assign(roster.begin(), roster.end());
+        const ByteView configuration = in.sized(limits::configuration_bytes_max);
+        step.roster.assign(configuration.begin(), configuration.end());
     } else {
         step.change = in.digest();
     }

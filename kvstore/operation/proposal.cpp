@@ -238,10 +238,10 @@ consensus::ClientId proposal_lease_owner(const std::string& party, bool changes_
     return owner;
 }
 
-crypto::Digest approvers_digest(const consensus::Roster& roster) {
+crypto::Digest approvers_digest(const consensus::Configuration& configuration) {
     crypto::CanonicalWriter out;
-    out.number(roster.approvals);
-    for (const consensus::Approver& approver : roster.approvers) {
+    out.number(configuration.approvals);
+    for (const consensus::Approver& approver : configuration.approvers) {
         out.raw(approver.key.bytes).sized(view_of(approver.name));
     }
     return crypto::digest_of("approvers", out.view());

@@ -106,7 +106,7 @@ struct Proposal {
     return rejections > 0 && rejections + withdrawals + needed > parties;
 }
 
-[[nodiscard]] crypto::Digest approvers_digest(const consensus::Roster& roster);
+[[nodiscard]] crypto::Digest approvers_digest(const consensus::Configuration& configuration);
 [[nodiscard]] crypto::Digest approvers_digest(const PrefixRule& rule);
 
 // The result of a successful step that had all approvals, but more to delete or erase than one step may. The proposal

@@ -144,8 +144,8 @@ void BlockExecutor::pass_retention_time(consensus::Hlc parent, std::uint64_t ela
 // A cluster that cannot execute proposals gets no lock idle time, because it could not change it.
 Result<void> BlockExecutor::begin() {
     const bool is_new = block_.header.height.value == 1 && writer_.reclaims_locks();
-    return is_new && writer_.has_seals() && governor_.has_roster() ? writer_.free_locks().set_default(writer_)
-                                                                   : Result<void>();
+    return is_new && writer_.has_seals() && governor_.has_configuration() ? writer_.free_locks().set_default(writer_)
+                                                                          : Result<void>();
 }
 
 Outcome BlockExecutor::outcome_of(Seq seq, Status status, Bytes result) const {

@@ -83,15 +83,15 @@ bool Governor::needs(const crypto::PublicKey& client) const {
         return false;
     }
     const consensus::Proposal* change = governance_->approved();
-    return (roster().approvals != 0 && roster().approver(client) != nullptr) ||
+    return (configuration().approvals != 0 && configuration().approver(client) != nullptr) ||
            (change != nullptr && change->roster.approver(client) != nullptr);
 }
 
 // The caller has already checked that `key` belongs to an operator, or to an approver of a governed cluster.
 bool Governor::may_approve(const crypto::PublicKey& key) const {
-    const auto& approvers = roster().approvers;
-    return roster().approver(key) != nullptr ||
-           (roster().approvals == 0 &&
+    const auto& approvers = configuration().approvers;
+    return configuration().approver(key) != nullptr ||
+           (configuration().approvals == 0 &&
             std::none_of(approvers.begin(), approvers.end(), [this](const auto& each) { return operates(each.key); }));
 }
 
@@ -117,7 +117,7 @@ Status Governor::apply(const crypto::PublicKey& caller, const MembersStep& step)
 }
 
 // The revision must exist already, so that approvers never agree to discard history that they have not seen.
-Status Governor::check_actions(const consensus::Roster& next) {
+Status Governor::check_actions(const consensus::Configuration& next) {
     const consensus::Actions& actions = next.actions;
     if (!std::all_of(actions.clients.begin(), actions.clients.end(), has_valid_rights) ||
         (actions.erase && !writer_.view().layout().can_erase())) {
@@ -133,13 +133,13 @@ Status Governor::check_actions(const consensus::Roster& next) {
 }
 
 Status Governor::propose(const consensus::Approval& approval, ByteView encoded) {
-    const auto next = consensus::decode_roster(encoded);
+    const auto next = consensus::decode_configuration(encoded);
     // Release 0.2.0 gives the same status, because it cannot decode a policy. It cannot run a governed cluster at all.
     if (next && next->policy && policy() == nullptr &&
         writer_.feature_version() < consensus::feature_version_governed) {
         return Status::invalid;
     }
-    if (next && next->previous != roster().id()) {
+    if (next && next->previous != configuration().id()) {
         return Status::mismatch;
     }
     // Release 0.2.0 gives the same status, because it reads these settings as a deadline that is too distant.
@@ -149,7 +149,7 @@ Status Governor::propose(const consensus::Approval& approval, ByteView encoded) 
     // Release 0.2.0 shows these settings as an approver with such a name, so a real one could pass for harmless.
     const auto imitates_setting = [this](const consensus::Approver& each) {
         return (each.name.starts_with(consensus::timers_prefix) || each.name == consensus::conversion_name) &&
-               roster().approver(each.key) == nullptr;
+               configuration().approver(each.key) == nullptr;
     };
     if (next && writer_.feature_version() >= consensus::feature_version_timers &&
         std::any_of(next->approvers.begin(), next->approvers.end(), imitates_setting)) {
@@ -157,9 +157,9 @@ Status Governor::propose(const consensus::Approval& approval, ByteView encoded) 
     }
     const consensus::Hlc now = writer_.meta().hlc;
     const auto was_dismissed = [this](const consensus::Approver& each) {
-        return roster().approver(each.key) != nullptr && !operates(each.key);
+        return configuration().approver(each.key) != nullptr && !operates(each.key);
     };
-    if (!next || !check_successor(charter_.fault_model, roster(), *next) || next->expires < now ||
+    if (!next || !check_successor(charter_.fault_model, configuration(), *next) || next->expires < now ||
         next->expires.wall_ms() > now.wall_ms() + limits::proposal_ms_max ||
         std::any_of(next->approvers.begin(), next->approvers.end(), was_dismissed) || !holds(approval, next->id())) {
         return Status::invalid;
@@ -190,7 +190,7 @@ Status Governor::approve(const consensus::Approval& approval, const crypto::Dige
     }
     std::erase_if(proposal->approvals, [&](const auto& each) { return each.key == approval.key; });
     proposal->approvals.push_back(approval);
-    if (proposal->approvals.size() >= roster().approvals_needed()) {
+    if (proposal->approvals.size() >= configuration().approvals_needed()) {
         proposal->approved = true;
         std::erase_if(proposals, [](const consensus::Proposal& each) { return !each.approved; });
     }
@@ -248,7 +248,7 @@ Status Governor::withdraw(const crypto::PublicKey& caller, const crypto::Digest&
     if (proposal->approved) {
         std::erase(proposal->withdrawals, caller);
         proposal->withdrawals.push_back(caller);
-        if (proposal->withdrawals.size() >= roster().approvals_needed()) {
+        if (proposal->withdrawals.size() >= configuration().approvals_needed()) {
             proposals.erase(proposal);
         }
     } else {
@@ -276,7 +276,7 @@ void Governor::decide(const consensus::Proposal& proposal) {
     for (const consensus::Member& member : proposal.roster.members) {
         const bool is_ready = proposal.is_ready(member.key, writer_.meta().hlc);
         ready += is_ready ? 1 : 0;
-        if (roster().member(member.key) == nullptr) {
+        if (configuration().member(member.key) == nullptr) {
             if (!is_ready) {
                 return;
             }
@@ -285,7 +285,7 @@ void Governor::decide(const consensus::Proposal& proposal) {
     }
     if (ready >= consensus::Quorum::of(charter_.fault_model, proposal.roster.members.size()).q) {
         changed_->decision = std::move(decision);
-        changed_->last = writer_.meta().height.plus(roster().window);
+        changed_->last = writer_.meta().height.plus(configuration().window);
     }
 }
 
@@ -302,7 +302,7 @@ void Governor::end_block() {
 // ---- Entering the next epoch (rule G15)
 
 void Governor::enter_epoch() {
-    consensus::Roster next = governance_->decision->roster;
+    consensus::Configuration next = governance_->decision->roster;
     if (next.policy) {
         std::optional<std::string> sponsor;
         if (writer_.feature_version() >= consensus::feature_version_shared_records) {
@@ -310,7 +310,7 @@ void Governor::enter_epoch() {
             sponsor = change != nullptr ? sponsor_for(writer_.clients(), consensus::client_id_of(change->author)) : "";
             note_departures(*next.policy);
         }
-        writer_.set_clients(clients_after_change(writer_.clients(), roster(), next, sponsor));
+        writer_.set_clients(clients_after_change(writer_.clients(), configuration(), next, sponsor));
         writer_.ledger().follow(*next.policy, writer_.meta().hlc);
     } else {
         for (const consensus::Approver& approver : next.approvers) {

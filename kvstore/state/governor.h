@@ -33,7 +33,7 @@ class StateWriter;
 struct Charter {
     consensus::FaultModel fault_model = consensus::FaultModel::byzantine;
     // The cluster's initial configuration. If null, membership changes are denied.
-    std::shared_ptr<const consensus::Roster> founders = {};
+    std::shared_ptr<const consensus::Configuration> founders = {};
     const crypto::SignatureVerifier* signatures = nullptr;
 };
 
@@ -63,7 +63,7 @@ class Governor {
     [[nodiscard]] const std::optional<Compact>& approved_compaction() const { return compaction_; }
     // Returns the policy of the current epoch, or null if the cluster is not governed.
     [[nodiscard]] const consensus::Policy* policy() const {
-        return charter_.founders && roster().policy ? &*roster().policy : nullptr;
+        return charter_.founders && configuration().policy ? &*configuration().policy : nullptr;
     }
 
     // Returns true if this client must keep its admin permission on all keys, because it is an approver of membership
@@ -73,9 +73,9 @@ class Governor {
         return governance_->roster ? governance_->roster->history_revisions : at_genesis;
     }
 
-    [[nodiscard]] bool has_roster() const { return charter_.founders != nullptr; }
-    // These three functions require has_roster().
-    [[nodiscard]] const consensus::Roster& roster() const {
+    [[nodiscard]] bool has_configuration() const { return charter_.founders != nullptr; }
+    // These three functions require has_configuration().
+    [[nodiscard]] const consensus::Configuration& configuration() const {
         return governance_->roster ? *governance_->roster : *charter_.founders;
     }
     [[nodiscard]] const crypto::Digest& cluster_id() const { return charter_.founders->previous; }
@@ -89,7 +89,7 @@ class Governor {
     [[nodiscard]] consensus::Governance& changed();
     [[nodiscard]] bool operates(const crypto::PublicKey& key) const;
     [[nodiscard]] bool holds(const consensus::Approval& approval, const crypto::Digest& change) const;
-    [[nodiscard]] Status check_actions(const consensus::Roster& next);
+    [[nodiscard]] Status check_actions(const consensus::Configuration& next);
     [[nodiscard]] Status propose(const consensus::Approval& approval, ByteView encoded);
     [[nodiscard]] Status approve(const consensus::Approval& approval, const crypto::Digest& change);
     [[nodiscard]] Status withdraw(const crypto::PublicKey& caller, const crypto::Digest& change);

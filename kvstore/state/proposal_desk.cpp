@@ -34,7 +34,7 @@ Result<void> ProposalDesk::plan() {
 }
 
 Result<Status> ProposalDesk::make_plan() {
-    if (!writer_.has_seals() || !governor_.has_roster()) {
+    if (!writer_.has_seals() || !governor_.has_configuration()) {
         return Status::invalid;
     }
     if (const Status status = TRY(load()); status != Status::ok) {
@@ -109,7 +109,7 @@ Status ProposalDesk::check_approvers() {
         }
         rule_ = *rule;
     }
-    if (proposal_.approvers != (rule_ ? approvers_digest(*rule_) : approvers_digest(governor_.roster()))) {
+    if (proposal_.approvers != (rule_ ? approvers_digest(*rule_) : approvers_digest(governor_.configuration()))) {
         return Status::mismatch;
     }
     const bool has_its_key =
@@ -124,7 +124,7 @@ std::size_t ProposalDesk::approvals_needed() const {
     }
     const bool is_up_to_operator =
         governor_.policy() == nullptr && std::ranges::all_of(proposal_.actions, is_action<PrefixRule>);
-    return is_up_to_operator ? 1 : governor_.roster().approvals_needed();
+    return is_up_to_operator ? 1 : governor_.configuration().approvals_needed();
 }
 
 std::string ProposalDesk::party_of(const consensus::ClientId& id) const {
@@ -138,7 +138,7 @@ std::string ProposalDesk::party_of(const consensus::ClientId& id) const {
     if (!is_operator_or_approver(*client)) {
         return "";
     }
-    if (const consensus::Approver* approver = governor_.roster().approver(client->key)) {
+    if (const consensus::Approver* approver = governor_.configuration().approver(client->key)) {
         return approver->name;
     }
     const bool sets_rules =
@@ -151,7 +151,7 @@ bool ProposalDesk::is_rejected() const {
     const auto refusals = static_cast<std::size_t>(std::ranges::count(approvals_, true, &Approval::is_withdrawn));
     return are_proposals_final() &&
            kvstore::is_rejected(rejections, refusals - rejections,
-                                rule_ ? rule_->parties.size() : governor_.roster().approvers.size(),
+                                rule_ ? rule_->parties.size() : governor_.configuration().approvers.size(),
                                 approvals_needed());
 }
 

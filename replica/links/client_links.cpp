@@ -49,7 +49,7 @@ ClientLinks::ClientLinks(boost::asio::io_context& loop, Scheduler& scheduler, co
     // In epoch 0, the approvers are clients of cluster.toml, and can be removed like any other.
     if (const consensus::Membership membership = cluster.membership();
         membership.epoch().value > 0 && !membership.was_ever_member(signer.public_key())) {
-        approvers_ = membership.roster().approvers;
+        approvers_ = membership.configuration().approvers;
     }
 }
 

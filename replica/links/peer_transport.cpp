@@ -46,7 +46,8 @@ PeerTransport::PeerTransport(asio::io_context& loop, Scheduler& scheduler, const
       options_(options) {
     const consensus::Membership membership = cluster.membership();
     for (const crypto::PublicKey& key : membership.leavers) {
-        guests_.push_back(config::entry_of(cluster, *membership.roster(membership.epoch().minus(1)).member(key)));
+        guests_.push_back(
+            config::entry_of(cluster, *membership.configuration(membership.epoch().minus(1)).member(key)));
     }
     first_newcomer_ = membership.first_newcomer();
     for (ReplicaIndex id; id.value < consensus::places_max; id = id.next()) {

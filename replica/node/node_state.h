@@ -61,7 +61,7 @@ struct NodeState {
     // Returns the replicas that the approved membership change will add (the learners), ordered by replica index.
     [[nodiscard]] std::vector<consensus::Member> newcomers() const {
         return change() == nullptr ? std::vector<consensus::Member>()
-                                   : change()->roster.members_not_in(membership.roster());
+                                   : change()->roster.members_not_in(membership.configuration());
     }
     // Returns true if this replica has executed the last block of the current epoch.
     [[nodiscard]] bool is_over() const {

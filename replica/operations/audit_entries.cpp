@@ -94,8 +94,8 @@ crypto::Digest change_of(const kvstore::MembersStep& step) {
     if (step.kind != kvstore::MembersStep::Kind::propose) {
         return step.change;
     }
-    const auto roster = consensus::decode_roster(step.roster);
-    return roster ? roster->id() : crypto::Digest();
+    const auto configuration = consensus::decode_configuration(step.roster);
+    return configuration ? configuration->id() : crypto::Digest();
 }
 
 template <class Operation>
@@ -258,20 +258,21 @@ void add_proposal(AuditFields& fields, ByteView encoded) {
     }
 }
 
-AuditFields settings_of(const consensus::Roster& roster) {
+AuditFields settings_of(const consensus::Configuration& configuration) {
     AuditFields approvers = AuditFields::array();
-    for (const consensus::Approver& each : roster.approvers) {
+    for (const consensus::Approver& each : configuration.approvers) {
         approvers.push_back(AuditFields{{"name", each.name}, {"key", key_prefix(each.key)}});
     }
-    return {{"window", roster.window},
-            {"checkpoint_interval", roster.checkpoint_interval},
-            {"history_revisions", roster.history_revisions},
-            {"approvals", roster.approvals_needed()},
+    return {{"window", configuration.window},
+            {"checkpoint_interval", configuration.checkpoint_interval},
+            {"history_revisions", configuration.history_revisions},
+            {"approvals", configuration.approvals_needed()},
             {"approvers", approvers},
-            {"governance", roster.policy ? policy_fields(*roster.policy) : AuditFields()}};
+            {"governance", configuration.policy ? policy_fields(*configuration.policy) : AuditFields()}};
 }
 
-void add_roster_change(AuditFields& fields, const consensus::Roster& now, const consensus::Roster& next) {
+void add_configuration_change(AuditFields& fields, const consensus::Configuration& now,
+                              const consensus::Configuration& next) {
     fields["epoch"] = next.epoch.value;
     for (const consensus::Member& member : now.members) {
         if (next.member(member.key) == nullptr) {
@@ -298,10 +299,10 @@ void add_roster_change(AuditFields& fields, const consensus::Roster& now, const 
 
 class BlockEntries {
  public:
-    BlockEntries(const AuditedBlock& block, const consensus::Roster& founders,
+    BlockEntries(const AuditedBlock& block, const consensus::Configuration& founders,
                  const std::function<bool(const std::string&)>& may_log)
         : block_(block),
-          roster_(block.after.governance->roster ? *block.after.governance->roster : founders),
+          configuration_(block.after.governance->roster ? *block.after.governance->roster : founders),
           may_log_(may_log) {}
 
     [[nodiscard]] std::vector<AuditEntry> take() {
@@ -379,8 +380,8 @@ class BlockEntries {
         if (const auto* added = std::get_if<kvstore::ClientAdd>(operation)) {
             added_[consensus::client_id_of(added->key)] = {added->name, added->key, {}};
         } else if (const auto* step = std::get_if<kvstore::MembersStep>(operation)) {
-            if (const auto next = consensus::decode_roster(step->roster)) {
-                add_roster_change(fields, roster_, *next);
+            if (const auto next = consensus::decode_configuration(step->roster)) {
+                add_configuration_change(fields, configuration_, *next);
             }
         } else if (proposal_step != nullptr) {
             add_proposal_step(*proposal_step, executed.outcome, index);
@@ -451,12 +452,12 @@ class BlockEntries {
         if (ends_epoch(after, block_.height)) {
             AuditFields& fields = begin("epoch_entered", true);
             fields["change"] = after.decision->roster.id().hex();
-            add_roster_change(fields, roster_, after.decision->roster);
+            add_configuration_change(fields, configuration_, after.decision->roster);
         }
     }
 
     const AuditedBlock& block_;
-    const consensus::Roster& roster_;
+    const consensus::Configuration& configuration_;
     const std::function<bool(const std::string&)>& may_log_;
     std::vector<AuditEntry> entries_;
     std::map<consensus::ClientId, kvstore::ClientRecord> added_;
@@ -544,7 +545,7 @@ std::optional<AuditedBlock> audited(const kvstore::ExecutedBlock& block, Audited
     return made;
 }
 
-std::vector<AuditEntry> entries_of(const AuditedBlock& block, const consensus::Roster& founders,
+std::vector<AuditEntry> entries_of(const AuditedBlock& block, const consensus::Configuration& founders,
                                    const std::function<bool(const std::string& client)>& may_log) {
     return BlockEntries(block, founders, may_log).take();
 }

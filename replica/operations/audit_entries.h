@@ -58,7 +58,7 @@ struct AuditedBlock {
 
 // Builds the audit entries of a block. The callback `may_log` rate-limits entries about refused operations: it is
 // called with the client's name before each one, and the entry is skipped if it returns false.
-[[nodiscard]] std::vector<AuditEntry> entries_of(const AuditedBlock& block, const consensus::Roster& founders,
+[[nodiscard]] std::vector<AuditEntry> entries_of(const AuditedBlock& block, const consensus::Configuration& founders,
                                                  const std::function<bool(const std::string& client)>& may_log);
 
 // Adds to an audit entry a summary of what changed between the states `before` and `after`: which clients differ, and

@@ -52,7 +52,7 @@ AuditFields caller_fields(const std::string& event, const AuditLog::Caller& call
 
 class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
  public:
-    Writer(std::string replica, std::shared_ptr<const consensus::Roster> founders)
+    Writer(std::string replica, std::shared_ptr<const consensus::Configuration> founders)
         : replica_(std::move(replica)), founders_(std::move(founders)) {}
 
     void start() {
@@ -311,7 +311,7 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
 
     std::filesystem::path marker_;  // Not used by the writer thread.
     const std::string replica_;
-    const std::shared_ptr<const consensus::Roster> founders_;
+    const std::shared_ptr<const consensus::Configuration> founders_;
     std::atomic<std::uint64_t> written_{0}, suppressed_{0}, lost_{0};
     // When the writer thread last made progress. The maximum while it is idle.
     std::atomic<Clock::time_point> progress_at_{Clock::time_point::max()};
@@ -351,7 +351,7 @@ struct AuditLog::Execution {
     std::optional<consensus::Height> seen;  // the highest, in this process
 };
 
-AuditLog::AuditLog(std::string replica, std::shared_ptr<const consensus::Roster> founders)
+AuditLog::AuditLog(std::string replica, std::shared_ptr<const consensus::Configuration> founders)
     : writer_(std::make_shared<Writer>(std::move(replica), std::move(founders))),
       execution_(std::make_unique<Execution>()) {
     writer_->start();

@@ -18,7 +18,7 @@ namespace loyal::replica {
 class AuditLog final : public ExecutionWitness {
  public:
     // `replica` is the name that identifies this replica in each entry.
-    AuditLog(std::string replica, std::shared_ptr<const consensus::Roster> founders);
+    AuditLog(std::string replica, std::shared_ptr<const consensus::Configuration> founders);
     ~AuditLog() override;
     AuditLog(const AuditLog&) = delete;
     AuditLog& operator=(const AuditLog&) = delete;

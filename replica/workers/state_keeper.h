@@ -20,9 +20,9 @@
 #include <variant>
 #include <vector>
 
+#include "consensus/configuration.h"
 #include "consensus/input_effect.h"
 #include "consensus/membership.h"
-#include "consensus/roster.h"
 #include "kvstore/checkpoint/snapshot_proof.h"
 #include "kvstore/checkpoint/state_proof.h"
 #include "kvstore/log/consensus_log.h"

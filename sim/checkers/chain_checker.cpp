@@ -127,11 +127,12 @@ Finding ChainChecker::first_execution(const consensus::Block& block, const kvsto
     if (result.governance && result.governance->epoch() > epoch_) {
         epoch_ = result.governance->epoch();
         heights_.back().actions = result.governance->roster->actions;
-        roster_ = std::make_shared<const consensus::Roster>(*result.governance->roster);
+        configuration_ = std::make_shared<const consensus::Configuration>(*result.governance->roster);
     }
-    heights_.back().roster = formats_.at(block.header.height) == consensus::StateFormat::tree ? roster_ : nullptr;
-    heights_.back().retention_ms = roster_ && roster_->policy ? roster_->policy->retention_ms : 0;
-    model_.set_configuration(cluster_id_, heights_.back().roster, heights_.back().retention_ms);
+    heights_.back().configuration =
+        formats_.at(block.header.height) == consensus::StateFormat::tree ? configuration_ : nullptr;
+    heights_.back().retention_ms = configuration_ && configuration_->policy ? configuration_->policy->retention_ms : 0;
+    model_.set_configuration(cluster_id_, heights_.back().configuration, heights_.back().retention_ms);
     heights_.back().feature_version = block.header.execution_rules;
     model_.begin_block(block.header.hlc, heights_.back().lease_margin_ms, heights_.back().actions,
                        heights_.back().feature_version);
@@ -342,7 +343,7 @@ Finding ChainChecker::query_returned(const Mark& mark, const kvstore::Query& que
             was_true = was_true || same;
             is_current = is_current || (same && is_recent_enough);
         };
-        past.set_configuration(cluster_id_, heights_[height].roster, heights_[height].retention_ms);
+        past.set_configuration(cluster_id_, heights_[height].configuration, heights_[height].retention_ms);
         past.begin_block(heights_[height].hlc, heights_[height].lease_margin_ms, heights_[height].actions,
                          heights_[height].feature_version);
         compare(height > mark.height.value);  // an ordered query executes in the middle of a block

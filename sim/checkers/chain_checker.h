@@ -37,9 +37,9 @@ class ChainChecker {
     }
 
     // Sets the configuration of epoch 0. A cluster without one has no proposals.
-    void set_founders(std::shared_ptr<const consensus::Roster> founders) {
+    void set_founders(std::shared_ptr<const consensus::Configuration> founders) {
         cluster_id_ = founders->previous;
-        roster_ = std::move(founders);
+        configuration_ = std::move(founders);
     }
 
     // Sets the state format of each height, which determines the longest valid key. The default is format 2.
@@ -98,7 +98,8 @@ class ChainChecker {
         std::vector<std::tuple<kvstore::Operation, consensus::ClientId, crypto::Signature>> applied;
         consensus::Actions actions = {};  // The approved actions, if this block started an epoch.
         std::uint8_t feature_version = 0;
-        std::shared_ptr<const consensus::Roster> roster = {};  // Null if the block cannot execute proposals.
+        std::shared_ptr<const consensus::Configuration> configuration =
+            {};  // Null if the block cannot execute proposals.
         std::uint64_t retention_ms = 0;
     };
     struct Execution {
@@ -135,7 +136,7 @@ class ChainChecker {
     std::uint64_t lease_margin_ms_;
     consensus::StateFormats formats_;
     crypto::Digest cluster_id_;
-    std::shared_ptr<const consensus::Roster> roster_;
+    std::shared_ptr<const consensus::Configuration> configuration_;
     consensus::Epoch epoch_;         // The epoch of the last executed block.
     std::vector<AtHeight> heights_;  // What the checker has recorded about each executed block, indexed by height.
     StoreModel genesis_, model_;

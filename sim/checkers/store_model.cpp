@@ -139,7 +139,7 @@ void StoreModel::begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, 
                              std::uint8_t feature_version) {
     const bool reclaims_locks = feature_version >= consensus::feature_version_reclaimed_locks;
     data_.set_lock_rules(reclaims_locks, retention_ms_);
-    if (reclaims_locks && roster_ && now_ == consensus::Hlc()) {
+    if (reclaims_locks && configuration_ && now_ == consensus::Hlc()) {
         data_.set_lock_idle_time(86'400'000);
     }
     feature_version_ = feature_version;

@@ -31,11 +31,12 @@ class StoreModel {
     [[nodiscard]] Answer query(const kvstore::Query& query, const consensus::ClientId& client) const;
     // Sets the configuration that applies from the next block on. It is null if the cluster cannot have proposals.
     // `retention_ms` is 0 if the cluster is not governed.
-    void set_configuration(const crypto::Digest& cluster_id, std::shared_ptr<const consensus::Roster> roster,
+    void set_configuration(const crypto::Digest& cluster_id,
+                           std::shared_ptr<const consensus::Configuration> configuration,
                            std::uint64_t retention_ms = 0) {
         retention_ms_ = retention_ms;
         cluster_id_ = cluster_id;
-        roster_ = std::move(roster);
+        configuration_ = std::move(configuration);
     }
     // Records the rules that the real store wrote at `revision`. They decide only whether a removed rule stays listed
     // where both results are correct (ReferenceModel::stores_anything_below).
@@ -121,7 +122,7 @@ class StoreModel {
     void execute(const Plan& plan);
 
     crypto::Digest cluster_id_;
-    std::shared_ptr<const consensus::Roster> roster_;
+    std::shared_ptr<const consensus::Configuration> configuration_;
     std::uint64_t retention_ms_ = 0;
     consensus::Hlc now_;
     std::map<Bytes, Pending> pending_;

@@ -84,12 +84,15 @@ std::size_t StoreModel::approvals_needed(const kvstore::Proposal& proposal) cons
     if (const kvstore::KeyChange* change = proposal.key_change()) {
         return data_.rule_of(change->key)->approvals;
     }
-    return !roster_->policy && std::ranges::all_of(proposal.actions, is_rule_action) ? 1 : roster_->approvals_needed();
+    return !configuration_->policy && std::ranges::all_of(proposal.actions, is_rule_action)
+               ? 1
+               : configuration_->approvals_needed();
 }
 
 bool StoreModel::is_rejected(const Pending& pending) const {
     const kvstore::KeyChange* change = pending.proposal.key_change();
-    std::size_t undecided = change != nullptr ? data_.rule_of(change->key)->parties.size() : roster_->approvers.size();
+    std::size_t undecided =
+        change != nullptr ? data_.rule_of(change->key)->parties.size() : configuration_->approvers.size();
     bool has_rejection = false;
     for (const auto& [party, signer] : pending.signers) {
         undecided -= signer.has_withdrawn && undecided > 0 ? 1 : 0;
@@ -113,7 +116,7 @@ StoreModel::Answer StoreModel::reject(const Bytes& key, const consensus::ClientI
 
 StoreModel::Answer StoreModel::take_step(const kvstore::ProposalStep& step, const consensus::ClientId& client) {
     using Kind = kvstore::ProposalStep::Kind;
-    if (!roster_) {
+    if (!configuration_) {
         return {Status::invalid, {}};
     }
     data_.begin_revision();
@@ -143,7 +146,7 @@ StoreModel::Answer StoreModel::take_step(const kvstore::ProposalStep& step, cons
     const kvstore::PrefixRule* rule = change != nullptr ? data_.rule_of(change->key) : nullptr;
     if ((change != nullptr && (rule == nullptr || !rule->has(kvstore::seal_approved))) ||
         proposal->approvers !=
-            (rule != nullptr ? kvstore::approvers_digest(*rule) : kvstore::approvers_digest(*roster_))) {
+            (rule != nullptr ? kvstore::approvers_digest(*rule) : kvstore::approvers_digest(*configuration_))) {
         return {Status::mismatch, {}};
     }
     const std::string directory =
@@ -189,7 +192,7 @@ std::string StoreModel::party_of(const consensus::ClientId& id, const kvstore::P
         }
         return "";
     }
-    if (const consensus::Approver* approver = roster_->approver(client.key)) {
+    if (const consensus::Approver* approver = configuration_->approver(client.key)) {
         return approver->name;
     }
     return kvstore::is_operator(client) && std::ranges::all_of(proposal.actions, is_rule_action) ? client.name : "";
@@ -315,7 +318,7 @@ StoreModel::Refusal StoreModel::check_key_change(const kvstore::KeyChange& chang
 }
 
 bool StoreModel::has_admin(const std::string& organization) const {
-    const consensus::Organization* found = roster_->policy->named(organization);
+    const consensus::Organization* found = configuration_->policy->named(organization);
     return found != nullptr && !found->admin.empty();
 }
 
@@ -331,7 +334,7 @@ StoreModel::Refusal StoreModel::plan_actions(Plan& plan) {
                           : std::nullopt;
         } else if (const auto* change = std::get_if<kvstore::KeyChange>(&action)) {
             refusal = check_key_change(*change, plan.pending);
-        } else if (!roster_->policy && !std::holds_alternative<kvstore::LockIdleTime>(action)) {
+        } else if (!configuration_->policy && !std::holds_alternative<kvstore::LockIdleTime>(action)) {
             refusal = Answer{Status::invalid, {}};
         } else if (compact != nullptr && compact->revision > data_.revision()) {
             refusal = Answer{Status::future_revision, {}};
@@ -350,10 +353,10 @@ StoreModel::Refusal StoreModel::plan_actions(Plan& plan) {
 StoreModel::Refusal StoreModel::plan_rule(const kvstore::PrefixRule& proposed, Plan& plan) {
     kvstore::PrefixRule rule{proposed.prefix, proposed.kinds, proposed.approvals, proposed.parties};
     for (const std::string& party : rule.parties) {
-        const kvstore::ClientRecord* client = roster_->policy ? nullptr : named(party);
+        const kvstore::ClientRecord* client = configuration_->policy ? nullptr : named(party);
         if (client != nullptr) {
             rule.clients.push_back(consensus::client_id_of(client->key));
-        } else if (!roster_->policy || !has_admin(party)) {
+        } else if (!configuration_->policy || !has_admin(party)) {
             return obstacle(plan, Status::no_client, Obstacle::Cause::unknown_party, view_of(party));
         }
     }

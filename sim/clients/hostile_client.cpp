@@ -82,7 +82,7 @@ void HostileClient::attempt_proposal(std::uint64_t number) {
     };
     ProposalSource source(
         random, is_shared ? records_prefix : "h",
-        {outside_.membership.context.cluster_id, outside_.membership.roster(), outside_.present(), read});
+        {outside_.membership.context.cluster_id, outside_.membership.configuration(), outside_.present(), read});
     auto [sender, operations] = source.next();
     const auto episode =
         std::make_shared<Episode>(Episode{Random(random.next()), number / proposals_per_episode, sender});
@@ -228,10 +228,10 @@ kvstore::Operation HostileClient::draw_operation(Episode& episode, OperationSour
             kvstore::MembersStep step;
             step.kind = static_cast<kvstore::MembersStep::Kind>(random.below(4));
             if (is_governed && step.kind == kvstore::MembersStep::Kind::propose) {  // Its approval is not valid.
-                consensus::Roster next = outside_.membership.roster().successor();
+                consensus::Configuration next = outside_.membership.configuration().successor();
                 next.expires = consensus::Hlc(outside_.present().wall_ms + 60'000, 0);
                 next.actions = random_actions(random, outside_.present().revision);
-                step.roster = consensus::encode_roster(next);
+                step.roster = consensus::encode_configuration(next);
             }
             return random.one_in(4) ? kvstore::Operation(kvstore::MembersQuery{random.one_in(2)}) : step;
         }

@@ -14,7 +14,7 @@ SimSigner approver_key(std::size_t number) {
     return SimSigner(approver_key_base + number);
 }
 
-void add_approvers(consensus::Roster& founders, kvstore::ClientDirectory::Clients& clients) {
+void add_approvers(consensus::Configuration& founders, kvstore::ClientDirectory::Clients& clients) {
     for (std::size_t i = 0; i < record_approvers; ++i) {
         const consensus::Approver approver{"approver" + std::to_string(i), approver_key(i).public_key()};
         founders.approvers.push_back(approver);
@@ -75,8 +75,8 @@ kvstore::PrefixRule ProposalSource::rule() {
     made.kinds = replaces && !random_.one_in(6) ? old->kinds : random_.pick(kinds);
     if (made.has(seal_approved)) {
         using Names = std::vector<std::string>;
-        made.parties = cluster_.roster.policy ? Names{"guests", "org0", "org1", "org2"}
-                                              : Names{"approver0", "approver1", "approver2", "guest1"};
+        made.parties = cluster_.configuration.policy ? Names{"guests", "org0", "org1", "org2"}
+                                                     : Names{"approver0", "approver1", "approver2", "guest1"};
         if (random_.one_in(3)) {
             made.parties.erase(made.parties.begin() + static_cast<std::ptrdiff_t>(random_.below(4)));
         }
@@ -138,7 +138,7 @@ kvstore::ProposalStep ProposalSource::propose(std::vector<kvstore::Action> propo
         cluster_.id,
         {static_cast<std::uint8_t>(random_.next())},
         cluster_.present.wall_ms + random_.pick(std::array<std::uint64_t, 3>{1'000, 5'000, 60'000}),
-        kvstore::approvers_digest(cluster_.roster),
+        kvstore::approvers_digest(cluster_.configuration),
         std::move(proposed)};
     const kvstore::KeyChange* change = proposal.key_change();
     const kvstore::PrefixRule* covering = change != nullptr ? book_.covering(change->key) : nullptr;
@@ -267,7 +267,7 @@ ProposalSource::Request ProposalSource::next() {
         return {sender, bulk_write()};
     }
     // A guest that leaves or gets another key loses its approvals, and its records become orphans.
-    if (const std::string guest = guest_names.at(1); !cluster_.roster.policy && random_.one_in(16)) {
+    if (const std::string guest = guest_names.at(1); !cluster_.configuration.policy && random_.one_in(16)) {
         return {approver_key(0),
                 {kvstore::ClientRemove{guest},
                  kvstore::ClientAdd{guest, guest_key(random_.one_in(2) ? 1 : guest_keys - 1).public_key()},

@@ -16,13 +16,13 @@ inline constexpr std::size_t record_approvers = 3;
 [[nodiscard]] SimSigner approver_key(std::size_t number);
 // Adds the approvers that ProposalSource uses, which may read and write all keys. In a governed cluster, each is the
 // admin of its own organization.
-void add_approvers(consensus::Roster& founders, kvstore::ClientDirectory::Clients& clients);
+void add_approvers(consensus::Configuration& founders, kvstore::ClientDirectory::Clients& clients);
 
 class ProposalSource {
  public:
     struct Cluster {
         crypto::Digest id;
-        const consensus::Roster& roster;
+        const consensus::Configuration& configuration;
         OperationSource::Present present;
         std::function<std::vector<kvstore::Item>(const kvstore::Range&)> read;
     };

@@ -2,8 +2,8 @@
 // premises on which the proof of agreement rests.
 #pragma once
 
+#include "consensus/configuration.h"
 #include "consensus/input_effect.h"
-#include "consensus/roster.h"
 #include "sim/premises/history.h"
 
 namespace loyal::sim::premises {

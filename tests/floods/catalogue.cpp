@@ -173,7 +173,7 @@ Operations refused_rules(const Sender& sender) {
     const Bytes encoded = kvstore::encode_proposal({sender.membership.context.cluster_id,
                                                     {},
                                                     now_ms + 600'000,
-                                                    kvstore::approvers_digest(sender.membership.roster()),
+                                                    kvstore::approvers_digest(sender.membership.configuration()),
                                                     std::move(actions)});
     Operations operations{kvstore::ProposalStep{
         kvstore::ProposalStep::Kind::propose, kvstore::proposal_key(kvstore::proposal_id(encoded), nullptr), encoded}};

@@ -28,25 +28,25 @@ void expect(bool holds) {
 Membership founded(FaultModel model) {
     Membership membership;
     membership.fault_model = model;
-    Roster founders;
+    Configuration founders;
     founders.checkpoint_interval = membership.checkpoint_interval = 32;
     founders.approvers.push_back({"a", {}});
     for (std::uint8_t number = 0; number < 4; ++number) {
         membership.replicas.emplace_back().bytes.fill(number);
         founders.members.push_back({founders.unused_number++, "", membership.replicas.back(), {}});
     }
-    membership.founders = std::make_shared<const Roster>(std::move(founders));
+    membership.founders = std::make_shared<const Configuration>(std::move(founders));
     return membership;
 }
 
 // What replicas and clients rely on in any epoch that they can be led into.
 void expect_sound(const Membership& membership) {
     expect(membership.quorum().is_sound());
-    for (const Member& member : membership.roster().members) {
+    for (const Member& member : membership.configuration().members) {
         expect(membership.id_of(membership.index_of(member.key)) == member.number);
     }
     for (const crypto::PublicKey& key : membership.leavers) {
-        expect(membership.id_of(membership.index_of(key)) < membership.roster().unused_number);
+        expect(membership.id_of(membership.index_of(key)) < membership.configuration().unused_number);
     }
     const Height first = membership.first_block().height;
     expect(membership.grid().after(first) > first && membership.grid().has(membership.grid().after(first)));
@@ -57,8 +57,8 @@ void expect_sound(const Membership& membership) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     crypto::initialize();
     const ByteView bytes(data, size);
-    if (const auto roster = decode_roster(bytes)) {
-        expect(std::ranges::equal(encode_roster(*roster), bytes));
+    if (const auto configuration = decode_configuration(bytes)) {
+        expect(std::ranges::equal(encode_configuration(*configuration), bytes));
     }
     if (const auto governance = decode_governance(bytes)) {
         expect(std::ranges::equal(encode_governance(*governance), bytes));

@@ -33,11 +33,11 @@ class CliMembershipChangeRequest : public testing::Test {
         }
         return config::assemble_cluster(all, {}).value();
     }
-    [[nodiscard]] consensus::Roster now() const { return cluster_.membership().roster(); }
+    [[nodiscard]] consensus::Configuration now() const { return cluster_.membership().configuration(); }
     [[nodiscard]] auto granted() const {
-        return next_roster(cluster_, now(), now().approvers, cluster_.timers, request_);
+        return next_configuration(cluster_, now(), now().approvers, cluster_.timers, request_);
     }
-    [[nodiscard]] consensus::Roster next() const { return granted().value().value(); }
+    [[nodiscard]] consensus::Configuration next() const { return granted().value().value(); }
     [[nodiscard]] std::string refusal() const { return granted() ? "" : granted().error().message; }
     void enter_next_epoch() {
         consensus::Membership membership = cluster_.membership();
@@ -93,7 +93,7 @@ TEST_F(CliMembershipChangeRequest, adding_a_member_adds_no_change_approver_if_th
 
 TEST_F(CliMembershipChangeRequest, rotating_a_replica_key_changes_nothing_else_in_the_cluster_configuration) {
     request_.replace = {{1_id, {"1", party(9).key, party(9).address, {}, {}, party(1).key}}};
-    consensus::Roster expected = now().successor();
+    consensus::Configuration expected = now().successor();
     expected.members[1].key = party(9).key;
     EXPECT_EQ(next(), expected);
     request_.replace[0].first = 2_id;
@@ -169,11 +169,11 @@ TEST_F(CliMembershipChangeRequest, a_cluster_setting_reported_by_only_one_replic
     };
     std::vector<MemberStatus> members{said(0, R"({"settings":{"window":3},"execution_rules":5})"),
                                       said(1, R"({"settings":7,"execution_rules":"5","epoch":1})"), said(2, "[]")};
-    EXPECT_EQ(roster_in_force(cluster_, members).window, cluster_.window);
+    EXPECT_EQ(configuration_in_force(cluster_, members).window, cluster_.window);
     EXPECT_EQ(of_older_releases(members), ReplicaNumbers{1_id});
     EXPECT_EQ(confirming(cluster_, members), ReplicaNumbers{0_id});
     members.push_back(said(3, R"({"settings":{"window":3}})"));
-    EXPECT_EQ(roster_in_force(cluster_, members).window, 3U);
+    EXPECT_EQ(configuration_in_force(cluster_, members).window, 3U);
 }
 
 TEST(CliLearnerProgress, learner_catch_up_progress_is_shown_in_bytes_and_a_malformed_status_is_escaped_or_ignored) {

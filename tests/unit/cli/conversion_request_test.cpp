@@ -16,7 +16,7 @@ MemberStatus member_with_disk(std::uint16_t number, std::uint64_t state_mib, std
 }
 
 TEST(CliStateFormatUpgrade, a_state_format_upgrade_requires_disk_space_on_every_remaining_member) {
-    consensus::Roster next;
+    consensus::Configuration next;
     next.members = {{0, "", {}, {}}, {1, "", {}, {}}};
     EXPECT_TRUE(check_conversion_space({member_with_disk(0, 1'000, 1'600), member_with_disk(2, 1'000, 0)}, next));
     const Answer<void> refused = check_conversion_space({member_with_disk(1, 1'000, 1'400)}, next);

@@ -43,8 +43,8 @@ consensus::Vote vote_of(const Membership& members, std::uint16_t place, consensu
 // state is converted to format 3.
 Membership next_epoch(Membership members, std::uint64_t last_height, bool approved = true, bool converts = false) {
     consensus::Handover handover;
-    consensus::Roster& next = handover.decision.roster;
-    next = members.roster().successor();
+    consensus::Configuration& next = handover.decision.roster;
+    next = members.configuration().successor();
     next.starts_tree = converts;
     if (!converts) {
         next.members.erase(next.members.begin());

@@ -99,7 +99,7 @@ class RestoreClientAccounts : public testing::Test {
     }
 
     kvstore::ClientDirectory clients;
-    consensus::Roster roster;
+    consensus::Configuration configuration;
     config::Founders founders;
     const kvstore::ClientRecord a = named("a", 7), b = named("b", 7), c = named("c", 7);
 };
@@ -108,9 +108,9 @@ TEST_F(RestoreClientAccounts, a_restore_does_not_let_an_admin_approve_membership
     for (const auto& each : {a, b, c}) {
         add(each);
     }
-    roster.approvals = 2;
-    roster.approvers = {{"a", a.key}, {"c", c.key}};
-    EXPECT_EQ(keep_clients(clients, roster, {}, founders).value(), std::vector{b});
+    configuration.approvals = 2;
+    configuration.approvers = {{"a", a.key}, {"c", c.key}};
+    EXPECT_EQ(keep_clients(clients, configuration, {}, founders).value(), std::vector{b});
     EXPECT_EQ(in_file(), (std::map<std::string, int>{{"a", 7}, {"b", 3}, {"c", 7}}));
     EXPECT_EQ(founders.approvals, 2);
 }
@@ -120,13 +120,13 @@ TEST_F(RestoreClientAccounts, a_restore_with_new_admin_keys_replaces_the_admins_
     add(b);
     founders.clients = {{"x-admin", a.key, 7}};
     founders.approvals = 1;
-    EXPECT_EQ(keep_clients(clients, roster, {}, founders).value(), std::vector{b});
+    EXPECT_EQ(keep_clients(clients, configuration, {}, founders).value(), std::vector{b});
     EXPECT_EQ(in_file(), (std::map<std::string, int>{{"b", 3}, {"x-admin", 7}}));
     founders.clients = {{"b", c.key, 7}};
-    EXPECT_EQ(keep_clients(clients, roster, {}, founders).value(), std::vector{a});
+    EXPECT_EQ(keep_clients(clients, configuration, {}, founders).value(), std::vector{a});
     EXPECT_EQ(in_file(), (std::map<std::string, int>{{"a", 3}, {"b", 7}}));
     founders = {};
-    EXPECT_EQ(keep_clients(clients, roster, {{"a", 1}}, founders).error().code, Errc::invalid_argument);
+    EXPECT_EQ(keep_clients(clients, configuration, {{"a", 1}}, founders).error().code, Errc::invalid_argument);
 }
 
 TEST_F(RestoreClientAccounts, a_restore_keeps_clients_that_do_not_fit_in_the_cluster_file_in_the_replicated_state) {
@@ -134,7 +134,7 @@ TEST_F(RestoreClientAccounts, a_restore_keeps_clients_that_do_not_fit_in_the_clu
         add(named("app" + std::to_string(i), 1));
     }
     add(named("zed", 7));
-    EXPECT_EQ(keep_clients(clients, roster, {{"new", 1}}, founders).value().size(), 7U);
+    EXPECT_EQ(keep_clients(clients, configuration, {{"new", 1}}, founders).value().size(), 7U);
     EXPECT_EQ(founders.clients.size(), limits::clients_max - 1);
     EXPECT_EQ(in_file()["zed"], 7);
 }

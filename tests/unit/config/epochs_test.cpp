@@ -28,13 +28,13 @@ Cluster founded_cluster() {
     return cluster;
 }
 
-Cluster changed(const Cluster& cluster, const std::function<void(consensus::Roster&)>& change) {
+Cluster changed(const Cluster& cluster, const std::function<void(consensus::Configuration&)>& change) {
     std::array<std::uint8_t, 32> seed{};
     seed.fill(102);
     const auto admin = crypto::Identity::from_seed(seed);
     consensus::Membership next = cluster.membership();
     consensus::Handover handover;
-    handover.decision.roster = next.roster().successor();
+    handover.decision.roster = next.configuration().successor();
     change(handover.decision.roster);
     handover.decision.approvals.push_back(
         {admin.public_key(), admin.sign(consensus::approval_bytes(cluster.cluster_id, handover.decision.roster.id()))});
@@ -48,10 +48,11 @@ Cluster changed(const Cluster& cluster, const std::function<void(consensus::Rost
 
 // Replica 1 has gone, and 4 has come.
 Cluster later_cluster() {
-    return changed(founded_cluster(), [](consensus::Roster& roster) {
-        roster.members.erase(roster.members.begin() + 1);
-        roster.members.push_back({roster.unused_number++, "org-e", test::key_of(9), {"e.example", 1, 2, 3}});
-        roster.window = 16;
+    return changed(founded_cluster(), [](consensus::Configuration& configuration) {
+        configuration.members.erase(configuration.members.begin() + 1);
+        configuration.members.push_back(
+            {configuration.unused_number++, "org-e", test::key_of(9), {"e.example", 1, 2, 3}});
+        configuration.window = 16;
     });
 }
 
@@ -72,7 +73,7 @@ TEST(MembershipEpochConfig, a_cluster_file_exported_after_a_membership_change_on
     EXPECT_TRUE(text.starts_with(first));
     const auto read = parse_cluster(text, "now.toml");
     ASSERT_TRUE(read) << read.error().message;
-    EXPECT_EQ(read->membership().roster(), later_cluster().membership().roster());
+    EXPECT_EQ(read->membership().configuration(), later_cluster().membership().configuration());
     EXPECT_EQ(render_cluster(*read), text);
 
     std::string forged = text;

@@ -19,7 +19,7 @@ class Epochs {
         membership.context.cluster_id = crypto::digest_of("test", view_of("epochs"));
         membership.fault_model = model;
         membership.checkpoint_interval = 32;
-        Roster founders;
+        Configuration founders;
         founders.previous = membership.context.cluster_id;
         founders.checkpoint_interval = 32;
         founders.approvals = approvals;
@@ -30,7 +30,7 @@ class Epochs {
             founders.approvers.push_back({name, new_key()});
         }
         std::ranges::sort(founders.approvers, std::less<>(), &Approver::key);
-        membership.founders = std::make_shared<const Roster>(std::move(founders));
+        membership.founders = std::make_shared<const Configuration>(std::move(founders));
     }
 
     [[nodiscard]] crypto::PublicKey new_key() {
@@ -39,13 +39,13 @@ class Epochs {
         return signers_.emplace(signer.public_key(), signer).first->first;
     }
     // Returns the next epoch's configuration, in which replica 2 has a new key.
-    [[nodiscard]] Roster next() {
-        Roster roster = membership.roster().successor();
-        roster.members.at(2).key = new_key();
-        return roster;
+    [[nodiscard]] Configuration next() {
+        Configuration configuration = membership.configuration().successor();
+        configuration.members.at(2).key = new_key();
+        return configuration;
     }
-    [[nodiscard]] Approval approval(const crypto::PublicKey& key, const Roster& roster) const {
-        return {key, signers_.at(key).sign(approval_bytes(membership.context.cluster_id, roster.id()))};
+    [[nodiscard]] Approval approval(const crypto::PublicKey& key, const Configuration& configuration) const {
+        return {key, signers_.at(key).sign(approval_bytes(membership.context.cluster_id, configuration.id()))};
     }
     [[nodiscard]] crypto::Signature sign(const Membership& in, ReplicaIndex place, SignDomain domain,
                                          ByteView content) const {
@@ -76,11 +76,15 @@ class Epochs {
         }
         return made;
     }
-    [[nodiscard]] Decision decision(const Roster& roster) const {
-        const std::vector<Approver>& approvers = membership.roster().approvers;
-        return {roster, {approval(approvers.at(0).key, roster), approval(approvers.at(1).key, roster)}, {}};
+    [[nodiscard]] Decision decision(const Configuration& configuration) const {
+        const std::vector<Approver>& approvers = membership.configuration().approvers;
+        return {configuration,
+                {approval(approvers.at(0).key, configuration), approval(approvers.at(1).key, configuration)},
+                {}};
     }
-    void enter(const Roster& roster) { membership.enter(std::make_shared<const Handover>(handover(decision(roster)))); }
+    void enter(const Configuration& configuration) {
+        membership.enter(std::make_shared<const Handover>(handover(decision(configuration))));
+    }
 
     sim::SimVerifier signatures;
     Membership membership;

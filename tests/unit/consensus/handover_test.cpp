@@ -68,7 +68,7 @@ TEST_F(EpochChangeCertificateCheck,
 }
 
 TEST_F(EpochChangeCertificateCheck, rejects_an_invalid_next_configuration) {
-    Roster three = next();
+    Configuration three = next();
     three.members.pop_back();
     EXPECT_THAT(refusal(handover(decision(three))), HasSubstr("number of replicas"));
 }
@@ -107,7 +107,7 @@ TEST(EpochChangeCertificateChain, epoch_changes_are_applied_in_order_up_to_the_f
     EXPECT_TRUE(known.learn(newest.handovers_from({}), epochs.signatures));
     EXPECT_EQ(known.replicas, newest.replicas);
 
-    fork.enter(fork.membership.roster().successor());
+    fork.enter(fork.membership.configuration().successor());
     EXPECT_THAT(why_not(known.learn(fork.membership.handovers_from({}), epochs.signatures)),
                 HasSubstr("ended with a different block"));
 }
@@ -115,10 +115,10 @@ TEST(EpochChangeCertificateChain, epoch_changes_are_applied_in_order_up_to_the_f
 TEST(MembershipReplicaIndexes, removing_a_member_moves_it_to_the_last_replica_index_and_changes_no_replica_id) {
     Epochs epochs;
     const Membership first = epochs.membership;
-    Roster roster = first.roster().successor();
-    roster.members.erase(roster.members.begin() + 1);
-    roster.members.push_back({roster.unused_number++, "", epochs.new_key(), {"e", 1, 2, 3}});
-    epochs.enter(roster);
+    Configuration configuration = first.configuration().successor();
+    configuration.members.erase(configuration.members.begin() + 1);
+    configuration.members.push_back({configuration.unused_number++, "", epochs.new_key(), {"e", 1, 2, 3}});
+    epochs.enter(configuration);
     const Membership& now = epochs.membership;
 
     std::vector<int> places, numbers;

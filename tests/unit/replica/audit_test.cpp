@@ -66,7 +66,7 @@ class AuditEntries : public testing::Test {
     }
 
     AuditedBlock::Rules rules_;
-    consensus::Roster founders_;
+    consensus::Configuration founders_;
     kvstore::ExecutedBlock block_;
     std::shared_ptr<kvstore::BlockResults> results_ = std::make_shared<kvstore::BlockResults>();
     std::shared_ptr<std::vector<kvstore::Change>> changes_ = std::make_shared<std::vector<kvstore::Change>>();

@@ -16,8 +16,9 @@ TEST(SimOperationGeneratorTest, generates_valid_operations_of_every_kind_for_old
     Random random(1);
     std::set<std::size_t> kinds;
     std::set<std::uint8_t> feature_versions;
-    const consensus::Roster roster{};
-    const ProposalSource::Cluster cluster{{}, roster, {}, [](const auto&) { return std::vector<kvstore::Item>(); }};
+    const consensus::Configuration configuration{};
+    const ProposalSource::Cluster cluster{
+        {}, configuration, {}, [](const auto&) { return std::vector<kvstore::Item>(); }};
     for (int i = 0; i < 1'000; ++i) {
         OperationSource source(random, "h", {kvstore::Revision(9), 10'000}, i % 2 == 0);
         const std::vector<kvstore::Operation> proposed = ProposalSource(random, "h", cluster).next().operations;

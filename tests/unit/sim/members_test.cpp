@@ -51,7 +51,7 @@ class Schedule {
     }
     // By hosts that run, and get the next numbers. None: a change of nothing.
     void replace(const std::vector<std::size_t>& places) {
-        consensus::Roster next = world.next_roster();
+        consensus::Configuration next = world.next_configuration();
         for (const std::size_t place : places) {
             Host& heir = world.add_host();
             heir.start();
@@ -483,7 +483,7 @@ TEST(ReconfigCatchUpSchedule18,
         run[1].process.crash();
         run.world.run_for(seed * 70 * ms);
         for (const auto& [window, interval] : {std::pair(32U, 130U), std::pair(8U, 33U), std::pair(2U, 8U)}) {
-            consensus::Roster next = run.world.next_roster();
+            consensus::Configuration next = run.world.next_configuration();
             next.window = window;
             next.checkpoint_interval = interval;
             run.world.propose(next);

@@ -385,9 +385,9 @@ TEST(AuditJournalWriter, a_quota_recount_charges_each_journaled_value_once_despi
     for (int i = 0; i < 20; ++i) {
         write_both(i == 0);
     }
-    consensus::Roster roster = cluster.next();
-    roster.policy = test::three_organizations();
-    cluster.change(roster);
+    consensus::Configuration configuration = cluster.next();
+    configuration.policy = test::three_organizations();
+    cluster.change(configuration);
     EXPECT_TRUE(cluster.usage('x').is_counting);
     cluster.restart();
     for (int i = 0; i < 20; ++i) {

@@ -59,7 +59,7 @@ Item current_item(const StateMachine& state, std::string_view key) {
 
 BlockGenerator::BlockGenerator(std::uint64_t seed, bool long_keys, bool proposals)
     : dice_(seed), long_keys_(long_keys), proposals_(proposals), governs_(seed % 4 >= 2), options_(two_clients()) {
-    auto founders = std::make_shared<consensus::Roster>();
+    auto founders = std::make_shared<consensus::Configuration>();
     founders->previous = test_context().cluster_id;
     founders->window = 2;
     founders->approvals = static_cast<std::uint8_t>(dice_.below(3));
@@ -364,8 +364,8 @@ consensus::Envelope BlockGenerator::proposal_envelope(const StateMachine& state)
 
 // ---- Membership changes
 
-consensus::Roster BlockGenerator::next_roster(const consensus::Roster& current) {
-    consensus::Roster next = current.successor();
+consensus::Configuration BlockGenerator::next_configuration(const consensus::Configuration& current) {
+    consensus::Configuration next = current.successor();
     next.expires = consensus::Hlc(now_ms_ + dice_.any_of<std::uint64_t>({2'000, 10 * horizon_ms}), 0);
     next.history_revisions =
         dice_.any_of<std::uint64_t>({limits::history_revisions_min, limits::history_revisions_default});
@@ -390,7 +390,7 @@ consensus::Roster BlockGenerator::next_roster(const consensus::Roster& current) 
 }
 
 // Valid only from feature version 6, and only if the actions apply.
-void BlockGenerator::draw_policy(const consensus::Roster& current, consensus::Roster& next) {
+void BlockGenerator::draw_policy(const consensus::Configuration& current, consensus::Configuration& next) {
     using Kind = consensus::ClientAction::Kind;
     const auto quota = dice_.any_of<std::uint64_t>({2'000, 50'000, consensus::quota_bytes_default});
     const bool swaps = dice_.one_in(3);
@@ -409,7 +409,7 @@ void BlockGenerator::draw_policy(const consensus::Roster& current, consensus::Ro
 consensus::Envelope BlockGenerator::membership_envelope(const StateMachine& state) {
     using Kind = MembersStep::Kind;
     const consensus::Governance& governance = *state.governance();
-    const consensus::Roster& current = governance.roster ? *governance.roster : *options_.charter.founders;
+    const consensus::Configuration& current = governance.roster ? *governance.roster : *options_.charter.founders;
     if (const consensus::Proposal* approved = governance.approved(); approved != nullptr && !dice_.one_in(10)) {
         const std::vector<consensus::Member>& members = approved->roster.members;
         const MembersStep ready{Kind::ready, {}, approved->roster.id(), {}, crypto::digest_of("folder", {})};
@@ -418,10 +418,11 @@ consensus::Envelope BlockGenerator::membership_envelope(const StateMachine& stat
     }
     const bool proposes = governance.proposals.empty() || dice_.one_in(5);
     const Kind kind = proposes ? Kind::propose : dice_.one_in(3) ? Kind::withdraw : Kind::approve;
-    const consensus::Roster roster = proposes ? next_roster(current) : dice_.any_of(governance.proposals).roster;
+    const consensus::Configuration configuration =
+        proposes ? next_configuration(current) : dice_.any_of(governance.proposals).roster;
     const crypto::PublicKey key = dice_.one_in(10) ? client_key() : dice_.any_of(current.approvers).key;
-    const Bytes approval = consensus::approval_bytes(options_.charter.founders->id(), roster.id());
-    return wrap(key, {MembersStep{kind, proposes ? encode_roster(roster) : Bytes(), roster.id(),
+    const Bytes approval = consensus::approval_bytes(options_.charter.founders->id(), configuration.id());
+    return wrap(key, {MembersStep{kind, proposes ? encode_configuration(configuration) : Bytes(), configuration.id(),
                                   PlainSignatures::of(key, approval)}});
 }
 

@@ -52,8 +52,8 @@ class BlockGenerator {
     [[nodiscard]] consensus::Envelope membership_envelope(const StateMachine& state);
     [[nodiscard]] consensus::Envelope proposal_envelope(const StateMachine& state);
     [[nodiscard]] std::vector<Action> proposed_actions(const StateMachine& state, const RuleBook& book);
-    [[nodiscard]] consensus::Roster next_roster(const consensus::Roster& current);
-    void draw_policy(const consensus::Roster& current, consensus::Roster& next);
+    [[nodiscard]] consensus::Configuration next_configuration(const consensus::Configuration& current);
+    void draw_policy(const consensus::Configuration& current, consensus::Configuration& next);
     [[nodiscard]] crypto::PublicKey client_key();
     [[nodiscard]] std::string client_name();
 

@@ -88,40 +88,40 @@ class Consortium {
         jump(ms);
     }
 
-    consensus::Roster next() {
-        consensus::Roster roster = machine->governance()->roster.value_or(*founders_).successor();
-        roster.expires = soon();
-        return roster;
+    consensus::Configuration next() {
+        consensus::Configuration configuration = machine->governance()->roster.value_or(*founders_).successor();
+        configuration.expires = soon();
+        return configuration;
     }
-    consensus::Roster with(std::vector<consensus::ClientAction> actions) {
-        consensus::Roster roster = next();
-        roster.actions.clients = std::move(actions);
-        return roster;
+    consensus::Configuration with(std::vector<consensus::ClientAction> actions) {
+        consensus::Configuration configuration = next();
+        configuration.actions.clients = std::move(actions);
+        return configuration;
     }
-    MembersStep proposal(char signer, const consensus::Roster& roster) {
-        const Bytes approved = consensus::approval_bytes(founders_->id(), roster.id());
+    MembersStep proposal(char signer, const consensus::Configuration& configuration) {
+        const Bytes approved = consensus::approval_bytes(founders_->id(), configuration.id());
         return {MembersStep::Kind::propose,
-                encode_roster(roster),
+                encode_configuration(configuration),
                 {},
                 test::PlainSignatures::of(test::key_of(signer), approved)};
     }
-    void approve(const consensus::Roster& roster) {
-        EXPECT_EQ(status('x', proposal('x', roster)), Status::ok);
-        EXPECT_EQ(status('y', proposal('y', roster)), Status::ok);
+    void approve(const consensus::Configuration& configuration) {
+        EXPECT_EQ(status('x', proposal('x', configuration)), Status::ok);
+        EXPECT_EQ(status('y', proposal('y', configuration)), Status::ok);
     }
     // Reports the replicas ready, and executes empty blocks until the epoch would have begun.
-    void enter(const consensus::Roster& roster) {
+    void enter(const consensus::Configuration& configuration) {
         for (const char replica : {'0', '1', '2'}) {
             machine.submit(
-                {test::key_of(replica), 1, 1, {MembersStep{MembersStep::Kind::ready, {}, roster.id()}}, soon()});
+                {test::key_of(replica), 1, 1, {MembersStep{MembersStep::Kind::ready, {}, configuration.id()}}, soon()});
         }
         wait(1);
         wait(1);
     }
-    void change(const consensus::Roster& roster) {
-        approve(roster);
-        enter(roster);
-        EXPECT_EQ(machine->governance()->epoch(), roster.epoch);
+    void change(const consensus::Configuration& configuration) {
+        approve(configuration);
+        enter(configuration);
+        EXPECT_EQ(machine->governance()->epoch(), configuration.epoch);
     }
 
  private:
@@ -150,7 +150,7 @@ class Consortium {
     }
 
     test::PlainSignatures signatures_;
-    std::shared_ptr<consensus::Roster> founders_ = std::make_shared<consensus::Roster>();
+    std::shared_ptr<consensus::Configuration> founders_ = std::make_shared<consensus::Configuration>();
     std::uint64_t sent_ = 0;
 
  public:

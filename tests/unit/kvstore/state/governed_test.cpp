@@ -111,11 +111,11 @@ RC_GTEST_PROP(OrganizationIsolationProperty, one_organization_neither_changes_no
     for (std::uint64_t left = 10 + test::up_to(30); left > 0; --left) {
         const char client = test::pick({'x', 'x', 'x', 'p', 'q'});
         if (test::one_of(16) == 0) {
-            consensus::Roster roster = cluster.with({granting('x', "a", "b", read_write)});
-            roster.actions.compact_revision = cluster.machine->revision().value;
-            on_both(client, cluster.proposal(client, roster));
-            cluster.enter(roster);
-            twin.enter(roster);
+            consensus::Configuration configuration = cluster.with({granting('x', "a", "b", read_write)});
+            configuration.actions.compact_revision = cluster.machine->revision().value;
+            on_both(client, cluster.proposal(client, configuration));
+            cluster.enter(configuration);
+            twin.enter(configuration);
         } else if (test::one_of(32) == 0) {
             const std::vector<Operation> flood(limits::history_revisions_min + 1, test::put("a", ""));
             for (Consortium* each : {&cluster, &twin}) {
@@ -196,14 +196,14 @@ TEST(MultiOrganizationGovernance,
      registering_a_client_name_used_in_a_pending_permission_grant_does_not_steal_or_block_it) {
     Consortium cluster;
     cluster.add('x', 'p', "a");
-    const consensus::Roster roster = cluster.with({granting('p', "a", "b", right_read),
-                                                   {ClientAction::Kind::add, "k", "", test::key_of('k')},
-                                                   granting('k', "", "", right_backup)});
-    cluster.approve(roster);
+    const consensus::Configuration configuration = cluster.with({granting('p', "a", "b", right_read),
+                                                                 {ClientAction::Kind::add, "k", "", test::key_of('k')},
+                                                                 granting('k', "", "", right_backup)});
+    cluster.approve(configuration);
     EXPECT_EQ(cluster.status('x', ClientRemove{"p"}), Status::ok);
     cluster.add('z', 'p', "c");
     EXPECT_EQ(cluster.status('z', ClientAdd{"k", test::key_of('q')}), Status::ok);
-    cluster.enter(roster);
+    cluster.enter(configuration);
     EXPECT_EQ(cluster.status('p', test::get("b")), Status::denied);
     EXPECT_EQ(cluster.status('q', SnapshotTake{}), Status::denied);
     EXPECT_EQ(cluster.status('k', SnapshotTake{}), Status::ok);
@@ -213,33 +213,34 @@ TEST(MultiOrganizationGovernance, an_organization_that_leaves_loses_its_clients_
     Consortium cluster;
     cluster.add('z', 'p', "c");
     EXPECT_EQ(cluster.status('p', test::put("c", "1")), Status::ok);
-    consensus::Roster roster = cluster.next();
-    roster.approvers.pop_back();
-    roster.policy->organizations.pop_back();
-    roster.policy->organizations[0].prefixes.emplace_back("c");
-    cluster.change(roster);
+    consensus::Configuration configuration = cluster.next();
+    configuration.approvers.pop_back();
+    configuration.policy->organizations.pop_back();
+    configuration.policy->organizations[0].prefixes.emplace_back("c");
+    cluster.change(configuration);
     EXPECT_EQ(cluster.machine->clients()->all().size(), 2U);
     EXPECT_EQ(cluster.status('x', test::get("c")), Status::ok);
     EXPECT_EQ(cluster.usage('x').data_bytes, 2 + record_overhead_bytes);
-    roster = cluster.next();
-    roster.policy.reset();
-    EXPECT_EQ(cluster.status('x', cluster.proposal('x', roster)), Status::invalid);
+    configuration = cluster.next();
+    configuration.policy.reset();
+    EXPECT_EQ(cluster.status('x', cluster.proposal('x', configuration)), Status::invalid);
 }
 
-consensus::Roster without_organization_c(Consortium& cluster) {
-    consensus::Roster roster = cluster.next();
-    roster.approvers.pop_back();
-    roster.policy->organizations.pop_back();
-    return roster;
+consensus::Configuration without_organization_c(Consortium& cluster) {
+    consensus::Configuration configuration = cluster.next();
+    configuration.approvers.pop_back();
+    configuration.policy->organizations.pop_back();
+    return configuration;
 }
 
 TEST(MultiOrganizationGovernance, removing_an_organization_also_removes_the_clients_that_it_added_by_proposal) {
     Consortium cluster;
     cluster.change(cluster.with({{ClientAction::Kind::add, "j", "", test::key_of('j')}}));
-    const consensus::Roster roster = cluster.with({{ClientAction::Kind::add, "k", "", test::key_of('k')}});
-    EXPECT_EQ(cluster.status('z', cluster.proposal('z', roster)), Status::ok);
-    EXPECT_EQ(cluster.status('y', cluster.proposal('y', roster)), Status::ok);
-    cluster.enter(roster);
+    const consensus::Configuration configuration =
+        cluster.with({{ClientAction::Kind::add, "k", "", test::key_of('k')}});
+    EXPECT_EQ(cluster.status('z', cluster.proposal('z', configuration)), Status::ok);
+    EXPECT_EQ(cluster.status('y', cluster.proposal('y', configuration)), Status::ok);
+    cluster.enter(configuration);
     cluster.change(cluster.next());
     cluster.restart();
     const auto listed_sponsor = [&](bool suspended) {
@@ -280,10 +281,10 @@ TEST(MultiOrganizationGovernance, removing_an_organization_also_revokes_the_leas
         Consortium cluster;
         cluster.change(cluster.with({granting('z', "c", "a", read_write)}));
         EXPECT_EQ(cluster.status('z', Put{bytes_of("a1"), {}, {}, limits::lease_ttl_ms_max}), Status::ok);
-        consensus::Roster roster = cluster.next();
-        roster.approvers.back() = {"z2", test::key_of('~')};
-        roster.policy->organizations.back().admin = "z2";
-        cluster.change(roster);
+        consensus::Configuration configuration = cluster.next();
+        configuration.approvers.back() = {"z2", test::key_of('~')};
+        configuration.policy->organizations.back().admin = "z2";
+        cluster.change(configuration);
         EXPECT_TRUE(cluster.machine.value("a1"));
         if (restarts) {
             cluster.restart();
@@ -298,14 +299,14 @@ TEST(MultiOrganizationGovernance,
     Consortium cluster;
     cluster.change(cluster.with({granting('z', "c", "a", read_write)}));
     EXPECT_EQ(cluster.status('z', Put{bytes_of("a1"), {}, {}, limits::lease_ttl_ms_max}), Status::ok);
-    consensus::Roster roster = cluster.next();
-    roster.approvers.push_back({"z2", test::key_of('~')});
-    roster.policy->organizations.back().admin = "z2";
-    cluster.change(roster);
-    roster = cluster.with({{ClientAction::Kind::add, "k", "", test::key_of('k')}});
-    EXPECT_EQ(cluster.status('z', cluster.proposal('z', roster)), Status::ok);
-    EXPECT_EQ(cluster.status('y', cluster.proposal('y', roster)), Status::ok);
-    cluster.enter(roster);
+    consensus::Configuration configuration = cluster.next();
+    configuration.approvers.push_back({"z2", test::key_of('~')});
+    configuration.policy->organizations.back().admin = "z2";
+    cluster.change(configuration);
+    configuration = cluster.with({{ClientAction::Kind::add, "k", "", test::key_of('k')}});
+    EXPECT_EQ(cluster.status('z', cluster.proposal('z', configuration)), Status::ok);
+    EXPECT_EQ(cluster.status('y', cluster.proposal('y', configuration)), Status::ok);
+    cluster.enter(configuration);
     EXPECT_TRUE(cluster.machine.value("a1"));
     EXPECT_NE(cluster.machine->clients()->find(test::client_of('k')), nullptr);
     cluster.change(without_organization_c(cluster));
@@ -317,11 +318,11 @@ TEST(MultiOrganizationGovernance,
      removing_an_organization_revokes_the_leases_of_a_deleted_client_that_it_had_proposed) {
     for (const bool restarts : {false, true}) {
         Consortium cluster;
-        const consensus::Roster roster =
+        const consensus::Configuration configuration =
             cluster.with({{ClientAction::Kind::add, "k", "", test::key_of('k')}, granting('k', "", "a", read_write)});
-        EXPECT_EQ(cluster.status('z', cluster.proposal('z', roster)), Status::ok);
-        EXPECT_EQ(cluster.status('y', cluster.proposal('y', roster)), Status::ok);
-        cluster.enter(roster);
+        EXPECT_EQ(cluster.status('z', cluster.proposal('z', configuration)), Status::ok);
+        EXPECT_EQ(cluster.status('y', cluster.proposal('y', configuration)), Status::ok);
+        cluster.enter(configuration);
         EXPECT_EQ(cluster.status('k', Put{bytes_of("a1"), {}, {}, limits::lease_ttl_ms_max}), Status::ok);
         cluster.change(cluster.with({{ClientAction::Kind::remove, "k"}}));
         EXPECT_TRUE(cluster.machine.value("a1"));
@@ -338,14 +339,14 @@ TEST(MultiOrganizationGovernance, removing_an_organization_removes_its_clients_e
     cluster.add('z', 'p', "c");
     cluster.change(cluster.with({granting('p', "c", "a", read_write)}));
     EXPECT_EQ(cluster.status('p', Put{bytes_of("a1"), {}, {}, limits::lease_ttl_ms_max}), Status::ok);
-    consensus::Roster roster = cluster.next();
-    roster.approvers.pop_back();
-    roster.policy->organizations.back().admin.clear();
-    cluster.change(roster);
+    consensus::Configuration configuration = cluster.next();
+    configuration.approvers.pop_back();
+    configuration.policy->organizations.back().admin.clear();
+    cluster.change(configuration);
     EXPECT_EQ(cluster.status('p', test::get("a1")), Status::ok);
-    roster = cluster.next();
-    roster.policy->organizations.pop_back();
-    cluster.change(roster);
+    configuration = cluster.next();
+    configuration.policy->organizations.pop_back();
+    cluster.change(configuration);
     EXPECT_EQ(cluster.machine->clients()->find(test::client_of('p')), nullptr);
     EXPECT_FALSE(cluster.machine.value("a1"));
 }
@@ -353,12 +354,12 @@ TEST(MultiOrganizationGovernance, removing_an_organization_removes_its_clients_e
 TEST(MultiOrganizationGovernance,
      an_organization_cannot_add_a_client_through_the_proposal_that_removes_the_organization) {
     Consortium cluster;
-    consensus::Roster roster = without_organization_c(cluster);
-    roster.actions.clients = {{ClientAction::Kind::add, "k", "", test::key_of('k')}};
-    EXPECT_EQ(cluster.status('z', cluster.proposal('z', roster)), Status::ok);
-    EXPECT_EQ(cluster.status('y', cluster.proposal('y', roster)), Status::ok);
-    cluster.enter(roster);
-    EXPECT_EQ(cluster.machine->governance()->epoch(), roster.epoch);
+    consensus::Configuration configuration = without_organization_c(cluster);
+    configuration.actions.clients = {{ClientAction::Kind::add, "k", "", test::key_of('k')}};
+    EXPECT_EQ(cluster.status('z', cluster.proposal('z', configuration)), Status::ok);
+    EXPECT_EQ(cluster.status('y', cluster.proposal('y', configuration)), Status::ok);
+    cluster.enter(configuration);
+    EXPECT_EQ(cluster.machine->governance()->epoch(), configuration.epoch);
     EXPECT_EQ(cluster.machine->clients()->find(test::client_of('k')), nullptr);
 }
 
@@ -380,10 +381,10 @@ TEST(MultiOrganizationGovernance, an_organization_cannot_squat_on_the_client_or_
     EXPECT_EQ(cluster.status('y', ClientAdd{"b-app", test::key_of('q')}), Status::ok);
 
     EXPECT_EQ(cluster.status('x', ClientAdd{"w", test::key_of('p')}), Status::ok);
-    consensus::Roster roster = cluster.next();
-    roster.approvers.insert(roster.approvers.begin(), {"w", test::key_of('w')});
-    roster.policy->organizations.push_back({"d", "w", {"d"}});
-    cluster.change(roster);
+    consensus::Configuration configuration = cluster.next();
+    configuration.approvers.insert(configuration.approvers.begin(), {"w", test::key_of('w')});
+    configuration.policy->organizations.push_back({"d", "w", {"d"}});
+    cluster.change(configuration);
     EXPECT_TRUE(cluster.machine->clients()->find_name("w") == test::client_of('w'));
     EXPECT_EQ(cluster.machine->clients()->find(test::client_of('p')), nullptr);
 }
@@ -468,11 +469,11 @@ TEST(MultiOrganizationGovernance, old_key_versions_count_toward_the_storage_quot
     EXPECT_EQ(cluster.status('z', test::del("c")), Status::ok);
     EXPECT_EQ(cluster.status('z', put), Status::exhausted);
 
-    consensus::Roster roster = cluster.next();
-    roster.actions.compact_revision = cluster.machine->revision().value + 1;
-    EXPECT_EQ(cluster.status('x', cluster.proposal('x', roster)), Status::future_revision);
-    --roster.actions.compact_revision;
-    cluster.change(roster);
+    consensus::Configuration configuration = cluster.next();
+    configuration.actions.compact_revision = cluster.machine->revision().value + 1;
+    EXPECT_EQ(cluster.status('x', cluster.proposal('x', configuration)), Status::future_revision);
+    --configuration.actions.compact_revision;
+    cluster.change(configuration);
     EXPECT_EQ(cluster.machine->compacted(), cluster.machine->revision());
     EXPECT_EQ(cluster.usage('z'), (StorageUsage{"c", 1'000, 0, 0}));
 }
@@ -483,11 +484,11 @@ TEST(MultiOrganizationGovernance,
     const Put large = test::put("a", std::string(roomy_quota / 8, 'v'));
     while (cluster.status('x', large) == Status::ok) {
     }
-    consensus::Roster roster = cluster.next();
-    roster.actions.compact_revision = cluster.machine->revision().value;
+    consensus::Configuration configuration = cluster.next();
+    configuration.actions.compact_revision = cluster.machine->revision().value;
     EXPECT_EQ(cluster.status('x', test::put("a1", "")), Status::ok);
     EXPECT_EQ(cluster.status('x', test::del("a1")), Status::ok);
-    cluster.change(roster);
+    cluster.change(configuration);
     EXPECT_LE(cluster.usage('x').history_bytes, roomy_quota / 16);
 }
 
@@ -606,9 +607,9 @@ RC_GTEST_PROP(OrganizationIsolationProperty,
     };
     const auto before = charged();
     for (const char* prefix : {"d", "a"}) {
-        consensus::Roster roster = cluster.next();
-        roster.policy->organizations[0].prefixes = {prefix};
-        cluster.change(roster);
+        consensus::Configuration configuration = cluster.next();
+        configuration.policy->organizations[0].prefixes = {prefix};
+        cluster.change(configuration);
     }
     RC_ASSERT(charged() == before);
 }
@@ -774,9 +775,9 @@ TEST(MultiOrganizationGovernance, enabling_governance_drops_cross_organization_p
     for (const char* key : {"a1", "a2", "a3", "a4", "a5", "a6", "d"}) {
         cluster.by('x', test::put(key, "v"));
     }
-    consensus::Roster roster = cluster.next();
-    roster.policy = three_organizations();
-    cluster.change(roster);
+    consensus::Configuration configuration = cluster.next();
+    configuration.policy = three_organizations();
+    cluster.change(configuration);
     EXPECT_TRUE(cluster.usage('x').is_counting);
     EXPECT_EQ(cluster.status('p', test::del("a1")), Status::ok);
     EXPECT_EQ(cluster.status('p', test::put("a6", "long")), Status::ok);
@@ -794,11 +795,11 @@ TEST(MultiOrganizationGovernance, enabling_governance_drops_cross_organization_p
 TEST(MultiOrganizationGovernance,
      governance_policies_and_auditor_or_backup_roles_are_rejected_below_feature_version_6) {
     Consortium cluster(std::nullopt, StateFormat::linked_tables);
-    consensus::Roster roster = cluster.next();
-    roster.policy = three_organizations();
-    roster.previous = {};  // Without the policy, the status would be mismatch.
+    consensus::Configuration configuration = cluster.next();
+    configuration.policy = three_organizations();
+    configuration.previous = {};  // Without the policy, the status would be mismatch.
     for (const Operation& operation :
-         std::vector<Operation>{cluster.proposal('x', roster), UsageQuery{}, RightGrant{"y", {}, right_auditor},
+         std::vector<Operation>{cluster.proposal('x', configuration), UsageQuery{}, RightGrant{"y", {}, right_auditor},
                                 RightRevoke{"y", {}, right_backup}}) {
         EXPECT_EQ(cluster.by('x', operation, consensus::feature_version_members).status, Status::invalid);
     }

@@ -8,7 +8,7 @@
 namespace loyal::kvstore {
 namespace {
 
-using consensus::Roster;
+using consensus::Configuration;
 using test::PlainSignatures;
 using Step = MembersStep::Kind;
 
@@ -18,22 +18,23 @@ class Governed {
     explicit Governed(std::uint8_t approvals = 2, std::uint16_t n = 4) : machine(options(approvals, n)) {}
 
     [[nodiscard]] const consensus::Governance& state() { return *machine->governance(); }
-    [[nodiscard]] Roster next(std::uint64_t within_ms = day_ms) {
-        Roster roster = state().roster.value_or(*founders_).successor();
-        roster.expires = consensus::Hlc(machine.now_ms() + within_ms, 0);
-        return roster;
+    [[nodiscard]] Configuration next(std::uint64_t within_ms = day_ms) {
+        Configuration configuration = state().roster.value_or(*founders_).successor();
+        configuration.expires = consensus::Hlc(machine.now_ms() + within_ms, 0);
+        return configuration;
     }
-    [[nodiscard]] Roster with_newcomers(std::string_view keys) {
-        Roster roster = next(30 * day_ms);
+    [[nodiscard]] Configuration with_newcomers(std::string_view keys) {
+        Configuration configuration = next(30 * day_ms);
         for (const char key : keys) {
-            roster.members.push_back({roster.unused_number++, "", test::key_of(key), {"e", 1, 2, 3}});
+            configuration.members.push_back({configuration.unused_number++, "", test::key_of(key), {"e", 1, 2, 3}});
         }
-        return roster;
+        return configuration;
     }
 
-    [[nodiscard]] MembersStep step(Step kind, char signer, const Roster& roster) const {
-        return {kind, kind == Step::propose ? encode_roster(roster) : Bytes(), roster.id(),
-                PlainSignatures::of(test::key_of(signer), consensus::approval_bytes(founders_->id(), roster.id()))};
+    [[nodiscard]] MembersStep step(Step kind, char signer, const Configuration& configuration) const {
+        return {
+            kind, kind == Step::propose ? encode_configuration(configuration) : Bytes(), configuration.id(),
+            PlainSignatures::of(test::key_of(signer), consensus::approval_bytes(founders_->id(), configuration.id()))};
     }
     [[nodiscard]] consensus::Envelope envelope(char client, Operation operation) {
         return test::envelope_of({test::key_of(client), 2, ++sent_, {std::move(operation)}, in_ms(50'000), sent_});
@@ -41,22 +42,28 @@ class Governed {
     Status by(char client, Operation operation) {
         return machine.execute({envelope(client, std::move(operation))}).replies.at(0).outcomes.at(0).status;
     }
-    Status propose(char client, const Roster& roster) { return by(client, step(Step::propose, client, roster)); }
-    Status approve(char client, const Roster& roster) { return by(client, step(Step::approve, client, roster)); }
-    Status withdraw(char client, const Roster& roster) { return by(client, step(Step::withdraw, client, roster)); }
-    void agree_on(const Roster& roster) {
-        EXPECT_EQ(propose('x', roster), Status::ok);
-        EXPECT_EQ(approve('y', roster), Status::ok);
+    Status propose(char client, const Configuration& configuration) {
+        return by(client, step(Step::propose, client, configuration));
+    }
+    Status approve(char client, const Configuration& configuration) {
+        return by(client, step(Step::approve, client, configuration));
+    }
+    Status withdraw(char client, const Configuration& configuration) {
+        return by(client, step(Step::withdraw, client, configuration));
+    }
+    void agree_on(const Configuration& configuration) {
+        EXPECT_EQ(propose('x', configuration), Status::ok);
+        EXPECT_EQ(approve('y', configuration), Status::ok);
     }
 
-    [[nodiscard]] test::Submission ready(char replica, const Roster& roster) const {
-        const MembersStep said{Step::ready, {}, roster.id(), {}, directory_of(replica)};
+    [[nodiscard]] test::Submission ready(char replica, const Configuration& configuration) const {
+        const MembersStep said{Step::ready, {}, configuration.id(), {}, directory_of(replica)};
         return {test::key_of(replica), 1, 1, {said}, in_ms(50'000)};
     }
     // True: it is decided.
-    bool are_ready(std::string_view replicas, const Roster& roster) {
+    bool are_ready(std::string_view replicas, const Configuration& configuration) {
         for (const char replica : replicas) {
-            EXPECT_TRUE(machine.submit(ready(replica, roster)).empty());
+            EXPECT_TRUE(machine.submit(ready(replica, configuration)).empty());
         }
         return state().decision.has_value();
     }
@@ -90,7 +97,7 @@ class Governed {
     }
 
     PlainSignatures signatures_;
-    std::shared_ptr<Roster> founders_ = std::make_shared<Roster>();
+    std::shared_ptr<Configuration> founders_ = std::make_shared<Configuration>();
     std::uint64_t sent_ = 0;
 
  public:
@@ -101,23 +108,23 @@ class Governed {
 
 TEST(MembershipChangeExecution, a_membership_change_needs_valid_signatures_from_distinct_approvers) {
     Governed cluster;
-    const Roster roster = cluster.next();
-    EXPECT_EQ(cluster.propose('a', roster), Status::denied);
-    EXPECT_EQ(cluster.propose('o', roster), Status::denied);
-    EXPECT_EQ(cluster.approve('y', roster), Status::not_found);
-    EXPECT_EQ(cluster.propose('x', roster), Status::ok);
-    EXPECT_EQ(cluster.propose('x', roster), Status::ok);
-    EXPECT_EQ(cluster.approve('x', roster), Status::ok);
-    EXPECT_EQ(cluster.approve('o', roster), Status::denied);
-    EXPECT_EQ(cluster.by('y', cluster.step(Step::approve, 'z', roster)), Status::invalid);
+    const Configuration configuration = cluster.next();
+    EXPECT_EQ(cluster.propose('a', configuration), Status::denied);
+    EXPECT_EQ(cluster.propose('o', configuration), Status::denied);
+    EXPECT_EQ(cluster.approve('y', configuration), Status::not_found);
+    EXPECT_EQ(cluster.propose('x', configuration), Status::ok);
+    EXPECT_EQ(cluster.propose('x', configuration), Status::ok);
+    EXPECT_EQ(cluster.approve('x', configuration), Status::ok);
+    EXPECT_EQ(cluster.approve('o', configuration), Status::denied);
+    EXPECT_EQ(cluster.by('y', cluster.step(Step::approve, 'z', configuration)), Status::invalid);
     EXPECT_EQ(cluster.state().approved(), nullptr);
-    EXPECT_EQ(cluster.propose('y', roster), Status::ok) << "the same again joins it";
+    EXPECT_EQ(cluster.propose('y', configuration), Status::ok) << "the same again joins it";
     EXPECT_NE(cluster.state().approved(), nullptr);
 }
 
 TEST(MembershipChangeExecution, an_invalid_next_configuration_cannot_be_proposed) {
     Governed cluster;
-    Roster three = cluster.next(), of_another_epoch = cluster.next();
+    Configuration three = cluster.next(), of_another_epoch = cluster.next();
     three.members.pop_back();
     of_another_epoch.previous = {};
     MembersStep garbage = cluster.step(Step::propose, 'x', cluster.next());
@@ -133,35 +140,35 @@ TEST(MembershipChangeExecution, an_invalid_next_configuration_cannot_be_proposed
 TEST(MembershipChangeExecution,
      a_proposal_to_change_consensus_timeouts_is_rejected_if_invalid_or_below_feature_version_6) {
     Governed cluster;
-    Roster roster = cluster.next();
-    roster.timers = consensus::TimerChange{consensus::Timers()};
+    Configuration configuration = cluster.next();
+    configuration.timers = consensus::TimerChange{consensus::Timers()};
     const auto under_version_5 = cluster.machine.execute(
-        test::block_on(nullptr, {cluster.envelope('x', cluster.step(Step::propose, 'x', roster))},
+        test::block_on(nullptr, {cluster.envelope('x', cluster.step(Step::propose, 'x', configuration))},
                        cluster.machine.now_ms(), consensus::View(0), consensus::feature_version_members));
     EXPECT_EQ(under_version_5.replies.at(0).outcomes.at(0).status, Status::invalid);
 
-    Roster stalling = roster;
+    Configuration stalling = configuration;
     stalling.timers->agreed->message_delay_ms = 1;
     EXPECT_EQ(cluster.propose('x', stalling), Status::invalid);
     EXPECT_TRUE(cluster.state().proposals.empty());
-    cluster.agree_on(roster);
-    ASSERT_TRUE(cluster.are_ready("012", roster));
-    EXPECT_EQ(cluster.state().decision->roster, roster);
+    cluster.agree_on(configuration);
+    ASSERT_TRUE(cluster.are_ready("012", configuration));
+    EXPECT_EQ(cluster.state().decision->roster, configuration);
 }
 
 TEST(MembershipChangeExecution, an_approver_name_that_is_reserved_for_timer_settings_is_rejected) {
     Governed cluster;
-    Roster roster = cluster.next();
-    roster.approvers.insert(roster.approvers.begin(), {"timers.file", test::key_of('w')});
-    EXPECT_EQ(cluster.propose('x', roster), Status::invalid);
-    roster.approvers.front().name = "timers";
-    EXPECT_EQ(cluster.propose('x', roster), Status::ok);
+    Configuration configuration = cluster.next();
+    configuration.approvers.insert(configuration.approvers.begin(), {"timers.file", test::key_of('w')});
+    EXPECT_EQ(cluster.propose('x', configuration), Status::invalid);
+    configuration.approvers.front().name = "timers";
+    EXPECT_EQ(cluster.propose('x', configuration), Status::ok);
 }
 
 TEST(MembershipChangeExecution,
      an_approver_has_at_most_one_open_membership_proposal_and_approving_one_fully_cancels_the_rest) {
     Governed cluster;
-    const Roster first = cluster.next(1'000), second = cluster.next(2'000), rival = cluster.next(3'000);
+    const Configuration first = cluster.next(1'000), second = cluster.next(2'000), rival = cluster.next(3'000);
     EXPECT_EQ(cluster.propose('x', first), Status::ok);
     EXPECT_EQ(cluster.propose('z', rival), Status::ok);
     EXPECT_EQ(cluster.propose('x', second), Status::ok);
@@ -175,22 +182,22 @@ TEST(MembershipChangeExecution,
 TEST(MembershipChangeExecution,
      canceling_an_approved_membership_change_needs_as_many_withdrawals_as_it_needed_approvals) {
     Governed cluster(3);
-    const Roster roster = cluster.next();
-    cluster.agree_on(roster);
-    EXPECT_EQ(cluster.withdraw('y', roster), Status::ok);
-    EXPECT_EQ(cluster.approve('z', roster), Status::ok);
+    const Configuration configuration = cluster.next();
+    cluster.agree_on(configuration);
+    EXPECT_EQ(cluster.withdraw('y', configuration), Status::ok);
+    EXPECT_EQ(cluster.approve('z', configuration), Status::ok);
     EXPECT_EQ(cluster.state().approved(), nullptr) << "y took its approval back";
-    EXPECT_EQ(cluster.withdraw('x', roster), Status::ok);
+    EXPECT_EQ(cluster.withdraw('x', configuration), Status::ok);
     EXPECT_EQ(cluster.state().proposals.at(0).author, test::key_of('x'));
     EXPECT_EQ(cluster.state().proposals.at(0).approvals.size(), 1U);
-    EXPECT_EQ(cluster.withdraw('z', roster), Status::ok);
+    EXPECT_EQ(cluster.withdraw('z', configuration), Status::ok);
     EXPECT_TRUE(cluster.state().proposals.empty());
 
-    cluster.agree_on(roster);
-    EXPECT_EQ(cluster.approve('z', roster), Status::ok);
+    cluster.agree_on(configuration);
+    EXPECT_EQ(cluster.approve('z', configuration), Status::ok);
     for (const char approver : {'x', 'x', 'y', 'z'}) {
         EXPECT_NE(cluster.state().approved(), nullptr);
-        EXPECT_EQ(cluster.withdraw(approver, roster), Status::ok);
+        EXPECT_EQ(cluster.withdraw(approver, configuration), Status::ok);
     }
     EXPECT_TRUE(cluster.state().proposals.empty());
 }
@@ -207,7 +214,7 @@ TEST(MembershipChangeExecution,
     };
     cluster.agree_on(cluster.next(10'000));
     EXPECT_FALSE(is_replacement(0));
-    const Roster swapped = cluster.next(1'000);
+    const Configuration swapped = cluster.next(1'000);
     EXPECT_EQ(cluster.propose('x', swapped), Status::ok);
     EXPECT_FALSE(is_replacement(0));
     EXPECT_TRUE(is_replacement(1));
@@ -228,7 +235,7 @@ TEST(MembershipChangeExecution,
 TEST(MembershipChangeExecution,
      a_proposal_is_marked_as_a_replacement_if_its_author_withdrew_the_last_approval_of_an_earlier_one) {
     Governed cluster(3);
-    const Roster reviewed = cluster.next(10'000);
+    const Configuration reviewed = cluster.next(10'000);
     cluster.agree_on(reviewed);
     EXPECT_EQ(cluster.withdraw('x', reviewed), Status::ok);
     EXPECT_EQ(cluster.withdraw('y', reviewed), Status::ok);
@@ -238,7 +245,7 @@ TEST(MembershipChangeExecution,
 
 TEST(MembershipChangeExecution, an_approver_that_floods_proposals_evicts_only_its_own) {
     Governed cluster(3);
-    const Roster own = cluster.next(50'000);
+    const Configuration own = cluster.next(50'000);
     EXPECT_EQ(cluster.propose('z', own), Status::ok);
     for (std::uint64_t i = 1; i <= 2 * limits::approvers_max; ++i) {
         cluster.agree_on(cluster.next(50'000 + 1'000 * i));
@@ -249,11 +256,11 @@ TEST(MembershipChangeExecution, an_approver_that_floods_proposals_evicts_only_it
 
 TEST(MembershipChangeExecution, below_feature_version_7_a_membership_proposal_is_deleted_when_its_author_withdraws) {
     Governed cluster(3);
-    const Roster roster = cluster.next();
+    const Configuration configuration = cluster.next();
     cluster.machine.execute(test::block_on(nullptr,
-                                           {cluster.envelope('x', cluster.step(Step::propose, 'x', roster)),
-                                            cluster.envelope('y', cluster.step(Step::approve, 'y', roster)),
-                                            cluster.envelope('x', cluster.step(Step::withdraw, 'x', roster))},
+                                           {cluster.envelope('x', cluster.step(Step::propose, 'x', configuration)),
+                                            cluster.envelope('y', cluster.step(Step::approve, 'y', configuration)),
+                                            cluster.envelope('x', cluster.step(Step::withdraw, 'x', configuration))},
                                            cluster.machine.now_ms(), {}, consensus::feature_version_governed));
     EXPECT_EQ(encode_governance(cluster.state()), consensus::encode_governance({}));
 }
@@ -267,41 +274,41 @@ TEST(MembershipChangeExecution, an_operator_cannot_remove_an_approver) {
 
 TEST(MembershipChangeExecution, only_the_initial_approvers_may_propose_a_change_until_all_of_them_are_removed) {
     Governed cluster(0);
-    Roster roster = cluster.next();
+    Configuration configuration = cluster.next();
     for (const char* name : {"x", "y", "z"}) {
-        EXPECT_EQ(cluster.propose('o', roster), Status::denied);
+        EXPECT_EQ(cluster.propose('o', configuration), Status::denied);
         EXPECT_EQ(cluster.by('o', ClientRemove{name}), Status::ok);
     }
-    EXPECT_EQ(cluster.propose('o', roster), Status::invalid) << "it would bring them back";
-    roster.approvers = {{"o", test::key_of('o')}};
-    EXPECT_EQ(cluster.propose('o', roster), Status::ok);
+    EXPECT_EQ(cluster.propose('o', configuration), Status::invalid) << "it would bring them back";
+    configuration.approvers = {{"o", test::key_of('o')}};
+    EXPECT_EQ(cluster.propose('o', configuration), Status::ok);
     EXPECT_NE(cluster.state().approved(), nullptr);
 }
 
 TEST(StaleMemberChangeSchedule13, replayed_approvals_do_not_revive_a_withdrawn_membership_change) {
     Governed cluster;
-    const Roster roster = cluster.next();
-    const std::vector<consensus::Envelope> old{cluster.envelope('x', cluster.step(Step::propose, 'x', roster)),
-                                               cluster.envelope('y', cluster.step(Step::approve, 'y', roster))};
+    const Configuration configuration = cluster.next();
+    const std::vector<consensus::Envelope> old{cluster.envelope('x', cluster.step(Step::propose, 'x', configuration)),
+                                               cluster.envelope('y', cluster.step(Step::approve, 'y', configuration))};
     cluster.machine.execute(old);
-    EXPECT_EQ(cluster.withdraw('y', roster), Status::ok);
-    EXPECT_EQ(cluster.withdraw('z', roster), Status::ok);
+    EXPECT_EQ(cluster.withdraw('y', configuration), Status::ok);
+    EXPECT_EQ(cluster.withdraw('z', configuration), Status::ok);
 
     cluster.machine.execute(old);
     EXPECT_TRUE(cluster.state().proposals.empty());
-    EXPECT_EQ(cluster.propose('x', roster), Status::ok);
-    EXPECT_EQ(cluster.by('x', cluster.step(Step::approve, 'y', roster)), Status::invalid);
-    EXPECT_FALSE(cluster.are_ready("0123", roster));
+    EXPECT_EQ(cluster.propose('x', configuration), Status::ok);
+    EXPECT_EQ(cluster.by('x', cluster.step(Step::approve, 'y', configuration)), Status::invalid);
+    EXPECT_FALSE(cluster.are_ready("0123", configuration));
 }
 
 TEST(StaleMemberChangeSchedule13, a_learner_that_starts_late_cannot_complete_an_expired_membership_change) {
     Governed cluster;
-    const Roster roster = cluster.with_newcomers("N");
-    cluster.agree_on(roster);
+    const Configuration configuration = cluster.with_newcomers("N");
+    cluster.agree_on(configuration);
     cluster.wait(90 * Governed::day_ms);
     EXPECT_TRUE(cluster.state().proposals.empty());
-    EXPECT_FALSE(cluster.are_ready("0123N", roster));
-    EXPECT_EQ(cluster.propose('x', roster), Status::invalid);
+    EXPECT_FALSE(cluster.are_ready("0123N", configuration));
+    EXPECT_EQ(cluster.propose('x', configuration), Status::invalid);
 }
 
 // ---- Replicas
@@ -309,17 +316,21 @@ TEST(StaleMemberChangeSchedule13, a_learner_that_starts_late_cannot_complete_an_
 TEST(MembershipChangeExecution,
      a_membership_change_accepts_only_unexpired_readiness_reports_from_members_of_the_new_configuration) {
     Governed cluster;
-    const Roster roster = cluster.with_newcomers("N");
+    const Configuration configuration = cluster.with_newcomers("N");
     const auto admits = [&](const test::Submission& ready) {
         return test::must(cluster.machine->admit(test::envelope_of(ready))).verdict == Admission::admit;
     };
-    EXPECT_EQ(cluster.propose('x', roster), Status::ok);
-    EXPECT_FALSE(admits(cluster.ready('N', roster)));
-    EXPECT_EQ(cluster.approve('y', roster), Status::ok);
+    EXPECT_EQ(cluster.propose('x', configuration), Status::ok);
+    EXPECT_FALSE(admits(cluster.ready('N', configuration)));
+    EXPECT_EQ(cluster.approve('y', configuration), Status::ok);
 
-    const test::Submission good = cluster.ready('N', roster);
-    std::vector<test::Submission> bad{
-        cluster.ready('M', roster), cluster.ready('x', roster), cluster.ready('N', cluster.next()), good, good, good};
+    const test::Submission good = cluster.ready('N', configuration);
+    std::vector<test::Submission> bad{cluster.ready('M', configuration),
+                                      cluster.ready('x', configuration),
+                                      cluster.ready('N', cluster.next()),
+                                      good,
+                                      good,
+                                      good};
     bad[3].not_after = consensus::Hlc(1);
     bad[4].session = bad[5].seq0 = 2;  // a pool would wait for it when a later one is executed
     for (const test::Submission& ready : bad) {
@@ -340,36 +351,36 @@ TEST(MembershipChangeExecution,
 
 TEST(MemberReadinessSchedule12, an_expired_ready_of_a_learner_does_not_count_toward_a_membership_change) {
     Governed cluster;
-    const Roster roster = cluster.with_newcomers("MW");
-    cluster.agree_on(roster);
-    const test::Submission mondays = cluster.ready('M', roster);
-    EXPECT_FALSE(cluster.are_ready("0123M", roster));
+    const Configuration configuration = cluster.with_newcomers("MW");
+    cluster.agree_on(configuration);
+    const test::Submission mondays = cluster.ready('M', configuration);
+    EXPECT_FALSE(cluster.are_ready("0123M", configuration));
     cluster.wait(2 * Governed::day_ms);
     cluster.machine.submit(mondays);
-    EXPECT_FALSE(cluster.are_ready("0123W", roster));
-    EXPECT_TRUE(cluster.are_ready("M", roster));
+    EXPECT_FALSE(cluster.are_ready("0123W", configuration));
+    EXPECT_TRUE(cluster.are_ready("M", configuration));
 }
 
 TEST(MemberReadinessSchedule12, shrinking_the_cluster_waits_until_a_quorum_of_the_remaining_members_is_ready) {
     Governed cluster(2, 7);
-    Roster roster = cluster.next();
-    roster.members.resize(4);
-    cluster.agree_on(roster);
-    EXPECT_FALSE(cluster.are_ready("01456", roster));
-    EXPECT_TRUE(cluster.are_ready("2", roster));
+    Configuration configuration = cluster.next();
+    configuration.members.resize(4);
+    cluster.agree_on(configuration);
+    EXPECT_FALSE(cluster.are_ready("01456", configuration));
+    EXPECT_TRUE(cluster.are_ready("2", configuration));
 }
 
 // ---- The next epoch
 
 TEST(MembershipChangeExecution, a_decided_membership_change_is_final_survives_a_restart_and_starts_the_next_epoch) {
     Governed cluster;
-    Roster roster = cluster.with_newcomers("N");
-    roster.window = 2;
-    cluster.agree_on(roster);
-    ASSERT_TRUE(cluster.are_ready("N012", roster));
+    Configuration configuration = cluster.with_newcomers("N");
+    configuration.window = 2;
+    cluster.agree_on(configuration);
+    ASSERT_TRUE(cluster.are_ready("N012", configuration));
     EXPECT_EQ(cluster.state().last, cluster.machine->executed().plus(8));
     EXPECT_EQ(cluster.state().decision->newcomers.at(0).folder, Governed::directory_of('N'));
-    EXPECT_EQ(cluster.withdraw('x', roster), Status::exists);
+    EXPECT_EQ(cluster.withdraw('x', configuration), Status::exists);
     cluster.wait(40 * Governed::day_ms);
     cluster.fill_the_window();
 
@@ -380,18 +391,18 @@ TEST(MembershipChangeExecution, a_decided_membership_change_is_final_survives_a_
     EXPECT_EQ(cluster.machine.ask(MembersQuery{}).result, decided);
     EXPECT_EQ(cluster.state().epoch().value, 0U);
     EXPECT_NE(cluster.machine.execute_at({}, cluster.machine.now_ms() + 1).governance, nullptr);
-    EXPECT_EQ(cluster.state().roster, roster);
+    EXPECT_EQ(cluster.state().roster, configuration);
     EXPECT_FALSE(cluster.state().decision);
-    EXPECT_EQ(cluster.propose('x', roster), Status::mismatch);
+    EXPECT_EQ(cluster.propose('x', configuration), Status::mismatch);
 }
 
 TEST(MembershipChangeExecution, new_approvers_are_operators_from_the_first_block_of_their_epoch_on) {
     Governed cluster;
-    Roster roster = cluster.next();
-    roster.approvers = {{"r", test::key_of('n')}, {"w", test::key_of('w')}};  // the first name is taken
-    cluster.agree_on(roster);
+    Configuration configuration = cluster.next();
+    configuration.approvers = {{"r", test::key_of('n')}, {"w", test::key_of('w')}};  // the first name is taken
+    cluster.agree_on(configuration);
     EXPECT_EQ(cluster.by('n', MembersQuery{}), Status::denied);
-    ASSERT_TRUE(cluster.are_ready("012", roster));
+    ASSERT_TRUE(cluster.are_ready("012", configuration));
     cluster.fill_the_window();
     EXPECT_EQ(cluster.by('n', MembersQuery{}), Status::ok);
     EXPECT_EQ(cluster.by('r', MembersQuery{}), Status::denied);
@@ -403,7 +414,7 @@ TEST(MembershipChangeExecution, new_approvers_are_operators_from_the_first_block
 // Its block has rules that all know (N2), by which it is what it is to an old release: bytes that do not parse.
 TEST(MembershipVersionSchedule11, membership_operations_are_rejected_in_blocks_of_an_older_feature_version) {
     Governed cluster(1);
-    const Roster roster = cluster.next();
+    const Configuration configuration = cluster.next();
     const auto in_old_block = [&](const consensus::Envelope& envelope) {
         const consensus::BlockPtr parent = cluster.machine.chain().empty() ? nullptr : cluster.machine.chain().back();
         const std::uint64_t wall_ms = test::start_ms + cluster.machine.chain().size();
@@ -412,11 +423,11 @@ TEST(MembershipVersionSchedule11, membership_operations_are_rejected_in_blocks_o
         EXPECT_EQ(executed.governance, nullptr);
         return executed.replies.at(0).outcomes.at(0).status;
     };
-    EXPECT_EQ(in_old_block(cluster.envelope('x', cluster.step(Step::propose, 'x', roster))), Status::invalid);
+    EXPECT_EQ(in_old_block(cluster.envelope('x', cluster.step(Step::propose, 'x', configuration))), Status::invalid);
     EXPECT_EQ(in_old_block(cluster.envelope('x', MembersQuery{})), Status::invalid);
-    EXPECT_EQ(in_old_block(test::envelope_of(cluster.ready('0', roster))), Status::denied) << "as any stranger";
+    EXPECT_EQ(in_old_block(test::envelope_of(cluster.ready('0', configuration))), Status::denied) << "as any stranger";
     cluster.wait(10);
-    EXPECT_EQ(cluster.propose('x', roster), Status::ok);
+    EXPECT_EQ(cluster.propose('x', configuration), Status::ok);
 }
 
 TEST(MembershipOperationCodec, membership_operations_round_trip_through_encoding_and_unknown_kinds_are_rejected) {

@@ -151,9 +151,9 @@ TEST_F(GovernanceProposals, a_proposal_is_rejected_for_a_wrong_cluster_or_key_or
     EXPECT_EQ(cluster.missing_after('x', removal), 1U);
     cluster.enact({test::two_of("s/k", {"a", "b"})});
     EXPECT_EQ(cluster.status('y', change), Status::mismatch);
-    consensus::Roster roster = cluster.next();
-    roster.approvals = 3;
-    cluster.change(roster);
+    consensus::Configuration configuration = cluster.next();
+    configuration.approvals = 3;
+    cluster.change(configuration);
     EXPECT_EQ(cluster.status('y', removal), Status::mismatch);
     EXPECT_EQ(cluster.status('x', test::withdrawal_of(removal)), Status::ok);
 }

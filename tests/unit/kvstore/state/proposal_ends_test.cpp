@@ -187,9 +187,9 @@ TEST_F(EndedProposals, the_proposals_of_a_removed_organization_end_even_if_anoth
     const ProposalStep junk = pending('z', "s/junk"), payment = pending('x', "s/1");
     EXPECT_EQ(cluster.missing_after('y', junk), 1U);
     EXPECT_EQ(cluster.missing_after('z', cluster.proposing({test::rule_on("s/", 0)})), 1U);
-    consensus::Roster roster = cluster.next();
-    std::erase_if(roster.policy->organizations, [](const auto& each) { return each.name == "c"; });
-    cluster.change(roster);
+    consensus::Configuration configuration = cluster.next();
+    std::erase_if(configuration.policy->organizations, [](const auto& each) { return each.name == "c"; });
+    cluster.change(configuration);
     cluster.jump(1);
     EXPECT_THAT(cluster.keys_below(changes_prefix), ElementsAre(string_of(payment.key), string_of(payment.key) + "/a"));
     EXPECT_THAT(cluster.keys_below(proposals_prefix), IsEmpty());

@@ -13,9 +13,9 @@ class PrefixRuleGovernance : public testing::Test {
     using Cause = Obstacle::Cause;
 
     PrefixRuleGovernance() {
-        consensus::Roster roster = cluster.next();
-        roster.policy->organizations.back().quota_bytes = 1U << 30U;
-        cluster.change(roster);
+        consensus::Configuration configuration = cluster.next();
+        configuration.policy->organizations.back().quota_bytes = 1U << 30U;
+        cluster.change(configuration);
     }
     static PrefixRule deleting(KeysToDelete keys, std::uint8_t kinds = seal_write_once) {
         return {.prefix = bytes_of("s/r/"), .kinds = kinds, .deletes = keys};
@@ -154,9 +154,9 @@ TEST_F(PrefixRuleGovernance, a_creator_only_record_can_be_erased_once_its_organi
     write("s/r/c");
     write("s/plain");
     EXPECT_EQ(cause_of({erasing("s/r/c")}), Cause::creator_remains);
-    consensus::Roster roster = cluster.next();
-    std::erase_if(roster.policy->organizations, [](const auto& each) { return each.name == "c"; });
-    cluster.change(roster);
+    consensus::Configuration configuration = cluster.next();
+    std::erase_if(configuration.policy->organizations, [](const auto& each) { return each.name == "c"; });
+    cluster.change(configuration);
     EXPECT_EQ(cause_of({erasing("s/plain")}), Cause::not_erasable);
     EXPECT_EQ(cause_of({RecordErasure{bytes_of("s/r/c"), cluster.revision_of("s/r/c")}}), Cause::not_erasable)
         << "release 0.4.0 would describe this as a write-once record";

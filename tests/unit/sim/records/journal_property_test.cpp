@@ -306,7 +306,7 @@ class JournalRun {
     sim::Random random_;
     Reached& reached_;
     sim::SimVerifier signatures_;
-    std::shared_ptr<consensus::Roster> founders_ = std::make_shared<consensus::Roster>();
+    std::shared_ptr<consensus::Configuration> founders_ = std::make_shared<consensus::Configuration>();
     StateMachineOptions options_;
     std::array<test::TemporaryDirectory, 3> directories_;
     std::unique_ptr<LmdbStore> store_ = test::open_kv(directories_.front().path(), StateFormat::tree);

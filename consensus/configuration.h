@@ -1,4 +1,4 @@
-// A Roster is the configuration of one epoch: its members, the approvers who may change it, and the settings that all
+// A Configuration describes one epoch: its members, the approvers who may change it, and the settings that all
 // replicas share. A Handover is the epoch-change certificate, which proves the next configuration to a party that knows
 // the previous one (protocol.md G1, G6). The byte layouts are in docs/internals/protocol/membership.md.
 #pragma once
@@ -51,7 +51,7 @@ struct TimerChange {
     friend bool operator==(const TimerChange&, const TimerChange&) = default;
 };
 
-struct Roster {
+struct Configuration {
     Epoch epoch;
     crypto::Digest previous;  // ID of the previous configuration. In epoch 0 it is the cluster ID.
     // Deadline for adopting this configuration. If it is still only a proposal at this time, the proposal expires.
@@ -72,7 +72,7 @@ struct Roster {
     bool starts_tree = false;
     std::optional<Policy> policy = {};  // Present if the cluster is governed. Every successor then has one too.
     Actions actions = {};  // Empty unless the previous epoch was governed. A successor does not inherit it.
-    friend bool operator==(const Roster&, const Roster&) = default;
+    friend bool operator==(const Configuration&, const Configuration&) = default;
 
     [[nodiscard]] crypto::Digest id() const;
     [[nodiscard]] std::size_t approvals_needed() const { return approvals == 0 ? 1 : approvals; }
@@ -81,21 +81,22 @@ struct Roster {
     [[nodiscard]] const Member* member(std::uint16_t number) const;
     [[nodiscard]] const Approver* approver(const crypto::PublicKey& key) const;
     // Returns the members of this configuration that are not members of `other`. Members are compared by public key.
-    [[nodiscard]] std::vector<Member> members_not_in(const Roster& other) const;
+    [[nodiscard]] std::vector<Member> members_not_in(const Configuration& other) const;
     // Returns an unchanged copy of this configuration for the next epoch, as the starting point of a proposal.
-    [[nodiscard]] Roster successor() const;
+    [[nodiscard]] Configuration successor() const;
 };
 
-// Checks that `next` is a valid successor of the configuration `roster`. Otherwise returns Errc::invalid_argument with
-// the reason.
-[[nodiscard]] Result<void> check_successor(FaultModel model, const Roster& roster, const Roster& next);
+// Checks that `next` is a valid successor of the configuration `configuration`. Otherwise returns
+// Errc::invalid_argument with the reason.
+[[nodiscard]] Result<void> check_successor(FaultModel model, const Configuration& configuration,
+                                           const Configuration& next);
 
 struct Approval {
     crypto::PublicKey key;
     crypto::Signature signature;
 };
 // Returns the bytes that an approver signs to approve the configuration with this ID.
-[[nodiscard]] Bytes approval_bytes(const crypto::Digest& cluster_id, const crypto::Digest& roster_id);
+[[nodiscard]] Bytes approval_bytes(const crypto::Digest& cluster_id, const crypto::Digest& configuration_id);
 
 // A replica that is joining the cluster, identified by its public key and the ID of its data directory. If the replica
 // starts with that data directory, it knows that it has never voted. With any other directory it may have voted and
@@ -107,7 +108,7 @@ struct Newcomer {
 
 // A decided membership change: the next configuration, its approvals, and the replicas that join.
 struct Decision {
-    Roster roster;
+    Configuration roster;
     std::vector<Approval> approvals;
     std::vector<Newcomer> newcomers;
 
@@ -125,9 +126,20 @@ struct Handover {
     std::optional<Certificate> commit;
 };
 
-[[nodiscard]] Bytes encode_roster(const Roster& roster);
-[[nodiscard]] Result<Roster> decode_roster(ByteView bytes);
+[[nodiscard]] Bytes encode_configuration(const Configuration& configuration);
+[[nodiscard]] Result<Configuration> decode_configuration(ByteView bytes);
 [[nodiscard]] Bytes encode_handover(const Handover& handover);
 [[nodiscard]] Result<Handover> decode_handover(ByteView bytes);
+
+#ifndef LOYAL_INTERNAL
+// The names that releases up to 0.5.0 used.
+using Roster = Configuration;
+[[nodiscard]] inline Bytes encode_roster(const Roster& roster) {
+    return encode_configuration(roster);
+}
+[[nodiscard]] inline Result<Roster> decode_roster(ByteView bytes) {
+    return decode_configuration(bytes);
+}
+#endif
 
 }  // namespace loyal::consensus
