@@ -30,8 +30,8 @@ inline constexpr std::uint64_t proposal_ms_max = std::uint64_t{30} * 24 * 3600 *
 inline constexpr std::uint64_t ready_ms = 60'000;
 // How long a client trusts its cached membership without confirmation from a quorum.
 inline constexpr std::uint64_t epoch_trusted_ms = std::uint64_t{30} * 24 * 3600 * 1000;
-inline constexpr std::size_t handovers_page_max = 16;
-inline constexpr std::size_t handover_bytes_max = 48U << 10;
+inline constexpr std::size_t epoch_certificates_page_max = 16;
+inline constexpr std::size_t epoch_certificate_bytes_max = 48U << 10;
 
 // ---- Data
 // Maximum length of a user's key. It leaves space for a prefix within LMDB's key limit of 511 bytes.
@@ -254,6 +254,8 @@ static_assert(envelope_ops_max * (key_bytes_max + 16) <= roomless_bytes_max);
 #ifndef LOYAL_INTERNAL
 // The names that releases up to 0.5.0 used.
 inline constexpr std::size_t roster_bytes_max = configuration_bytes_max;
+inline constexpr std::size_t handovers_page_max = epoch_certificates_page_max;
+inline constexpr std::size_t handover_bytes_max = epoch_certificate_bytes_max;
 #endif
 
 }  // namespace loyal::limits

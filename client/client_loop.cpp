@@ -778,7 +778,7 @@ void Client::State::scout(ReplicaIndex replica, std::function<void(const Result<
     const auto done = [this, stays = std::move(stays)](const Result<net::EpochAnswer>& answer) {
         consensus::Membership later = membership;
         if (answer) {
-            (void)later.learn(answer->handovers, verifier);  // Keeps the valid prefix of the certificates.
+            (void)later.learn(answer->epoch_certificates, verifier);  // Keeps the valid prefix of the certificates.
         }
         if (later.epoch() > membership.epoch()) {
             enter(config::in_epoch(cluster, later));

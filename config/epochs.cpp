@@ -126,15 +126,16 @@ Cluster in_epoch(const Cluster& cluster, const consensus::Membership& membership
     return now;
 }
 
-Result<Cluster> with_handovers(const Cluster& cluster, ByteView handovers, const consensus::Vouched& vouched) {
+Result<Cluster> with_epoch_certificates(const Cluster& cluster, ByteView epoch_certificates,
+                                        const consensus::Vouched& vouched) {
     consensus::Membership membership = cluster.membership();
-    TRY(membership.learn(handovers, crypto::Ed25519Verifier(), vouched));
+    TRY(membership.learn(epoch_certificates, crypto::Ed25519Verifier(), vouched));
     return in_epoch(cluster, membership);
 }
 
 Result<void> write_epochs(const fs::path& file, const consensus::Membership& membership) {
     crypto::CanonicalWriter out;
-    out.raw(epochs_head(membership.context.cluster_id)).raw(membership.handovers_from({}));
+    out.raw(epochs_head(membership.context.cluster_id)).raw(membership.epoch_certificates_from({}));
     out.digest(crypto::digest_of("epochs", out.view()));
     return replace_file(file, out.view(), 0644);
 }
@@ -154,7 +155,7 @@ Result<Cluster> with_epochs_of(const Cluster& cluster, const fs::path& file) {
     if (!std::ranges::equal(head, stored.first(head.size()))) {
         return fail(Errc::corrupted, file.string() + " belongs to another cluster, or has an unsupported format");
     }
-    auto changed = with_handovers(cluster, stored.subspan(head.size()), {.all = true});
+    auto changed = with_epoch_certificates(cluster, stored.subspan(head.size()), {.all = true});
     return changed ? changed : fail(Errc::corrupted, file.string() + ": " + changed.error().message);
 }
 

@@ -3,7 +3,7 @@
 // one as a cache. The file contains, in order:
 // - the string "LKVE" and the format version, 1 (u16)
 // - the cluster ID (32 bytes)
-// - the certificates, as encoded by Membership::handovers_from
+// - the certificates, as encoded by Membership::epoch_certificates_from
 // - a hash of all the preceding bytes, computed with the tag "epochs" (32 bytes)
 #pragma once
 
@@ -16,10 +16,10 @@ namespace loyal::config {
 // Returns a copy of `cluster` as it is in another epoch: its members and settings are replaced by those in
 // `membership`, which must belong to the same cluster.
 [[nodiscard]] Cluster in_epoch(const Cluster& cluster, const consensus::Membership& membership);
-// Verifies `handovers`, the encoded certificates of membership changes, and returns a copy of `cluster` with those
-// changes applied. Fails with the errors of Membership::learn.
-[[nodiscard]] Result<Cluster> with_handovers(const Cluster& cluster, ByteView handovers,
-                                             const consensus::Vouched& vouched = {});
+// Verifies `epoch_certificates`, the encoded certificates of membership changes, and returns a copy of `cluster` with
+// those changes applied. Fails with the errors of Membership::learn.
+[[nodiscard]] Result<Cluster> with_epoch_certificates(const Cluster& cluster, ByteView epoch_certificates,
+                                                      const consensus::Vouched& vouched = {});
 // Returns the advertised and listening addresses of `member`, which may belong to any epoch or to a proposed change.
 [[nodiscard]] ReplicaEntry entry_of(const Cluster& cluster, const consensus::Member& member);
 

@@ -53,7 +53,7 @@ class ClusterParser {
         read_settings(root, "limits");
         read_settings(root, "timers");
         Fields members(problems_.section(root, "members"), "[members]", problems_, {"handovers"});
-        const std::string handovers = members.text("handovers", "");
+        const std::string epoch_certificates = members.text("handovers", "");
         replicas_ = tables(root, "replica", limits::replicas_max);
         for (const toml::table* table : replicas_) {
             read_replica(*table);
@@ -75,15 +75,16 @@ class ClusterParser {
             place(root, std::move(finding));
         }
         check_id(root, head);
-        if (!handovers.empty() && problems_.all().empty()) {
-            follow(members, handovers);
+        if (!epoch_certificates.empty() && problems_.all().empty()) {
+            follow(members, epoch_certificates);
         }
     }
 
-    void follow(Fields& members, std::string handovers) {
-        std::erase_if(handovers, [](char c) { return c == '\n' || c == '\r'; });
-        auto changed = crypto::from_base64(handovers).and_then(
-            [this](const Bytes& encoded) { return with_handovers(cluster_, encoded, {.all = true}); });
+    void follow(Fields& members, std::string epoch_certificates) {
+        std::erase_if(epoch_certificates, [](char c) { return c == '\n' || c == '\r'; });
+        auto changed = crypto::from_base64(epoch_certificates).and_then([this](const Bytes& encoded) {
+            return with_epoch_certificates(cluster_, encoded, {.all = true});
+        });
         if (changed) {
             cluster_ = std::move(*changed);
         } else {

@@ -159,7 +159,7 @@ void write_members(Out out, const Cluster& cluster) {
         }
     }
     fmt::format_to(out, "\n[members]\nhandovers = '''\n");
-    const std::string encoded = crypto::to_base64(membership.handovers_from({}));
+    const std::string encoded = crypto::to_base64(membership.epoch_certificates_from({}));
     for (std::size_t at = 0; at < encoded.size(); at += line_length) {
         fmt::format_to(out, "{}\n", encoded.substr(at, line_length));
     }

@@ -7,13 +7,13 @@
 namespace loyal::consensus {
 
 Result<Membership> carried_epoch(const Membership& known, const crypto::SignatureVerifier& signatures,
-                                 ByteView handovers) {
+                                 ByteView epoch_certificates) {
     Membership then = known.in(Epoch());
     const Vouched vouched{false, known.handovers.empty() ? crypto::Digest() : known.configuration(Epoch(1)).id()};
-    if (const auto learnt = then.learn(handovers, signatures, vouched); !learnt) {
+    if (const auto learnt = then.learn(epoch_certificates, signatures, vouched); !learnt) {
         return fail(Errc::unauthentic, "invalid epoch-change certificates: " + learnt.error().message);
     }
-    if (!std::ranges::equal(then.handovers_from({}), handovers)) {
+    if (!std::ranges::equal(then.epoch_certificates_from({}), epoch_certificates)) {
         return fail(Errc::unauthentic, "there must be exactly one epoch-change certificate per epoch");
     }
     for (std::size_t ended = 0; ended < std::min(then.handovers.size(), known.handovers.size()); ++ended) {

@@ -11,12 +11,12 @@ namespace loyal::consensus {
 // Returns the membership needed to verify the signatures in a proof file: the cluster's membership at the time of
 // signing.
 //
-// `handovers` comes from that file. It holds one certificate for each membership change before the signing, and is
-// empty if there was none. The certificates are verified in order, starting from the cluster's initial members.
+// `epoch_certificates` comes from that file. It holds one certificate for each membership change before the signing,
+// and is empty if there was none. The certificates are verified in order, starting from the cluster's initial members.
 //
 // Returns Errc::unauthentic if a certificate is invalid, or contradicts the membership history in `known`.
 [[nodiscard]] Result<Membership> carried_epoch(const Membership& known, const crypto::SignatureVerifier& signatures,
-                                               ByteView handovers);
+                                               ByteView epoch_certificates);
 // Returns an error if the membership history in `known` shows that `epoch` ended before the block at `height`. If that
 // block has a signature from `epoch`, it was made with an old key that should have been erased.
 [[nodiscard]] Result<void> check_within(const Membership& known, Epoch epoch, Height height);

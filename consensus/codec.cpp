@@ -216,7 +216,7 @@ void lay_out(auto& bytes, Is<Configuration> auto& of) {
 void lay_out(auto& bytes, Is<Decision> auto& of) {
     bytes(of.roster, of.approvals, of.newcomers);
 }
-void lay_out(auto& bytes, Is<Handover> auto& of) {
+void lay_out(auto& bytes, Is<EpochCertificate> auto& of) {
     bytes(of.last, of.decision);
     bytes.sized(of.commit);
 }
@@ -318,7 +318,7 @@ struct LayoutReader {
         bool present = false;
         take(present);
         if (present) {
-            auto decoded = decode_certificate(in.sized(limits::handover_bytes_max));
+            auto decoded = decode_certificate(in.sized(limits::epoch_certificate_bytes_max));
             expect(decoded.has_value());
             certificate = std::move(decoded).value_or(Certificate());
         }
@@ -492,12 +492,12 @@ Result<Configuration> decode_configuration(ByteView bytes) {
     return read_laid_out<Configuration>(bytes, "configuration");
 }
 
-Bytes encode_handover(const Handover& handover) {
-    return laid_out(handover);
+Bytes encode_epoch_certificate(const EpochCertificate& epoch_certificate) {
+    return laid_out(epoch_certificate);
 }
 
-Result<Handover> decode_handover(ByteView bytes) {
-    return read_laid_out<Handover>(bytes, "epoch-change certificate");
+Result<EpochCertificate> decode_epoch_certificate(ByteView bytes) {
+    return read_laid_out<EpochCertificate>(bytes, "epoch-change certificate");
 }
 
 Bytes encode_governance(const Governance& governance) {

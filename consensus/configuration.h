@@ -1,6 +1,6 @@
 // A Configuration describes one epoch: its members, the approvers who may change it, and the settings that all
-// replicas share. A Handover is the epoch-change certificate, which proves the next configuration to a party that knows
-// the previous one (protocol.md G1, G6). The byte layouts are in docs/internals/protocol/membership.md.
+// replicas share. An EpochCertificate is the epoch-change certificate, which proves the next configuration to a party
+// that knows the previous one (protocol.md G1, G6). The byte layouts are in docs/internals/protocol/membership.md.
 #pragma once
 
 #include <optional>
@@ -119,7 +119,7 @@ struct Decision {
 
 // An epoch-change certificate, which proves a membership change. It holds the change itself, the header of the old
 // epoch's last block (which contains the hash of the change), and that block's commit certificate.
-struct Handover {
+struct EpochCertificate {
     Header last;
     Decision decision;
     // Commit certificate for the old epoch's last block. Absent in the crash fault model.
@@ -128,8 +128,8 @@ struct Handover {
 
 [[nodiscard]] Bytes encode_configuration(const Configuration& configuration);
 [[nodiscard]] Result<Configuration> decode_configuration(ByteView bytes);
-[[nodiscard]] Bytes encode_handover(const Handover& handover);
-[[nodiscard]] Result<Handover> decode_handover(ByteView bytes);
+[[nodiscard]] Bytes encode_epoch_certificate(const EpochCertificate& epoch_certificate);
+[[nodiscard]] Result<EpochCertificate> decode_epoch_certificate(ByteView bytes);
 
 #ifndef LOYAL_INTERNAL
 // The names that releases up to 0.5.0 used.
@@ -139,6 +139,13 @@ using Roster = Configuration;
 }
 [[nodiscard]] inline Result<Roster> decode_roster(ByteView bytes) {
     return decode_configuration(bytes);
+}
+using Handover = EpochCertificate;
+[[nodiscard]] inline Bytes encode_handover(const Handover& handover) {
+    return encode_epoch_certificate(handover);
+}
+[[nodiscard]] inline Result<Handover> decode_handover(ByteView bytes) {
+    return decode_epoch_certificate(bytes);
 }
 #endif
 

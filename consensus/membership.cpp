@@ -18,7 +18,7 @@ std::vector<crypto::PublicKey> keys_of(const std::vector<Member>& members) {
     return keys;
 }
 
-void follow_handovers(Membership& membership) {
+void follow_epoch_certificates(Membership& membership) {
     const Epoch epoch(static_cast<std::uint32_t>(membership.handovers.size()));
     const Configuration& configuration = membership.configuration(epoch);
     membership.context.changes = epoch;
@@ -37,17 +37,17 @@ BlockRef Membership::first_block() const {
 
 CheckpointGrid Membership::grid() const {
     CheckpointGrid heights(handovers.empty() ? checkpoint_interval : founders->checkpoint_interval);
-    for (const auto& handover : handovers) {
-        heights.change(handover->last.height, handover->decision.roster.checkpoint_interval);
+    for (const auto& epoch_certificate : handovers) {
+        heights.change(epoch_certificate->last.height, epoch_certificate->decision.roster.checkpoint_interval);
     }
     return heights;
 }
 
 StateFormats Membership::state_formats() const {
     StateFormats formats = StateFormats::always(first_state_format);
-    for (const auto& handover : handovers) {
-        if (!formats.tree_from && handover->decision.roster.starts_tree) {
-            formats.tree_from = handover->last.height.next();
+    for (const auto& epoch_certificate : handovers) {
+        if (!formats.tree_from && epoch_certificate->decision.roster.starts_tree) {
+            formats.tree_from = epoch_certificate->last.height.next();
         }
     }
     return formats;
@@ -108,14 +108,14 @@ Membership Membership::in(Epoch earlier) const {
     Membership then = *this;
     if (earlier < epoch()) {
         then.handovers.resize(earlier.value);
-        follow_handovers(then);
+        follow_epoch_certificates(then);
     }
     return then;
 }
 
-Result<void> Membership::check(const Handover& handover, const crypto::SignatureVerifier& signatures,
+Result<void> Membership::check(const EpochCertificate& epoch_certificate, const crypto::SignatureVerifier& signatures,
                                const Vouched& vouched) const {
-    const auto& [last, decision, commit] = handover;
+    const auto& [last, decision, commit] = epoch_certificate;
     if (!founders || (last.flags & flag_last) == 0 || last.body_root != decision.id() ||
         epoch_of(last.view) != epoch() || last.height <= first_block().height) {
         return fail(Errc::unauthentic, "the epoch-change certificate's block does not end this epoch with that change");
@@ -145,27 +145,28 @@ Result<void> Membership::check(const Handover& handover, const crypto::Signature
     return MessageVerifier(*this, signatures).check_certificate(*commit);
 }
 
-void Membership::enter(std::shared_ptr<const Handover> checked) {
+void Membership::enter(std::shared_ptr<const EpochCertificate> checked) {
     handovers.push_back(std::move(checked));
-    follow_handovers(*this);
+    follow_epoch_certificates(*this);
 }
 
-Bytes Membership::handovers_from(Epoch from, std::size_t most) const {
+Bytes Membership::epoch_certificates_from(Epoch from, std::size_t most) const {
     crypto::CanonicalWriter out;
     for (std::size_t i = from.value; i < handovers.size() && i - from.value < most; ++i) {
-        out.sized(encode_handover(*handovers[i]));
+        out.sized(encode_epoch_certificate(*handovers[i]));
     }
     return out.take();
 }
 
 Result<void> Membership::learn(ByteView encoded, const crypto::SignatureVerifier& signatures, const Vouched& vouched) {
     for (crypto::CanonicalReader reader(encoded); reader.left() > 0;) {
-        Handover handover = TRY(decode_handover(reader.sized(limits::handover_bytes_max)));
-        const Epoch ends = epoch_of(handover.last.view);
+        EpochCertificate epoch_certificate =
+            TRY(decode_epoch_certificate(reader.sized(limits::epoch_certificate_bytes_max)));
+        const Epoch ends = epoch_of(epoch_certificate.last.view);
         if (ends >= epoch()) {
-            TRY(check(handover, signatures, vouched));
-            enter(std::make_shared<const Handover>(std::move(handover)));
-        } else if (handovers[ends.value]->last != handover.last) {
+            TRY(check(epoch_certificate, signatures, vouched));
+            enter(std::make_shared<const EpochCertificate>(std::move(epoch_certificate)));
+        } else if (handovers[ends.value]->last != epoch_certificate.last) {
             return fail(Errc::unauthentic, "epoch " + std::to_string(ends.value) +
                                                " ended with a different block than its certificate claims");
         }

@@ -1,5 +1,5 @@
 // Membership describes the cluster in one epoch, which is the period between two membership changes. It also holds the
-// certificates (Handover) that prove each earlier change (docs/internals/protocol/membership.md).
+// certificates (EpochCertificate) that prove each earlier change (docs/internals/protocol/membership.md).
 //
 // Replica indexes 0 to n-1 are the voting members. They are followed by the members removed
 // in the last epoch change, and then by the learners of an approved change. Removed members and learners are
@@ -39,7 +39,7 @@ struct Membership {
     // The cluster's initial configuration (epoch 0). If it is null, membership cannot change.
     std::shared_ptr<const Configuration> founders = {};
     // The certificates that prove each membership change so far. Entry i proves the change from epoch i to epoch i+1.
-    std::vector<std::shared_ptr<const Handover>> handovers = {};
+    std::vector<std::shared_ptr<const EpochCertificate>> handovers = {};
     std::vector<crypto::PublicKey> leavers = {};         // Public keys of the members removed in the last epoch change.
     StateFormat first_state_format = StateFormat::tree;  // The format of the state at genesis.
 
@@ -77,15 +77,15 @@ struct Membership {
     [[nodiscard]] bool was_ever_member(const crypto::PublicKey& key) const;
     [[nodiscard]] Membership in(Epoch earlier) const;
 
-    // Verifies the certificate `handover`, which must prove the membership change from the current epoch to the next
-    // (protocol rule G6). Returns Errc::unauthentic or Errc::invalid_argument if it is invalid.
-    [[nodiscard]] Result<void> check(const Handover& handover, const crypto::SignatureVerifier& signatures,
-                                     const Vouched& vouched = {}) const;
-    void enter(std::shared_ptr<const Handover> checked);
+    // Verifies the certificate `epoch_certificate`, which must prove the membership change from the current epoch to
+    // the next (protocol rule G6). Returns Errc::unauthentic or Errc::invalid_argument if it is invalid.
+    [[nodiscard]] Result<void> check(const EpochCertificate& epoch_certificate,
+                                     const crypto::SignatureVerifier& signatures, const Vouched& vouched = {}) const;
+    void enter(std::shared_ptr<const EpochCertificate> checked);
 
     // Encodes up to `most` membership change certificates for transfer or storage, each as a u32 length followed by its
     // bytes. The first one is for the change that ended epoch `from`.
-    [[nodiscard]] Bytes handovers_from(Epoch from, std::size_t most = SIZE_MAX) const;
+    [[nodiscard]] Bytes epoch_certificates_from(Epoch from, std::size_t most = SIZE_MAX) const;
     // Verifies encoded epoch-change certificates and advances to each new epoch in turn. Stops with an error at the
     // first certificate that is invalid or that conflicts with an already known one.
     [[nodiscard]] Result<void> learn(ByteView encoded, const crypto::SignatureVerifier& signatures,
@@ -98,6 +98,9 @@ struct Membership {
     }
     [[nodiscard]] const Roster& roster() const {
         return configuration();
+    }
+    [[nodiscard]] Bytes handovers_from(Epoch from, std::size_t most = SIZE_MAX) const {
+        return epoch_certificates_from(from, most);
     }
 #endif
 };

@@ -80,7 +80,7 @@ class FaultModel {
     virtual void outgoing_frame(consensus::ReplicaIndex, Bytes&) {}
     // Lets the fault modify the encoded membership change certificates that this replica is about to send to a peer or
     // client.
-    virtual void outgoing_handovers(Bytes&) {}
+    virtual void outgoing_epoch_certificates(Bytes&) {}
 
     // ---- Incoming messages
     // These two hooks inspect an incoming message. Returning false drops it, as if it had never arrived.

@@ -38,9 +38,9 @@ class Chain final : public FaultModel {
             link->outgoing_frame(to, frame);
         }
     }
-    void outgoing_handovers(Bytes& page) override {
+    void outgoing_epoch_certificates(Bytes& page) override {
         for (const auto& link : links_) {
-            link->outgoing_handovers(page);
+            link->outgoing_epoch_certificates(page);
         }
     }
     [[nodiscard]] bool from_peer(consensus::ReplicaIndex from, const consensus::PeerMessage& message) override {

@@ -19,7 +19,8 @@ using asio::ip::tcp;
 using boost::system::error_code;
 
 constexpr std::uint8_t epochs_frame_kind = 3;
-constexpr std::size_t epoch_answer_bytes_max = 64 + limits::handovers_page_max * (4 + limits::handover_bytes_max);
+constexpr std::size_t epoch_answer_bytes_max =
+    64 + limits::epoch_certificates_page_max * (4 + limits::epoch_certificate_bytes_max);
 // One round trip to connect, and enough for TCP's slow start to deliver the largest response.
 constexpr int fetch_round_trips = 8;
 
@@ -36,12 +37,12 @@ Result<EpochAnswer> decode_answer_frame(ByteView bytes) {
     EpochAnswer answer;
     std::ranges::copy(in.raw(answer.key.bytes.size()), answer.key.bytes.begin());
     answer.epoch = consensus::Epoch(in.number<std::uint32_t>());
-    const ByteView handovers = in.raw(in.left());
+    const ByteView epoch_certificates = in.raw(in.left());
     if (!is_answer || !in.finish() || !framed.finish()) {
         return fail(Errc::conflict,
                     "the server at this address is not a replica of this cluster, or it runs an older release");
     }
-    answer.handovers.assign(handovers.begin(), handovers.end());
+    answer.epoch_certificates.assign(epoch_certificates.begin(), epoch_certificates.end());
     return answer;
 }
 
@@ -58,7 +59,7 @@ Bytes answer_epoch_query(const EpochQuery& query, const consensus::Membership& m
     crypto::CanonicalWriter out;
     if (query.cluster_id == membership.context.cluster_id) {
         out.raw(own_key.bytes).number(membership.epoch().value);
-        out.raw(membership.handovers_from(query.known, limits::handovers_page_max));
+        out.raw(membership.epoch_certificates_from(query.known, limits::epoch_certificates_page_max));
     }
     return out.take();
 }

@@ -34,7 +34,7 @@ struct EpochAnswer {
     // reported epoch, but the key is still useful for detecting that a different replica is listening at the address.
     crypto::PublicKey key;
     consensus::Epoch epoch;
-    Bytes handovers;  // The encoded epoch-change certificates, to be passed to Membership::learn.
+    Bytes epoch_certificates;  // The encoded epoch-change certificates, to be passed to Membership::learn.
 };
 
 [[nodiscard]] std::optional<EpochQuery> decode_epoch_query(ByteView bytes);

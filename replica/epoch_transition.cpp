@@ -34,7 +34,7 @@ EpochTransition::EpochTransition(boost::asio::io_context& loop, Host& host, cons
       membership_(node.state().membership),
       own_(host.entry()),
       epochs_(loop, membership_, host.key().public_key(), own_.peer_port,
-              [this](ByteView handovers) { take_handovers(handovers); }) {
+              [this](ByteView epoch_certificates) { take_epoch_certificates(epoch_certificates); }) {
     follow_overrides();
 }
 
@@ -76,18 +76,19 @@ void EpochTransition::end_epoch_if_over() {
     if (!node_.state().is_over()) {
         return;
     }
-    if (auto own = own_handover(node_.state(), *data_.log)) {
+    if (auto own = own_epoch_certificate(node_.state(), *data_.log)) {
         consensus::Membership next = membership_;
-        next.enter(std::make_shared<const consensus::Handover>(std::move(*own)));
-        take_handovers(next.handovers_from(membership_.epoch()));
+        next.enter(std::make_shared<const consensus::EpochCertificate>(std::move(*own)));
+        take_epoch_certificates(next.epoch_certificates_from(membership_.epoch()));
     }
 }
 
-void EpochTransition::take_handovers(ByteView handovers) {
+void EpochTransition::take_epoch_certificates(ByteView epoch_certificates) {
     const consensus::Proposal* change = node_.state().change();
     consensus::Membership later = membership_;
     // Takes the valid certificates and ignores the rest.
-    (void)later.learn(handovers, signatures_, {false, change != nullptr ? change->roster.id() : crypto::Digest()});
+    (void)later.learn(epoch_certificates, signatures_,
+                      {false, change != nullptr ? change->roster.id() : crypto::Digest()});
     if (later.epoch() == membership_.epoch() || stopped_) {
         return;
     }

@@ -47,7 +47,8 @@ class EpochTransition {
     void peer_down(consensus::ReplicaIndex peer);
     // Returns the response to `query`, an unauthenticated request for the certificates of past membership changes.
     [[nodiscard]] Bytes answer(ByteView query, const std::string& from_host) {
-        return epochs_.answer(query, from_host, [this](Bytes page) { return node_.served_handovers(std::move(page)); });
+        return epochs_.answer(query, from_host,
+                              [this](Bytes page) { return node_.served_epoch_certificates(std::move(page)); });
     }
     // Closes the listening sockets that were kept open from the previous epoch and are not needed in the current one.
     void close_other_ports();
@@ -76,7 +77,7 @@ class EpochTransition {
     // Passes the address overrides of the per-host settings file to the peer connections, if they have changed.
     void follow_overrides();
     [[nodiscard]] EpochWatch::Address peers_address(const config::ReplicaEntry& entry) const;
-    void take_handovers(ByteView handovers);
+    void take_epoch_certificates(ByteView epoch_certificates);
     void prepare_links(const consensus::Proposal* change);
     [[nodiscard]] Result<void> listen_as(const config::ReplicaEntry& next);
     [[nodiscard]] bool is_own(const config::ReplicaEntry& entry) const;

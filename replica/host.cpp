@@ -113,7 +113,7 @@ StartResult<void> Host::read_epochs() {
     }
     const consensus::Membership kept = own->membership();
     kept_ = kept.epoch();
-    auto both = config::with_handovers(cluster_, kept.handovers_from({}), {.all = true});
+    auto both = config::with_epoch_certificates(cluster_, kept.epoch_certificates_from({}), {.all = true});
     if (!both) {
         return refuse_start(FatalCode::data_foreign, data_.string() +
                                                          " does not match the cluster file: " + both.error().message +

@@ -82,39 +82,39 @@ void Host::start() {
     process.start();
 }
 
-void Host::follow_epochs(const Host* other, std::size_t handovers_max) {
+void Host::follow_epochs(const Host* other, std::size_t epoch_certificates_max) {
     process.prepare({next_key ? &*next_key : nullptr, true});
     if (process.node().may_retire()) {
         retired = true;
         process.crash();
-    } else if (auto own = ends_epochs ? process.own_handover() : std::nullopt) {
+    } else if (auto own = ends_epochs ? process.own_epoch_certificate() : std::nullopt) {
         consensus::Membership next = membership;
-        next.enter(std::make_shared<const consensus::Handover>(std::move(*own)));
-        learn(next.handovers_from(membership.epoch()));
+        next.enter(std::make_shared<const consensus::EpochCertificate>(std::move(*own)));
+        learn(next.epoch_certificates_from(membership.epoch()));
     } else if (learns_of_epochs && other != nullptr && other->epoch() > epoch()) {
-        if (const Bytes page = other->handovers_for(membership, handovers_max); !page.empty()) {
+        if (const Bytes page = other->epoch_certificates_for(membership, epoch_certificates_max); !page.empty()) {
             learn(page);
         }
     }
 }
 
-Bytes Host::handovers_for(const consensus::Membership& requester, std::size_t most) const {
-    Bytes page = membership.handovers_from(requester.epoch(), most);
+Bytes Host::epoch_certificates_for(const consensus::Membership& requester, std::size_t most) const {
+    Bytes page = membership.epoch_certificates_from(requester.epoch(), most);
     if (is_correct()) {
         return page;
     }
     consensus::Membership later = requester;
-    (void)later.learn(process.node().served_handovers(std::move(page)), world_.signatures_);
-    return later.handovers_from(requester.epoch());
+    (void)later.learn(process.node().served_epoch_certificates(std::move(page)), world_.signatures_);
+    return later.epoch_certificates_from(requester.epoch());
 }
 
-void Host::learn(ByteView handovers) {
+void Host::learn(ByteView epoch_certificates) {
     process.crash();
     const consensus::Epoch before = membership.epoch();
-    if (const auto learnt = membership.learn(handovers, world_.signatures_); !learnt) {
+    if (const auto learnt = membership.learn(epoch_certificates, world_.signatures_); !learnt) {
         return world_.violation("HANDOVER: " + learnt.error().message);
     }
-    world_.on_handovers(handovers);
+    world_.on_epoch_certificates(epoch_certificates);
     world_.premises_at_entry(number, false, before, membership);
     start();
 }

@@ -79,15 +79,15 @@ class Host final : private ReplicaWorld {
     // removal.
     void start();
     // Lets the replica catch up with membership changes. The proofs of those changes (epoch-change certificates) come
-    // from the replica's own log, or else from the host `other` if that is not null. `handovers_max` limits the number
-    // of proofs taken from `other`.
-    // If the replica was removed from the cluster and is no longer needed, this function shuts it down instead.
-    void follow_epochs(const Host* other, std::size_t handovers_max);
+    // from the replica's own log, or else from the host `other` if that is not null. `epoch_certificates_max` limits
+    // the number of proofs taken from `other`. If the replica was removed from the cluster and is no longer needed,
+    // this function shuts it down instead.
+    void follow_epochs(const Host* other, std::size_t epoch_certificates_max);
     // Returns the proofs of the membership changes (epoch-change certificates) that a peer has missed. `requester` is
     // the newest membership that the peer knows, and `most` limits the number of proofs. This host must be up. A
     // Byzantine host may produce invalid proofs. The result then stops before the first invalid one, because a real
     // receiver would discard the rest.
-    [[nodiscard]] Bytes handovers_for(const consensus::Membership& requester, std::size_t most) const;
+    [[nodiscard]] Bytes epoch_certificates_for(const consensus::Membership& requester, std::size_t most) const;
     // Wipes the given part of the host's disk. If `new_directory` is set, the host gets a new data directory with that
     // ID, and the replica next starts as it would with `loyald --join`.
     void lose_disk(DiskPart part, const std::optional<crypto::Digest>& new_directory = std::nullopt);
@@ -152,7 +152,7 @@ class Host final : private ReplicaWorld {
     void on_accused(Index by, const consensus::Accuse& evidence) override;
     void violation(const std::string& what) override;
 
-    void learn(ByteView handovers);
+    void learn(ByteView epoch_certificates);
 
     World& world_;
     consensus::Membership image_;

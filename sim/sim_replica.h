@@ -164,8 +164,8 @@ class SimReplica final : private replica::NodePort,
     // directory.
     void join_anew() { directory_gone_ = false; }
     void prepare(const replica::Reconfiguration::Preparations& preparations) { node_->prepare(preparations); }
-    [[nodiscard]] std::optional<consensus::Handover> own_handover() const {
-        return replica::own_handover(node_->state(), *log_);
+    [[nodiscard]] std::optional<consensus::EpochCertificate> own_epoch_certificate() const {
+        return replica::own_epoch_certificate(node_->state(), *log_);
     }
 
     // ---- Functions through which the simulation delivers messages and connection events to the replica

@@ -306,7 +306,7 @@ class World final : private ClientWorld {
     // `signer` is 0 for the operator, and 1 for the approver that signs after it.
     void sign_change(const consensus::Configuration& configuration, std::size_t signer, bool was_in_doubt = false);
     void make_governed(consensus::Configuration& founders);
-    void on_handovers(ByteView handovers);
+    void on_epoch_certificates(ByteView epoch_certificates);
     void hosts_follow_epochs();
     void client_follows_epochs(std::size_t client);
 

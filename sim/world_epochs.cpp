@@ -154,9 +154,9 @@ std::optional<consensus::Height> World::end_of(std::uint32_t epoch) const {
 // ---- Learning of epochs
 
 // Endurance goes by replica indices, so each epoch has its own.
-void World::on_handovers(ByteView handovers) {
+void World::on_epoch_certificates(ByteView epoch_certificates) {
     const consensus::Epoch known = membership_.epoch();
-    if (const auto learnt = membership_.learn(handovers, signatures_); !learnt) {
+    if (const auto learnt = membership_.learn(epoch_certificates, signatures_); !learnt) {
         return violation("HANDOVER: " + learnt.error().message);
     }
     if (membership_.epoch() == known) {
@@ -195,7 +195,7 @@ void World::client_follows_epochs(std::size_t client) {
     if (source.membership.epoch() <= known.epoch() || !reaches(client, source) || !random_.one_in(3)) {
         return;
     }
-    const Bytes page = source.handovers_for(known, SIZE_MAX);
+    const Bytes page = source.epoch_certificates_for(known, SIZE_MAX);
     if (page.empty()) {
         return;
     }

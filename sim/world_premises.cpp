@@ -131,7 +131,7 @@ void World::premises_at_entry(std::size_t actor, bool by_client, consensus::Epoc
         return;
     }
     for (consensus::Epoch ended = before; ended < std::min(known.epoch(), membership_.epoch()); ended = ended.next()) {
-        voting_premises_.handover(actor, by_client, ended, *known.handovers[ended.value]);
+        voting_premises_.epoch_certificate(actor, by_client, ended, *known.handovers[ended.value]);
     }
 }
 

@@ -306,7 +306,7 @@ class RestoreChecker {
         const backup::BackupFacts& from = report.from;
         // No signature covers the settings in the backup's own cluster.toml, so only its certificates are used.
         const config::Cluster old =
-            TRY(config::with_handovers(*findings_.old, from.cluster.membership().handovers_from({}))
+            TRY(config::with_epoch_certificates(*findings_.old, from.cluster.membership().epoch_certificates_from({}))
                     .map_error(input_failure_of));
         findings_ = {old,
                      report.old_clients,

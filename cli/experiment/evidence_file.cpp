@@ -122,7 +122,7 @@ Json evidence_document(const Charge& charge) {
     if (!members.handovers.empty()) {
         document["epoch"] = members.epoch().value;
         document["place"] = evidence.culprit.value;
-        document["handovers"] = to_hex(members.handovers_from({}));
+        document["handovers"] = to_hex(members.epoch_certificates_from({}));
     }
     return document;
 }
@@ -189,9 +189,9 @@ Answer<Charge> read_evidence_file(const std::filesystem::path& path, const conse
             "{}: the evidence belongs to another cluster; give that cluster's file with --cluster", path.string()));
     }
     const bool carries = document.contains("handovers") && document["handovers"].is_string();
-    const auto handovers =
+    const auto epoch_certificates =
         decode_text(carries ? document["handovers"].get<std::string>() : "", TextForm::hex, "handovers");
-    auto members = consensus::carried_epoch(known, crypto::Ed25519Verifier(), handovers.value_or(Bytes()));
+    auto members = consensus::carried_epoch(known, crypto::Ed25519Verifier(), epoch_certificates.value_or(Bytes()));
     if (!members) {
         return altered(fmt::format("{}: {}", path.string(), members.error().message));
     }

@@ -229,7 +229,7 @@ void ApproverClient::vouch_for(const consensus::Configuration& next) {
         members.push_back(config::entry_of(known, member));
     }
     scout_at(members, known, overrides(), [&](const net::EpochAnswer& answer) {
-        const auto later = config::with_handovers(known, answer.handovers, {.roster = next.id()});
+        const auto later = config::with_epoch_certificates(known, answer.epoch_certificates, {.roster = next.id()});
         if (!later || later->membership().epoch() < next.epoch) {
             return false;
         }

@@ -124,13 +124,13 @@ class ChangeFollower {
             return over(std::string("another change took effect first") + discards_others);
         }
         if (now_ != next_) {
-            const consensus::Handover& handover = *membership.handovers[next_.epoch.value - 1];
+            const consensus::EpochCertificate& epoch_certificate = *membership.handovers[next_.epoch.value - 1];
             progress_.approved_by.clear();
-            for (const consensus::Approval& approval : handover.decision.approvals) {
+            for (const consensus::Approval& approval : epoch_certificate.decision.approvals) {
                 progress_.approved_by.push_back(approver_name(now_, approval.key));
             }
-            print_progress_lines(
-                {fmt::format("epoch {} started at height {}", next_.epoch.value, handover.last.height.value + 1)});
+            print_progress_lines({fmt::format("epoch {} started at height {}", next_.epoch.value,
+                                              epoch_certificate.last.height.value + 1)});
         }
         progress_.waits_for.clear();
         progress_.confirmed = confirming(outlook.cluster, outlook.members);

@@ -314,9 +314,9 @@ Answer<ChosenChange> choose_change(ApproverClient& approver, const std::string& 
 
 // Returns the epoch that the completed change with the ID prefix `id` started, if there is such a change.
 std::optional<consensus::Epoch> epoch_made_by(const consensus::Membership& membership, const std::string& id) {
-    for (const auto& handover : membership.handovers) {
-        if (!id.empty() && handover->decision.roster.id().hex().starts_with(id)) {
-            return handover->decision.roster.epoch;
+    for (const auto& epoch_certificate : membership.handovers) {
+        if (!id.empty() && epoch_certificate->decision.roster.id().hex().starts_with(id)) {
+            return epoch_certificate->decision.roster.epoch;
         }
     }
     return std::nullopt;

@@ -7,7 +7,7 @@
 //   "LKVBACK1" | zstd stream of sections | H("backup", all bytes before) 32
 //   section = kind u8 | length u32 | payload, in this order:
 //     1 cluster   the text of cluster.toml (public)
-//     6 handovers a batch of epoch-change certificates (Membership::handovers_from), repeated until they reach
+//     6 handovers a batch of epoch-change certificates (Membership::epoch_certificates_from), repeated until they reach
 //                 the epoch of the backup; absent in epoch 0
 //     2 proof     a canonical CheckpointProof; or 5 snapshot: a kvstore::SnapshotProof
 //     for a state of format 2:
@@ -43,7 +43,7 @@ enum class SectionKind : std::uint8_t {
     records = 3,
     end = 4,
     snapshot = 5,
-    handovers = 6,
+    epoch_certificates = 6,
     tree_records = 7,
     versions = 8,
 };

@@ -29,7 +29,7 @@ using consensus::StateRequest;
 
 // Limits outstanding responses to half of what a replica buffers for a slow client.
 constexpr std::size_t answers_bytes_max = limits::client_outbound_bytes_max / 2;
-constexpr std::uint32_t handovers_a_section = section_bytes_max / (limits::handover_bytes_max + 4);
+constexpr std::uint32_t certificates_per_section = section_bytes_max / (limits::epoch_certificate_bytes_max + 4);
 
 struct PartResponse {
     ReplicaIndex from;
@@ -233,8 +233,9 @@ Result<void> Taking::write_file(const std::filesystem::path& partial) {
         return added;
     }
     const consensus::Membership signers = roots_.membership().in(proof_.epoch);
-    for (consensus::Epoch from; from < signers.epoch(); from = from.plus(handovers_a_section)) {
-        TRY(writer.add(SectionKind::handovers, signers.handovers_from(from, handovers_a_section)));
+    for (consensus::Epoch from; from < signers.epoch(); from = from.plus(certificates_per_section)) {
+        TRY(writer.add(SectionKind::epoch_certificates,
+                       signers.epoch_certificates_from(from, certificates_per_section)));
     }
     if (auto added = writer.add(proof_.kind, proof_.content); !added) {
         return added;

@@ -73,9 +73,9 @@ Result<void> Verification::read_cluster() {
 
 Result<void> Verification::read_proof() {
     auto section = TRY(reader_->next());
-    while (section.kind == SectionKind::handovers) {
+    while (section.kind == SectionKind::epoch_certificates) {
         // These certificates are trusted as much as the embedded cluster file. check_is_of() verifies them in full.
-        auto later = config::with_handovers(facts_.cluster, section.payload, {.all = true});
+        auto later = config::with_epoch_certificates(facts_.cluster, section.payload, {.all = true});
         if (!later) {
             return wrong("its epoch-change certificates are invalid: " + later.error().message);
         }
@@ -227,7 +227,8 @@ Result<void> check_is_of(const BackupFacts& facts, const config::Cluster& cluste
                                            ", not to cluster " + cluster.cluster_id.hex());
     }
     const consensus::Membership known = cluster.membership();
-    TRY(consensus::carried_epoch(known, crypto::Ed25519Verifier(), facts.cluster.membership().handovers_from({})));
+    TRY(consensus::carried_epoch(known, crypto::Ed25519Verifier(),
+                                 facts.cluster.membership().epoch_certificates_from({})));
     return consensus::check_within(known, facts.signers().epoch(), facts.meta.height);
 }
 

@@ -104,7 +104,7 @@ Result<Proof> ReceiptCollection::run(Clock::time_point deadline) {
         if (answer) {
             if (auto complete = take(from, *answer)) {
                 const consensus::Membership& members = verifier_.membership();
-                return Proof{members.context.cluster_id, std::move(*complete), members.handovers_from({})};
+                return Proof{members.context.cluster_id, std::move(*complete), members.epoch_certificates_from({})};
             }
         } else if (answer.error().code == Errc::unavailable) {
             why_ = answer.error().message;

@@ -71,7 +71,7 @@ class StateCollection {
     [[nodiscard]] Result<std::vector<kvstore::GapSignature>> sign_gap(const kvstore::StateRoot& root,
                                                                       const kvstore::KeyGap& gap,
                                                                       Clock::time_point deadline);
-    [[nodiscard]] Bytes handovers_to_root(const kvstore::StateProof& state) const;
+    [[nodiscard]] Bytes epoch_certificates_to_root(const kvstore::StateProof& state) const;
     [[nodiscard]] Result<void> attach_gaps(Proof& proof) const;
 
     client::Client& client_;
@@ -156,10 +156,10 @@ Result<std::vector<kvstore::GapSignature>> StateCollection::sign_gap(const kvsto
 }
 
 // A certificate may be of an earlier epoch than the replica that gives it.
-Bytes StateCollection::handovers_to_root(const kvstore::StateProof& state) const {
+Bytes StateCollection::epoch_certificates_to_root(const kvstore::StateProof& state) const {
     const consensus::Membership now = client_.cluster().membership();
     const consensus::Epoch epoch = state.certified ? consensus::epoch_of(state.certified->view) : now.epoch();
-    return now.handovers_from({}, epoch.value);
+    return now.epoch_certificates_from({}, epoch.value);
 }
 
 Result<void> StateCollection::attach_gaps(Proof& proof) const {
@@ -171,7 +171,8 @@ Result<void> StateCollection::attach_gaps(Proof& proof) const {
             state.tree->gaps.push_back(found->second);
         }
     }
-    proof.handovers = checked.gaps.empty() ? handovers_to_root(state) : signers_.membership().handovers_from({});
+    proof.handovers =
+        checked.gaps.empty() ? epoch_certificates_to_root(state) : signers_.membership().epoch_certificates_from({});
     return {};
 }
 
@@ -196,8 +197,8 @@ Result<Proof> StateCollection::verified(kvstore::StateProof state, const PageReq
     if (state.certified.has_value() == state.vouched.has_value()) {
         return fail(Errc::unauthentic, "it has no state root");
     }
-    Bytes handovers = handovers_to_root(state);
-    Proof proof{cluster_.cluster_id, std::move(state), std::move(handovers)};
+    Bytes epoch_certificates = epoch_certificates_to_root(state);
+    Proof proof{cluster_.cluster_id, std::move(state), std::move(epoch_certificates)};
     auto& given = std::get<kvstore::StateProof>(proof.content);
     if (given.tree) {
         given.tree->gaps.clear();

@@ -13,7 +13,7 @@ namespace loyal::proof {
 namespace {
 
 constexpr std::string_view magic = "LKVPROOF";
-constexpr std::uint16_t version_plain = 1, version_with_handovers = 2;
+constexpr std::uint16_t version_plain = 1, version_with_epoch_certificates = 2;
 constexpr std::uint16_t version_tree_offset = 2;      // Added to the version in state format 3.
 constexpr std::uint16_t version_cosigned_offset = 4;  // Added instead for a snapshot with several signatures.
 constexpr std::uint8_t kind_operation = 1;
@@ -30,7 +30,8 @@ std::uint16_t version_of(const Proof& proof) {
     const int offset = state == nullptr || !state->tree ? 0
                        : state->cosigned.empty()        ? version_tree_offset
                                                         : version_cosigned_offset;
-    return static_cast<std::uint16_t>((proof.handovers.empty() ? version_plain : version_with_handovers) + offset);
+    return static_cast<std::uint16_t>((proof.handovers.empty() ? version_plain : version_with_epoch_certificates) +
+                                      offset);
 }
 
 Result<Proof> with_matching_version(Proof proof, std::uint16_t version) {
@@ -93,7 +94,7 @@ Result<Proof> decode_proof(ByteView bytes) {
                     "not a proof file; create one with `loyal put|cas|del|get --proof` or `loyal get --proof-state`");
     }
     const auto version = in.number<std::uint16_t>();
-    if (in.ok() && (version < version_plain || version > version_with_handovers + version_cosigned_offset)) {
+    if (in.ok() && (version < version_plain || version > version_with_epoch_certificates + version_cosigned_offset)) {
         return fail(Errc::invalid_argument,
                     "a proof file of version " + std::to_string(version) +
                         ", but this program supports only versions 1 to 6; use a newer release");
@@ -102,7 +103,7 @@ Result<Proof> decode_proof(ByteView bytes) {
         return damaged("it is truncated");
     }
     const bool is_tree = version > version_tree_offset;
-    const bool has_handovers = version % 2 == version_with_handovers % 2;
+    const bool has_epoch_certificates = version % 2 == version_with_epoch_certificates % 2;
     const std::size_t bytes_max = is_tree ? range_proof_bytes_max : proof_bytes_max;
     if (bytes.size() > bytes_max) {
         return damaged("it is larger than the limit of " + std::to_string(bytes_max) + " bytes");
@@ -116,11 +117,11 @@ Result<Proof> decode_proof(ByteView bytes) {
     Proof proof;
     proof.cluster_id = in.digest();
     const ByteView content = in.sized(bytes_max);
-    if (has_handovers) {
-        const ByteView handovers = in.sized(proof_bytes_max);
-        proof.handovers.assign(handovers.begin(), handovers.end());
+    if (has_epoch_certificates) {
+        const ByteView epoch_certificates = in.sized(proof_bytes_max);
+        proof.handovers.assign(epoch_certificates.begin(), epoch_certificates.end());
     }
-    if (!in.ok() || in.left() != checksum_bytes || proof.handovers.empty() == has_handovers) {
+    if (!in.ok() || in.left() != checksum_bytes || proof.handovers.empty() == has_epoch_certificates) {
         return damaged("it is truncated or has trailing bytes");
     }
     if (kind == kind_operation) {

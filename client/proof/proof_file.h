@@ -44,7 +44,7 @@ struct Proof {
     crypto::Digest cluster_id;
     std::variant<SignedReceipt, kvstore::StateProof> content;
     // The encoded epoch-change certificates, which prove all membership changes up to the time the proof was signed
-    // (see Membership::handovers_from).
+    // (see Membership::epoch_certificates_from).
     Bytes handovers = {};
     friend bool operator==(const Proof&, const Proof&) = default;
 };

@@ -241,7 +241,8 @@ Result<Proven> ProofVerifier::check_signed_root(const kvstore::StateProof& proof
     // Gaps are signed when the proof is collected, which can be in a later epoch than that of the certificate.
     if (proof.tree && !proof.tree->gaps.empty() && proof.certified) {
         if (const consensus::Epoch epoch = consensus::epoch_of(proof.certified->view); epoch < members.epoch()) {
-            members = TRY(consensus::carried_epoch(membership_, signatures_, members.handovers_from({}, epoch.value)));
+            members = TRY(
+                consensus::carried_epoch(membership_, signatures_, members.epoch_certificates_from({}, epoch.value)));
         }
     }
     Proven proven;

@@ -38,8 +38,8 @@ Chain::Chain(const Setup& setup, const Journal& journal, const Recovered& recove
             committed_ = std::max(committed_, installed);
         }
     }
-    if (setup.handover != nullptr) {
-        tree_.add_header(setup.genesis.id, setup.handover->last);
+    if (setup.epoch_certificate != nullptr) {
+        tree_.add_header(setup.genesis.id, setup.epoch_certificate->last);
     }
     learn_end(recovered.governance.get());
     executed_digests_.insert(recovered.executed_digests.begin(), recovered.executed_digests.end());

@@ -165,7 +165,7 @@ void Core::Conductor::end_batch() {
         journal_.flush_evidence();
         return;
     }
-    commit_handover();
+    commit_epoch_certificate();
     take_buffered();
     if (setup_.is_guest()) {
         return end_batch_as_guest();
@@ -319,14 +319,14 @@ const char* Core::Conductor::beyond_bounds() const {
 
 // Commits the previous epoch's last blocks. This replica may hold them without having seen their commit votes; the
 // epoch-change certificate proves that they are committed.
-void Core::Conductor::commit_handover() {
-    if (setup_.handover == nullptr || chain_.certified().height >= setup_.genesis.height) {
+void Core::Conductor::commit_epoch_certificate() {
+    if (setup_.epoch_certificate == nullptr || chain_.certified().height >= setup_.genesis.height) {
         return;
     }
     if (chain_.committed().height < setup_.genesis.height) {
-        commit(setup_.genesis, setup_.handover->commit);
-    } else if (setup_.handover->commit) {
-        certify(setup_.genesis, *setup_.handover->commit);
+        commit(setup_.genesis, setup_.epoch_certificate->commit);
+    } else if (setup_.epoch_certificate->commit) {
+        certify(setup_.genesis, *setup_.epoch_certificate->commit);
     }
 }
 

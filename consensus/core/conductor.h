@@ -190,7 +190,7 @@ class Core::Conductor {
     void answer_recover(MemberIndex to);
 
     // ---- conductor.cpp: the start of an epoch, and non-voters (protocol rules G7 to G10)
-    void commit_handover();
+    void commit_epoch_certificate();
     void on_guest_message(ReplicaIndex from, const PeerMessage& message);
     void end_batch_as_guest();
 

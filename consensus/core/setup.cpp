@@ -22,7 +22,7 @@ Setup::Setup(const Options& core_options, const MessageVerifier& message_verifie
       origin(genesis_block(context)),
       genesis(message_verifier.membership().first_block()),
       first_view(first_view_of(context.changes)),
-      handover(context.changes.value == 0 ? nullptr : message_verifier.membership().handovers.back().get()) {
+      epoch_certificate(context.changes.value == 0 ? nullptr : message_verifier.membership().handovers.back().get()) {
     LOYAL_ASSERT(verifier.membership().quorum().is_sound(), "any two quorums must share a correct replica");
     LOYAL_ASSERT(window >= 1 && window <= limits::window_max, "the window must be within its limits");
     LOYAL_ASSERT(options.tick_ms > 0, "a tick must have a length");

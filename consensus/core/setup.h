@@ -34,7 +34,7 @@ struct Setup {
     const BlockRef genesis;
     const View first_view;
     // Proof of the membership change that started the current epoch (the epoch-change certificate); null in epoch 0.
-    const Handover* const handover;
+    const EpochCertificate* const epoch_certificate;
 
     // Returns true if this replica is a non-voter (a learner or a removed member), which only follows the committed
     // chain (protocol rules G9, G10).

@@ -139,7 +139,7 @@ bool Voter::follow_commit() {
         return false;
     }
     // The block that started this epoch is known to be committed.
-    const bool is_handed_over = setup_.handover != nullptr && head() == setup_.genesis;
+    const bool is_handed_over = setup_.epoch_certificate != nullptr && head() == setup_.genesis;
     // A replica that voted for the losing side of an equivocation stops voting in this view, but keeps executing. So
     // does a replica that cannot tell which side it voted for, because a state transfer skipped those blocks: votes for
     // two chains would be evidence against it (E2). In crash mode a view has only one chain.

@@ -267,7 +267,7 @@ Message blank_message(std::size_t kind) {
     if (kind < peer_kinds + reply_kinds) {
         return blank_alternative(kind - peer_kinds, static_cast<const wire::ReplicaMessage*>(nullptr));
     }
-    return HandoverPage();
+    return EpochCertificatePage();
 }
 
 void Draft::refresh() {
@@ -278,7 +278,7 @@ void Draft::refresh() {
     } else if (auto* reply = std::get_if<wire::ReplicaMessage>(&message_)) {
         std::visit(add_root, *reply);
     } else {
-        add_root(std::get<HandoverPage>(message_));
+        add_root(std::get<EpochCertificatePage>(message_));
     }
 }
 

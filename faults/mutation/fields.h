@@ -14,15 +14,15 @@
 namespace loyal::faults::mutation {
 
 // A batch of membership change certificates, which a replica sends to a peer or client that has missed those changes.
-struct HandoverPage {
-    std::vector<consensus::Handover> handovers;
+struct EpochCertificatePage {
+    std::vector<consensus::EpochCertificate> epoch_certificates;
 };
 
 // Any message that a replica can send: to a peer, to a client, or a batch of membership change certificates.
-using Message = std::variant<consensus::PeerMessage, wire::ReplicaMessage, HandoverPage>;
+using Message = std::variant<consensus::PeerMessage, wire::ReplicaMessage, EpochCertificatePage>;
 
 // These constants count the kinds of message. The kinds are numbered consecutively: first all peer messages, then all
-// responses to clients, and last the message that carries membership change certificates (HandoverPage).
+// responses to clients, and last the message that carries membership change certificates (EpochCertificatePage).
 inline constexpr std::size_t peer_kinds = std::variant_size_v<consensus::PeerMessage>;
 inline constexpr std::size_t reply_kinds = std::variant_size_v<wire::ReplicaMessage>;
 inline constexpr std::size_t message_kinds = peer_kinds + reply_kinds + 1;

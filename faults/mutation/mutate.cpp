@@ -121,14 +121,15 @@ class Mutate final : public FaultModel {
         return out;
     }
 
-    void outgoing_handovers(Bytes& page) override {
-        mutation::HandoverPage original;
+    void outgoing_epoch_certificates(Bytes& page) override {
+        mutation::EpochCertificatePage original;
         for (crypto::CanonicalReader in(page); in.ok() && in.left() > 0;) {
-            if (auto handover = consensus::decode_handover(in.sized(limits::handover_bytes_max))) {
-                original.handovers.push_back(std::move(*handover));
+            if (auto epoch_certificate =
+                    consensus::decode_epoch_certificate(in.sized(limits::epoch_certificate_bytes_max))) {
+                original.epoch_certificates.push_back(std::move(*epoch_certificate));
             }
         }
-        if (!original.handovers.empty()) {
+        if (!original.epoch_certificates.empty()) {
             recording_.add(original, Direction::sent);
         }
         if (!takes_turn(mutation::message_kinds - 1)) {
@@ -315,8 +316,9 @@ class Mutate final : public FaultModel {
             return wire::encode(*reply);
         }
         crypto::CanonicalWriter out;
-        for (const consensus::Handover& handover : std::get<mutation::HandoverPage>(message).handovers) {
-            out.sized(consensus::encode_handover(handover));
+        for (const consensus::EpochCertificate& epoch_certificate :
+             std::get<mutation::EpochCertificatePage>(message).epoch_certificates) {
+            out.sized(consensus::encode_epoch_certificate(epoch_certificate));
         }
         return out.take();
     }

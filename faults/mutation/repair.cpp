@@ -19,7 +19,7 @@ class Repairer {
     void visit(const Field& field) const {
         visit_as<consensus::Envelope, consensus::Block>(field);
         if (all_) {
-            visit_as<consensus::Vote, consensus::ViewChange, consensus::NewView, consensus::Handover,
+            visit_as<consensus::Vote, consensus::ViewChange, consensus::NewView, consensus::EpochCertificate,
                      wire::OutcomeReply, wire::ReadReply, wire::ReceiptAnswer, kvstore::SignedRoot, kvstore::SignedGap,
                      kvstore::SnapshotProof>(field);
         }
@@ -91,11 +91,11 @@ class Repairer {
     void fix(consensus::NewView& view) const {
         sign(view.signature, view.leader, SignDomain::new_view, consensus::new_view_content(view));
     }
-    static void fix(consensus::Handover& handover) {
-        const bool certified = handover.commit && handover.commit->target == handover.last;
-        handover.last.body_root = handover.decision.id();
+    static void fix(consensus::EpochCertificate& epoch_certificate) {
+        const bool certified = epoch_certificate.commit && epoch_certificate.commit->target == epoch_certificate.last;
+        epoch_certificate.last.body_root = epoch_certificate.decision.id();
         if (certified) {
-            handover.commit->target = handover.last;
+            epoch_certificate.commit->target = epoch_certificate.last;
         }
     }
 

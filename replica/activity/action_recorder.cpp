@@ -214,9 +214,9 @@ void ActionRecorder::outgoing_frame(consensus::ReplicaIndex to, Bytes& frame) {
     }
 }
 
-void ActionRecorder::outgoing_handovers(Bytes& page) {
+void ActionRecorder::outgoing_epoch_certificates(Bytes& page) {
     const std::size_t before = quick_hash(page);
-    model_->outgoing_handovers(page);
+    model_->outgoing_epoch_certificates(page);
     if (quick_hash(page) != before) {
         act("altered", "membership proof", {}, "");
     }

@@ -29,7 +29,7 @@ class ActionRecorder final : public faults::FaultModel {
     [[nodiscard]] std::vector<wire::ReplicaMessage> to_client(const consensus::ClientId& client,
                                                               wire::ReplicaMessage message) override;
     void outgoing_frame(consensus::ReplicaIndex to, Bytes& frame) override;
-    void outgoing_handovers(Bytes& page) override;
+    void outgoing_epoch_certificates(Bytes& page) override;
     [[nodiscard]] bool from_peer(consensus::ReplicaIndex from, const consensus::PeerMessage& message) override;
     [[nodiscard]] bool from_client(const consensus::ClientId& client, const wire::Read& request) override;
     [[nodiscard]] std::vector<crypto::Verified<consensus::Envelope>> submit(

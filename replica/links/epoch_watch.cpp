@@ -14,7 +14,7 @@ constexpr std::uint64_t poll_timeout_ms = 3'000;
 
 EpochWatch::EpochWatch(boost::asio::io_context& loop, const consensus::Membership& membership,
                        const crypto::PublicKey& key, std::uint16_t peer_port,
-                       std::function<void(ByteView handovers)> offered)
+                       std::function<void(ByteView epoch_certificates)> offered)
     : loop_(loop), membership_(membership), key_(key), peer_port_(peer_port), offered_(std::move(offered)) {
     stranger_.pause = poll_pause_max;
 }
@@ -45,8 +45,8 @@ void EpochWatch::send(Post& post, const Address& address) {
                      {membership_.context.cluster_id, membership_.epoch(), peer_port_}, poll_timeout_ms,
                      [this, &post](const Result<net::EpochAnswer>& answer) {
                          post.key = answer ? std::optional(answer->key) : std::nullopt;
-                         if (answer && !answer->handovers.empty()) {
-                             offered_(answer->handovers);
+                         if (answer && !answer->epoch_certificates.empty()) {
+                             offered_(answer->epoch_certificates);
                          }
                      });
 }

@@ -22,7 +22,7 @@ class EpochWatch {
     // `membership` must outlive this object. The callback `offered` receives the epoch-change certificates that peers
     // return, still unverified. After the first few polls, it gets at most one response per second from each address.
     EpochWatch(boost::asio::io_context& loop, const consensus::Membership& membership, const crypto::PublicKey& key,
-               std::uint16_t peer_port, std::function<void(ByteView handovers)> offered);
+               std::uint16_t peer_port, std::function<void(ByteView epoch_certificates)> offered);
 
     // Sets the addresses of the peers to poll for missed membership changes, and sends the polls that are due. Call it
     // frequently. `alone` must be true if this replica is not connected to a quorum.

@@ -37,7 +37,8 @@ bool is_other_directory(const consensus::Membership& membership, const NodeOptio
 
 }  // namespace
 
-std::optional<consensus::Handover> own_handover(const NodeState& state, const kvstore::ConsensusLog& log) {
+std::optional<consensus::EpochCertificate> own_epoch_certificate(const NodeState& state,
+                                                                 const kvstore::ConsensusLog& log) {
     const consensus::Governance* governance = state.governance.get();
     if (!state.is_over() || governance->epoch() != state.membership.epoch()) {
         return std::nullopt;
@@ -47,7 +48,7 @@ std::optional<consensus::Handover> own_handover(const NodeState& state, const kv
     if (!range || range->headers.size() != 1 || range->headers.front().body_root != governance->decision->id()) {
         return std::nullopt;
     }
-    return consensus::Handover{range->headers.front(), *governance->decision, std::move(range->certificate)};
+    return consensus::EpochCertificate{range->headers.front(), *governance->decision, std::move(range->certificate)};
 }
 
 consensus::ReplicaIndex place_in(const consensus::Membership& membership, const crypto::PublicKey& key,

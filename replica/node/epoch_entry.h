@@ -16,7 +16,8 @@ namespace loyal::replica {
 
 // Builds, from the local log, the certificate that proves that the current epoch has ended (the "handover"). Returns
 // nullopt until this replica has executed the epoch's last block and the log proves that the block is committed.
-[[nodiscard]] std::optional<consensus::Handover> own_handover(const NodeState& state, const kvstore::ConsensusLog& log);
+[[nodiscard]] std::optional<consensus::EpochCertificate> own_epoch_certificate(const NodeState& state,
+                                                                               const kvstore::ConsensusLog& log);
 
 // Returns the replica index (place) that the replica with this `key` has in `membership`.
 //

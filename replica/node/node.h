@@ -163,9 +163,9 @@ class Node {
     [[nodiscard]] std::string fault() const { return fault_ ? fault_->name() : std::string("none"); }
     // Returns the page of epoch-change certificates ("handovers") to send to a requester. This is `page` itself, unless
     // an injected Byzantine behavior tampers with it.
-    [[nodiscard]] Bytes served_handovers(Bytes page) const {
+    [[nodiscard]] Bytes served_epoch_certificates(Bytes page) const {
         if (fault_) {
-            fault_->outgoing_handovers(page);
+            fault_->outgoing_epoch_certificates(page);
         }
         return page;
     }

@@ -19,8 +19,8 @@ void VotingPremises::check_height(const Event& event, const consensus::Header& h
     event.require("G5-last-flag", !is_last(header) || header.height == epoch.end());
 }
 
-void VotingPremises::handover(std::size_t actor, bool by_client, consensus::Epoch ended,
-                              const consensus::Handover& certificate) {
+void VotingPremises::epoch_certificate(std::size_t actor, bool by_client, consensus::Epoch ended,
+                                       const consensus::EpochCertificate& certificate) {
     const consensus::Header& header = certificate.last;
     const BlockRef block{header.height, consensus::header_id(history_.context, header)};
     const View first_view = consensus::first_view_of(ended);

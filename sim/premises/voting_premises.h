@@ -24,7 +24,8 @@ class VotingPremises {
     // Call it when a correct replica's state holds the decision that ends `epoch`, after the block at `height`.
     void decided(consensus::Epoch epoch, Height height);
     // Call it when a correct replica or a client has accepted the certificate for the end of the epoch `ended`.
-    void handover(std::size_t actor, bool by_client, consensus::Epoch ended, const consensus::Handover& certificate);
+    void epoch_certificate(std::size_t actor, bool by_client, consensus::Epoch ended,
+                           const consensus::EpochCertificate& certificate);
 
  private:
     [[nodiscard]] bool leads(std::size_t host, View view);

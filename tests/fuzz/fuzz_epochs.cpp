@@ -63,18 +63,18 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (const auto governance = decode_governance(bytes)) {
         expect(std::ranges::equal(encode_governance(*governance), bytes));
     }
-    auto handover = decode_handover(bytes);
-    if (handover) {
-        expect(std::ranges::equal(encode_handover(*handover), bytes));
-        handover->last.body_root = handover->decision.id();  // which no mutation finds
-        if (handover->commit) {
-            handover->commit->target = handover->last;
+    auto epoch_certificate = decode_epoch_certificate(bytes);
+    if (epoch_certificate) {
+        expect(std::ranges::equal(encode_epoch_certificate(*epoch_certificate), bytes));
+        epoch_certificate->last.body_root = epoch_certificate->decision.id();  // which no mutation finds
+        if (epoch_certificate->commit) {
+            epoch_certificate->commit->target = epoch_certificate->last;
         }
     }
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         Membership membership = founded(model);
-        if (handover && membership.check(*handover, Credulous())) {
-            membership.enter(std::make_shared<const Handover>(*handover));
+        if (epoch_certificate && membership.check(*epoch_certificate, Credulous())) {
+            membership.enter(std::make_shared<const EpochCertificate>(*epoch_certificate));
         }
         (void)membership.learn(bytes, Credulous());
         expect_sound(membership);

@@ -98,7 +98,7 @@
   (=> (handover c) (and (last (block c)) (past-genesis (block c)))))
 
 ; Membership::check verifies the commit certificate. The crash model has none, so there the certificate must stem from
-; own_handover (G17).
+; own_epoch_certificate (G17).
 (premise G6-committed ((c Event))
   (=> (handover c) (exists ((k Event)) (and (or (commit k) (learn k)) (before k c) (= (block k) (block c))))))
 

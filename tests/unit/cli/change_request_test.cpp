@@ -41,7 +41,8 @@ class CliMembershipChangeRequest : public testing::Test {
     [[nodiscard]] std::string refusal() const { return granted() ? "" : granted().error().message; }
     void enter_next_epoch() {
         consensus::Membership membership = cluster_.membership();
-        membership.enter(std::make_shared<const consensus::Handover>(consensus::Handover{{}, {next(), {}, {}}, {}}));
+        membership.enter(
+            std::make_shared<const consensus::EpochCertificate>(consensus::EpochCertificate{{}, {next(), {}, {}}, {}}));
         cluster_ = config::in_epoch(cluster_, membership);
         request_ = {};
     }

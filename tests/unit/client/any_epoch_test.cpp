@@ -42,8 +42,8 @@ consensus::Vote vote_of(const Membership& members, std::uint16_t place, consensu
 // The lowest number leaves and a new one comes, so every place is another's. With `converts`, the members stay and the
 // state is converted to format 3.
 Membership next_epoch(Membership members, std::uint64_t last_height, bool approved = true, bool converts = false) {
-    consensus::Handover handover;
-    consensus::Configuration& next = handover.decision.roster;
+    consensus::EpochCertificate epoch_certificate;
+    consensus::Configuration& next = epoch_certificate.decision.roster;
     next = members.configuration().successor();
     next.starts_tree = converts;
     if (!converts) {
@@ -52,21 +52,21 @@ Membership next_epoch(Membership members, std::uint64_t last_height, bool approv
         next.members.push_back({number, "", key_of_seed(number + 1U).public_key(), {"host", 1, 2, 3}});
     }
     if (const crypto::Identity admin = key_of_seed(102); approved) {
-        handover.decision.approvals = {
+        epoch_certificate.decision.approvals = {
             {admin.public_key(), admin.sign(consensus::approval_bytes(members.context.cluster_id, next.id()))}};
     }
-    consensus::Header& last = handover.last;
+    consensus::Header& last = epoch_certificate.last;
     last.view = consensus::first_view_of(members.epoch());
     last.height = Height(last_height);
     last.flags = consensus::flag_last | consensus::flag_empty;
     last.execution_rules = consensus::feature_version_members;
-    last.body_root = handover.decision.id();
-    handover.commit = {consensus::CertKind::commit, last.view, last, {}, {}};
+    last.body_root = epoch_certificate.decision.id();
+    epoch_certificate.commit = {consensus::CertKind::commit, last.view, last, {}, {}};
     for (std::uint16_t place = 0; place < 3; ++place) {
-        handover.commit->votes.push_back(
+        epoch_certificate.commit->votes.push_back(
             vote_of(members, place, last.view, {last.height, consensus::header_id(members.context, last)}));
     }
-    members.enter(std::make_shared<const consensus::Handover>(std::move(handover)));
+    members.enter(std::make_shared<const consensus::EpochCertificate>(std::move(epoch_certificate)));
     return members;
 }
 
@@ -75,8 +75,8 @@ class VerifyAcrossMembershipChanges : public testing::Test {
     explicit VerifyAcrossMembershipChanges(consensus::StateFormat format = tested_format())
         : cluster(test::sample_cluster(consensus::FaultModel::byzantine, format)) {}
 
-    [[nodiscard]] Result<Membership> carried(const Membership& known, ByteView handovers) const {
-        return consensus::carried_epoch(known, signatures, handovers);
+    [[nodiscard]] Result<Membership> carried(const Membership& known, ByteView epoch_certificates) const {
+        return consensus::carried_epoch(known, signatures, epoch_certificates);
     }
     // Signed by the first two places.
     [[nodiscard]] static proof::Proof receipt_in(const Membership& members, std::uint64_t height) {
@@ -89,7 +89,7 @@ class VerifyAcrossMembershipChanges : public testing::Test {
                 {{Height(height), of.receipt.block_id}, kvstore::executed_digest_of(of.receipt).value(), place});
             of.signatures.push_back({place, signed_by(members, place, SignDomain::receipt, content)});
         }
-        return {members.context.cluster_id, of, members.handovers_from({})};
+        return {members.context.cluster_id, of, members.epoch_certificates_from({})};
     }
     [[nodiscard]] Result<proof::Proven> check(const Membership& known, const proof::Proof& proof) const {
         return proof::decode_proof(proof::encode_proof(proof)).and_then([&](const proof::Proof& read) {
@@ -120,7 +120,7 @@ TEST_F(VerifyAcrossMembershipChanges,
 TEST_F(VerifyAcrossMembershipChanges, a_receipt_with_missing_or_extra_epoch_change_certificates_is_rejected) {
     proof::Proof proof = receipt_in(second, 150);
     for (const Membership* other : {&first, &third}) {
-        proof.handovers = other->handovers_from({});
+        proof.handovers = other->epoch_certificates_from({});
         EXPECT_FALSE(check(third, proof));
     }
 }
@@ -131,7 +131,7 @@ TEST_F(VerifyAcrossMembershipChanges, rejects_a_receipt_for_a_block_after_the_en
 }
 
 TEST_F(VerifyAcrossMembershipChanges, rejects_any_changed_byte_in_epoch_change_certificates_even_known_ones) {
-    const Bytes good = second.handovers_from({});
+    const Bytes good = second.epoch_certificates_from({});
     for (std::size_t at = 0; at < good.size(); at += 3) {
         Bytes changed = good;
         changed[at] ^= 1U;
@@ -140,16 +140,16 @@ TEST_F(VerifyAcrossMembershipChanges, rejects_any_changed_byte_in_epoch_change_c
     Bytes twice = good;
     twice.insert(twice.end(), good.begin(), good.end());
     EXPECT_FALSE(carried(third, twice));
-    EXPECT_FALSE(carried(third, third.handovers_from(Epoch(1))));
+    EXPECT_FALSE(carried(third, third.epoch_certificates_from(Epoch(1))));
 }
 
 TEST_F(VerifyAcrossMembershipChanges, rejects_a_conflicting_or_unapproved_epoch_change) {
-    const Bytes other = next_epoch(first, 101).handovers_from({});
+    const Bytes other = next_epoch(first, 101).epoch_certificates_from({});
     EXPECT_TRUE(carried(first, other));
     EXPECT_FALSE(carried(second, other));
     const Membership unapproved = next_epoch(first, 100, false);
-    EXPECT_FALSE(carried(first, unapproved.handovers_from({})));
-    EXPECT_TRUE(carried(unapproved, unapproved.handovers_from({})));
+    EXPECT_FALSE(carried(first, unapproved.epoch_certificates_from({})));
+    EXPECT_TRUE(carried(unapproved, unapproved.epoch_certificates_from({})));
 }
 
 TEST_F(VerifyAcrossMembershipChanges,

@@ -33,17 +33,18 @@ Cluster changed(const Cluster& cluster, const std::function<void(consensus::Conf
     seed.fill(102);
     const auto admin = crypto::Identity::from_seed(seed);
     consensus::Membership next = cluster.membership();
-    consensus::Handover handover;
-    handover.decision.roster = next.configuration().successor();
-    change(handover.decision.roster);
-    handover.decision.approvals.push_back(
-        {admin.public_key(), admin.sign(consensus::approval_bytes(cluster.cluster_id, handover.decision.roster.id()))});
-    handover.last.view = consensus::first_view_of(next.epoch());
-    handover.last.height = next.first_block().height.plus(10);
-    handover.last.flags = consensus::flag_last | consensus::flag_empty;
-    handover.last.body_root = handover.decision.id();
-    next.enter(std::make_shared<const consensus::Handover>(handover));
-    return with_handovers(cluster, next.handovers_from({})).value();
+    consensus::EpochCertificate epoch_certificate;
+    epoch_certificate.decision.roster = next.configuration().successor();
+    change(epoch_certificate.decision.roster);
+    epoch_certificate.decision.approvals.push_back(
+        {admin.public_key(),
+         admin.sign(consensus::approval_bytes(cluster.cluster_id, epoch_certificate.decision.roster.id()))});
+    epoch_certificate.last.view = consensus::first_view_of(next.epoch());
+    epoch_certificate.last.height = next.first_block().height.plus(10);
+    epoch_certificate.last.flags = consensus::flag_last | consensus::flag_empty;
+    epoch_certificate.last.body_root = epoch_certificate.decision.id();
+    next.enter(std::make_shared<const consensus::EpochCertificate>(epoch_certificate));
+    return with_epoch_certificates(cluster, next.epoch_certificates_from({})).value();
 }
 
 // Replica 1 has gone, and 4 has come.
@@ -149,8 +150,9 @@ TEST(EpochFetcher, fetches_the_missing_epoch_change_certificates) {
     ASSERT_TRUE(answer) << answer.error().message;
     EXPECT_EQ(answer->key, test::key_of(1));
     EXPECT_EQ(answer->epoch, Epoch(1));
-    EXPECT_EQ(with_handovers(first, answer->handovers)->replicas.back().id, 4);
-    EXPECT_THAT(scout_with(honest_answer, {first.cluster_id, Epoch(UINT32_MAX)})->handovers, testing::IsEmpty());
+    EXPECT_EQ(with_epoch_certificates(first, answer->epoch_certificates)->replicas.back().id, 4);
+    EXPECT_THAT(scout_with(honest_answer, {first.cluster_id, Epoch(UINT32_MAX)})->epoch_certificates,
+                testing::IsEmpty());
     EXPECT_FALSE(scout_with(honest_answer, {test::sample_cluster().cluster_id, Epoch(0)}));
 }
 

@@ -57,6 +57,6 @@ if(LOYAL_SANITIZE)
 endif()
 # Tests of configurations, epoch-change certificates, and how the verifier treats messages from other epochs.
 loyal_test(epochs_test
-    SOURCES checkpoint_grid_test.cpp handover_test.cpp configuration_test.cpp skipped_safety_check.cpp ${PROJECT_SOURCE_DIR}/sim/devices/sim_signer.cpp
+    SOURCES checkpoint_grid_test.cpp epoch_certificate_test.cpp configuration_test.cpp skipped_safety_check.cpp ${PROJECT_SOURCE_DIR}/sim/devices/sim_signer.cpp
     LINK loyal_consensus
     LABELS unit memory)

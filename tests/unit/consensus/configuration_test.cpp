@@ -169,7 +169,7 @@ TEST_F(NextClusterConfiguration, cluster_wide_timeouts_persist_across_reconfigur
         enter(configuration);
     }
     Membership learner = membership.in(Epoch());
-    ASSERT_TRUE(learner.learn(membership.handovers_from({}), signatures));
+    ASSERT_TRUE(learner.learn(membership.epoch_certificates_from({}), signatures));
     EXPECT_FALSE(learner.agreed_timers(Epoch(0)));
     EXPECT_EQ(learner.agreed_timers(Epoch(1)), slow);
     EXPECT_EQ(learner.agreed_timers(Epoch(2)), slow);
@@ -206,7 +206,8 @@ TEST(MembershipEncoding, cluster_configurations_and_membership_change_records_ha
 
     EXPECT_EQ(decode_configuration(encode_configuration(configuration)).value(), configuration);
     expect_canonical(encode_configuration(configuration), decode_configuration, encode_configuration);
-    expect_canonical(encode_handover(epochs.handover(decision)), decode_handover, encode_handover);
+    expect_canonical(encode_epoch_certificate(epochs.epoch_certificate(decision)), decode_epoch_certificate,
+                     encode_epoch_certificate);
     expect_canonical(encode_governance({}), decode_governance, encode_governance);
     expect_canonical(encode_governance({configuration, {proposal}, decision, Height(7)}), decode_governance,
                      encode_governance);
@@ -236,11 +237,11 @@ TEST(MembershipEncoding, the_largest_valid_configurations_fit_their_bounds_and_l
     const std::string name(limits::client_name_bytes_max, 'n');
     configuration.members.assign(limits::replicas_max, {0, name, {}, {std::string(limits::host_bytes_max, 'h')}});
     configuration.approvers.assign(limits::approvers_max, {name, {}});
-    Handover handover = epochs.handover(decision);
-    handover.commit->votes.resize(limits::replicas_max);
-    handover.commit->path.resize(limits::window_max);
+    EpochCertificate epoch_certificate = epochs.epoch_certificate(decision);
+    epoch_certificate.commit->votes.resize(limits::replicas_max);
+    epoch_certificate.commit->path.resize(limits::window_max);
     EXPECT_LE(encode_configuration(configuration).size(), limits::configuration_bytes_max);
-    EXPECT_LE(encode_handover(handover).size(), limits::handover_bytes_max);
+    EXPECT_LE(encode_epoch_certificate(epoch_certificate).size(), limits::epoch_certificate_bytes_max);
 
     EXPECT_TRUE(decode_configuration(encode_configuration(configuration)));
     configuration.approvers.emplace_back();

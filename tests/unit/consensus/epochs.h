@@ -62,8 +62,9 @@ class Epochs {
         return made;
     }
     // Returns an epoch-change certificate from the newest epoch's members. `edit` may alter the header before signing.
-    [[nodiscard]] Handover handover(Decision decision, const std::function<void(Header&)>& edit = {}) const {
-        Handover made{{}, std::move(decision), {}};
+    [[nodiscard]] EpochCertificate epoch_certificate(Decision decision,
+                                                     const std::function<void(Header&)>& edit = {}) const {
+        EpochCertificate made{{}, std::move(decision), {}};
         made.last.view = first_view_of(membership.epoch());
         made.last.height = membership.first_block().height.plus(100);
         made.last.body_root = made.decision.id();
@@ -83,7 +84,7 @@ class Epochs {
                 {}};
     }
     void enter(const Configuration& configuration) {
-        membership.enter(std::make_shared<const Handover>(handover(decision(configuration))));
+        membership.enter(std::make_shared<const EpochCertificate>(epoch_certificate(decision(configuration))));
     }
 
     sim::SimVerifier signatures;

@@ -227,11 +227,12 @@ TEST_F(MessageFuzzerTest, clients_get_decodable_mutants_of_every_kind_of_reply) 
 
 TEST_F(MessageFuzzerTest, different_seeds_corrupt_an_outgoing_membership_change_certificate_in_different_ways) {
     consensus::Membership later = membership_;
-    later.handovers = {std::make_shared<const consensus::Handover>(consensus::Handover{first_->header, {}, {}})};
+    later.handovers = {
+        std::make_shared<const consensus::EpochCertificate>(consensus::EpochCertificate{first_->header, {}, {}})};
     std::set<Bytes> pages;
     for (std::uint64_t seed = 1; seed <= 60; ++seed) {
-        Bytes page = later.handovers_from({});
-        mutator(seed)->outgoing_handovers(page);
+        Bytes page = later.epoch_certificates_from({});
+        mutator(seed)->outgoing_epoch_certificates(page);
         pages.insert(page);
     }
     EXPECT_GE(pages.size(), 5U);

@@ -1,6 +1,6 @@
 // Schedules that break a careless change of members (docs/internals/protocol/membership.md), in whole clusters. Where a
 // rule can be left out, the same schedule runs without it and has to end in a violation. Schedules 4 and 15 are in
-// tests/unit/consensus/handover_test.cpp, 11 to 13 in tests/unit/kvstore/state/governor_test.cpp.
+// tests/unit/consensus/epoch_certificate_test.cpp, 11 to 13 in tests/unit/kvstore/state/governor_test.cpp.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -215,7 +215,7 @@ TEST(EpochLastBlockSchedule3, the_epoch_ends_safely_if_only_one_replica_saw_its_
     run.until("the others ended the epoch", [&] { return run.world.membership().epoch().value == 1; });
     EXPECT_GT(run.world.membership().handovers.at(0)->commit->view, View(0));
     EXPECT_EQ(run[1].epoch(), 0U);
-    EXPECT_FALSE(run[1].process.own_handover());
+    EXPECT_FALSE(run[1].process.own_epoch_certificate());
     EXPECT_EQ(run.outcome(), "");
 }
 

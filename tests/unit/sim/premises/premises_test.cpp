@@ -60,7 +60,7 @@ class SimProofAssumptionChecker : public testing::Test {
         return consensus::first_view_of(consensus::Epoch(1)).value;
     }
     void hand_over(const BlockRef& last, const std::optional<Certificate>& proof) {
-        voting_.handover(0, false, {}, {blocks_.at(last)->header, {}, proof});
+        voting_.epoch_certificate(0, false, {}, {blocks_.at(last)->header, {}, proof});
     }
     static Lock lock(const BlockRef& at, std::uint64_t view = 0) { return {LockView(View(view)), at}; }
     static consensus::VotingState head(const BlockRef& at, std::uint64_t view = 0) {

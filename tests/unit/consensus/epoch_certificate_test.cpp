@@ -21,7 +21,7 @@ std::string why_not(const Result<void>& checked) {
 
 class EpochChangeCertificateCheck : public testing::Test, protected Epochs {
  protected:
-    [[nodiscard]] std::string refusal(const Handover& made) const {
+    [[nodiscard]] std::string refusal(const EpochCertificate& made) const {
         return why_not(membership.check(made, signatures));
     }
 
@@ -30,26 +30,26 @@ class EpochChangeCertificateCheck : public testing::Test, protected Epochs {
 
 TEST_F(EpochChangeCertificateCheck,
        an_epoch_change_certificate_is_rejected_unless_its_block_ends_the_epoch_with_that_change) {
-    EXPECT_EQ(refusal(handover(good)), "");
+    EXPECT_EQ(refusal(epoch_certificate(good)), "");
     const std::vector<std::function<void(Header&)>> edits{[](Header& last) { last.flags = flag_empty; },  // r, say
                                                           [](Header& last) { last.body_root = {}; },
                                                           [](Header& last) { last.view = first_view_of(Epoch(1)); },
                                                           [](Header& last) { last.height = Height(); }};
     for (const auto& edit : edits) {
-        EXPECT_THAT(refusal(handover(good, edit)), HasSubstr("does not end this epoch"));
+        EXPECT_THAT(refusal(epoch_certificate(good, edit)), HasSubstr("does not end this epoch"));
     }
-    Handover other_directory = handover(good);
+    EpochCertificate other_directory = epoch_certificate(good);
     other_directory.decision.newcomers.emplace_back();
     EXPECT_THAT(refusal(other_directory), HasSubstr("does not end this epoch"));
 }
 
 TEST_F(EpochChangeCertificateCheck, an_epoch_change_needs_a_commit_certificate_for_the_last_block_of_the_epoch) {
-    Handover made = handover(good);
+    EpochCertificate made = epoch_certificate(good);
     made.commit->votes.pop_back();
     EXPECT_THAT(refusal(made), HasSubstr("without a quorum"));
     made.commit = certificate(membership, CertKind::prepare, View(), made.last);
     EXPECT_THAT(refusal(made), HasSubstr("lacks a commit certificate"));
-    made.commit = handover(decision(next())).commit;
+    made.commit = epoch_certificate(decision(next())).commit;
     EXPECT_THAT(refusal(made), HasSubstr("lacks a commit certificate"));
     made.commit.reset();
     EXPECT_THAT(refusal(made), HasSubstr("lacks a commit certificate"));
@@ -61,22 +61,22 @@ TEST_F(EpochChangeCertificateCheck,
     const crypto::PublicKey second = good.approvals[1].key;
     for (const Approval& bad :
          {first, approval(new_key(), good.roster), approval(second, next()), Approval{second, first.signature}}) {
-        EXPECT_THAT(refusal(handover({good.roster, {first, bad}, {}})), HasSubstr("enough valid approvals"));
+        EXPECT_THAT(refusal(epoch_certificate({good.roster, {first, bad}, {}})), HasSubstr("enough valid approvals"));
     }
-    const Handover unapproved = handover({good.roster, {}, {}});
+    const EpochCertificate unapproved = epoch_certificate({good.roster, {}, {}});
     EXPECT_FALSE(membership.check(unapproved, signatures, {.all = true})) << "where the file asks for approvals";
 }
 
 TEST_F(EpochChangeCertificateCheck, rejects_an_invalid_next_configuration) {
     Configuration three = next();
     three.members.pop_back();
-    EXPECT_THAT(refusal(handover(decision(three))), HasSubstr("number of replicas"));
+    EXPECT_THAT(refusal(epoch_certificate(decision(three))), HasSubstr("number of replicas"));
 }
 
 TEST(EpochChangeApprovals,
      if_no_approvals_are_required_a_membership_change_is_trusted_only_after_out_of_band_confirmation) {
     Epochs epochs(FaultModel::byzantine, 0);
-    const Handover made = epochs.handover({epochs.next(), {}, {}});
+    const EpochCertificate made = epochs.epoch_certificate({epochs.next(), {}, {}});
     EXPECT_FALSE(epochs.membership.check(made, epochs.signatures));
     EXPECT_FALSE(epochs.membership.check(made, epochs.signatures, {.roster = epochs.next().id()}));
     EXPECT_TRUE(epochs.membership.check(made, epochs.signatures, {.roster = made.decision.roster.id()}));
@@ -85,8 +85,8 @@ TEST(EpochChangeApprovals,
 
 TEST(EpochChangeApprovals, an_epoch_change_in_crash_mode_needs_approvals_but_no_commit_certificate) {
     Epochs epochs(FaultModel::crash);
-    EXPECT_TRUE(epochs.membership.check(epochs.handover(epochs.decision(epochs.next())), epochs.signatures));
-    EXPECT_FALSE(epochs.membership.check(epochs.handover({epochs.next(), {}, {}}), epochs.signatures));
+    EXPECT_TRUE(epochs.membership.check(epochs.epoch_certificate(epochs.decision(epochs.next())), epochs.signatures));
+    EXPECT_FALSE(epochs.membership.check(epochs.epoch_certificate({epochs.next(), {}, {}}), epochs.signatures));
 }
 
 TEST(EpochChangeCertificateChain, epoch_changes_are_applied_in_order_up_to_the_first_invalid_one) {
@@ -96,19 +96,19 @@ TEST(EpochChangeCertificateChain, epoch_changes_are_applied_in_order_up_to_the_f
         epochs.enter(epochs.next());
     }
     const Membership& newest = epochs.membership;
-    EXPECT_FALSE(known.learn(newest.handovers_from(Epoch(1)), epochs.signatures)) << "a gap";
-    EXPECT_TRUE(known.learn(newest.handovers_from({}, 1), epochs.signatures));
+    EXPECT_FALSE(known.learn(newest.epoch_certificates_from(Epoch(1)), epochs.signatures)) << "a gap";
+    EXPECT_TRUE(known.learn(newest.epoch_certificates_from({}, 1), epochs.signatures));
     EXPECT_EQ(known.epoch(), Epoch(1));
 
-    Bytes cut = newest.handovers_from({});
+    Bytes cut = newest.epoch_certificates_from({});
     cut.pop_back();
     EXPECT_FALSE(known.learn(cut, epochs.signatures));
     EXPECT_EQ(known.epoch(), Epoch(2));
-    EXPECT_TRUE(known.learn(newest.handovers_from({}), epochs.signatures));
+    EXPECT_TRUE(known.learn(newest.epoch_certificates_from({}), epochs.signatures));
     EXPECT_EQ(known.replicas, newest.replicas);
 
     fork.enter(fork.membership.configuration().successor());
-    EXPECT_THAT(why_not(known.learn(fork.membership.handovers_from({}), epochs.signatures)),
+    EXPECT_THAT(why_not(known.learn(fork.membership.epoch_certificates_from({}), epochs.signatures)),
                 HasSubstr("ended with a different block"));
 }
 
