@@ -70,7 +70,7 @@ DirectoryReplica in_directory(const Cluster& cluster, const ReplicaEntry& entry)
         replica.key = directory / (stem + ".key");
     }
     const ReplicaEntry* founder = cluster.founded().replica(entry.id);
-    for (const auto& path : {directory / (stem + ".toml"), newcomer_description(cluster, stem)}) {
+    for (const auto& path : {directory / (stem + ".toml"), learner_description(cluster, stem)}) {
         if ((founder == nullptr || founder->name != entry.name) && is_present(path)) {
             replica.description = path;
         }
@@ -97,18 +97,18 @@ std::vector<DirectoryReplica> replicas_of_directory(const Cluster& cluster) {
         }
     }
     for (const auto& [intended, entry] : made_here(cluster)) {
-        add(entry, intended.epoch > now ? Standing::newcomer : Standing::gone);
+        add(entry, intended.epoch > now ? Standing::learner : Standing::gone);
     }
     std::stable_sort(all.begin(), all.end(), [](const auto& a, const auto& b) { return a.standing < b.standing; });
     return all;
 }
 
-std::string newcomer_name(const Cluster& cluster, std::uint16_t number) {
+std::string learner_name(const Cluster& cluster, std::uint16_t number) {
     return name_for({cluster.membership().epoch().value + 1, number});
 }
 
 // Stored under data/ rather than keys/, because keys may outlive the cluster.
-std::filesystem::path newcomer_description(const Cluster& cluster, const std::string& name) {
+std::filesystem::path learner_description(const Cluster& cluster, const std::string& name) {
     return cluster.directory / "data" / (name + ".toml");
 }
 

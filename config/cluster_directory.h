@@ -10,7 +10,7 @@ namespace loyal::config {
 struct DirectoryReplica {
     enum class Standing : std::uint8_t {
         member,
-        newcomer,  // A learner that is to become a member in a later epoch.
+        learner,  // A learner that is to become a member in a later epoch.
         // A replica that the latest membership change removed. It may still be needed, because the remaining members
         // can fetch the certificate of that change from it.
         leaver,
@@ -32,7 +32,7 @@ struct DirectoryReplica {
 // Returns the name for a learner that is created on this machine and will get replica ID `number` in the next epoch. An
 // example is "replica-2.1", for ID 2 in epoch 1. The name is deterministic, so that a retried membership change finds
 // the same learner again.
-[[nodiscard]] std::string newcomer_name(const Cluster& cluster, std::uint16_t number);
-[[nodiscard]] std::filesystem::path newcomer_description(const Cluster& cluster, const std::string& name);
+[[nodiscard]] std::string learner_name(const Cluster& cluster, std::uint16_t number);
+[[nodiscard]] std::filesystem::path learner_description(const Cluster& cluster, const std::string& name);
 
 }  // namespace loyal::config

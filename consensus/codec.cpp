@@ -186,7 +186,7 @@ void lay_out(auto& bytes, Is<Approver> auto& of) {
 void lay_out(auto& bytes, Is<Approval> auto& of) {
     bytes(of.key, of.signature);
 }
-void lay_out(auto& bytes, Is<Newcomer> auto& of) {
+void lay_out(auto& bytes, Is<Learner> auto& of) {
     bytes(of.key, of.folder);
 }
 void lay_out(auto& bytes, Is<Readiness> auto& of) {

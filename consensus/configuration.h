@@ -101,7 +101,7 @@ struct Approval {
 // A replica that is joining the cluster, identified by its public key and the ID of its data directory. If the replica
 // starts with that data directory, it knows that it has never voted. With any other directory it may have voted and
 // lost the record, so it must run the recovery protocol before it votes (protocol rule G8).
-struct Newcomer {
+struct Learner {
     crypto::PublicKey key;
     crypto::Digest folder;
 };
@@ -110,7 +110,7 @@ struct Newcomer {
 struct Decision {
     Configuration roster;
     std::vector<Approval> approvals;
-    std::vector<Newcomer> newcomers;
+    std::vector<Learner> newcomers;
 
     // Returns the hash of this membership change. The old epoch's last block has no body, and stores this hash in
     // Header::body_root instead of a body hash.
@@ -147,6 +147,7 @@ using Handover = EpochCertificate;
 [[nodiscard]] inline Result<Handover> decode_handover(ByteView bytes) {
     return decode_epoch_certificate(bytes);
 }
+using Newcomer = Learner;
 #endif
 
 }  // namespace loyal::consensus

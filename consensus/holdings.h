@@ -18,11 +18,11 @@ class Holdings {
  public:
     Holdings(std::size_t items_max, std::size_t bytes_max) : items_(items_max), bytes_(bytes_max) {}
 
-    // Evicts the newest items of the largest holders until `newcomer` can add an item of this size. Returns false if
+    // Evicts the newest items of the largest holders until `learner` can add an item of this size. Returns false if
     // the newcomer must be refused instead. `evict(principal, value)` must call remove() for that item.
     template <class Evict>
-    [[nodiscard]] bool make_room(const Principal& newcomer, std::size_t bytes, const Evict& evict) {
-        return bytes_.make_room(newcomer, bytes, evict) && items_.make_room(newcomer, 1, evict);
+    [[nodiscard]] bool make_room(const Principal& learner, std::size_t bytes, const Evict& evict) {
+        return bytes_.make_room(learner, bytes, evict) && items_.make_room(learner, 1, evict);
     }
     // Evicts the newest items of the largest holders until the table is within its limits.
     template <class Evict>
@@ -67,9 +67,9 @@ class Holdings {
             LOYAL_ASSERT(shares.total() < before, "an evicted item must be removed");
         }
         template <class Evict>
-        [[nodiscard]] bool make_room(const Principal& newcomer, std::size_t amount, const Evict& evict) {
+        [[nodiscard]] bool make_room(const Principal& learner, std::size_t amount, const Evict& evict) {
             while (shares.total() + amount > capacity) {
-                const auto victim = shares.victim_for(newcomer, amount);
+                const auto victim = shares.victim_for(learner, amount);
                 if (!victim) {
                     return false;
                 }

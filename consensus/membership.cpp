@@ -78,7 +78,7 @@ std::optional<ReplicaIndex> Membership::index_of(MemberNumber number) const {
 }
 
 MemberNumber Membership::id_of(ReplicaIndex place) const {
-    if (handovers.empty() || place.value >= first_newcomer()) {
+    if (handovers.empty() || place.value >= first_learner()) {
         return MemberNumber{place.value};
     }
     return MemberNumber{place.value < replicas.size()

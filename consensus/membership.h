@@ -53,9 +53,9 @@ struct Membership {
     // cluster.toml apply (protocol rule G18).
     [[nodiscard]] std::optional<Timers> agreed_timers(Epoch of) const;
     [[nodiscard]] std::optional<Timers> agreed_timers() const { return agreed_timers(epoch()); }
-    [[nodiscard]] std::size_t first_newcomer() const { return replicas.size() + leavers.size(); }
+    [[nodiscard]] std::size_t first_learner() const { return replicas.size() + leavers.size(); }
     // Returns the replica index for a public key. Each current member has its own index, as does each member
-    // that the last membership change removed. For any other key, returns first_newcomer(), the first index that is
+    // that the last membership change removed. For any other key, returns first_learner(), the first index that is
     // reserved for learners.
     [[nodiscard]] ReplicaIndex index_of(const crypto::PublicKey& key) const;
     // Returns the replica index for a permanent replica ID, or nullopt if no member of this epoch has that ID.
@@ -101,6 +101,9 @@ struct Membership {
     }
     [[nodiscard]] Bytes handovers_from(Epoch from, std::size_t most = SIZE_MAX) const {
         return epoch_certificates_from(from, most);
+    }
+    [[nodiscard]] std::size_t first_newcomer() const {
+        return first_learner();
     }
 #endif
 };

@@ -467,7 +467,7 @@ class MessageVerifier::Builder {
 Result<MessageVerifier::Checking> MessageVerifier::begin(PeerMessage message, ReplicaIndex from) const {
     if (from.value >= quorum_.n &&
         (violates("sender-known", from.value >= places_max) ||
-         violates("sender-votes", !non_voter_may_send(message, from.value < membership_.first_newcomer())))) {
+         violates("sender-votes", !non_voter_may_send(message, from.value < membership_.first_learner())))) {
         return rejected("sender is not a replica of this cluster");
     }
     Checking checking;

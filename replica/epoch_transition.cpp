@@ -154,16 +154,16 @@ void EpochTransition::prepare_links(const consensus::Proposal* change) {
     node_.prepare({nullptr, false});
     peers_.stop_listening_elsewhere();
     close_other_ports();
-    std::vector<config::ReplicaEntry> newcomers;
-    for (const consensus::Member& member : node_.state().newcomers()) {
-        newcomers.push_back(config::entry_of(cluster_, member));
+    std::vector<config::ReplicaEntry> learners;
+    for (const consensus::Member& member : node_.state().learners()) {
+        learners.push_back(config::entry_of(cluster_, member));
     }
-    peers_.set_newcomers(newcomers);
+    peers_.set_learners(learners);
     if (change == nullptr) {
         return;
     }
     spdlog::info("event=change_approved change={} epoch={} members={} newcomers={}", change_.id.short_hex(),
-                 change->roster.epoch.value, change->roster.members.size(), newcomers.size());
+                 change->roster.epoch.value, change->roster.members.size(), learners.size());
     for (const consensus::Member& member : change->roster.members) {
         const config::ReplicaEntry entry = config::entry_of(cluster_, member);
         const config::ReplicaEntry* now = cluster_.replica(member.number);

@@ -218,7 +218,7 @@ StartMode Host::start_mode(bool init) const {
     if (!joins()) {
         return init ? StartMode::init : StartMode::member;
     }
-    return is_newcomer() ? StartMode::learner : StartMode::joined_member;
+    return is_learner() ? StartMode::learner : StartMode::joined_member;
 }
 
 // ---- From epoch to epoch
@@ -266,7 +266,7 @@ void Host::enter(config::Cluster cluster) {
 
 bool Host::is_long_gone() const {
     const consensus::Membership membership = cluster_.membership();
-    return membership.index_of(key_.public_key()).value == membership.first_newcomer() &&
+    return membership.index_of(key_.public_key()).value == membership.first_learner() &&
            membership.was_ever_member(key_.public_key());
 }
 

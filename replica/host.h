@@ -48,7 +48,7 @@ class Host {
     [[nodiscard]] config::DataDirIdentity birth() const;
     [[nodiscard]] bool joins() const { return description_.has_value(); }
     // Returns true if this replica was started with --join and no known membership change has made it a member yet.
-    [[nodiscard]] bool is_newcomer() const { return joins() && !last_as(key_.public_key()); }
+    [[nodiscard]] bool is_learner() const { return joins() && !last_as(key_.public_key()); }
     // Returns how the data directory is to be treated. `init` is true if --init was given.
     [[nodiscard]] StartMode start_mode(bool init) const;
 

@@ -274,8 +274,7 @@ int run(const Arguments& arguments) {
     }
     const std::unique_ptr<HostServices> services = or_fatal(HostServices::start(
         arguments.local, {arguments.config, host.cluster(), host.entry(), host.key_path(), host.data()}));
-    const auto open =
-        host.is_newcomer() ? loyal::replica::open_newcomers_directory : loyal::replica::open_data_directory;
+    const auto open = host.is_learner() ? loyal::replica::open_learner_directory : loyal::replica::open_data_directory;
     auto data = or_fatal(open(host.cluster(), host.birth(), host.data(), &services->audit()), services.get());
     data.warnings.insert(data.warnings.begin(), warnings.begin(), warnings.end());
     if (const auto kept = host.keep(host.cluster().membership()); !kept) {

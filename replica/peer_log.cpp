@@ -6,7 +6,7 @@ namespace loyal::replica {
 
 const char* PeerLog::guest_field(consensus::ReplicaIndex peer) const {
     const consensus::Membership& membership = node_.state().membership;
-    return peer.value >= membership.first_newcomer()  ? " guest=newcomer"
+    return peer.value >= membership.first_learner()   ? " guest=newcomer"
            : peer.value >= membership.replicas.size() ? " guest=leaver"
                                                       : "";
 }

@@ -188,7 +188,7 @@ KeeperOptions Replica::keeper_options() const {
     KeeperOptions result;
     result.setup = state_setup(cluster_, data_.path, data_.disk_faults);
     result.self = self_;
-    result.replicas = membership_.first_newcomer();
+    result.replicas = membership_.first_learner();
     for (consensus::ReplicaIndex place; place.value < result.replicas; place = place.next()) {
         result.numbers.push_back(membership_.id_of(place));
     }

@@ -28,7 +28,7 @@ enum Stream : std::uint64_t {
     log_files_stream = 4651,
     disk_space_stream = 4652,
     endurance_stream = 7,
-    newcomer_stream = 8,
+    late_client_stream = 8,
     hostile_stream = 9,
     operations_stream = 31,
     release_stream = 32,
@@ -192,11 +192,11 @@ void shape_model(Scenario& s, const Mix& mix) {
 }
 
 // Uses a separate random stream too. The run grants permissions while replicas are at different heights (C6).
-void shape_newcomer(Scenario& s, const Mix& mix) {
-    Random random(s.seed, newcomer_stream);
+void shape_late_client(Scenario& s, const Mix& mix) {
+    Random random(s.seed, late_client_stream);
     const std::size_t others = s.workload.shared_key ? 2 : 1;
-    s.workload.newcomer = random.one_in(6) && s.workload.clients > others && !mix.uniform && !mix.too_many_traitors &&
-                          !s.is_reconfigurable();
+    s.workload.has_late_client = random.one_in(6) && s.workload.clients > others && !mix.uniform &&
+                                 !mix.too_many_traitors && !s.is_reconfigurable();
 }
 
 void shape_endurance(Scenario& s) {
@@ -492,7 +492,7 @@ Scenario make_faulty_scenario(std::uint64_t seed, const Mix& mix) {
     if (mix.kind == MixKind::steady) {
         shape_endurance(scenario);
     }
-    shape_newcomer(scenario, mix);
+    shape_late_client(scenario, mix);
     Random random(seed, plan_stream);
     Planner planner(scenario, random, mix.disk_faults ? Theme::disks : mix.uniform ? Theme::everything : theme);
     if (mix.too_many_traitors) {

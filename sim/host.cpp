@@ -66,7 +66,7 @@ void Host::start() {
             key = *std::exchange(next_key, std::nullopt);
         }
         const ReplicaIndex index = membership.index_of(key.public_key());
-        retired = index.value == membership.first_newcomer() && membership.was_ever_member(key.public_key());
+        retired = index.value == membership.first_learner() && membership.was_ever_member(key.public_key());
         if (retired) {
             return;
         }
@@ -164,10 +164,10 @@ void Host::roll_back(DiskPart part) {
 
 std::optional<ReplicaIndex> Host::index_of(const crypto::PublicKey& peer) const {
     const ReplicaIndex known = membership.index_of(peer);
-    if (known.value < membership.first_newcomer()) {
+    if (known.value < membership.first_learner()) {
         return known;
     }
-    const std::vector<consensus::Member> learners = process.node().state().newcomers();
+    const std::vector<consensus::Member> learners = process.node().state().learners();
     for (std::size_t i = 0; i < learners.size(); ++i) {
         if (learners[i].key == peer) {
             return known.plus(static_cast<std::uint16_t>(i));
@@ -177,12 +177,12 @@ std::optional<ReplicaIndex> Host::index_of(const crypto::PublicKey& peer) const 
 }
 
 std::optional<crypto::PublicKey> Host::key_at(ReplicaIndex index) const {
-    if (index.value < membership.first_newcomer()) {
+    if (index.value < membership.first_learner()) {
         const std::size_t n = membership.replicas.size();
         return index.value < n ? membership.replicas[index.value] : membership.leavers[index.value - n];
     }
-    const std::vector<consensus::Member> learners = process.node().state().newcomers();
-    const std::size_t learner = index.value - membership.first_newcomer();
+    const std::vector<consensus::Member> learners = process.node().state().learners();
+    const std::size_t learner = index.value - membership.first_learner();
     return learner < learners.size() ? std::optional(learners[learner].key) : std::nullopt;
 }
 

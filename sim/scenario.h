@@ -174,7 +174,7 @@ struct OperationMix {
     // the first client.
     std::uint32_t any = 0, administration = 0;
 };
-inline constexpr const char* newcomer_name = "newcomer";
+inline constexpr const char* late_client_name = "newcomer";
 
 // A put of a large value, in addition to the random workload. It writes a key that the other operations do not use.
 struct LargeWrite {
@@ -195,7 +195,7 @@ struct WorkloadShape {
     // workload's keys.
     std::vector<std::string> peoples_keys;
     // If true, the last client starts without permissions, and the first client grants them during the run.
-    bool newcomer = false;
+    bool has_late_client = false;
     std::size_t operations = 20;  // Number of operations that each client issues while faults are being injected.
     // Number of operations that each client issues after faults have stopped. All of them must succeed.
     std::size_t last_operations = 3;

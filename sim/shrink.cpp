@@ -55,7 +55,7 @@ Scenario Reduction::apply(std::uint64_t seed) const {
     scenario.workload.operations = operations.value_or(scenario.workload.operations);
     scenario.workload.outstanding = outstanding.value_or(scenario.workload.outstanding);
     // The newcomer needs another client, with another key, to give it its permissions.
-    scenario.workload.newcomer &= scenario.workload.clients > (scenario.workload.shared_key ? 2U : 1U);
+    scenario.workload.has_late_client &= scenario.workload.clients > (scenario.workload.shared_key ? 2U : 1U);
     if (calm_network) {
         scenario.quality = scenario.calm;
     }

@@ -45,7 +45,7 @@ replica::StateOptions SimReplica::state_options() const {
 
 void SimReplica::start_recovery() {
     replica::RecoveryOptions options{state_options(), context_.membership.context, id_,
-                                     context_.membership.first_newcomer()};
+                                     context_.membership.first_learner()};
     // Shorter than loyald's, like all timers of a scenario.
     options.peers.timeout_min_ms = 100;
     options.peers.timeout_first_ms = 200;

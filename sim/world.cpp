@@ -181,10 +181,10 @@ void World::make_clients() {
             kvstore::client_with(fmt::format("c{}", client_ids_.size() - 1), signer.public_key(),
                                  kvstore::right_read | kvstore::right_write);
     }
-    if (scenario_.workload.newcomer) {
+    if (scenario_.workload.has_late_client) {
         kvstore::add_rights(state_options_.clients.at(client_ids_.front()), {}, kvstore::right_admin);
         const crypto::PublicKey& key = client_keys_.back().public_key();
-        state_options_.clients.at(client_ids_.back()) = kvstore::client_with(newcomer_name, key, 0);
+        state_options_.clients.at(client_ids_.back()) = kvstore::client_with(late_client_name, key, 0);
     }
     if (scenario_.workload.greedy) {
         const consensus::ClientId id = consensus::client_id_of(greedy_key_.public_key());

@@ -209,7 +209,7 @@ class World final : private ClientWorld {
     std::uint64_t moment() override { return ++moments_; }
     void violation(const std::string& what) override;
     Observer* observer() override { return options_.observer; }
-    void newcomer_admitted() override { clients_.back()->admitted(); }
+    void late_client_admitted() override { clients_.back()->admitted(); }
     void write_accepted(std::size_t client, const client::WriteResult& result) override;
     void read_accepted(std::size_t client, const kvstore::Query& query, TimeUs began,
                        const client::ReadResult& result) override;

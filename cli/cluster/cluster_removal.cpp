@@ -80,7 +80,7 @@ PathList own_cluster_files(const config::Cluster& cluster, const std::vector<con
             files.push_back(replica.key);
         }
         files.insert(files.end(),
-                     {replica.pid_file, replica.log, config::newcomer_description(cluster, replica.entry.stem())});
+                     {replica.pid_file, replica.log, config::learner_description(cluster, replica.entry.stem())});
     }
     for (const char* kind : {"pid", "log", "url"}) {
         files.push_back(config::gateway_file(cluster, kind));

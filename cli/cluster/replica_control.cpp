@@ -180,7 +180,7 @@ void Starting::request_status(client::Client& client) {
         const config::ReplicaEntry& entry = replica.files.entry;
         const config::ReplicaEntry* member = now.replica(entry.id);
         if (!replica.dead && (member == nullptr || member->stem() != entry.stem())) {
-            replica.role = replica.files.standing == DirectoryStanding::newcomer ? "newcomer" : "leaver";
+            replica.role = replica.files.standing == DirectoryStanding::learner ? "newcomer" : "leaver";
             continue;
         }
         const auto answer = std::find_if(answers.begin(), answers.end(),
@@ -369,7 +369,7 @@ Answer<std::vector<ReplicaLine>> bring_down(const config::Cluster& cluster, cons
     DirectoryReplicas wanted = TRY(chosen(cluster, only));
     const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
     std::erase_if(wanted, [&cluster](const auto& each) {
-        return each.standing > DirectoryStanding::newcomer && !config::find_replica(cluster, each);
+        return each.standing > DirectoryStanding::learner && !config::find_replica(cluster, each);
     });
     std::vector<ReplicaLine> lines;
     std::vector<std::optional<ProcessHandle>> processes;

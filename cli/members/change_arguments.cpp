@@ -193,7 +193,7 @@ Answer<consensus::Actions> actions_with_organizations(const ChangeArguments& wor
 
 Answer<void> complete_change_request(ChangeRequest& request, const ChangeArguments& words,
                                      const config::Cluster& cluster, const std::vector<kvstore::ClientRecord>& clients,
-                                     LocalNewcomers& newcomers) {
+                                     LocalLearners& learners) {
     const consensus::Configuration configuration = cluster.membership().configuration();
     request.actions = TRY(actions_with_organizations(words, clients));
     for (const std::string& word : words.move) {
@@ -210,14 +210,14 @@ Answer<void> complete_change_request(ChangeRequest& request, const ChangeArgumen
     for (const std::string& word : words.replace) {
         if (!halves_of(word, '=').right) {
             const MemberNumber number = TRY(typed_replica(word));
-            request.replace.emplace_back(number, TRY(newcomers.describe(number)));
+            request.replace.emplace_back(number, TRY(learners.describe(number)));
         }
     }
     const auto from_files = std::count_if(request.add.begin(), request.add.end(),
                                           [&](const auto& each) { return configuration.member(each.key) == nullptr; });
     auto number = static_cast<std::uint16_t>(configuration.unused_number + from_files);
     for (std::size_t i = 0; i < words.add_here; ++i) {
-        request.add.push_back(TRY(newcomers.describe(MemberNumber{number++})));
+        request.add.push_back(TRY(learners.describe(MemberNumber{number++})));
     }
     return {};
 }

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cli/members/change_request.h"
-#include "cli/members/local_newcomers.h"
+#include "cli/members/local_learners.h"
 #include "kvstore/operation/rights.h"
 
 namespace loyal::cli {
@@ -34,6 +34,6 @@ struct ChangeArguments {
 [[nodiscard]] Answer<void> complete_change_request(ChangeRequest& request, const ChangeArguments& words,
                                                    const config::Cluster& cluster,
                                                    const std::vector<kvstore::ClientRecord>& clients,
-                                                   LocalNewcomers& newcomers);
+                                                   LocalLearners& learners);
 
 }  // namespace loyal::cli

@@ -11,7 +11,7 @@
 #include "cli/members/change_risks.h"
 #include "cli/members/change_text.h"
 #include "cli/members/client_ports.h"
-#include "cli/members/local_newcomers.h"
+#include "cli/members/local_learners.h"
 #include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/interrupt.h"
 #include "config/epochs.h"
@@ -114,7 +114,7 @@ class ChangeFollower {
         ChangeProgress without_reasons = progress_;
         without_reasons.waits_for.clear();
         print_progress_lines(progress_lines(now_, next_, without_reasons));
-        hindrance_ = end_of_local_newcomer(outlook.cluster, next_);
+        hindrance_ = exit_of_local_learner(outlook.cluster, next_);
         return {};
     }
 

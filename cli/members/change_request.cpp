@@ -80,12 +80,12 @@ class ConfigurationDraft {
             member.key = description.key;
             return {};
         }
-        const consensus::Member newcomer = TRY(newcomer_of(number, description));
+        const consensus::Member learner = TRY(learner_of(number, description));
         if (description.admin_key) {
             dismiss_admin_of(member);
             appoint_admin_of(description);
         }
-        member = newcomer;
+        member = learner;
         return {};
     }
 
@@ -108,14 +108,14 @@ class ConfigurationDraft {
 
     [[nodiscard]] Answer<void> add(const config::Description& description) {
         if (now_.member(description.key) == nullptr) {
-            next_.members.push_back(TRY(newcomer_of(MemberNumber{next_.unused_number++}, description)));
+            next_.members.push_back(TRY(learner_of(MemberNumber{next_.unused_number++}, description)));
             appoint_admin_of(description);
         }
         return {};
     }
 
-    [[nodiscard]] Answer<consensus::Member> newcomer_of(MemberNumber number,
-                                                        const config::Description& description) const {
+    [[nodiscard]] Answer<consensus::Member> learner_of(MemberNumber number,
+                                                       const config::Description& description) const {
         if (description.previous_key) {
             const consensus::Member* holder = now_.member(*description.previous_key);
             return refuse_input(holder != nullptr

@@ -240,11 +240,11 @@ void warn_of_lost_permissions(const std::vector<kvstore::ClientRecord>& clients,
 }
 
 void note_unused_admin_keys(const ChangeRequest& request, const consensus::Configuration& next) {
-    std::vector<config::Description> newcomers = request.add;
+    std::vector<config::Description> learners = request.add;
     for (const auto& replacement : request.replace) {
-        newcomers.push_back(replacement.second);
+        learners.push_back(replacement.second);
     }
-    for (const config::Description& each : newcomers) {
+    for (const config::Description& each : learners) {
         if (each.admin_key && next.approver(*each.admin_key) == nullptr) {
             print_error(fmt::format(
                 "note: {} gets no permissions; use `loyal members set approvers=...` to make it an approver\n",
@@ -443,8 +443,8 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
     const Outlook outlook = TRY(approver.look());
     const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
     const auto in_office = TRY(approvers_in_office(outlook.configuration, clients, approver.key()));
-    LocalNewcomers newcomers(outlook.cluster);
-    TRY(complete_change_request(request, arguments.words, outlook.cluster, clients, newcomers));
+    LocalLearners learners(outlook.cluster);
+    TRY(complete_change_request(request, arguments.words, outlook.cluster, clients, learners));
 
     const consensus::Proposal* approved =
         !outlook.proposals.empty() && outlook.proposals.front().approved ? &outlook.proposals.front() : nullptr;
@@ -479,7 +479,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
         next->expires = hlc_in(lifetime_ms);
         Answer<consensus::Configuration> proposed = put_forward(approver, *next, author);
         if (proposed || proposed.error().exit == Exit::maybe_applied) {
-            newcomers.keep();
+            learners.keep();
         }
         next = TRY(std::move(proposed));
     }
@@ -487,7 +487,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
     warn_of_lost_permissions(clients, outlook.configuration, *next);
     const Proposer proposer = proposer_with(outlook.configuration, author);
     show_change(globals, approver, outlook, *next, proposer);
-    TRY(start_local_newcomers(outlook.cluster, *next));
+    TRY(start_local_learners(outlook.cluster, *next));
     return follow_change(approver, outlook.configuration, *next, waiting, proposer, outlook.faulty);
 }
 
@@ -539,7 +539,7 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
         TRY(await_client_ports(approver, outlook, next, waiting, choice.no_wait));
         TRY(approver.approve(next));
     }
-    TRY(start_local_newcomers(outlook.cluster, next));
+    TRY(start_local_learners(outlook.cluster, next));
     return follow_change(approver, outlook.configuration, next, waiting, proposer, outlook.faulty);
 }
 
@@ -584,7 +584,7 @@ Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice)
                 unwanted.insert(member.key);
             }
         }
-        remove_local_newcomers(after.cluster, unwanted);
+        remove_local_learners(after.cluster, unwanted);
     } else if (left->approved) {
         return refuse(Exit::maybe_applied, "change_under_way",
                       fmt::format("withdrawals {} of {}: change {} is already approved, and continues until enough "

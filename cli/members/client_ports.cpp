@@ -6,7 +6,7 @@
 #include <fmt/ranges.h>
 #include <boost/asio/executor_work_guard.hpp>
 
-#include "cli/members/local_newcomers.h"
+#include "cli/members/local_learners.h"
 #include "cli/terminal/interrupt.h"
 #include "config/epochs.h"
 #include "net/dialer.h"
@@ -81,7 +81,7 @@ ClientPortFindings check_client_ports(const ApproverClient& approver, const Outl
                                       const consensus::Configuration& next) {
     ClientPortFindings findings;
     for (const consensus::Member& member : next.members) {
-        if (is_added_or_moved(outlook.configuration, member) && !is_local_newcomer(outlook.cluster, member.key)) {
+        if (is_added_or_moved(outlook.configuration, member) && !is_local_learner(outlook.cluster, member.key)) {
             check_client_port(approver, outlook, member, findings);
         }
     }

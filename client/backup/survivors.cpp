@@ -138,8 +138,8 @@ std::string Survivors::doubt_of(const Survivor& survivor) const {
     const Epoch since = member_since(membership_, member->key);
     const bool has_voted = consensus::epoch_of(voting.prep.view) >= since &&
                            voting.prep.block.height > membership_.in(since).first_block().height;
-    const auto names_it = [&](const consensus::Newcomer& newcomer) {
-        return newcomer.key == member->key && newcomer.folder == survivor.directory.nonce;
+    const auto names_it = [&](const consensus::Learner& learner) {
+        return learner.key == member->key && learner.folder == survivor.directory.nonce;
     };
     if (since.value > 0 && !has_voted &&
         std::ranges::none_of(membership_.handovers[since.value - 1]->decision.newcomers, names_it)) {

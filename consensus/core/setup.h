@@ -43,7 +43,7 @@ struct Setup {
     [[nodiscard]] MemberIndex own_index() const;
     // Returns the number of replicas from which blocks can be fetched. These are the current members, plus the replicas
     // that the most recent membership change removed.
-    [[nodiscard]] std::size_t sources() const { return verifier.membership().first_newcomer(); }
+    [[nodiscard]] std::size_t sources() const { return verifier.membership().first_learner(); }
 
     [[nodiscard]] ReplicaIndex primary_of(View view) const { return consensus::primary_of(view, quorum.n); }
     [[nodiscard]] MemberIndex primary_index(View view) const { return *members.find(primary_of(view)); }

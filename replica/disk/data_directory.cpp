@@ -172,8 +172,8 @@ StartResult<OpenedData> open_data_directory(const config::Cluster& cluster, cons
     return data;
 }
 
-StartResult<OpenedData> open_newcomers_directory(const config::Cluster& cluster, const config::DataDirIdentity& birth,
-                                                 const fs::path& given, ExecutionWitness* witness) {
+StartResult<OpenedData> open_learner_directory(const config::Cluster& cluster, const config::DataDirIdentity& birth,
+                                               const fs::path& given, ExecutionWitness* witness) {
     const fs::path path = whole_path(given);
     std::vector<std::string> warnings = TRY(prepare_data_directory(cluster, birth, path, StartMode::learner));
     {

@@ -73,10 +73,10 @@ struct OpenedData {
 // Like open_data_directory(), but for a learner (a replica that is joining the cluster). If the learner's log is
 // missing or may be incomplete, its files are moved aside and it starts over with a new directory ID (protocol rule
 // G9). With such a log it could never declare itself ready to become a member.
-[[nodiscard]] StartResult<OpenedData> open_newcomers_directory(const config::Cluster& cluster,
-                                                               const config::DataDirIdentity& birth,
-                                                               const std::filesystem::path& path,
-                                                               ExecutionWitness* witness = nullptr);
+[[nodiscard]] StartResult<OpenedData> open_learner_directory(const config::Cluster& cluster,
+                                                             const config::DataDirIdentity& birth,
+                                                             const std::filesystem::path& path,
+                                                             ExecutionWitness* witness = nullptr);
 // Reopens the data directory after a membership change. All threads that used it must have stopped cleanly. If the
 // key-value state is intact (`state_is_whole`), the log and the state store are kept open, so that reopening is fast
 // whatever their size.

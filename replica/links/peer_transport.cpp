@@ -49,7 +49,7 @@ PeerTransport::PeerTransport(asio::io_context& loop, Scheduler& scheduler, const
         guests_.push_back(
             config::entry_of(cluster, *membership.configuration(membership.epoch().minus(1)).member(key)));
     }
-    first_newcomer_ = membership.first_newcomer();
+    first_learner_ = membership.first_learner();
     for (ReplicaIndex id; id.value < consensus::places_max; id = id.next()) {
         peers_.emplace_back(loop);
         if (const config::ReplicaEntry* entry = entry_of(id)) {
@@ -76,7 +76,7 @@ const crypto::PublicKey& PeerTransport::key_of(ReplicaIndex id) const {
 
 bool PeerTransport::dials(ReplicaIndex from, ReplicaIndex to) const {
     const auto is_member = [this](ReplicaIndex id) { return id.value < cluster_.replicas.size(); };
-    const auto has_left = [&](ReplicaIndex id) { return !is_member(id) && id.value < first_newcomer_; };
+    const auto has_left = [&](ReplicaIndex id) { return !is_member(id) && id.value < first_learner_; };
     return is_member(from) ? from < to && !has_left(to) : has_left(from) && is_member(to);
 }
 
@@ -84,11 +84,11 @@ bool PeerTransport::dials_in_reverse(ReplicaIndex from, ReplicaIndex to) const {
     return from.value < cluster_.replicas.size() && to < from;
 }
 
-void PeerTransport::set_newcomers(const std::vector<config::ReplicaEntry>& newcomers) {
+void PeerTransport::set_learners(const std::vector<config::ReplicaEntry>& learners) {
     if (self_.value >= cluster_.replicas.size()) {
         return;
     }
-    const ReplicaIndex first(static_cast<std::uint16_t>(first_newcomer_));
+    const ReplicaIndex first(static_cast<std::uint16_t>(first_learner_));
     for (ReplicaIndex id = first; entry_of(id) != nullptr; id = id.next()) {
         Peer& peer = peers_[id.value];
         peer.dialled = 0;
@@ -101,14 +101,14 @@ void PeerTransport::set_newcomers(const std::vector<config::ReplicaEntry>& newco
         }
     }
     std::erase_if(ids_, [first](const auto& each) { return each.second >= first; });
-    guests_.resize(first_newcomer_ - cluster_.replicas.size());
-    guests_.insert(guests_.end(), newcomers.begin(), newcomers.end());
+    guests_.resize(first_learner_ - cluster_.replicas.size());
+    guests_.insert(guests_.end(), learners.begin(), learners.end());
     for (ReplicaIndex id = first; entry_of(id) != nullptr; id = id.next()) {
         // A key that was just removed cannot be a learner, and will never send READY. A learner at this replica's own
         // address is this replica's next key.
-        const config::ReplicaEntry &own = *entry_of(self_), &newcomer = *entry_of(id);
-        const bool is_here = newcomer.advertise == own.advertise && newcomer.peer_port == own.peer_port;
-        if (ids_.try_emplace(newcomer.public_key, id).second && !is_here) {
+        const config::ReplicaEntry &own = *entry_of(self_), &learner = *entry_of(id);
+        const bool is_here = learner.advertise == own.advertise && learner.peer_port == own.peer_port;
+        if (ids_.try_emplace(learner.public_key, id).second && !is_here) {
             dial(id);
         }
     }
@@ -244,8 +244,8 @@ void PeerTransport::link_up(Link& link) {
     peer.is_reverse = is_reverse;
     link.limit_rate(peer.bytes_per_s);
     // A learner of a release up to 0.3.0 sends nothing while it is idle, so a later one begins with a keepalive.
-    link.detect_silence(peer.silence, id.value < first_newcomer_);
-    if (self_.value >= first_newcomer_) {
+    link.detect_silence(peer.silence, id.value < first_learner_);
+    if (self_.value >= first_learner_) {
         flush_later(link);
         link.send_keepalive();
     }
@@ -344,7 +344,7 @@ std::size_t PeerTransport::links_up() const {
 std::vector<const config::ReplicaEntry*> PeerTransport::unlinked() const {
     std::vector<const config::ReplicaEntry*> entries;
     for (ReplicaIndex id; entry_of(id) != nullptr; id = id.next()) {
-        const bool has_left = id.value >= cluster_.replicas.size() && id.value < first_newcomer_;
+        const bool has_left = id.value >= cluster_.replicas.size() && id.value < first_learner_;
         if (id != self_ && !has_left && link_of(id) == nullptr) {
             entries.push_back(entry_of(id));
         }

@@ -70,8 +70,8 @@ class PeerTransport final : public LinkSet {
     // Sets the addresses to use from the next connection attempt on. Established connections stay.
     void set_overrides(config::AddressOverrides overrides) { overrides_ = std::move(overrides); }
     [[nodiscard]] const config::AddressOverrides& overrides() const { return overrides_; }
-    // Replaces the set of learners and dials them. `newcomers` must be ordered by replica index.
-    void set_newcomers(const std::vector<config::ReplicaEntry>& newcomers);
+    // Replaces the set of learners and dials them. `learners` must be ordered by replica index.
+    void set_learners(const std::vector<config::ReplicaEntry>& learners);
     // Queues a frame for a peer. The frame may be dropped if the peer is not connected or the queue is full; the
     // protocol retransmits.
     void send(consensus::ReplicaIndex to, SharedBytes frame);
@@ -146,7 +146,7 @@ class PeerTransport final : public LinkSet {
     // The replicas that do not vote (removed members and learners), in order of replica index. Their indexes come after
     // those of the members.
     std::vector<config::ReplicaEntry> guests_;
-    std::size_t first_newcomer_ = 0;
+    std::size_t first_learner_ = 0;
     std::deque<Peer> peers_;
     std::mt19937 jitter_{std::random_device{}()};
 };

@@ -26,9 +26,9 @@ bool is_other_directory(const consensus::Membership& membership, const NodeOptio
                         consensus::Epoch voted_in) {
     const crypto::PublicKey& key = membership.replicas[options.core.self.value];
     for (std::size_t ended = membership.handovers.size(); ended-- > voted_in.value;) {
-        for (const consensus::Newcomer& newcomer : membership.handovers[ended]->decision.newcomers) {
-            if (newcomer.key == key) {
-                return newcomer.folder != options.directory;
+        for (const consensus::Learner& learner : membership.handovers[ended]->decision.newcomers) {
+            if (learner.key == key) {
+                return learner.folder != options.directory;
             }
         }
     }

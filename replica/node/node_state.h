@@ -53,13 +53,13 @@ struct NodeState {
         return std::find(off.begin(), off.end(), rule) != off.end();
     }
     [[nodiscard]] bool is_guest() const { return self.value >= quorum.n; }
-    [[nodiscard]] bool has_left() const { return is_guest() && self.value < membership.first_newcomer(); }
+    [[nodiscard]] bool has_left() const { return is_guest() && self.value < membership.first_learner(); }
     // Returns the approved membership change of the current epoch, or null if there is none.
     [[nodiscard]] const consensus::Proposal* change() const {
         return governance && governance->epoch() == membership.epoch() ? governance->approved() : nullptr;
     }
     // Returns the replicas that the approved membership change will add (the learners), ordered by replica index.
-    [[nodiscard]] std::vector<consensus::Member> newcomers() const {
+    [[nodiscard]] std::vector<consensus::Member> learners() const {
         return change() == nullptr ? std::vector<consensus::Member>()
                                    : change()->roster.members_not_in(membership.configuration());
     }

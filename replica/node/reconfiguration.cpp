@@ -50,7 +50,7 @@ void Reconfiguration::send_executed_height() {
     std::size_t from = 0, to = state_.has_left() ? state_.quorum.n : 0;
     if (!state_.is_guest()) {
         from = state_.quorum.n;
-        to = membership.first_newcomer() + state_.newcomers().size();
+        to = membership.first_learner() + state_.learners().size();
     }
     consensus::Heartbeat beat;
     beat.committed = state_.executed_height;

@@ -68,29 +68,29 @@ SimClient::SimClient(std::size_t index, const ClientContext& context, const cryp
     if (index + context.scenario.workload.people >= context.scenario.workload.clients) {
         issued_ = context.scenario.workload.operations;
     }
-    if (const WorkloadShape& w = context.scenario.workload; index + (w.newcomer ? 2 : 1) == w.clients) {
+    if (const WorkloadShape& w = context.scenario.workload; index + (w.has_late_client ? 2 : 1) == w.clients) {
         large_writes_.assign(w.large_writes.begin(), w.large_writes.end());
     }
-    may_submit_ = !is_newcomer();
-    newcomer_waits_ = context.scenario.workload.newcomer && index == 0;
+    may_submit_ = !is_late_client();
+    late_client_waits_ = context.scenario.workload.has_late_client && index == 0;
     if (may_submit_) {
         add_watches();
     }
 }
 
-bool SimClient::is_newcomer() const {
-    return context_.scenario.workload.newcomer && index_ + 1 == context_.scenario.workload.clients;
+bool SimClient::is_late_client() const {
+    return context_.scenario.workload.has_late_client && index_ + 1 == context_.scenario.workload.clients;
 }
 
 // Grants permissions to the client that starts without any, and retries until the grant is known to have succeeded.
-void SimClient::admit_newcomer() {
-    newcomer_waits_ = false;
-    const kvstore::RightGrant grant{newcomer_name, {}, kvstore::right_read | kvstore::right_write};
+void SimClient::admit_late_client() {
+    late_client_waits_ = false;
+    const kvstore::RightGrant grant{late_client_name, {}, kvstore::right_read | kvstore::right_write};
     session_->write(grant, context_.scheduler.now_ms(), [this](const WriteResult& result) {
         const bool done = result.certainty == Certainty::done && result.outcome.status == Status::ok;
-        newcomer_waits_ = !done;
+        late_client_waits_ = !done;
         if (done && !abandoned_) {
-            context_.world.newcomer_admitted();
+            context_.world.late_client_admitted();
         }
     });
 }
@@ -257,8 +257,8 @@ void SimClient::issue() {
     if (!may_submit_) {
         return;
     }
-    if (newcomer_waits_ && (now >= next_issue_ || last_phase_)) {
-        admit_newcomer();
+    if (late_client_waits_ && (now >= next_issue_ || last_phase_)) {
+        admit_late_client();
     }
     if (!last_phase_ && !reading_back_) {
         issue_large();

@@ -37,7 +37,7 @@ class ClientWorld {
     virtual void violation(const std::string& what) = 0;
     // Returns the observer to which the run reports its events, or null if there is none.
     virtual Observer* observer() = 0;
-    virtual void newcomer_admitted() = 0;
+    virtual void late_client_admitted() = 0;
     virtual void write_accepted(std::size_t client, const client::WriteResult& result) = 0;
     virtual void read_accepted(std::size_t client, const kvstore::Query& query, TimeUs began,
                                const client::ReadResult& result) = 0;
@@ -81,7 +81,7 @@ class SimClient {
     void start_put();
     void start_get();
     // Tells a client that started without permissions that it has been granted them, so that it starts its workload
-    // (see WorkloadShape::newcomer).
+    // (see WorkloadShape::has_late_client).
     void admitted();
     // Starts the final phase, after faults have stopped: the client finishes its pending operations and issues its
     // final operations, all of which must succeed.
@@ -130,8 +130,8 @@ class SimClient {
         ChainChecker::Mark mark;
     };
 
-    [[nodiscard]] bool is_newcomer() const;
-    void admit_newcomer();
+    [[nodiscard]] bool is_late_client() const;
+    void admit_late_client();
     void add_watches();
     void pump();
     void issue();
@@ -179,8 +179,8 @@ class SimClient {
     // True if this client may send requests. A client that starts without permissions must wait until it is granted
     // them.
     bool may_submit_ = true;
-    // True if this client still has to grant permissions to the "newcomer", a client that started the run without any.
-    bool newcomer_waits_ = false;
+    // True if this client still has to grant permissions to the late client, which started the run without any.
+    bool late_client_waits_ = false;
     bool last_phase_ = false, reading_back_ = false, abandoned_ = false;
     std::vector<std::string> to_read_back_;
     std::size_t issued_ = 0, outstanding_ = 0, last_outstanding_ = 0, last_done_ = 0, further_ = 0;

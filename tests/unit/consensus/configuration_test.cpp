@@ -232,7 +232,7 @@ TEST(MembershipEncoding, a_configuration_is_encoded_as_documented) {
 
 TEST(MembershipEncoding, the_largest_valid_configurations_fit_their_bounds_and_longer_lists_are_rejected) {
     Epochs epochs;
-    Decision decision{epochs.next(), {limits::approvers_max, Approval()}, {limits::replicas_max, Newcomer()}};
+    Decision decision{epochs.next(), {limits::approvers_max, Approval()}, {limits::replicas_max, Learner()}};
     Configuration& configuration = decision.roster;
     const std::string name(limits::client_name_bytes_max, 'n');
     configuration.members.assign(limits::replicas_max, {0, name, {}, {std::string(limits::host_bytes_max, 'h')}});

@@ -131,7 +131,7 @@ TEST(MembershipReplicaIndexes, removing_a_member_moves_it_to_the_last_replica_in
     EXPECT_EQ(now.id_of(ReplicaIndex(3)), 4);
     EXPECT_EQ(now.index_of(MemberNumber{4}), ReplicaIndex(3));
     EXPECT_EQ(now.index_of(now.id_of(ReplicaIndex(4))), std::nullopt) << "a removed member";
-    EXPECT_EQ(now.index_of(epochs.new_key()).value, now.first_newcomer());
+    EXPECT_EQ(now.index_of(epochs.new_key()).value, now.first_learner());
     EXPECT_EQ(now.in(Epoch()).replicas, first.replicas);
     EXPECT_TRUE(now.in(Epoch()).leavers.empty());
 }

@@ -233,7 +233,7 @@ TEST_F(DataDirectoryTest, a_directory_with_foreign_content_is_refused_and_left_u
         EXPECT_EQ(error.code, FatalCode::data_foreign);
         EXPECT_NE(error.message.find("contains " + fs::path(file).begin()->string()), std::string::npos)
             << error.message;
-        const auto joined = open_newcomers_directory(cluster_, birth, data());
+        const auto joined = open_learner_directory(cluster_, birth, data());
         EXPECT_TRUE(!joined && joined.error().code == FatalCode::data_foreign);
         EXPECT_FALSE(initialize(data()));
         EXPECT_EQ(tree_of(directory_.path()), before);
@@ -292,7 +292,7 @@ TEST_F(DataDirectoryTest, foreign_files_in_an_initialized_directory_stay_where_t
     const std::set<fs::path> foreign{data() / "audit.jsonl", data() / "state.1" / "notes",
                                      data() / "state.7" / "notes"};
     std::ranges::for_each(foreign, put_file);
-    const auto joined = open_newcomers_directory(cluster_, birth, data());
+    const auto joined = open_learner_directory(cluster_, birth, data());
     ASSERT_TRUE(joined) << joined.error().message;
     EXPECT_FALSE(joined->recovered.voting.amnesiac);
     EXPECT_TRUE(fs::exists(data() / "damaged.1" / "state.1" / "data.mdb"));

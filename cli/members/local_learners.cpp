@@ -1,4 +1,4 @@
-#include "cli/members/local_newcomers.h"
+#include "cli/members/local_learners.h"
 
 #include <signal.h>
 
@@ -16,12 +16,12 @@
 namespace loyal::cli {
 namespace {
 
-constexpr int newcomer_end_ms = 10'000;
-constexpr std::size_t newcomer_last_words = 4;
+constexpr int learner_exit_ms = 10'000;
+constexpr std::size_t learner_log_lines = 4;
 
-std::vector<config::DirectoryReplica> newcomers_here(const config::Cluster& cluster) {
+std::vector<config::DirectoryReplica> local_learners(const config::Cluster& cluster) {
     std::vector<config::DirectoryReplica> all = config::replicas_of_directory(cluster);
-    std::erase_if(all, [](const auto& each) { return each.standing != config::DirectoryReplica::Standing::newcomer; });
+    std::erase_if(all, [](const auto& each) { return each.standing != config::DirectoryReplica::Standing::learner; });
     return all;
 }
 
@@ -54,13 +54,13 @@ Answer<consensus::Address> unused_address(const config::Cluster& cluster) {
 
 }  // namespace
 
-LocalNewcomers::~LocalNewcomers() {
+LocalLearners::~LocalLearners() {
     if (!made_.empty()) {
-        remove_local_newcomers(cluster_, made_);
+        remove_local_learners(cluster_, made_);
     }
 }
 
-Answer<config::Description> LocalNewcomers::describe(MemberNumber number) {
+Answer<config::Description> LocalLearners::describe(MemberNumber number) {
     std::error_code ignored;
     const auto is_here = [&](const config::ReplicaEntry& each) {
         return std::filesystem::exists(cluster_.replica_key_path(each.id), ignored);
@@ -71,9 +71,9 @@ Answer<config::Description> LocalNewcomers::describe(MemberNumber number) {
             "key new NAME --host HOST` on the new machine and pass the public description file that it writes");
     }
     const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster_).map_error(failure_of));
-    const std::string name = config::newcomer_name(cluster_, number);
+    const std::string name = config::learner_name(cluster_, number);
     const KeyFiles files{
-        cluster_.directory / "keys" / (name + ".key"), config::newcomer_description(cluster_, name), {}};
+        cluster_.directory / "keys" / (name + ".key"), config::learner_description(cluster_, name), {}};
     if (std::filesystem::exists(files.description, ignored)) {
         return config::load_description(files.description).map_error(input_failure_of);
     }
@@ -84,50 +84,50 @@ Answer<config::Description> LocalNewcomers::describe(MemberNumber number) {
     return description;
 }
 
-bool is_local_newcomer(const config::Cluster& cluster, const crypto::PublicKey& key) {
-    return std::ranges::any_of(newcomers_here(cluster), [&](const auto& each) { return each.entry.public_key == key; });
+bool is_local_learner(const config::Cluster& cluster, const crypto::PublicKey& key) {
+    return std::ranges::any_of(local_learners(cluster), [&](const auto& each) { return each.entry.public_key == key; });
 }
 
-Answer<void> start_local_newcomers(const config::Cluster& cluster, const consensus::Configuration& next) {
-    for (const config::DirectoryReplica& newcomer : newcomers_here(cluster)) {
-        if (next.member(newcomer.entry.public_key) != nullptr) {
+Answer<void> start_local_learners(const config::Cluster& cluster, const consensus::Configuration& next) {
+    for (const config::DirectoryReplica& learner : local_learners(cluster)) {
+        if (next.member(learner.entry.public_key) != nullptr) {
             const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
-            if (!config::find_replica(cluster, newcomer)) {
+            if (!config::find_replica(cluster, learner)) {
                 const std::filesystem::path loyald = TRY(config::find_program("loyald").map_error(failure_of));
-                TRY(config::start_replica(loyald, cluster, newcomer).map_error(failure_of));
+                TRY(config::start_replica(loyald, cluster, learner).map_error(failure_of));
             }
         }
     }
     return {};
 }
 
-std::string end_of_local_newcomer(const config::Cluster& cluster, const consensus::Configuration& next) {
-    for (const config::DirectoryReplica& newcomer : newcomers_here(cluster)) {
-        if (next.member(newcomer.entry.public_key) == nullptr) {
+std::string exit_of_local_learner(const config::Cluster& cluster, const consensus::Configuration& next) {
+    for (const config::DirectoryReplica& learner : local_learners(cluster)) {
+        if (next.member(learner.entry.public_key) == nullptr) {
             continue;
         }
-        if (const auto lock = config::ClusterLock::take(cluster); !config::find_replica(cluster, newcomer)) {
-            return fmt::format(". The new replica {} has exited; last lines of {}:\n  {}", newcomer.entry.id,
-                               newcomer.log.string(),
-                               fmt::join(config::last_lines(newcomer.log, newcomer_last_words), "\n  "));
+        if (const auto lock = config::ClusterLock::take(cluster); !config::find_replica(cluster, learner)) {
+            return fmt::format(". The new replica {} has exited; last lines of {}:\n  {}", learner.entry.id,
+                               learner.log.string(),
+                               fmt::join(config::last_lines(learner.log, learner_log_lines), "\n  "));
         }
     }
     return "";
 }
 
-void remove_local_newcomers(const config::Cluster& cluster, const std::set<crypto::PublicKey>& keys) {
-    for (const config::DirectoryReplica& newcomer : newcomers_here(cluster)) {
-        if (!keys.contains(newcomer.entry.public_key)) {
+void remove_local_learners(const config::Cluster& cluster, const std::set<crypto::PublicKey>& keys) {
+    for (const config::DirectoryReplica& learner : local_learners(cluster)) {
+        if (!keys.contains(learner.entry.public_key)) {
             continue;
         }
         const auto lock = config::ClusterLock::take(cluster);
-        const auto process = config::find_replica(cluster, newcomer);
-        if (process && !process->wait_for_end(process->signal(SIGKILL) ? newcomer_end_ms : 0)) {
+        const auto process = config::find_replica(cluster, learner);
+        if (process && !process->wait_for_end(process->signal(SIGKILL) ? learner_exit_ms : 0)) {
             continue;
         }
-        (void)config::remove_data_directory(newcomer.data);
+        (void)config::remove_data_directory(learner.data);
         std::error_code ignored;
-        for (const auto& path : {newcomer.pid_file, newcomer.log, newcomer.description, newcomer.key}) {
+        for (const auto& path : {learner.pid_file, learner.log, learner.description, learner.key}) {
             std::filesystem::remove(path, ignored);
         }
     }
