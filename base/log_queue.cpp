@@ -33,7 +33,7 @@ struct LogQueue::State {
 
     // Waits until the output accepts data, and returns how many of `wanted` bytes it takes without blocking. A blocked
     // write() would stay with a stalled pipe, whereas each poll() notices that the descriptor has been redirected.
-    [[nodiscard]] std::size_t await_room(std::size_t wanted) const {
+    [[nodiscard]] std::size_t await_writable(std::size_t wanted) const {
         pollfd writable{options.descriptor, POLLOUT, 0};
         while (::poll(&writable, 1, writable_poll_ms) == 0) {
         }
@@ -45,7 +45,7 @@ struct LogQueue::State {
     // Precondition: `output` is held.
     int write_fully(std::string_view text) {
         while (!text.empty()) {
-            const ssize_t written = ::write(options.descriptor, text.data(), await_room(text.size()));
+            const ssize_t written = ::write(options.descriptor, text.data(), await_writable(text.size()));
             if (written > 0) {
                 is_within_line = text[static_cast<std::size_t>(written) - 1] != '\n';
                 text.remove_prefix(static_cast<std::size_t>(written));

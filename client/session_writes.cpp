@@ -94,7 +94,7 @@ void SessionWrites::write(kvstore::Operation operation, Patience patience, OnWri
     const auto* erase = std::get_if<kvstore::Delete>(&operation);
     const bool may_be_too_large =
         is_query || std::holds_alternative<kvstore::Txn>(operation) || (erase != nullptr && erase->end);
-    const bool may_take_no_room = kvstore::takes_no_room(operation);
+    const bool may_need_no_space = kvstore::takes_no_room(operation);
     const std::uint8_t feature_version = kvstore::feature_version_of(operation);
     const bool alone = kvstore::has_long_key(operation) && !takes_long_keys(cluster_.membership);
     std::vector<kvstore::Operation> one;
@@ -106,7 +106,7 @@ void SessionWrites::write(kvstore::Operation operation, Patience patience, OnWri
                                                            std::to_string(operations_bytes_max) + " are allowed"));
         return;
     }
-    const bool takes_no_room = may_take_no_room && encoded.size() <= limits::roomless_bytes_max;
+    const bool takes_no_room = may_need_no_space && encoded.size() <= limits::roomless_bytes_max;
     waiting_.push_back(SubmittedOperation{std::move(encoded), is_query, may_be_too_large, takes_no_room, alone,
                                           cluster_.now_ms(), std::move(patience), std::move(done), order,
                                           feature_version});
@@ -203,8 +203,8 @@ SessionWrites::Stream* SessionWrites::choose_stream() {
         if (stream.sent.empty() && stream.next.value > 1 && age_ms(stream.last_used) > idle_stream_max_ms) {
             stream.stuck = true;  // The replicas may be about to evict this idle session.
         }
-        const bool has_room = stream.next.value - stream.ack_low().value + count <= limits::session_window;
-        if (!stream.stuck && has_room && (chosen == nullptr || (stream.abandoned && !chosen->abandoned))) {
+        const bool fits_window = stream.next.value - stream.ack_low().value + count <= limits::session_window;
+        if (!stream.stuck && fits_window && (chosen == nullptr || (stream.abandoned && !chosen->abandoned))) {
             chosen = &stream;
         }
     }

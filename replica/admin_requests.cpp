@@ -165,7 +165,7 @@ void AdminRequests::prove(LinkId link, const consensus::ClientId& client, wire::
 
 void AdminRequests::reply(AnswerClient answer) {
     const Link* link = clients_.find(answer.link);
-    if (link != nullptr && !link->has_room_for_large_frame()) {
+    if (link != nullptr && !link->can_queue_large_frame()) {
         return refuse(answer.link, answer.nonce, wire::RefusalCode::busy, unread_responses_text);
     }
     if (auto* chunk = std::get_if<consensus::StateChunk>(&answer.answer)) {

@@ -382,7 +382,7 @@ void Replica::on_read_done(ReadDone&& done) {
     }
     const std::size_t bytes = done.answer ? done.answer->result.size() : 0;
     if (const Link* link = bytes > short_result_bytes && done.request.wants(bytes) ? clients_.find(done.link) : nullptr;
-        link != nullptr && !link->has_room_for_large_frame()) {
+        link != nullptr && !link->can_queue_large_frame()) {
         throttled(link->payer().principal, consensus::Resource::replies);
         done.answer = fail(Errc::unavailable, unread_responses_text);
     }

@@ -288,12 +288,12 @@ std::size_t Replica::client_backlog(LinkId link) {
 
 bool Replica::may_send_events(LinkId link) {
     const Link* target = clients_.find(link);
-    return target == nullptr || (target->has_room_for_large_frame() && !scheduler_.is_in_debt(target->payer()));
+    return target == nullptr || (target->can_queue_large_frame() && !scheduler_.is_in_debt(target->payer()));
 }
 
 bool Replica::has_space_for_events(LinkId link) {
     const Link* target = clients_.find(link);
-    return target == nullptr || target->has_room_for_large_frame();
+    return target == nullptr || target->can_queue_large_frame();
 }
 
 void Replica::serve_committed(const consensus::ServeCommitted& request) {

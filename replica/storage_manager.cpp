@@ -103,20 +103,21 @@ void StorageManager::poll() {
     if (data_.log->wants_append() && workers_.log_writer.waiting() == 0) {
         workers_.log_writer.write({});
     }
-    if (auto rebuilt = supervisor_.take_rebuilt(workers_.log_writer.waits_for_room())) {
+    if (auto rebuilt = supervisor_.take_rebuilt(workers_.log_writer.waits_for_disk_space())) {
         install(std::move(*rebuilt));
     }
 }
 
 void StorageManager::release_log() {
-    const bool roomy = !disk_watch_.refuses_writes() && disk_use_.log_bytes < config::log_quota_of(cluster_) / 2;
+    const bool has_disk_space =
+        !disk_watch_.refuses_writes() && disk_use_.log_bytes < config::log_quota_of(cluster_) / 2;
     const consensus::Height durable(workers_.executor->durable_height());
     // The state's file also holds its checkpoints. A corrupt block may be one that no peer has any more.
     std::uint64_t useful_bytes = disk_use_.total_bytes == 0 ? UINT64_MAX : disk_use_.kv_used_bytes / 2;
-    if (wants_room(disk_use_) || log_damage_reported_) {
+    if (should_release_disk_space(disk_use_) || log_damage_reported_) {
         useful_bytes = 0;
     }
-    supervisor_.release_log(*data_.log, {durable, roomy, is_erasing_, useful_bytes}, monotonic_us() / 1'000);
+    supervisor_.release_log(*data_.log, {durable, has_disk_space, is_erasing_, useful_bytes}, monotonic_us() / 1'000);
 }
 
 // Waits until all pending log writes are durable and the node has been notified of them.
@@ -191,7 +192,7 @@ void StorageManager::check_disk_space() {
     node_.refuse_writes(disk_watch_.refuses_writes() ? std::optional(wire::RefusalCode::disk_full) : std::nullopt,
                         !disk_watch_.refuses_deletes());
     if (workers_.executor) {
-        workers_.executor->spare_room(disk_watch_.spares_room());
+        workers_.executor->save_disk_space(disk_watch_.should_save_disk_space());
     }
 }
 
@@ -217,7 +218,7 @@ void StorageManager::add_to(Report& report) const {
     report.db_used_bytes = disk_use_.kv_used_bytes;
     report.disk_free_bytes = disk_use_.free_bytes;
     report.disk_held_bytes = disk_use_.held_bytes;
-    report.refuses_writes = disk_watch_.refuses_writes() || workers_.log_writer.waits_for_room();
+    report.refuses_writes = disk_watch_.refuses_writes() || workers_.log_writer.waits_for_disk_space();
     report.state_repairs = installs_;
     report.log_blocks_damaged = disk_use_.log_damaged.size();
     report.log_blocks_repaired = disk_use_.log_repairs.blocks;

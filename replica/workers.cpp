@@ -19,16 +19,16 @@ Workers::Workers(std::function<void()> wake, const consensus::MessageVerifier& v
                  const KeeperOptions& keeper, std::size_t verifier_threads)
     : bell(std::move(wake)),
       executor_options(ExecutorOptions::for_disk(total_bytes(keeper.setup.data))),
-      log_writer(log, durable, room),
+      log_writer(log, durable, disk_space),
       pool(verifier, verified, verifier_threads),
-      background(log, keeper, served, keeper_events, disk, room) {
+      background(log, keeper, served, keeper_events, disk, disk_space) {
     executor_options.checkpoints = keeper.setup.checkpoints.grid;
     executor_options.keeper_works = &background.keeper_works();
 }
 
 void Workers::open_state(OpenState& state) {
     ++executors_started;
-    executor.emplace(*state.machine, *state.store, executor_results, room, executor_options);
+    executor.emplace(*state.machine, *state.store, executor_results, disk_space, executor_options);
 }
 
 void Workers::abandon_state() {

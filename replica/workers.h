@@ -45,7 +45,7 @@ struct Workers {
     Inbox<ServedRange> served{bell};
     Inbox<DiskUse> disk{bell};
     Inbox<KeeperEvent> keeper_events{bell};
-    DiskSpace room;
+    DiskSpace disk_space;
 
     ExecutorOptions executor_options;
     LogWriter log_writer;

@@ -429,8 +429,8 @@ constexpr std::int64_t one_in_ten_ppm = 100'000;
 
 void Planner::choose_weak() {
     const std::size_t f = s_.is_reconfigurable() ? 1 : s_.quorum().f;  // the cluster may shrink
-    const std::size_t room = f - std::min(f, s_.traitors.size());
-    const std::size_t wanted = room == 0 ? 0 : random_.between(1, room);
+    const std::size_t faults_left = f - std::min(f, s_.traitors.size());
+    const std::size_t wanted = faults_left == 0 ? 0 : random_.between(1, faults_left);
     while (weak_.size() < wanted) {
         const std::uint16_t candidate = any();
         if (std::find(s_.traitors.begin(), s_.traitors.end(), candidate) == s_.traitors.end() &&

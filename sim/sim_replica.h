@@ -261,7 +261,7 @@ class SimReplica final : private replica::NodePort,
 
     // Methods of the ExecutionPort and UpkeepListener interfaces. They are implemented in sim_replica_disk.cpp.
     [[nodiscard]] std::uint64_t monotonic_us() const override { return context_.scheduler.now(); }
-    [[nodiscard]] bool is_sparing() const override { return disk_watch_->spares_room(); }
+    [[nodiscard]] bool is_sparing() const override { return disk_watch_->should_save_disk_space(); }
     [[nodiscard]] bool is_stopping() const override { return false; }
     [[nodiscard]] bool has_failed() const override { return executor_failed_ || dying_; }
     void start_flush(kvstore::Durability durability) override;

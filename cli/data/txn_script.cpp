@@ -335,20 +335,20 @@ Answer<kvstore::TxnOperation> parse_request(std::string_view line, TextForm form
 }
 
 Answer<void> TxnScript::add(std::string_view line) {
-    const auto room_in = [](const auto& parts, const char* what) -> Answer<void> {
+    const auto check_capacity = [](const auto& parts, const char* what) -> Answer<void> {
         if (parts.size() < limits::txn_parts_max) {
             return {};
         }
         return refuse_input(fmt::format("too many {}; the maximum is {}", what, limits::txn_parts_max));
     };
     if (part_ == Part::compares) {
-        TRY(room_in(txn_.compares, "comparisons"));
+        TRY(check_capacity(txn_.compares, "comparisons"));
         kvstore::Compare compare = TRY(parse_compare(line, form_));
         txn_.compares.push_back(std::move(compare));
         return {};
     }
     auto& branch = part_ == Part::then ? txn_.then : txn_.otherwise;
-    TRY(room_in(branch, "requests in one branch"));
+    TRY(check_capacity(branch, "requests in one branch"));
     kvstore::TxnOperation request = TRY(parse_request(line, form_));
     branch.push_back(std::move(request));
     return {};

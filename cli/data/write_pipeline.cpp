@@ -60,9 +60,9 @@ bool WritePipeline::submit(kvstore::Put put, std::uint64_t tag) {
         std::unique_lock lock(state_->mutex);
         const auto stopped = [&] { return state_->stop != nullptr && *state_->stop; };
         const auto ready = [&] {
-            const bool room = state_->keys.size() < state_->operations_max &&
-                              (state_->bytes + size <= state_->bytes_max || state_->keys.empty());
-            return stopped() || state_->summary.failure || room;
+            const bool has_capacity = state_->keys.size() < state_->operations_max &&
+                                      (state_->bytes + size <= state_->bytes_max || state_->keys.empty());
+            return stopped() || state_->summary.failure || has_capacity;
         };
         // Poll, because the signal handler that sets the flag cannot notify the condition variable.
         while (!state_->changed.wait_for(lock, std::chrono::milliseconds(100), ready)) {

@@ -106,8 +106,8 @@ class Decoder {
         while (error == E2BIG) {
             std::array<char, 16U << 10U> buffer{};
             char* to = buffer.data();
-            std::size_t room = buffer.size();
-            error = ::iconv(state_.get(), &from, &left, &to, &room) == SIZE_MAX ? errno : 0;
+            std::size_t out_left = buffer.size();
+            error = ::iconv(state_.get(), &from, &left, &to, &out_left) == SIZE_MAX ? errno : 0;
             out.append(buffer.data(), to);
         }
         rest_.erase(0, rest_.size() - left);

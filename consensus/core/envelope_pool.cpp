@@ -58,7 +58,7 @@ bool EnvelopePool::add(const Envelope& envelope, std::uint64_t tick, bool at_pri
     }
     const Principal owner = principal.value_or(Principal::alone(envelope.client));
     const bool is_reserved =
-        relayed_by && relayed_[*relayed_by].has_room(envelope, relayed_envelopes_max, relayed_bytes_max);
+        relayed_by && relayed_[*relayed_by].has_capacity(envelope, relayed_envelopes_max, relayed_bytes_max);
     const auto make_way = [this](const Principal& victim, Place place) { evict(victim, place); };
     // A session cannot have more operations pending than its window, and executed() scans a session's envelopes.
     const auto session = by_session_.find({envelope.client, envelope.session});
@@ -123,7 +123,7 @@ void EnvelopePool::dequeue(Place place) {
 }
 
 void EnvelopePool::evict(const Principal& victim, Place place) {
-    LOYAL_ASSERT(!place->in_chain && !place->priority_of && !place->room_of,
+    LOYAL_ASSERT(!place->in_chain && !place->priority_of && !place->reserved_by,
                  "C2: an envelope that a timer depends on must not be evicted");
     crowded_out_.push_back({victim});
     remove(place);
@@ -140,13 +140,13 @@ void EnvelopePool::queue_relay(Place place, MemberIndex member) {
         return;
     }
     if (Share& reserve = relayed_[peer];
-        !place->room_of && reserve.has_room(place->envelope, relayed_envelopes_max, relayed_bytes_max)) {
-        place->room_of = peer;
+        !place->reserved_by && reserve.has_capacity(place->envelope, relayed_envelopes_max, relayed_bytes_max)) {
+        place->reserved_by = peer;
         reserve.add(place->envelope);
         protect(*place);
     }
     std::deque<Place>& waiting = relay_queues_[peer].waiting;
-    if (!place->waits_with.test(peer.value) && (place->room_of == peer || waiting.size() < waiting_relays_max)) {
+    if (!place->waits_with.test(peer.value) && (place->reserved_by == peer || waiting.size() < waiting_relays_max)) {
         place->waits_with.set(peer.value);
         waiting.push_back(place);
     }
@@ -161,7 +161,7 @@ void EnvelopePool::leave_relay_queues(Place place) {
         LOYAL_ASSERT(queue.operations >= place->envelope.count, "a quota must not be freed twice");
         queue.operations -= place->envelope.count;
     }
-    if (const auto peer = std::exchange(place->room_of, std::nullopt)) {
+    if (const auto peer = std::exchange(place->reserved_by, std::nullopt)) {
         relayed_.at(*peer).remove(place->envelope);
     }
     if (place->waits_with.none()) {
@@ -186,7 +186,7 @@ void EnvelopePool::grant_priority() {
             const Place place = queue.waiting.front();
             LOYAL_ASSERT(place->waits_with.test(peer.value) && !place->priority_of && !place->in_chain,
                          "only an unproposed relay without priority may wait for it");
-            if (!queue.has_room(place->envelope, relayed_envelopes_max, relayed_bytes_max) ||
+            if (!queue.has_capacity(place->envelope, relayed_envelopes_max, relayed_bytes_max) ||
                 queue.operations + place->envelope.count > relayed_operations_max_) {
                 break;
             }
@@ -339,7 +339,7 @@ std::vector<EnvelopePool::Place> EnvelopePool::give_relay_slots(std::uint64_t ti
         LOYAL_ASSERT(!turn.value->in_chain, "an envelope that is in a block must not be relayed");
         const Envelope& envelope = turn.value->envelope;
         if (policy.bounded &&
-            (!open.has_room(envelope, relayed_envelopes_max, relayed_bytes_max) ||
+            (!open.has_capacity(envelope, relayed_envelopes_max, relayed_bytes_max) ||
              operations + envelope.count > policy.operations_max || !fits_send_queue(envelope, queued_bytes))) {
             break;
         }
@@ -394,7 +394,7 @@ bool EnvelopePool::relay_newest(std::uint64_t tick) {
         }
     }
     Entry& newest = entries_.back();
-    if (!open.has_room(newest.envelope, relayed_envelopes_max, relayed_bytes_max) ||
+    if (!open.has_capacity(newest.envelope, relayed_envelopes_max, relayed_bytes_max) ||
         operations + newest.envelope.count > relayed_operations_max_ ||
         !fits_send_queue(newest.envelope, queued_bytes_)) {
         return false;
@@ -517,7 +517,7 @@ void EnvelopePool::restart_timers(std::uint64_t tick, bool at_primary) {
     relay_turns_ = {};
     next_in_line_.reset();
     for (auto place = entries_.begin(); place != entries_.end(); ++place) {
-        place->priority_of = place->room_of = std::nullopt;
+        place->priority_of = place->reserved_by = std::nullopt;
         place->waits_with.reset();
         place->here_tick = tick;
         place->has_relay_slot = place->held_back = false;

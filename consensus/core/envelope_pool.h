@@ -65,7 +65,7 @@ class EnvelopePool {
         // soon as one of those quotas has space for it.
         std::bitset<limits::replicas_max> waits_with;
         // The replica whose reserved capacity the request occupies while it waits for priority.
-        std::optional<ReplicaIndex> room_of;
+        std::optional<ReplicaIndex> reserved_by;
         // True if the request is in a block that this replica has accepted but not executed yet.
         bool in_chain = false;
         // One bit for each operation in the request batch, set until that operation is executed.
@@ -182,7 +182,8 @@ class EnvelopePool {
     struct Share {
         std::size_t envelopes = 0;
         std::size_t bytes = 0;
-        [[nodiscard]] bool has_room(const Envelope& envelope, std::size_t envelopes_max, std::size_t bytes_max) const {
+        [[nodiscard]] bool has_capacity(const Envelope& envelope, std::size_t envelopes_max,
+                                        std::size_t bytes_max) const {
             return envelopes < envelopes_max && bytes + envelope.bytes.size() <= bytes_max;
         }
         void add(const Envelope& envelope) {

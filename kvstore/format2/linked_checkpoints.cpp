@@ -50,7 +50,7 @@ class StoredCheckpoints final : public Checkpoints {
         return taker_.grid().any() && oldest.height == Height(0) ? std::optional(oldest.root) : std::nullopt;
     }
     Result<std::uint64_t> give_back_room() override {
-        snapshots_.spare_room(snapshot_rest_);
+        snapshots_.save_disk_space(snapshot_rest_);
         return store_.give_back_room();
     }
     Result<ScrubStep> scrub(std::size_t records_max) override { return scrubber_.step(records_max); }

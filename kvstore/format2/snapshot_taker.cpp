@@ -51,7 +51,7 @@ void SnapshotTaker::note_served() {
     spared_ = false;
 }
 
-void SnapshotTaker::spare_room(std::chrono::milliseconds rest) {
+void SnapshotTaker::save_disk_space(std::chrono::milliseconds rest) {
     spared_ = height_ != Height(0) && Clock::now() - served_time_ >= rest;
 }
 

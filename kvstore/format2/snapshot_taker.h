@@ -42,7 +42,7 @@ class SnapshotTaker {
     [[nodiscard]] CheckpointReader reader(const ReadTxn& txn) const;
     void note_served();
     // Room is short: one that nobody has asked for or read for `rest` is forgotten.
-    void spare_room(std::chrono::milliseconds rest);
+    void save_disk_space(std::chrono::milliseconds rest);
 
  private:
     using Clock = std::chrono::steady_clock;

@@ -18,7 +18,7 @@ constexpr const char* released_name = "data.mdb";
 constexpr std::size_t copied_at_once_bytes = std::size_t{4} << 20U;
 
 // What the files take of the disk: a fifteenth more than the records for the marks of their sectors, and zeros ahead.
-std::uint64_t room_for_copy(const LogRecords& log) {
+std::uint64_t disk_space_for_copy(const LogRecords& log) {
     return log.used_bytes() + log.used_bytes() / 8 + 4 * LogFile::growth_bytes;
 }
 
@@ -68,7 +68,7 @@ Result<TakenOverLog> take_over_released_log(const fs::path& directory, const con
             done.damage = log->damage();
             done.votes_lost = log->votes().votes_lost;
         }
-        const std::uint64_t needed = room_for_copy(records);
+        const std::uint64_t needed = disk_space_for_copy(records);
         if (free_bytes() < needed) {
             done.bytes_needed = needed;
             return done;

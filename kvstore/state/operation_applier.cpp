@@ -289,9 +289,9 @@ Result<Applied> OperationApplier::query(Caller& caller, const Query& query) {
     // A query whose result does not fit sets the remaining bytes to 0, so later queries are rejected without being
     // read.
     std::size_t& left = caller.result_bytes_left;
-    const Applied no_room{Status::too_large, {}, true};
+    const Applied over_limit{Status::too_large, {}, true};
     if (left == 0 || result_bytes_left_ == 0 || writer_.reader().is_past_scan_max()) {
-        return no_room;
+        return over_limit;
     }
     writer_.flush_history();
     WorkMeter& meter = writer_.meter();
@@ -305,7 +305,7 @@ Result<Applied> OperationApplier::query(Caller& caller, const Query& query) {
     };
     const bool whole = TRY(meter.try_read(read));
     if (meter.was_interrupted() && !meter.has_full_allowance()) {
-        return no_room;
+        return over_limit;
     }
     if (!whole) {
         answer = over_work_limit(meter);
@@ -314,7 +314,7 @@ Result<Applied> OperationApplier::query(Caller& caller, const Query& query) {
     meter.add(size / price::result_bytes_per_unit);
     if (size > std::min(left, result_bytes_left_)) {
         (size > left ? left : result_bytes_left_) = 0;
-        return no_room;
+        return over_limit;
     }
     left -= size;
     result_bytes_left_ -= size;
@@ -592,7 +592,7 @@ Result<void> OperationApplier::end_block() {
     }
     std::uint64_t deleted = 0;
     const LeaseDirectory& leases = writer_.leases();
-    writer_.free_room();  // Leases must expire no matter how much the block's operations replaced.
+    writer_.reset_replaced_bytes();  // Leases must expire no matter how much the block's operations replaced.
     const auto is_due = [&](std::uint64_t expires_ms) {
         return expires_ms == 0 || expires_ms + lease_margin_ms_ <= writer_.meta().lease_clock_ms;
     };

@@ -256,18 +256,18 @@ Result<AdmissionResult> StateMachine::admit(const Envelope& envelope) const {
 // primary alone spend that time, so decoding stops once the result is known.
 void StateMachine::classify(const Envelope& envelope, AdmissionResult& result) const {
     crypto::CanonicalReader in(envelope.operations);
-    bool is_roomless = envelope.operations.size() <= limits::roomless_bytes_max;
+    bool needs_no_space = envelope.operations.size() <= limits::roomless_bytes_max;
     EnvelopeCost cost;
-    for (std::uint16_t i = 0; i < envelope.count && (is_roomless || !cost.scans); ++i) {
+    for (std::uint16_t i = 0; i < envelope.count && (needs_no_space || !cost.scans); ++i) {
         const Operation operation = read_operation(in);
         if (!in.ok()) {
             return;
         }
         cost.add(operation);
-        is_roomless = is_roomless && !needs_disk_space(operation);
+        needs_no_space = needs_no_space && !needs_disk_space(operation);
     }
     result.scans = cost.scans;
-    result.takes_no_room = is_roomless && envelope.count > 0 && in.finish();
+    result.needs_no_disk_space = needs_no_space && envelope.count > 0 && in.finish();
 }
 
 bool StateMachine::needs_disk_space(const Operation& operation) const {

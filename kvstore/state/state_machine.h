@@ -56,7 +56,7 @@ struct AdmissionResult {
     Replies replies;  // The cached outcomes to respond with, if the request's operations were all executed before.
     // The remaining members are set only with the verdict `admit`.
     // True if the request needs no additional disk space, so it may be accepted even when the disk is nearly full.
-    bool takes_no_room = false;
+    bool needs_no_disk_space = false;
     // True if the request's size says little about its cost (EnvelopeCost).
     bool scans = false;
 };

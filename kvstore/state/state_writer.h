@@ -155,7 +155,7 @@ class StateWriter {
     // A block may overwrite or delete only a limited number of bytes. This method resets that byte count before leases
     // are expired at the end of the block, so that lease expiry can use the whole limit again. It does nothing in
     // cluster feature version 0, where lease expiry and the block's operations share one limit.
-    void free_room() { replaced_bytes_ = feature_version_ > 0 ? 0 : replaced_bytes_; }
+    void reset_replaced_bytes() { replaced_bytes_ = feature_version_ > 0 ? 0 : replaced_bytes_; }
     // Returns true if a single operation may overwrite or delete this many bytes of values.
     [[nodiscard]] bool may_replace(std::size_t bytes) const {
         return feature_version_ == 0 || bytes <= limits::replaced_bytes_max;

@@ -190,12 +190,12 @@ class LmdbWriteTxn final : public WriteTxn {
         return write(table, key, content, 0);
     }
     Result<void> put_parts(TableIndex table, ByteView key, std::span<const ByteView> parts) override {
-        MDB_val room{};
+        MDB_val reserved{};
         for (const ByteView part : parts) {
-            room.mv_size += part.size();
+            reserved.mv_size += part.size();
         }
-        TRY(write(table, key, room, MDB_RESERVE));
-        auto* out = static_cast<std::uint8_t*>(room.mv_data);
+        TRY(write(table, key, reserved, MDB_RESERVE));
+        auto* out = static_cast<std::uint8_t*>(reserved.mv_data);
         for (const ByteView part : parts) {
             out = std::copy(part.begin(), part.end(), out);
         }

@@ -403,9 +403,9 @@ class Walk {
             TRY(file_.read(number_in(node.stored) * page_bytes_ + page_header_bytes, run));
             content = run;
         }
-        const std::size_t room = content.size() / sizeof(PageNumber);
-        const std::uint64_t count = room > 0 ? number_in(content) : no_page;
-        if (count >= room || number_in(node.key) > meta_.transaction) {
+        const std::size_t capacity = content.size() / sizeof(PageNumber);
+        const std::uint64_t count = capacity > 0 ? number_in(content) : no_page;
+        if (count >= capacity || number_in(node.key) > meta_.transaction) {
             return wrong(where_ + " is corrupt");
         }
         for (std::uint64_t i = 1; i <= count; ++i) {

@@ -2,7 +2,7 @@
 
 namespace loyal::kvstore {
 
-consensus::Height LogRelease::below(consensus::Height durable, bool room, std::uint64_t now_ms) {
+consensus::Height LogRelease::below(consensus::Height durable, bool has_disk_space, std::uint64_t now_ms) {
     if (durable < stable_) {
         return released_;
     }
@@ -13,7 +13,7 @@ consensus::Height LogRelease::below(consensus::Height durable, bool room, std::u
             each = requests_.erase(each);
             continue;
         }
-        height = room ? std::min(height, request.checkpoint) : height;
+        height = has_disk_space ? std::min(height, request.checkpoint) : height;
         ++each;
     }
     released_ = std::max(released_, height);

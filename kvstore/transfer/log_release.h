@@ -28,8 +28,9 @@ class LogRelease {
         requests_[peer] = {checkpoint, now_ms};
     }
     // Returns the height below which the log may be truncated; the result never decreases. `durable` is the height that
-    // the local state has durably reached. If `room` is false, disk space is low and no blocks are kept for peers.
-    [[nodiscard]] consensus::Height below(consensus::Height durable, bool room, std::uint64_t now_ms);
+    // the local state has durably reached. If `has_disk_space` is false, disk space is low and no blocks are kept for
+    // peers.
+    [[nodiscard]] consensus::Height below(consensus::Height durable, bool has_disk_space, std::uint64_t now_ms);
 
  private:
     struct PeerRequest {

@@ -118,12 +118,12 @@ std::vector<bool> windows_of(const Record& record, const Verdict& verdict) {
     const std::size_t count = record.messages.size();
     const std::size_t window = std::min<std::size_t>(window_max, 24 + 3U * record.n * record.n);  // an entry or two
     std::vector<bool> kept(count);
-    std::size_t room = moments_max * window;
+    std::size_t capacity_left = moments_max * window;
     for (const Moment& moment : moments_of(record, verdict)) {
         const std::size_t first = moment.at - std::min(moment.at, moment.looks_back ? window / 2 : lead_in);
-        for (std::size_t i = first; i < std::min(count, moment.at + (moment.looks_back ? lead_in : window)) && room > 0;
-             ++i) {
-            room -= kept[i] ? 0 : 1;
+        for (std::size_t i = first;
+             i < std::min(count, moment.at + (moment.looks_back ? lead_in : window)) && capacity_left > 0; ++i) {
+            capacity_left -= kept[i] ? 0 : 1;
             kept[i] = true;
         }
     }

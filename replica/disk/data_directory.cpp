@@ -162,7 +162,7 @@ StartResult<OpenedData> open_data_directory(const config::Cluster& cluster, cons
     data.witness = witness;
     data.warnings = std::move(warnings);
     data.crashed_before = TRY(find_crash(cluster, path));
-    DiskReserve(path).leave_room_to_start();
+    DiskReserve(path).free_space_for_startup();
     TRY(recover_log_and_state(cluster, data));
     data.nonce = nonce_of(path);
     for (const char* mark : {"opened", "running"}) {

@@ -68,7 +68,7 @@ void DiskReserve::fill(Share share) {
     }
 }
 
-void DiskReserve::leave_room_to_start() {
+void DiskReserve::free_space_for_startup() {
     while (free_bytes(data_) < part_bytes() && give_up_a_part()) {
     }
 }

@@ -31,7 +31,7 @@ class DiskReserve {
     void fill(Share share);
     // Frees enough of the preallocated disk space for the writes that startup needs. Call it before opening the log or
     // the state.
-    void leave_room_to_start();
+    void free_space_for_startup();
     // Frees one eighth of the reserve file's full size, so that a blocked write can proceed. Returns false if nothing
     // could be freed.
     [[nodiscard]] bool give_up_a_part();

@@ -320,7 +320,7 @@ bool Link::is_behind_with_party() const {
 }
 
 // The frame must fit the send queue, and leave space for the small responses that follow it.
-bool Link::has_room_for_large_frame() const {
+bool Link::can_queue_large_frame() const {
     return queue_.bytes() + 3 * limits::frame_bytes_max / 2 <= limits_.outbound_bytes_max && !is_behind_with_party() &&
            (!buffers_ || buffers_->unsent_bytes <= PartyBuffers::unsent_bytes_max);
 }

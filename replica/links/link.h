@@ -117,7 +117,7 @@ class Link : public std::enable_shared_from_this<Link> {
     [[nodiscard]] std::uint64_t id() const { return id_; }
     [[nodiscard]] const Payer& payer() const { return payer_; }
     // Returns false if this connection, or its party, has too many responses that it has not read.
-    [[nodiscard]] bool has_room_for_large_frame() const;
+    [[nodiscard]] bool can_queue_large_frame() const;
     [[nodiscard]] bool is_outgoing() const { return channel_.initiates(); }
     // Returns the remote side's authenticated key. Valid only after the handshake.
     [[nodiscard]] const crypto::PublicKey& peer_key() const { return channel_.peer().key; }

@@ -166,7 +166,7 @@ class ClientRequests final : private ReadView, private WatchPort {
     ReceiptCache receipts_;
     WatchHub watches_;
     [[nodiscard]] bool takes(const kvstore::AdmissionResult& admitted) const {
-        return !writes_refused_ || (takes_deletes_ && admitted.takes_no_room);
+        return !writes_refused_ || (takes_deletes_ && admitted.needs_no_disk_space);
     }
     std::optional<wire::RefusalCode> writes_refused_;
     bool takes_deletes_ = false;

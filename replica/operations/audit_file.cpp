@@ -25,7 +25,7 @@ Result<AuditFile> AuditFile::open(const std::filesystem::path& path) {
     return opened;
 }
 
-bool AuditFile::is_short_of_room() const {
+bool AuditFile::is_low_on_disk_space() const {
     const int descriptor = file_.valid() ? file_.get() : STDERR_FILENO;
     struct stat file {};
     struct statvfs disk {};

@@ -17,7 +17,7 @@ class AuditFile {
 
     [[nodiscard]] bool is_process_log() const { return !file_.valid(); }
     // Returns true if the file's disk is so full that a replica on the same disk would soon refuse writes.
-    [[nodiscard]] bool is_short_of_room() const;
+    [[nodiscard]] bool is_low_on_disk_space() const;
     // Appends one line per entry. In a dedicated file, the entries are durable on return. After an error, some entries
     // may have been written, the last one only in part. Calls `progressed` after each write.
     [[nodiscard]] Result<void> append(const std::vector<std::string>& entries, const std::function<void()>& progressed);

@@ -237,7 +237,7 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
     }
 
     void write(std::deque<Task>& tasks, bool is_last) {
-        is_short_ = file_.is_short_of_room();
+        is_short_ = file_.is_low_on_disk_space();
         for (Task& task : tasks) {
             if (const auto* entry = std::get_if<AuditEntry>(&task.what)) {
                 add_line(*entry, task.wall_ms);
@@ -250,7 +250,7 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
                 flush(false);
                 file_ = std::get<AuditFile>(std::move(task.what));
                 goes_to_log_ = file_.is_process_log();
-                is_short_ = file_.is_short_of_room();
+                is_short_ = file_.is_low_on_disk_space();
             }
         }
         flush(is_last || !is_short_);

@@ -24,7 +24,7 @@ std::uint64_t disk_reserve_of(std::uint64_t total_bytes) {
     return std::min(limits::disk_reserve_bytes, total_bytes / 8);
 }
 
-bool wants_room(const DiskUse& use) {
+bool should_release_disk_space(const DiskUse& use) {
     return use.free_bytes < 2 * disk_reserve_of(use.total_bytes) ||
            use.kv_largest_bytes > state_quota_of(use.map_bytes) / 7 * 6;
 }
@@ -33,24 +33,25 @@ bool wants_room(const DiskUse& use) {
 // running out, and anything is when a disk write is blocked.
 std::optional<std::uint64_t> worth_evicting(const DiskUse& use) {
     const std::uint64_t reserve = disk_reserve_of(use.total_bytes);
-    const std::uint64_t room = use.free_bytes + use.held_bytes;
+    const std::uint64_t available_bytes = use.free_bytes + use.held_bytes;
     if (use.finds_none) {
         return 0;
     }
-    const bool is_full = room < reserve + reserve / 8 || use.kv_largest_bytes > state_quota_of(use.map_bytes) / 7 * 6;
-    return is_full ? std::optional(std::min(reserve / 8, room / 8)) : std::nullopt;
+    const bool is_full =
+        available_bytes < reserve + reserve / 8 || use.kv_largest_bytes > state_quota_of(use.map_bytes) / 7 * 6;
+    return is_full ? std::optional(std::min(reserve / 8, available_bytes / 8)) : std::nullopt;
 }
 
 bool may_fill_soon(const DiskUse& use) {
-    return use.free_bytes < 8 * disk_reserve_of(use.total_bytes) || wants_room(use);
+    return use.free_bytes < 8 * disk_reserve_of(use.total_bytes) || should_release_disk_space(use);
 }
 
 void DiskWatch::look(const DiskUse& use) {
     auto& [full, log, state] = alarms_;
     const std::uint64_t reserve = disk_reserve_of(use.total_bytes);
-    const std::uint64_t room = use.free_bytes + use.held_bytes;
-    exhausted_ = (use.finds_none && !use.executes_on) || room < reserve / 8 * (exhausted_ ? 2 : 1);
-    full.raised = use.finds_none || room < reserve + (full.raised ? reserve / 8 : 0);
+    const std::uint64_t available_bytes = use.free_bytes + use.held_bytes;
+    exhausted_ = (use.finds_none && !use.executes_on) || available_bytes < reserve / 8 * (exhausted_ ? 2 : 1);
+    full.raised = use.finds_none || available_bytes < reserve + (full.raised ? reserve / 8 : 0);
     full.text = use.finds_none ? takes_nothing : nearly_full;
     log.raised = exceeds(use.log_bytes, limits_.log_quota_bytes, log.raised);
     state.raised = exceeds(use.kv_largest_bytes, limits_.state_quota_bytes, state.raised);

@@ -60,7 +60,7 @@ struct DiskLimits {
 [[nodiscard]] std::uint64_t disk_reserve_of(std::uint64_t total_bytes);
 // Returns true if disk space is so low that the replica should return the unused pages of its state database file to
 // the file system.
-[[nodiscard]] bool wants_room(const DiskUse& use);
+[[nodiscard]] bool should_release_disk_space(const DiskUse& use);
 // Returns how many bytes evicting the checkpoints must free to be worth their loss, or nullopt if the replica has
 // enough space to accept writes.
 [[nodiscard]] std::optional<std::uint64_t> worth_evicting(const DiskUse& use);
@@ -80,7 +80,7 @@ class DiskWatch {
     [[nodiscard]] bool refuses_writes() const;
     // Returns true if the state file should use as little space as possible, because the disk or the state quota is
     // full.
-    [[nodiscard]] bool spares_room() const { return alarms_[0].raised || alarms_[2].raised; }
+    [[nodiscard]] bool should_save_disk_space() const { return alarms_[0].raised || alarms_[2].raised; }
     // Returns true if space is so low that even deletes and compaction are refused.
     [[nodiscard]] bool refuses_deletes() const { return exhausted_; }
     [[nodiscard]] const std::array<Alarm, 3>& alarms() const { return alarms_; }

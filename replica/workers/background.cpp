@@ -17,8 +17,8 @@ namespace loyal::replica {
 namespace {
 
 constexpr std::chrono::milliseconds look_every{1000};
-constexpr std::chrono::milliseconds look_for_room_every{100};
-constexpr std::chrono::milliseconds time_to_take_room{10};
+constexpr std::chrono::milliseconds look_for_disk_space_every{100};
+constexpr std::chrono::milliseconds time_to_use_freed_space{10};
 constexpr std::size_t chunk_bytes_max = std::size_t{48} << 20;
 // The peers' and clients' requests get at least this much time between two steps of the StateKeeper.
 constexpr std::chrono::milliseconds background_slice{5};
@@ -46,18 +46,18 @@ std::uint64_t allocated_bytes(const std::filesystem::path& path) {
 }
 
 Background::Background(const kvstore::ConsensusLog& log, KeeperOptions options, Inbox<ServedRange>& served,
-                       Inbox<KeeperEvent>& events, Inbox<DiskUse>& disk, DiskSpace& room)
+                       Inbox<KeeperEvent>& events, Inbox<DiskUse>& disk, DiskSpace& disk_space)
     : log_(log),
       data_(options.setup.data),
       served_(served),
       events_(events),
       disk_(disk),
-      room_(room),
+      disk_space_(disk_space),
       reserve_(data_),
       clock_record_(data_),
       keeper_(options, log, [&events](KeeperEvent event) { events.push(std::move(event)); }),
       defragments_([&events](AnswerClient answer) { events.push(std::move(answer)); }) {
-    room_.on_wanted([this] { queue_.push({LookForRoom{}, nullptr}); });
+    disk_space_.on_wanted([this] { queue_.push({LookForDiskSpace{}, nullptr}); });
     thread_ = std::thread([this] { run(); });
     block_thread_ = std::thread([this] { serve_blocks(); });
 }
@@ -67,7 +67,7 @@ Background::~Background() {
 }
 
 void Background::stop() {
-    room_.on_wanted({});
+    disk_space_.on_wanted({});
     queue_.stop();
     block_requests_.stop();
     for (std::thread* thread : {&thread_, &block_thread_}) {
@@ -105,14 +105,14 @@ void Background::run() {
     name_this_thread("background");
     auto next_look = std::chrono::steady_clock::now();
     auto next_step = next_look;
-    Time next_room = Time::max();
+    Time next_space_check = Time::max();
     std::chrono::steady_clock::duration slice = background_slice;
     // A response can have megabytes that count against no share until the event loop takes it, and the loop sends all
     // that it takes without yielding. This thread therefore gets at most one slice of work ahead of the loop.
     CpuTime ahead{};
     while (!queue_.stopped()) {
-        const Time wake_at =
-            requests_.has_ready() ? std::chrono::steady_clock::now() : std::min({next_look, next_step, next_room});
+        const Time wake_at = requests_.has_ready() ? std::chrono::steady_clock::now()
+                                                   : std::min({next_look, next_step, next_space_check});
         for (Charged<BackgroundTask>& work : queue_.take_until(wake_at)) {
             if (std::holds_alternative<ServeState>(work.task) || std::holds_alternative<ServeClient>(work.task)) {
                 const Flow flow{principal_of(work.charge)};
@@ -143,7 +143,7 @@ void Background::run() {
             next_look = std::chrono::steady_clock::now() + look_at_disk();  // The status must show the new size too.
             return disk_use().kv_bytes;
         });
-        next_room = look_for_room(next_room);
+        next_space_check = look_for_disk_space(next_space_check);
     }
 }
 
@@ -193,22 +193,22 @@ void Background::handle(const TakeChunk& task) {
 
 // Releases part of the reserve and wakes the threads that wait for disk space. Returns when to do so again, or
 // Time::max() if no thread is waiting.
-Background::Time Background::look_for_room(Time due) {
+Background::Time Background::look_for_disk_space(Time due) {
     const Time now = std::chrono::steady_clock::now();
-    if (!room_.awaited()) {
+    if (!disk_space_.awaited()) {
         return Time::max();
     }
     if (due != Time::max() && now < due) {
         return due;
     }
     if (reserve_.give_up_a_part()) {
-        room_.wake_waiters();
-        return now + time_to_take_room;
+        disk_space_.wake_waiters();
+        return now + time_to_use_freed_space;
     }
     if (due != Time::max()) {
-        room_.wake_waiters();
+        disk_space_.wake_waiters();
     }
-    return now + look_for_room_every;
+    return now + look_for_disk_space_every;
 }
 
 DiskUse Background::disk_use() const {
@@ -217,7 +217,7 @@ DiskUse Background::disk_use() const {
     use.held_bytes = reserve_.bytes();
     use.total_bytes = total_bytes(data_);
     use.map_bytes = kvstore::store_map_bytes();
-    use.finds_none = room_.awaited() && reserve_.bytes() == 0;
+    use.finds_none = disk_space_.awaited() && reserve_.bytes() == 0;
     use.log_bytes = log_.used_bytes();
     use.log_damaged = log_.damaged_blocks();
     use.log_repairs = log_.repairs();
@@ -235,15 +235,15 @@ DiskUse Background::disk_use() const {
 
 std::chrono::milliseconds Background::look_at_disk() {
     DiskUse use = disk_use();
-    if (wants_room(use) && keeper_.give_back_room(worth_evicting(use))) {
+    if (should_release_disk_space(use) && keeper_.release_disk_space(worth_evicting(use))) {
         use = disk_use();
     }
-    const auto next = may_fill_soon(use) ? look_for_room_every : look_every;
+    const auto next = may_fill_soon(use) ? look_for_disk_space_every : look_every;
     // Freeing garbage needs disk space too. The keeper runs on this thread, so it cannot wait in DiskSpace. The last
     // part of the reserve stays for the log.
     if (keeper_.take_space_shortage() && reserve_.bytes() >= 2 * reserve_.part_bytes()) {
         (void)reserve_.give_up_a_part();
-    } else if (!room_.awaited()) {
+    } else if (!disk_space_.awaited()) {
         reserve_.fill(may_fill_soon(use) ? DiskReserve::Share::whole : DiskReserve::Share::always);
     }
     clock_record_.write();

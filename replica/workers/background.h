@@ -72,15 +72,15 @@ struct TakeChunk {
     consensus::ReplicaIndex from;
     consensus::StateChunk chunk;
 };
-struct LookForRoom {};  // Wakes the thread because another thread has started waiting for disk space.
+struct LookForDiskSpace {};  // Wakes the thread because another thread has started waiting for disk space.
 using BackgroundTask = std::variant<KeepState, LoseState, ReleaseBelow, consensus::FetchState, ServeState, ServeClient,
-                                    TakeChunk, LookForRoom>;
+                                    TakeChunk, LookForDiskSpace>;
 
 class Background {
  public:
     // All references must outlive this object.
     Background(const kvstore::ConsensusLog& log, KeeperOptions options, Inbox<ServedRange>& served,
-               Inbox<KeeperEvent>& events, Inbox<DiskUse>& disk, DiskSpace& room);
+               Inbox<KeeperEvent>& events, Inbox<DiskUse>& disk, DiskSpace& disk_space);
     ~Background();
     Background(const Background&) = delete;
     Background& operator=(const Background&) = delete;
@@ -120,13 +120,13 @@ class Background {
     void handle(const ServeState& task);
     void handle(const ServeClient& task);
     void handle(const TakeChunk& task);
-    void handle(const LookForRoom&) {}
+    void handle(const LookForDiskSpace&) {}
     [[nodiscard]] DiskUse disk_use() const;
     // Measures and reports disk usage, and preallocates reserve space again if some was freed. Returns the delay until
     // the next measurement.
     [[nodiscard]] std::chrono::milliseconds look_at_disk();
     using Time = std::chrono::steady_clock::time_point;
-    [[nodiscard]] Time look_for_room(Time due);
+    [[nodiscard]] Time look_for_disk_space(Time due);
     [[nodiscard]] ScrubPace::Step scrub_log();
 
     const kvstore::ConsensusLog& log_;
@@ -134,7 +134,7 @@ class Background {
     Inbox<ServedRange>& served_;
     Inbox<KeeperEvent>& events_;
     Inbox<DiskUse>& disk_;
-    DiskSpace& room_;
+    DiskSpace& disk_space_;
     DiskReserve reserve_;
     ClockRecordFile clock_record_;
     StateKeeper keeper_;

@@ -139,12 +139,12 @@ ExecutorOptions ExecutorOptions::for_disk(std::uint64_t total_bytes) {
     return options;
 }
 
-Executor::Executor(kvstore::StateMachine& machine, kvstore::Store& kv, Inbox<ExecutorResult>& results, DiskSpace& room,
-                   ExecutorOptions options)
+Executor::Executor(kvstore::StateMachine& machine, kvstore::Store& kv, Inbox<ExecutorResult>& results,
+                   DiskSpace& disk_space, ExecutorOptions options)
     : machine_(machine),
       kv_(kv),
       results_(results),
-      room_(room),
+      disk_space_(disk_space),
       options_(options),
       driver_(machine, *this, options.flush),
       durable_height_(machine.durable_height().value),
@@ -186,7 +186,7 @@ void Executor::copy_quota_use() const {
 
 void Executor::stop() {
     stopping_ = true;
-    room_.wake_waiters();
+    disk_space_.wake_waiters();
     queue_.stop();
     if (thread_.joinable()) {
         thread_.join();
@@ -209,7 +209,7 @@ std::uint64_t Executor::monotonic_us() const {
 
 void Executor::state_corrupt(const Error& error) {
     if (!failed_.exchange(true)) {
-        room_.wake_waiters();
+        disk_space_.wake_waiters();
         results_.push(StateFailed{error});
     }
 }
@@ -596,7 +596,7 @@ Flushed Executor::write_frozen(kvstore::Durability durability) {
         if (may_thaw_) {
             return done;
         }
-        room_.wait([this] { return stopping_ || failed_; });
+        disk_space_.wait([this] { return stopping_ || failed_; });
     }
 }
 

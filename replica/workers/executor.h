@@ -119,7 +119,7 @@ struct ExecutorOptions {
 class Executor final : private ExecutionPort {
  public:
     // All references must outlive this object. No other code may use `machine` until stop() returns.
-    Executor(kvstore::StateMachine& machine, kvstore::Store& kv, Inbox<ExecutorResult>& results, DiskSpace& room,
+    Executor(kvstore::StateMachine& machine, kvstore::Store& kv, Inbox<ExecutorResult>& results, DiskSpace& disk_space,
              ExecutorOptions options);
     ~Executor() override;
     Executor(const Executor&) = delete;
@@ -136,7 +136,7 @@ class Executor final : private ExecutionPort {
     // Turns the executor's space-saving mode on or off. The mode is used when the disk is nearly full. Normally the old
     // value of an overwritten record is kept so that earlier checkpoints stay readable, but in this mode it is
     // discarded. May be called from any thread.
-    void spare_room(bool spare) { sparing_.store(spare, std::memory_order_relaxed); }
+    void save_disk_space(bool spare) { sparing_.store(spare, std::memory_order_relaxed); }
     // Stops without writing anything more. Used when the state is discarded.
     void abandon();
 
@@ -211,7 +211,7 @@ class Executor final : private ExecutionPort {
     kvstore::StateMachine& machine_;
     kvstore::Store& kv_;
     Inbox<ExecutorResult>& results_;
-    DiskSpace& room_;
+    DiskSpace& disk_space_;
     ExecutorOptions options_;
     WorkQueue<ExecutorTask> queue_;
     FairQueue<ExecutorTask> admissions_, reads_;  // Only the executor thread uses these queues.

@@ -27,8 +27,8 @@ Result<void> on_log_disk(const Work& work) {
 
 }  // namespace
 
-LogWriter::LogWriter(kvstore::ConsensusLog& log, Inbox<consensus::PersistId>& durable, DiskSpace& room)
-    : log_(log), durable_(durable), room_(room), thread_([this] { run(); }) {}
+LogWriter::LogWriter(kvstore::ConsensusLog& log, Inbox<consensus::PersistId>& durable, DiskSpace& disk_space)
+    : log_(log), durable_(durable), disk_space_(disk_space), thread_([this] { run(); }) {}
 
 LogWriter::~LogWriter() {
     stop();
@@ -40,7 +40,7 @@ void LogWriter::stop() {
         stopping_ = true;
     }
     inline_changed_.notify_all();
-    room_.wake_waiters();
+    disk_space_.wake_waiters();
     queue_.stop();
     if (thread_.joinable()) {
         thread_.join();
@@ -200,7 +200,7 @@ bool LogWriter::append(const std::vector<consensus::Persist>& group) {
         if (stopping_) {
             return false;
         }
-        room_.wait([this] { return stopping_.load(); });
+        disk_space_.wait([this] { return stopping_.load(); });
     }
 }
 

@@ -29,7 +29,7 @@ namespace loyal::replica {
 class LogWriter {
  public:
     // All references must outlive this object.
-    LogWriter(kvstore::ConsensusLog& log, Inbox<consensus::PersistId>& durable, DiskSpace& room);
+    LogWriter(kvstore::ConsensusLog& log, Inbox<consensus::PersistId>& durable, DiskSpace& disk_space);
     ~LogWriter();
     LogWriter(const LogWriter&) = delete;
     LogWriter& operator=(const LogWriter&) = delete;
@@ -61,7 +61,7 @@ class LogWriter {
     // Writes the queued records, as far as they fit on the disk, and stops the thread.
     void stop();
     // Returns true while a log write is blocked because the disk is full.
-    [[nodiscard]] bool waits_for_room() const { return shortage_.is_there(); }
+    [[nodiscard]] bool waits_for_disk_space() const { return shortage_.is_there(); }
     [[nodiscard]] const Shortage& shortage() const { return shortage_; }
     [[nodiscard]] std::size_t waiting() const { return queue_.size(); }
     [[nodiscard]] const Durations& durations() const { return durations_; }
@@ -79,7 +79,7 @@ class LogWriter {
 
     kvstore::ConsensusLog& log_;
     Inbox<consensus::PersistId>& durable_;
-    DiskSpace& room_;
+    DiskSpace& disk_space_;
     WorkQueue<consensus::Persist> queue_;
     Durations durations_;
     std::atomic<std::uint64_t> transactions_{0};

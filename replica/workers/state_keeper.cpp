@@ -74,7 +74,7 @@ void StateKeeper::stable(consensus::Height height) {
     upkeep_.stable(height);
 }
 
-bool StateKeeper::give_back_room(std::optional<std::uint64_t> worth_evicting) {
+bool StateKeeper::release_disk_space(std::optional<std::uint64_t> worth_evicting) {
     kvstore::Checkpoints* checkpoints = recovery_.maintained();
     if (checkpoints == nullptr) {
         return false;

@@ -129,7 +129,7 @@ class StateKeeper final : private RecoveryListener, private UpkeepListener {
     // Returns some of the state file's free pages to the file system. Returns false if no space was released.
     // If `worth_evicting` is set, it evicts the checkpoints if they keep that many bytes of a compaction from being
     // freed.
-    [[nodiscard]] bool give_back_room(std::optional<std::uint64_t> worth_evicting = std::nullopt);
+    [[nodiscard]] bool release_disk_space(std::optional<std::uint64_t> worth_evicting = std::nullopt);
     // Returns true if a write to the active state has failed for lack of disk space since the last call.
     [[nodiscard]] bool take_space_shortage();
     // Returns the object that defragments and erases the active state, or null while there is no usable state.

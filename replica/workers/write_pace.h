@@ -25,8 +25,8 @@ struct BlocksLeft {
     consensus::CheckpointGrid checkpoints = {};
 
     [[nodiscard]] std::uint64_t count() const {
-        const std::size_t room = overlay_bytes_max / 2 - std::min(active_bytes, overlay_bytes_max / 2);
-        const std::uint64_t fit = room / std::max<std::size_t>(block_bytes, 1);
+        const std::size_t available_bytes = overlay_bytes_max / 2 - std::min(active_bytes, overlay_bytes_max / 2);
+        const std::uint64_t fit = available_bytes / std::max<std::size_t>(block_bytes, 1);
         return checkpoints.any() ? std::min(fit, checkpoints.after(consensus::Height(height)).value - height) : fit;
     }
 };

@@ -343,7 +343,7 @@ TEST(AuditJournalWriter, a_delete_requires_free_disk_space_if_its_range_overlaps
     JournaledCluster cluster;
     cluster.start();
     const auto needs_space = [&](const Operation& operation) {
-        return !must(cluster.machine->admit(cluster.in_new_session('x', {operation}))).takes_no_room;
+        return !must(cluster.machine->admit(cluster.in_new_session('x', {operation}))).needs_no_disk_space;
     };
     const auto between = [](const char* begin, const char* end) { return Delete{bytes_of(begin), bytes_of(end)}; };
     EXPECT_TRUE(needs_space(test::del("s/k")));

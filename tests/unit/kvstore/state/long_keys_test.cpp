@@ -173,7 +173,7 @@ TEST(StateMachineLongKeys, only_a_small_batch_of_deletes_is_admitted_on_a_full_d
     const auto takes = [](StateFormat format, std::size_t count) {
         FormatMachine machine(StateFormats::always(format));
         const Submission deletes{.operations = std::vector<Operation>(count, del(padded("k")))};
-        return must(machine->admit(envelope_of(deletes))).takes_no_room;
+        return must(machine->admit(envelope_of(deletes))).needs_no_disk_space;
     };
     EXPECT_TRUE(takes(StateFormat::tree, 31));
     EXPECT_FALSE(takes(StateFormat::tree, 32));

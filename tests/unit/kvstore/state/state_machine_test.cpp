@@ -247,10 +247,10 @@ TEST(StateMachine, a_request_with_very_many_transaction_steps_is_charged_as_a_sc
 // Every log keeps what is compared, whatever becomes of the state.
 TEST(StateMachine, only_small_delete_requests_are_classified_as_needing_no_disk_space) {
     Machine machine;
-    const auto takes_no_room = [&](std::vector<Operation> operations) {
+    const auto needs_no_disk_space = [&](std::vector<Operation> operations) {
         Submission submission;
         submission.operations = std::move(operations);
-        return must(machine->admit(envelope_of(submission))).takes_no_room;
+        return must(machine->admit(envelope_of(submission))).needs_no_disk_space;
     };
     const auto expecting = [](std::size_t bytes) {
         return Operation(test::cas("k", std::string(bytes, 'v'), std::nullopt));
@@ -262,13 +262,13 @@ TEST(StateMachine, only_small_delete_requests_are_classified_as_needing_no_disk_
         return Operation(txn);
     };
     for (const auto& deletes_if : {std::function(expecting), std::function(comparing)}) {
-        EXPECT_TRUE(takes_no_room({deletes_if(1'000)}));
-        EXPECT_FALSE(takes_no_room({deletes_if(limits::value_bytes_max)}));
-        EXPECT_FALSE(takes_no_room(std::vector<Operation>(limits::envelope_ops_max, deletes_if(1'000))));
+        EXPECT_TRUE(needs_no_disk_space({deletes_if(1'000)}));
+        EXPECT_FALSE(needs_no_disk_space({deletes_if(limits::value_bytes_max)}));
+        EXPECT_FALSE(needs_no_disk_space(std::vector<Operation>(limits::envelope_ops_max, deletes_if(1'000))));
     }
-    EXPECT_TRUE(
-        takes_no_room(std::vector<Operation>(limits::envelope_ops_max, del(std::string(limits::key_bytes_max, 'k')))));
-    EXPECT_FALSE(takes_no_room({put("k", "v")}));
+    EXPECT_TRUE(needs_no_disk_space(
+        std::vector<Operation>(limits::envelope_ops_max, del(std::string(limits::key_bytes_max, 'k')))));
+    EXPECT_FALSE(needs_no_disk_space({put("k", "v")}));
 }
 
 TEST(StateMachine, permissions_are_checked_separately_for_each_operation_of_a_request) {

@@ -217,18 +217,18 @@ TEST_F(DeletedDataWipeDefaults, a_scheduled_wipe_of_deleted_values_needs_only_on
 TEST_F(DeletedDataWipeDefaults, wiping_deleted_values_waits_for_a_periodic_checkpoint_at_feature_version_6) {
     version_ = consensus::feature_version_extra_checkpoints - 1;
     const Compact erase{.revision = write_and_delete_secret(), .erase = true};
-    const auto takes_no_room = [&] {
+    const auto needs_no_disk_space = [&] {
         return must(machine_->admit(test::envelope_of({test::key_of('o'), 1, 1, {erase}, {now_ms_ + 9, 0}})))
-            .takes_no_room;
+            .needs_no_disk_space;
     };
     ASSERT_EQ(execute({erase}), Status::ok);
     EXPECT_EQ(idle(60'000), 1'000U);
     EXPECT_TRUE(extras_.empty() && holds_secret());
-    EXPECT_FALSE(takes_no_room());
+    EXPECT_FALSE(needs_no_disk_space());
     version_ = consensus::feature_version_extra_checkpoints;
     EXPECT_EQ(idle(60'000), 133U);
     EXPECT_FALSE(holds_secret());
-    EXPECT_TRUE(takes_no_room());
+    EXPECT_TRUE(needs_no_disk_space());
 }
 
 TEST_F(DeletedDataWipeDefaults, snapshots_for_merkle_proofs_need_no_backup_permission_but_have_a_stricter_rate_limit) {

@@ -84,7 +84,7 @@ TEST_F(DiskReserveTest, reserved_space_survives_a_restart_and_is_partly_released
     write_until_full();
     DiskReserve again(disk());
     EXPECT_EQ(again.bytes(), reserve_wanted / 4 * 3);
-    again.leave_room_to_start();
+    again.free_space_for_startup();
     EXPECT_GT(room(), 0U);
     EXPECT_GT(again.bytes(), reserve_wanted / 2);
 }

@@ -103,7 +103,7 @@ TEST(DiskSpaceMonitorTest, deletes_are_refused_when_less_than_an_eighth_of_the_r
     use.free_bytes = limits::disk_reserve_bytes / 8;
     watch.look(use);
     EXPECT_TRUE(watch.refuses_writes());
-    EXPECT_TRUE(watch.spares_room());
+    EXPECT_TRUE(watch.should_save_disk_space());
     EXPECT_FALSE(watch.refuses_deletes());
     use.free_bytes -= 1;
     watch.look(use);

@@ -219,7 +219,7 @@ TEST_F(ReplicaClientConnectionsTest, all_clients_of_an_organization_share_one_li
     for (const int key : {10, 11, 12, 13, 14, 15, 16, 30}) {
         join(static_cast<std::uint8_t>(key));
     }
-    const auto has_room = [&](std::size_t i) { return clients_->find(up_[i].first)->has_room_for_large_frame(); };
+    const auto has_room = [&](std::size_t i) { return clients_->find(up_[i].first)->can_queue_large_frame(); };
     const auto response = std::make_shared<const Bytes>(limits::frame_bytes_max, 0x41);
     for (std::size_t i = 0; i < 6; ++i) {
         EXPECT_TRUE(has_room(i)) << "it has nothing unsent";

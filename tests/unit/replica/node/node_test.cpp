@@ -251,10 +251,10 @@ TEST(ReplicaNodeTest, a_nearly_full_disk_accepts_writes_that_need_no_space) {
     connect(world, 0, 10);
     world.nodes[0]->refuse_writes(wire::RefusalCode::disk_full, true);
     EXPECT_TRUE(world.ports[0].told_to<wire::Refusal>(10).back().takes_deletes);
-    for (const bool takes_no_room : {false, true}) {
-        submit(world, 0, 10, takes_no_room ? 2 : 1);
+    for (const bool needs_no_disk_space : {false, true}) {
+        submit(world, 0, 10, needs_no_disk_space ? 2 : 1);
         kvstore::AdmissionResult admitted;
-        admitted.takes_no_room = takes_no_room;
+        admitted.needs_no_disk_space = needs_no_disk_space;
         world.nodes[0]->admitted(10, std::move(world.ports[0].admits.front().envelope), admitted);
         world.ports[0].admits.pop_front();
         world.settle();

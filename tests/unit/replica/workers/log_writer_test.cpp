@@ -66,7 +66,7 @@ TEST(WalWriterTest, a_write_to_a_full_disk_waits_for_space_and_is_not_acknowledg
     LogWriter writer(*log, durable, room);
     const auto begin = std::chrono::steady_clock::now();
     writer.write({PersistId(1), {}});
-    while (!writer.waits_for_room()) {
+    while (!writer.waits_for_disk_space()) {
         std::this_thread::yield();
     }
     while (!room.awaited()) {
@@ -85,10 +85,10 @@ TEST(WalWriterTest, a_write_to_a_full_disk_waits_for_space_and_is_not_acknowledg
     ASSERT_EQ(got.size(), 1U);
     EXPECT_EQ(got[0].value, 1U);
     EXPECT_EQ(log.writes(), 1);
-    EXPECT_FALSE(writer.waits_for_room());
+    EXPECT_FALSE(writer.waits_for_disk_space());
     log.refuse_writes(no_space);
     writer.write({PersistId(2), {}});
-    while (!writer.waits_for_room()) {
+    while (!writer.waits_for_disk_space()) {
         std::this_thread::yield();
     }
     writer.stop();

@@ -9,7 +9,7 @@ namespace loyal::kvstore {
 
 namespace {
 
-struct TakesNoRoom {
+struct NeedsNoDiskSpace {
     bool operator()(const Put&) const { return false; }
     bool operator()(const Delete&) const { return true; }
     bool operator()(const CompareAndSet& cas) const { return !cas.value; }
@@ -53,7 +53,7 @@ struct TakesNoRoom {
 }  // namespace
 
 bool takes_no_room(const Operation& operation) {
-    return std::visit(TakesNoRoom{}, operation);
+    return std::visit(NeedsNoDiskSpace{}, operation);
 }
 
 }  // namespace loyal::kvstore
