@@ -440,12 +440,12 @@ void Client::State::read(kvstore::Query query, OnRead done, const CallOptions& c
 
 void Client::State::read_from(consensus::MemberNumber number, kvstore::Query query, OnRead done,
                               const CallOptions& call) {
-    if (const auto place = index_of(number)) {
-        read(std::move(query), std::move(done), call, *place);
+    if (const auto index = index_of(number)) {
+        read(std::move(query), std::move(done), call, *index);
     } else {
         ReadResult refused;
         refused.status = kvstore::Status::invalid;
-        refused.why = invalid_prefix + place.error().message;
+        refused.why = invalid_prefix + index.error().message;
         done(refused);
     }
 }
@@ -532,11 +532,11 @@ std::optional<std::uint64_t> control_nonce(const wire::StateProofAnswer& answer)
 
 void Client::State::start_request(consensus::MemberNumber number, wire::ClientMessage message, Timeout timeout,
                                   std::function<void(Result<wire::ReplicaMessage>)> done) {
-    const auto place = index_of(number);
-    if (!place) {
-        return done(tl::unexpected(place.error()));
+    const auto index = index_of(number);
+    if (!index) {
+        return done(tl::unexpected(index.error()));
     }
-    const ReplicaIndex replica = *place;
+    const ReplicaIndex replica = *index;
     const std::uint64_t nonce = next_nonce++;
     std::visit([nonce](auto& each) { set_nonce(each, nonce); }, message);
     PendingRequest& each = pending_requests[nonce];
@@ -633,10 +633,10 @@ void Client::State::status(OnStatus done, Timeout timeout) {
     gathering->done = [this, &all = gathering->replicas, epoch = membership.epoch(), timeout, done = std::move(done)] {
         membership.epoch() == epoch || closing ? done(all) : status(done, timeout);
     };
-    for (std::size_t place = 0; place < links.size(); ++place) {
-        gathering->replicas[place].replica = ReplicaId(cluster.replicas[place].id);
-        const auto take = [this, gathering, place, begun, timeout](Result<wire::StatusReply> answered) {
-            ReplicaStatus& status = gathering->replicas[place];
+    for (std::size_t index = 0; index < links.size(); ++index) {
+        gathering->replicas[index].replica = ReplicaId(cluster.replicas[index].id);
+        const auto take = [this, gathering, index, begun, timeout](Result<wire::StatusReply> answered) {
+            ReplicaStatus& status = gathering->replicas[index];
             status.reachable = answered.has_value();
             if (answered) {
                 status.json = std::move(answered->json);
@@ -661,7 +661,7 @@ void Client::State::status(OnStatus done, Timeout timeout) {
             }));
             after_next_scout.emplace_back([gathering] { gathering->finish(); });
         };
-        request_as<wire::StatusReply>(from_public_id(gathering->replicas[place].replica), wire::StatusRequest{},
+        request_as<wire::StatusReply>(from_public_id(gathering->replicas[index].replica), wire::StatusRequest{},
                                       timeout, take);
     }
 }
@@ -674,7 +674,7 @@ void Client::State::make_links() {
         ReplicaLinkOptions link;
         link.key = replica.public_key;
         link.address = overrides.client_address(replica);
-        link.place = ReplicaIndex(static_cast<std::uint16_t>(links.size()));
+        link.replica_index = ReplicaIndex(static_cast<std::uint16_t>(links.size()));
         link.link = {cluster.cluster_id, cluster.epoch, crypto::LinkRole::client, &signer, &verifier};
         link.connect_timeout_ms = options.connect_timeout_ms;
         link.backoff_max_ms = options.backoff_max_ms;
@@ -695,13 +695,13 @@ void Client::State::publish_connections() {
     const consensus::Quorum quorum = membership.quorum();
     Connections now{membership.epoch().value, quorum.n, quorum.q};
     std::vector<std::uint64_t> round_trips_ms;
-    for (std::uint16_t place = 0; place < links.size(); ++place) {
-        const auto& link = links[place];
+    for (std::uint16_t index = 0; index < links.size(); ++index) {
+        const auto& link = links[index];
         now.open += link->is_up() ? 1U : 0U;
         now.unreachable += link->is_unreachable() ? 1U : 0U;
-        now.rejecting += far_ends[place].rejected ? 1U : 0U;
+        now.rejecting += far_ends[index].rejected ? 1U : 0U;
         if (link->round_trip().count() > 0) {
-            round_trips_ms.push_back(round_trip_ms(ReplicaIndex(place)));
+            round_trips_ms.push_back(round_trip_ms(ReplicaIndex(index)));
         }
     }
     const std::size_t rank = std::max<std::size_t>(round_trips_ms.size(), quorum.f + 1) - quorum.f;
@@ -747,12 +747,12 @@ void Client::State::welcomed(ReplicaIndex replica, const wire::Welcome& welcome)
         report_cache_error(cached);
         epoch_is_news = epoch_is_news && !cached;
     }
-    for (std::uint16_t place = 0; in_doubt && place < links.size(); ++place) {
-        const auto& peer_welcome = far_ends[place].welcome;
-        if (links[place]->is_up() && (!peer_welcome || consensus::epoch_of(peer_welcome->view) <= membership.epoch())) {
-            admit_to_session(ReplicaIndex(place));
+    for (std::uint16_t index = 0; in_doubt && index < links.size(); ++index) {
+        const auto& peer_welcome = far_ends[index].welcome;
+        if (links[index]->is_up() && (!peer_welcome || consensus::epoch_of(peer_welcome->view) <= membership.epoch())) {
+            admit_to_session(ReplicaIndex(index));
             if (peer_welcome) {
-                session.receive(ReplicaIndex(place), *peer_welcome, now_ms());
+                session.receive(ReplicaIndex(index), *peer_welcome, now_ms());
             }
         }
     }

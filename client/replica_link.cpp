@@ -223,7 +223,7 @@ void ReplicaLink::received(const AttemptPtr& attempt, std::size_t size) {
         const auto handshake = up_since_ - attempt->hello_sent.value_or(up_since_);
         round_trip_ = std::min(std::chrono::ceil<std::chrono::microseconds>(handshake), net::round_trip_allowed_max);
         last_error_.clear();
-        observer_.link_up(options_.place);
+        observer_.link_up(options_.replica_index);
     }
     keepalive_.received(!got->frames.empty(), attempt->channel.buffered_bytes());
     for (const Bytes& frame : got->frames) {
@@ -233,7 +233,7 @@ void ReplicaLink::received(const AttemptPtr& attempt, std::size_t size) {
         if (frame == replica_keepalive_) {
             keepalive_.received_keepalive();
         } else {
-            observer_.frame_received(options_.place, frame);
+            observer_.frame_received(options_.replica_index, frame);
         }
     }
 }
@@ -299,9 +299,9 @@ void ReplicaLink::lose(const AttemptPtr& attempt, const std::string& why, bool d
     failed_attempts_ += was_up ? 0U : 1U;
     pause();
     if (was_up) {
-        observer_.link_down(options_.place, why);
+        observer_.link_down(options_.replica_index, why);
     } else {
-        observer_.link_failed(options_.place, why, denied);
+        observer_.link_failed(options_.replica_index, why, denied);
     }
 }
 

@@ -41,7 +41,7 @@ class LinkObserver {
 struct ReplicaLinkOptions {
     crypto::PublicKey key;  // The replica's key.
     config::HostPort address;
-    consensus::ReplicaIndex place;  // The replica's index, which is passed to the observer's callbacks.
+    consensus::ReplicaIndex replica_index;  // The replica's index, which is passed to the observer's callbacks.
     crypto::LinkOptions link;
     std::uint64_t connect_timeout_ms = 2'000;  // Extended by two round trips once TCP has measured one.
     std::uint64_t backoff_max_ms = 1'000;

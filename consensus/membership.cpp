@@ -69,21 +69,21 @@ ReplicaIndex Membership::index_of(const crypto::PublicKey& key) const {
 }
 
 std::optional<ReplicaIndex> Membership::index_of(MemberNumber number) const {
-    for (ReplicaIndex place; place.value < replicas.size(); place = place.next()) {
-        if (id_of(place) == number) {
-            return place;
+    for (ReplicaIndex index; index.value < replicas.size(); index = index.next()) {
+        if (id_of(index) == number) {
+            return index;
         }
     }
     return std::nullopt;
 }
 
-MemberNumber Membership::id_of(ReplicaIndex place) const {
-    if (handovers.empty() || place.value >= first_learner()) {
-        return MemberNumber{place.value};
+MemberNumber Membership::id_of(ReplicaIndex index) const {
+    if (handovers.empty() || index.value >= first_learner()) {
+        return MemberNumber{index.value};
     }
-    return MemberNumber{place.value < replicas.size()
-                            ? configuration().members[place.value].number
-                            : configuration(epoch().minus(1)).member(leavers[place.value - replicas.size()])->number};
+    return MemberNumber{index.value < replicas.size()
+                            ? configuration().members[index.value].number
+                            : configuration(epoch().minus(1)).member(leavers[index.value - replicas.size()])->number};
 }
 
 ReplicaIndex Membership::place_of(const crypto::PublicKey& key) const {
@@ -94,8 +94,8 @@ std::optional<ReplicaIndex> Membership::place_of(MemberNumber number) const {
     return index_of(number);
 }
 
-MemberNumber Membership::number_of(ReplicaIndex place) const {
-    return id_of(place);
+MemberNumber Membership::number_of(ReplicaIndex index) const {
+    return id_of(index);
 }
 
 bool Membership::was_ever_member(const crypto::PublicKey& key) const {

@@ -61,12 +61,12 @@ struct Membership {
     // Returns the replica index for a permanent replica ID, or nullopt if no member of this epoch has that ID.
     [[nodiscard]] std::optional<ReplicaIndex> index_of(MemberNumber number) const;
     // Returns the permanent ID of the member or removed member at this replica index.
-    [[nodiscard]] MemberNumber id_of(ReplicaIndex place) const;
+    [[nodiscard]] MemberNumber id_of(ReplicaIndex index) const;
     // The names that releases up to 0.3.0 gave these functions. They are not inline, because libloyalkv.so exports
     // them.
     [[nodiscard]] ReplicaIndex place_of(const crypto::PublicKey& key) const;
     [[nodiscard]] std::optional<ReplicaIndex> place_of(MemberNumber number) const;
-    [[nodiscard]] MemberNumber number_of(ReplicaIndex place) const;
+    [[nodiscard]] MemberNumber number_of(ReplicaIndex index) const;
 
     // ---- The following functions require the initial configuration (`founders`) to be set. An epoch passed to them
     // must not be later than the current epoch.

@@ -213,10 +213,10 @@ const config::ReplicaEntry* EpochTransition::silent_address() const {
     return silent == change_.elsewhere.end() ? nullptr : &*silent;
 }
 
-consensus::MemberNumber EpochTransition::id_of(consensus::ReplicaIndex place) const {
-    const config::ReplicaEntry* entry = peers_.entry_of(place);
-    if (entry != nullptr || place != node_.state().self) {
-        return consensus::MemberNumber{entry != nullptr ? entry->id : place.value};
+consensus::MemberNumber EpochTransition::id_of(consensus::ReplicaIndex index) const {
+    const config::ReplicaEntry* entry = peers_.entry_of(index);
+    if (entry != nullptr || index != node_.state().self) {
+        return consensus::MemberNumber{entry != nullptr ? entry->id : index.value};
     }
     const consensus::Proposal* change = node_.state().change();
     const consensus::Member* own = change != nullptr ? change->roster.member(host_.key().public_key()) : nullptr;

@@ -56,9 +56,9 @@ class EpochTransition {
 
     // Returns the status of the pending membership change, or nullopt if none is proposed.
     [[nodiscard]] std::optional<ChangeReport> report() const;
-    // Returns the permanent replica ID (member number) of the replica whose index in the current epoch is `place`. It
+    // Returns the permanent replica ID (member number) of the replica whose index in the current epoch is `index`. It
     // also works for the learners that an approved membership change will add, which Membership::id_of does not.
-    [[nodiscard]] consensus::MemberNumber id_of(consensus::ReplicaIndex place) const;
+    [[nodiscard]] consensus::MemberNumber id_of(consensus::ReplicaIndex index) const;
 
  private:
     // This replica's progress in preparing for the approved membership change.

@@ -75,7 +75,7 @@ void EvidenceStore::add(const Evidence& proof) {
                  consensus::evidence_id(proof).hex(), consensus::explanation_of(proof.kind));
 }
 
-std::vector<Evidence> EvidenceStore::proofs_by_place() const {
+std::vector<Evidence> EvidenceStore::proofs_by_index() const {
     std::vector<Evidence> found;
     for (std::size_t i = 0; i < proofs_.size(); ++i) {
         if (membership_.index_of(culprits_[i].key) == proofs_[i].culprit) {

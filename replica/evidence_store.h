@@ -24,9 +24,9 @@ class EvidenceStore {
     void add(const consensus::Evidence& proof);
 
     // Returns the proofs of misbehavior to give to the consensus core. Only proofs whose culprit still has the same
-    // replica index (place) are included. The core keeps just a few proofs per index, so proofs against a former holder
+    // replica index are included. The core keeps just a few proofs per index, so proofs against a former holder
     // of an index would crowd out those against its current holder.
-    [[nodiscard]] std::vector<consensus::Evidence> proofs_by_place() const;
+    [[nodiscard]] std::vector<consensus::Evidence> proofs_by_index() const;
     // Returns the IDs of the members whose current key is proven to have misbehaved.
     [[nodiscard]] const std::set<consensus::MemberNumber>& convicted() const { return convicted_; }
     // Returns, keyed by the culprit's replica ID, a proof of misbehavior that may be shown to any client because it

@@ -60,9 +60,9 @@ void PeerLog::learner(const LearnerStatus& status) {
 
 void PeerLog::check_settings() {
     const std::vector<PeerWord> peers = node_.peers_view().words;
-    for (consensus::ReplicaIndex place; place.value < peers.size(); place = place.next()) {
-        const PeerWord& word = peers[place.value];
-        const std::string peer = std::to_string(transition_.id_of(place));
+    for (consensus::ReplicaIndex index; index.value < peers.size(); index = index.next()) {
+        const PeerWord& word = peers[index.value];
+        const std::string peer = std::to_string(transition_.id_of(index));
         if (word.refused.empty() && !word.silent) {
             settings_refused_.well(peer);
         } else if (!word.refused.empty() &&

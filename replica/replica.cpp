@@ -71,7 +71,7 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
       data_(data),
       own_(host.entry()),
       membership_(cluster_.membership()),
-      self_(place_in(membership_, identity_.public_key(), data_.recovered.voting)),
+      self_(replica_index_in(membership_, identity_.public_key(), data_.recovered.voting)),
       cached_signatures_(signatures_, crypto::random_u64()),
       verifier_(membership_, cached_signatures_, rules_left_out()),
       clock_(machine_clocks(), read_clock_record(data_.path)),
@@ -189,8 +189,8 @@ KeeperOptions Replica::keeper_options() const {
     result.setup = state_setup(cluster_, data_.path, data_.disk_faults);
     result.self = self_;
     result.replicas = membership_.first_learner();
-    for (consensus::ReplicaIndex place; place.value < result.replicas; place = place.next()) {
-        result.numbers.push_back(membership_.id_of(place));
+    for (consensus::ReplicaIndex index; index.value < result.replicas; index = index.next()) {
+        result.numbers.push_back(membership_.id_of(index));
     }
     result.is_linked = [this](consensus::ReplicaIndex peer) { return is_linked_[peer.value].load(); };
     result.context = membership_.context;
@@ -267,7 +267,7 @@ Ending Replica::run() {
     // Load the evidence before the node starts, so that it does not report the same misbehavior again.
     if (Result<std::vector<consensus::Evidence>> found = data_.log->evidence()) {
         evidence_.replace(std::move(*found));
-        node_.remember(evidence_.proofs_by_place());
+        node_.remember(evidence_.proofs_by_index());
     } else {
         alarms_.set("evidence", "cannot read the stored evidence from the consensus log: " + found.error().message);
     }

@@ -45,13 +45,13 @@ struct UpgradeView {
 };
 
 struct Report {
-    // Returns the permanent replica ID (number) that operators see, given a replica index (place). The per-peer lists
+    // Returns the permanent replica ID (number) that operators see, given a replica index. The per-peer lists
     // in this report are ordered by index.
-    [[nodiscard]] consensus::MemberNumber id_of(std::size_t place) const {
-        return place < numbers.size() ? numbers[place] : static_cast<consensus::MemberNumber>(place);
+    [[nodiscard]] consensus::MemberNumber id_of(std::size_t index) const {
+        return index < numbers.size() ? numbers[index] : static_cast<consensus::MemberNumber>(index);
     }
-    [[nodiscard]] std::string label_of(std::size_t place) const { return std::to_string(id_of(place)); }
-    [[nodiscard]] bool is_self(std::size_t place) const { return id_of(place) == id && guest.empty(); }
+    [[nodiscard]] std::string label_of(std::size_t index) const { return std::to_string(id_of(index)); }
+    [[nodiscard]] bool is_self(std::size_t index) const { return id_of(index) == id && guest.empty(); }
 
     consensus::MemberNumber id = {};  // This replica's ID.
     std::vector<consensus::MemberNumber>

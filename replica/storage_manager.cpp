@@ -151,7 +151,7 @@ void StorageManager::install(StateRebuilt rebuilt) {
     alarms_.clear("state");
     spdlog::info("event=state_installed checkpoint={} generation={} executed={} committed={}", checkpoint.value,
                  data_.state.generation, recovered->executed.value, recovered->committed.height.value);
-    node_.restart(*recovered, evidence_.proofs_by_place());
+    node_.restart(*recovered, evidence_.proofs_by_index());
 }
 
 // ---- The disk

@@ -37,19 +37,19 @@ consensus::UpgradeStance upgrade_stance(const UpgradeOptions& options, const con
     stance.under_way = directory_feature_version < consensus::feature_version_newest;
     stance.from = directory_feature_version;
     stance.held = options.hold;
-    for (std::size_t place = 0; place < cluster.replicas.size(); ++place) {
-        if (std::count(options.without.begin(), options.without.end(), cluster.replicas[place].id) > 0) {
-            stance.without |= consensus::bit_of(place);
+    for (std::size_t index = 0; index < cluster.replicas.size(); ++index) {
+        if (std::count(options.without.begin(), options.without.end(), cluster.replicas[index].id) > 0) {
+            stance.without |= consensus::bit_of(index);
         }
     }
     return stance;
 }
 
-std::vector<consensus::MemberNumber> numbers_in(consensus::ReplicaBits places, const config::Cluster& cluster) {
+std::vector<consensus::MemberNumber> numbers_in(consensus::ReplicaBits indexes, const config::Cluster& cluster) {
     std::vector<consensus::MemberNumber> numbers;
-    for (std::size_t place = 0; place < cluster.replicas.size(); ++place) {
-        if ((places & consensus::bit_of(place)) != 0) {
-            numbers.push_back(cluster.replicas[place].number());
+    for (std::size_t index = 0; index < cluster.replicas.size(); ++index) {
+        if ((indexes & consensus::bit_of(index)) != 0) {
+            numbers.push_back(cluster.replicas[index].number());
         }
     }
     return numbers;

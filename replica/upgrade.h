@@ -26,7 +26,7 @@ struct UpgradeOptions {
 [[nodiscard]] consensus::UpgradeStance upgrade_stance(const UpgradeOptions& options, const config::Cluster& cluster,
                                                       std::uint8_t directory_feature_version);
 // Converts a bit set of replica indexes to a list of replica IDs.
-[[nodiscard]] std::vector<consensus::MemberNumber> numbers_in(consensus::ReplicaBits places,
+[[nodiscard]] std::vector<consensus::MemberNumber> numbers_in(consensus::ReplicaBits indexes,
                                                               const config::Cluster& cluster);
 
 }  // namespace loyal::replica

@@ -20,9 +20,9 @@ faults::Fault with_numbers(faults::Fault fault, const consensus::Membership& mem
         const auto& all = faults::behaviours();
         const auto info = std::find_if(all.begin(), all.end(), [&](const auto& each) { return each.name == lie.name; });
         if (info != all.end() && info->argument == "IDS") {
-            std::istringstream places(std::exchange(lie.argument, {}));
-            for (ReplicaIndex place; places >> place.value; places.ignore()) {
-                lie.argument += (lie.argument.empty() ? "" : ",") + std::to_string(membership.id_of(place));
+            std::istringstream indexes(std::exchange(lie.argument, {}));
+            for (ReplicaIndex index; indexes >> index.value; indexes.ignore()) {
+                lie.argument += (lie.argument.empty() ? "" : ",") + std::to_string(membership.id_of(index));
             }
         }
     }

@@ -54,7 +54,7 @@ void SimReplica::start() {
     }
     check_recovered_log(*recovered);
     if (context_.membership.founders) {
-        id_ = replica::place_in(context_.membership, cpu_.public_key(), recovered->voting);
+        id_ = replica::replica_index_in(context_.membership, cpu_.public_key(), recovered->voting);
     }
     start_recovery();
     context_.trace.event("start", id_.value, executed().value, recovered->voting.promised.value);

@@ -137,18 +137,18 @@ Answer<Evidence> evidence_of_json(const Json& document) {
                 fmt::format("not valid evidence: the field \"{}\" is missing or is not a string", name));
         }
     }
-    const char* place = document.contains("place") ? "place" : "culprit";
-    if (!document.contains(place) || !document[place].is_number_unsigned()) {
+    const char* index_field = document.contains("place") ? "place" : "culprit";
+    if (!document.contains(index_field) || !document[index_field].is_number_unsigned()) {
         return refuse_input(
-            fmt::format("not valid evidence: the field \"{}\" is missing or is not an unsigned integer", place));
+            fmt::format("not valid evidence: the field \"{}\" is missing or is not an unsigned integer", index_field));
     }
     const auto kind = kind_of(document["kind"].get<std::string>());
-    const auto culprit = document[place].get<std::uint64_t>();
+    const auto culprit = document[index_field].get<std::uint64_t>();
     if (!kind) {
         return altered(fmt::format("unknown evidence kind; expected E1 to E{}", evidence_kinds));
     }
     if (culprit >= limits::replicas_max) {
-        return altered(fmt::format("\"{}\" is {}, but a replica index must be less than {}", place, culprit,
+        return altered(fmt::format("\"{}\" is {}, but a replica index must be less than {}", index_field, culprit,
                                    limits::replicas_max));
     }
     Evidence evidence{*kind, consensus::ReplicaIndex(static_cast<std::uint16_t>(culprit)), {}, {}, {}};

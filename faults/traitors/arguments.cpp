@@ -95,15 +95,15 @@ Result<std::set<ReplicaIndex>> ids_of(const FaultContext& context, const std::st
     const std::set<ReplicaIndex> numbers = TRY(parse_ids(argument));
     std::set<ReplicaIndex> ids;
     for (const ReplicaIndex id : numbers) {
-        const ReplicaIndex place = members.index_of(consensus::MemberNumber{id.value}).value_or(end);
-        ids.insert(place);
-        if (place == end) {
+        const ReplicaIndex index = members.index_of(consensus::MemberNumber{id.value}).value_or(end);
+        ids.insert(index);
+        if (index == end) {
             return fail(Errc::invalid_argument, "there is no replica " + std::to_string(id.value) +
                                                     "; this cluster has " + std::to_string(end.value) +
                                                     " replicas, and the last has ID " +
                                                     std::to_string(members.id_of(end.minus(1))));
         }
-        if (place == context.self && !allows_self) {
+        if (index == context.self && !allows_self) {
             return fail(Errc::invalid_argument, "replica " + std::to_string(id.value) +
                                                     " is the Byzantine replica itself; list only other replicas");
         }

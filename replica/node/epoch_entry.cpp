@@ -51,8 +51,8 @@ std::optional<consensus::EpochCertificate> own_epoch_certificate(const NodeState
     return consensus::EpochCertificate{range->headers.front(), *governance->decision, std::move(range->certificate)};
 }
 
-consensus::ReplicaIndex place_in(const consensus::Membership& membership, const crypto::PublicKey& key,
-                                 const consensus::VotingState& voting) {
+consensus::ReplicaIndex replica_index_in(const consensus::Membership& membership, const crypto::PublicKey& key,
+                                         const consensus::VotingState& voting) {
     return membership.index_of(consensus::epoch_of(voting.entered) > membership.epoch() ? crypto::PublicKey() : key);
 }
 

@@ -19,12 +19,13 @@ namespace loyal::replica {
 [[nodiscard]] std::optional<consensus::EpochCertificate> own_epoch_certificate(const NodeState& state,
                                                                                const kvstore::ConsensusLog& log);
 
-// Returns the replica index (place) that the replica with this `key` has in `membership`.
+// Returns the replica index that the replica with this `key` has in `membership`.
 //
 // There is one exception. The replica's saved votes (`voting`) may belong to a later epoch than `membership`. It must
 // then not vote until it has fetched that epoch's certificate, so the function returns the index of a non-voter.
-[[nodiscard]] consensus::ReplicaIndex place_in(const consensus::Membership& membership, const crypto::PublicKey& key,
-                                               const consensus::VotingState& voting);
+[[nodiscard]] consensus::ReplicaIndex replica_index_in(const consensus::Membership& membership,
+                                                       const crypto::PublicKey& key,
+                                                       const consensus::VotingState& voting);
 
 // Adapts the consensus state that was recovered from disk to the current epoch. Voting state from an earlier epoch is
 // replaced with this epoch's initial one.

@@ -54,8 +54,8 @@ void Reconfiguration::send_executed_height() {
     }
     consensus::Heartbeat beat;
     beat.committed = state_.executed_height;
-    for (std::size_t place = from; place < to; ++place) {
-        peers_.send(consensus::ReplicaIndex(static_cast<std::uint16_t>(place)), beat);
+    for (std::size_t index = from; index < to; ++index) {
+        peers_.send(consensus::ReplicaIndex(static_cast<std::uint16_t>(index)), beat);
     }
 }
 
