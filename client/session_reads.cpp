@@ -727,7 +727,7 @@ void SessionReads::disconnected(ReplicaIndex replica) {
         }
     }
     for (const std::uint64_t id : touched) {
-        judge(reads_.at(id));
+        evaluate_replies(reads_.at(id));
     }
 }
 
@@ -795,7 +795,7 @@ void SessionReads::on_reply(ReplicaIndex from, const wire::ReadReply& reply) {
         round.withheld |= is_current && !reply.result ? round.queried_in_full & bit : 0;
     }
     round.finished |= is_current ? bit : 0;
-    judge(*read);
+    evaluate_replies(*read);
 }
 
 void SessionReads::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) {
@@ -829,7 +829,7 @@ void SessionReads::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) {
         result.denied = true;
         return finish(*read, std::move(result));
     }
-    judge(*read);
+    evaluate_replies(*read);
 }
 
 // ---- Decisions
@@ -865,7 +865,7 @@ void SessionReads::rate_round(PendingRead& read) {
 }
 
 // Re-evaluates a read after new information: accepts a result, keeps waiting, or sends further requests.
-void SessionReads::judge(PendingRead& read) {
+void SessionReads::evaluate_replies(PendingRead& read) {
     if (const auto since_ms = read.replies.voted_since_ms(cluster_.quorum.q); since_ms && !read.stale_from) {
         cluster_.quorum_worked(*since_ms);
     }

@@ -196,7 +196,7 @@ class SessionReads {
     void note_source(PendingRead& read, consensus::ReplicaIndex from, const wire::ReadReply& reply, bool is_valid);
     void rate_round(PendingRead& read);
     void limit_wait_after_disagreement(PendingRead& read);
-    void judge(PendingRead& read);
+    void evaluate_replies(PendingRead& read);
     void seek_agreement(PendingRead& read);
     void get_result(PendingRead& read, const Agreement& agreed);
     [[nodiscard]] bool replace_source(PendingRead& read, const Agreement& agreed);

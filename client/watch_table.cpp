@@ -448,7 +448,7 @@ void WatchTable::tick_watch(WatchId id, Watch& watch) {
         fed += stream.answered && !stream.live && stream.request_at_ms == 0 ? 1 : 0;
     }
     if (watch.compacted_since_ms != 0) {
-        judge_endings(id, watch);
+        evaluate_endings(id, watch);
     }
     if (!watch.behind && live < quorum_.w && fed >= quorum_.w) {
         watch.behind = true;
@@ -713,7 +713,7 @@ void WatchTable::receive(ReplicaIndex from, const wire::WatchEnd& end, std::uint
     }
     note(links_[from.value], end.number);
     if (found != watches_.end()) {
-        judge_endings(end.id, found->second);
+        evaluate_endings(end.id, found->second);
     }
     send_due_requests(from.value);
 }
@@ -820,7 +820,7 @@ void WatchTable::allowed(WatchId id) {
     }
 }
 
-void WatchTable::judge_endings(WatchId id, Watch& watch) {
+void WatchTable::evaluate_endings(WatchId id, Watch& watch) {
     if (watch.over) {
         return;
     }

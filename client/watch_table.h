@@ -101,7 +101,7 @@ class WatchTable {
     void advance(WatchId id, Watch& watch);
     void drop_delivered(WatchId id, Watch& watch);
     [[nodiscard]] const kvstore::Change* agreed_next(const Watch& watch) const;
-    void judge_endings(WatchId id, Watch& watch);
+    void evaluate_endings(WatchId id, Watch& watch);
     [[nodiscard]] std::size_t endings(const Watch& watch, wire::WatchEndReason reason) const;
     void note(Link& link, std::uint64_t number) const;
     void apply_progress(Link& link) const;

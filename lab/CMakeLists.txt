@@ -22,7 +22,7 @@ loyal_library(loyal_lab_plan COLD
 
 loyal_library(loyal_lab COLD
     SOURCES
-        judge/checks.cpp judge/judge.cpp judge/verdict_json.cpp
+        verdict/checks.cpp verdict/evaluate.cpp verdict/verdict_json.cpp
         run/answers.cpp run/cluster_service.cpp run/geography_links.cpp run/injector.cpp run/lab_cluster.cpp run/load.cpp run/lock_service.cpp
         run/matrix.cpp run/naive_store.cpp run/observer.cpp run/runner.cpp run/sim_plan.cpp run/sim_runner.cpp
         run/cost_meter.cpp run/experiment.cpp run/janitor.cpp run/people.cpp run/rule_listing.cpp run/step_facts.cpp

@@ -41,7 +41,7 @@ class StartCheck {
             check_local_file();
             const std::vector<Result<net::EpochAnswer>> answers = query_replicas();
             check_ports(answers);
-            judge_peers(answers);
+            evaluate_peers(answers);
         }
         fmt::print("{} error{}, {} warning{}\n", errors_, errors_ == 1 ? "" : "s", warnings_,
                    warnings_ == 1 ? "" : "s");
@@ -204,10 +204,10 @@ class StartCheck {
         }
         LocalSetup setup = read_local_setup(local_, config::local_file_of(cluster_, key_), data_);
         if (own_) {
-            judge_http(setup, *own_, setup.settings.http_listen);
+            check_http_security(setup, *own_, setup.settings.http_listen);
             http_host_ = http_host_of(*own_, setup.settings.http_listen);
         }
-        judge_key(setup, key_);
+        check_key_expiry(setup, key_);
         overrides_ = setup.settings.connect_to;
         for (const config::AddressOverride& each : overrides_.all) {
             if (!each.applies_to(cluster_)) {
@@ -277,7 +277,7 @@ class StartCheck {
         }
     }
 
-    void judge_peers(const std::vector<Result<net::EpochAnswer>>& answers) {
+    void evaluate_peers(const std::vector<Result<net::EpochAnswer>>& answers) {
         const consensus::Epoch known = cluster_.membership().epoch();
         for (std::size_t i = 0; i < answers.size(); ++i) {
             const config::ReplicaEntry& replica = cluster_.replicas[i];

@@ -63,12 +63,12 @@ replica/operations  : replica/node replica/state replica/disk replica/links
 sim                 : base crypto consensus kvstore wire faults client replica/node replica/state replica/activity
 lab                 : base crypto consensus config faults health client sim
 lab/plan            :
-lab/judge           : lab/plan
-lab/run             : lab/plan lab/judge
-lab/report          : lab/plan lab/judge
-lab/live            : lab/plan lab/judge lab/run lab/report
-lab/attack          : kvstore wire lab/plan lab/judge lab/run lab/report
-lab/sweep           : lab/plan lab/judge lab/run lab/report
+lab/verdict         : lab/plan
+lab/run             : lab/plan lab/verdict
+lab/report          : lab/plan lab/verdict
+lab/live            : lab/plan lab/verdict lab/run lab/report
+lab/attack          : kvstore wire lab/plan lab/verdict lab/run lab/report
+lab/sweep           : lab/plan lab/verdict lab/run lab/report
 cli                 : base crypto consensus kvstore net config faults health client lab
 cli/terminal        :
 cli/formats         : cli/terminal

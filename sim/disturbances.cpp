@@ -29,7 +29,7 @@ Disturbances::Disturbances(const Scenario& scenario)
       byzantine_(scenario.traitors.begin(), scenario.traitors.end()) {
     // The other runs have faults that are not in their plan, or timeouts that may expire on a healthy network.
     set(Cause::unknown,
-        !scenario.judges_view_changes || scenario.scheming != Scheming::none || !is_quick(scenario.quality));
+        !scenario.checks_view_changes || scenario.scheming != Scheming::none || !is_quick(scenario.quality));
     cluster_.lingers = scenario.quality.delay_spread_us + scenario.quality.slow_us;
 }
 

@@ -106,7 +106,7 @@ Finding Endurance::step(ReplicaIndex replica, const consensus::CoreState& status
         count_anew(seat, last_commit_ + share_after);
         return std::nullopt;
     }
-    if (Finding finding = judge_share(seat, replica)) {
+    if (Finding finding = check_share(seat, replica)) {
         return finding;
     }
     longest_.silence = std::max(longest_.silence, seat.silent);
@@ -125,7 +125,7 @@ void Endurance::count_anew(Seat& seat, TimeUs from) {
     seat.blocks = seat.votes = 0;
 }
 
-Finding Endurance::judge_share(Seat& seat, ReplicaIndex replica) {
+Finding Endurance::check_share(Seat& seat, ReplicaIndex replica) {
     if (last_commit_ < seat.counts_from) {
         seat.votes = 0;
     }

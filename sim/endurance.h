@@ -65,7 +65,7 @@ class Endurance {
         std::uint64_t blocks = 0, votes = 0;
     };
     void count_anew(Seat& seat, TimeUs from);
-    [[nodiscard]] Finding judge_share(Seat& seat, consensus::ReplicaIndex replica);
+    [[nodiscard]] Finding check_share(Seat& seat, consensus::ReplicaIndex replica);
     [[nodiscard]] bool is_excused(const Seat& seat, consensus::ReplicaIndex replica, const consensus::CoreState& status,
                                   const ChainChecker& chain) const;
 

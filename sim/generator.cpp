@@ -349,7 +349,7 @@ void shape_membership_changes(Scenario& s, Random& random, const Mix& mix) {
     s.ending = Ending::recover;  // the adversary leaves, and the change must complete
     s.changes_of_members = random.between(1, 4);
     s.has_weak_disk = mix.disk_faults;
-    s.judges_view_changes = false;
+    s.checks_view_changes = false;
     s.core.recovery_rotation_ms = 500;
     s.workload.operations *= 2;
     s.faults_end_us = std::min(2 * s.faults_end_us, 5 * second);
@@ -460,7 +460,7 @@ Scenario make_bad_primary_scenario(std::uint64_t seed, const Mix& mix) {
 Scenario make_faulty_scenario(std::uint64_t seed, const Mix& mix) {
     Scenario scenario;
     scenario.seed = seed;
-    scenario.judges_view_changes = !mix.basic;
+    scenario.checks_view_changes = !mix.basic;
     Random shape(seed, shape_stream);
     const Timing timing = shape.pick(timings);
     const Failures failures = shape.pick(failure_models);

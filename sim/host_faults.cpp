@@ -58,7 +58,7 @@ void add_shared_disks(Scenario& s, Random& random) {
         at += stall_ms * ms;
         set_delay(at, 0);
     }
-    s.judges_view_changes = false;  // The first stall of fast disks may cost a view change (T8).
+    s.checks_view_changes = false;  // The first stall of fast disks may cost a view change (T8).
 }
 
 // Returns the most checks that one replica skips because it is paused after `from` (wire::SilenceDetector).

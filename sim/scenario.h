@@ -339,14 +339,14 @@ struct Scenario {
     bool has_weak_disk = false;
     // If true, the run fails if a view change occurs that no fault justifies (see view_change_checker.h). Set it only
     // if the scenario's timeouts are too long to expire on a healthy network.
-    bool judges_view_changes = false;
+    bool checks_view_changes = false;
     // If true, the run fails if too many bytes are sent before the first fault (see checkers/traffic_checker.h). It
     // requires a geography.
-    bool judges_traffic = false;
+    bool checks_traffic = false;
     // If true, the run fails as soon as a request has been pending for longer than request_wait_max().
-    bool judges_waits = false;
+    bool checks_waits = false;
     // If true, leases must also expire on time before feature version 9, which does not promise that.
-    bool judges_old_leases = false;
+    bool checks_old_leases = false;
     // If true, the Byzantine replicas state as little elapsed time as they can, and defer no block (rule H7).
     bool traitors_withhold_time = false;
     // The speed of their monotonic clocks. A faster clock makes them state time that has not passed.

@@ -268,7 +268,7 @@ void add_geography(Scenario& s, const Mix& mix) {
 
     const std::uint64_t write_ms = longest_write_ms(s, add_large_writes(s, mix));
     // A client next to a quorum assumes fast lines, and so sends its first large value to all replicas (W3).
-    s.judges_traffic = s.workload.large_writes.empty() || !has_near_quorum(geography, s);
+    s.checks_traffic = s.workload.large_writes.empty() || !has_near_quorum(geography, s);
     // A run must recover within a fixed number of its longest timeouts, and each of those may be longer by two writes:
     // a view change, and the first block of the view.
     const std::uint64_t timeouts = s.recovery_max_us / ms / s.core.progress_max_ms;
@@ -297,7 +297,7 @@ Scenario make_load_scenario(std::uint64_t seed, const Mix& mix) {
     s.checkpoint_interval = limits::checkpoint_interval_default;
     s.clocks.resize(s.n);
     s.codec_ppm = 10'000;
-    s.judges_view_changes = s.judges_traffic = true;
+    s.checks_view_changes = s.checks_traffic = true;
     s.faults_end_us = load.seconds * second;
     Random random(seed, geography_stream);
     const std::string name = mix.geography.value_or(Mix::geography_some);
@@ -325,7 +325,7 @@ Scenario make_load_scenario(std::uint64_t seed, const Mix& mix) {
     if (!load.fault.empty()) {
         add_load_fault(s, load);
     }
-    s.judges_waits = load.fault.empty() || (s.traitors.empty() ? s.quorum().f : s.quorum().fb) >= load.faulty_count;
+    s.checks_waits = load.fault.empty() || (s.traitors.empty() ? s.quorum().f : s.quorum().fb) >= load.faulty_count;
     w.timeout_ms = std::max(w.timeout_ms, (request_wait_max(s) + second) / ms);  // A timeout would hide the wait.
     return s;
 }

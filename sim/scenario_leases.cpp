@@ -100,7 +100,7 @@ Scenario make_lease_scenario(std::uint64_t seed, const Mix& mix) {
     s.fault_model = is_byzantine ? consensus::FaultModel::byzantine : consensus::FaultModel::crash;
     s.n = is_byzantine ? 4 : 3;
     s.ending = Ending::stop;
-    s.judges_view_changes = true;
+    s.checks_view_changes = true;
     s.codec_ppm = 10'000;
     for (std::size_t replica = 0; replica < s.n; ++replica) {
         s.clocks.push_back({0, static_cast<std::int64_t>(random.below(201)) - 100});

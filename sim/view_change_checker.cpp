@@ -17,7 +17,7 @@ ViewChangeChecker::ViewChangeChecker(const Scenario& scenario, const Disturbance
       recover_lasts_us_(12 * (scenario.core.heartbeat_ms + scenario.core.tick_ms) * ms + disturbances.round_trip_us()),
       deadline_us_(turn_deadline_us(scenario)),
       quorum_(scenario.quorum()),
-      judges_(scenario.judges_view_changes && scenario.traitors.size() <= quorum_.fb) {
+      is_enforcing_(scenario.checks_view_changes && scenario.traitors.size() <= quorum_.fb) {
     if (deadline_us_) {
         *deadline_us_ -= 2 * scenario.core.tick_ms * ms;  // Replicas count whole ticks.
     }
@@ -116,15 +116,15 @@ Finding ViewChangeChecker::entered(consensus::View view, TimeUs now) {
     requested(view, now);
     // After a membership change, or with too many Byzantine replicas, the view number can jump too far to be counted.
     constexpr std::uint64_t counted_views_max = 1'000;
-    if (!judges_ && view > view_.plus(counted_views_max)) {
+    if (!is_enforcing_ && view > view_.plus(counted_views_max)) {
         view_ = view;
     }
     Finding finding;
     for (; view_ < view && !finding; view_ = view_.next()) {
         const Turn turn{consensus::primary_of(view_, quorum_.n), requested_.lower_bound(view_)->second,
                         requested_.upper_bound(view_)->second};
-        if (!is_justified(turn, now) && judges_) {
-            judges_ = false;  // one finding per run
+        if (!is_justified(turn, now) && is_enforcing_) {
+            is_enforcing_ = false;  // one finding per run
             finding = fmt::format(
                 "VIEW CHANGE: correct primary {} of view {} was replaced on a good network, which needlessly "
                 "interrupts writes",

@@ -39,7 +39,7 @@ class ViewChangeChecker {
     // replica.
     [[nodiscard]] Finding entered(consensus::View view, TimeUs now);
 
-    [[nodiscard]] bool judges() const { return judges_; }
+    [[nodiscard]] bool is_enforcing() const { return is_enforcing_; }
     [[nodiscard]] consensus::View view() const { return view_; }
     [[nodiscard]] const ViewEnds& ends() const { return ends_; }
 
@@ -67,7 +67,7 @@ class ViewChangeChecker {
     ViewEnds ends_;
     std::set<consensus::View> begun_{consensus::View()};  // Views for which a NEW-VIEW was sent.
     consensus::Quorum quorum_;
-    bool judges_;
+    bool is_enforcing_;
     std::map<consensus::ReplicaIndex, Primary> primaries_;
     // Views that ended with a planned rotation of the primary rather than a suspected failure.
     std::set<consensus::View> rotated_;

@@ -116,7 +116,7 @@ World::World(Scenario scenario, const RunOptions& options)
       wall_off_ms_(scenario_.wall_off_ms),
       tree_(membership_.first_block()),
       chain_(membership_.first_block(), is_off(scenario_.state_rules_off, "H5-margin") ? 0 : limits::lease_margin_ms),
-      traffic_(scenario_.n, scenario_.judges_traffic && Disturbances::is_healthy(scenario_) &&
+      traffic_(scenario_.n, scenario_.checks_traffic && Disturbances::is_healthy(scenario_) &&
                                 !scenario_.is_reconfigurable() && !options.throttles),
       endurance_(scenario_),
       greedy_key_(greedy_key_seed) {
@@ -609,7 +609,7 @@ bool World::awaits_hostile_envelopes() const {
         return host.is_correct() && host.up() && host.process.node().core_state().pending_envelopes > 0;
     };
     const TimeUs progress_us = std::max(scenario_.core.progress_min_ms, 8 * scenario_.core.order_latency_ms) * ms;
-    return hostile_ && view_changes_.judges() && !disturbances_.explains(0, now()) &&
+    return hostile_ && view_changes_.is_enforcing() && !disturbances_.explains(0, now()) &&
            now() < scenario_.faults_end_us + 6 * progress_us && std::any_of(hosts_.begin(), hosts_.end(), waits);
 }
 

@@ -108,7 +108,7 @@ void World::on_crashed(Host& host) {
     host.record.recovery.crashed();
     host.record.rogue_links.clear();
     disturbances_.crashed(host.number);
-    traffic_.stop_judging();
+    traffic_.stop_enforcing();
     for (ProcessIndex other = 0; other < addresses_; ++other) {
         peer_links_[std::min(other, host.address)][std::max(other, host.address)].reset();
         network_.reset(other, host.address);
@@ -361,7 +361,7 @@ void World::check_waits() {
     for (std::size_t i = 0; i < clients_.size() && !failure_; ++i) {
         const TimeUs since = clients_[i]->waits_since().value_or(now());
         Finding finding = latency_.waits(i, since, throttled_until, now());
-        if (!finding && scenario_.judges_waits && now() - since > request_wait_max(scenario_)) {
+        if (!finding && scenario_.checks_waits && now() - since > request_wait_max(scenario_)) {
             finding = fmt::format("LIVENESS: a request of client {} has been pending for more than {} ms", i,
                                   request_wait_max(scenario_) / ms);
         }

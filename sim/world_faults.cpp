@@ -122,7 +122,7 @@ void World::apply(std::size_t index) {
         }
     };
     note_disturbances();  // This fault may end one that began after the last tick.
-    traffic_.stop_judging();
+    traffic_.stop_enforcing();
     if (const auto* own = std::get_if<SimFault>(&scenario_.plan[index].what)) {
         trace_.event(sim::name_of(own->kind), own->a, own->b, static_cast<std::uint64_t>(own->arg));
         observe_injection(ReplicaIndex(own->a));

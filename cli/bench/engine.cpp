@@ -40,7 +40,7 @@ Ending ending_of(const client::WriteResult& result) {
         ending.applied = false;
         return ending;
     }
-    if (Answer<void> answer = judge(result); !answer) {
+    if (Answer<void> answer = check_result(result); !answer) {
         ending.status = answer.error().exit == Exit::maybe_applied ? HistoryStatus::unknown : HistoryStatus::fail;
         ending.applied = false;
         ending.failure = std::move(answer.error());
@@ -50,7 +50,7 @@ Ending ending_of(const client::WriteResult& result) {
 
 Ending ending_of(const client::ReadResult& result) {
     Ending ending;
-    if (Answer<void> answer = judge(result); !answer) {
+    if (Answer<void> answer = check_result(result); !answer) {
         ending.status = HistoryStatus::fail;
         ending.failure = std::move(answer.error());
     } else if (!result.range.items.empty()) {

@@ -107,7 +107,7 @@ Answer<client::WriteResult> change(client::Client& client, kvstore::Operation op
             "list` may not show it. "
             "All organizations share one namespace of clients, so start each client's name with your organization's");
     }
-    TRY(judge(result));
+    TRY(check_result(result));
     return result;
 }
 

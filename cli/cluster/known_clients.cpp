@@ -10,7 +10,7 @@ Answer<std::vector<kvstore::ClientRecord>> known_clients(client::Client& client,
     for (bool more = true; more;) {
         // Only through consensus do replicas of an earlier release reject the newer query with a reply.
         const client::ReadResult page = with_suspended ? client.read_in_order_sync(query) : client.read_sync(query);
-        TRY(judge(page));
+        TRY(check_result(page));
         auto report = kvstore::decode_client_report(page.result);
         if (!report || (report->more && report->clients.empty())) {
             return refuse_malformed_answer();

@@ -127,7 +127,7 @@ Answer<Json> list_keys(client::Client& client, const Bytes& prefix, const Bytes&
     bool more = true;
     while (more && entries.size() < entries_per_page && std::chrono::steady_clock::now() < deadline) {
         const client::ReadResult page = client::read_page_sync(client, range);
-        TRY(judge(page));
+        TRY(check_result(page));
         more = page.range.more && !page.range.items.empty();
         for (const kvstore::Item& item : page.range.items) {
             if (!text_of(item.key).starts_with(text_of(prefix))) {
@@ -170,7 +170,7 @@ Answer<Json> key_history(client::Client& client, const crypto::Keyring& keyring,
         page = client.read_sync(range);
     }
     if (page.status != kvstore::Status::compacted) {
-        TRY(judge(page));
+        TRY(check_result(page));
     }
     Json versions = Json::array();
     for (const kvstore::Item& item : page.range.items) {

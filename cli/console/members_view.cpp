@@ -52,7 +52,7 @@ Json proposal_json(const ApproverClient& approver, const Outlook& outlook, const
 Json usage_json(client::Client& client) {
     Json usage = Json::array();
     const client::ReadResult read = client.read_sync(kvstore::UsageQuery{}, {.timeout_ms = usage_timeout_ms});
-    if (!judge(read)) {
+    if (!check_result(read)) {
         return usage;
     }
     const kvstore::UsageReport report = kvstore::decode_usage_report(read.result).value_or(kvstore::UsageReport());

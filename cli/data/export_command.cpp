@@ -114,7 +114,7 @@ class Exporter {
         Exported exported;
         for (bool more = true; more;) {
             const client::ReadResult page = client::read_page_sync(client_, range);
-            if (const Answer<void> answer = stop_ != nullptr && *stop_ ? interrupted() : judge(page); !answer) {
+            if (const Answer<void> answer = stop_ != nullptr && *stop_ ? interrupted() : check_result(page); !answer) {
                 return incomplete(answer.error(), exported);
             }
             if (const Answer<void> written = take(page, exported); !written) {
@@ -165,7 +165,7 @@ class Exporter {
             .begin = item.key, .limit = 2, .keys_only = true, .history = true, .authors = true, .seals = true};
         history.revision = revision_;
         const client::ReadResult versions = client_.read_sync(history);
-        TRY(judge(versions));
+        TRY(check_result(versions));
         return std::ranges::any_of(versions.range.items, [&item](const kvstore::Item& version) {
             return version.revision >= item.revision && version.seal.has(kvstore::seal_system);
         });
@@ -302,7 +302,7 @@ Answer<Exit> export_records(const Globals& globals, ExportOptions options) {
         kvstore::Range first = range;
         first.limit = 1;
         first.keys_only = true;
-        TRY(judge(connection.client->read_sync(first)));
+        TRY(check_result(connection.client->read_sync(first)));
     }
     Sink sink = TRY(Sink::open(options, format, prefix));
     if (const std::optional<Bytes> last = sink.last_key()) {

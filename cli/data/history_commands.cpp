@@ -164,7 +164,7 @@ Answer<client::ReadResult> read_with_receipt(const Globals& globals, const Conne
     if (result.malformed && std::exchange(range.seals, false)) {  // The cluster is too old to have seals.
         result = connection.client->write_sync(range);
     }
-    TRY(judge(result));
+    TRY(check_result(result));
     client::ReadResult page;
     page.ok = true;
     page.range = TRY(kvstore::decode_range_result(result.outcome.result).map_error(failure_of));
@@ -177,7 +177,7 @@ Answer<Exit> print_retained(const Connection& connection, kvstore::Range range, 
                             bool is_only_page, VersionPrinter& printer) {
     // The older versions may be compacted at any time.
     while (printer.empty() || page.status != kvstore::Status::compacted) {
-        TRY(judge(page));
+        TRY(check_result(page));
         const std::vector<kvstore::Item>& items = page.range.items;
         for (const kvstore::Item& item : items) {
             printer.add(item);
@@ -316,7 +316,7 @@ Answer<Exit> history(const Globals& globals, const HistoryOptions& options) {
         TRY(options.proof.empty() ? Answer<client::ReadResult>(connection.client->read_sync(range))
                                   : read_with_receipt(globals, connection, range, options.proof));
     if (page.status != kvstore::Status::compacted && !page.undecryptable) {
-        TRY(judge(page));
+        TRY(check_result(page));
     }
     const std::optional<Bytes> journal = TRY(journal_of_key(*connection.client, key));
     VersionPrinter printer(options, globals.format, key);

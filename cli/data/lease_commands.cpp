@@ -30,7 +30,7 @@ Answer<kvstore::LeaseId> lease_argument(const std::string& text) {
 Answer<client::WriteResult> write_once(const Globals& globals, kvstore::Operation operation) {
     Connection connection = TRY(connect(globals, {.shared = true}));
     client::WriteResult result = connection.client->write_sync(std::move(operation));
-    TRY(judge(result));
+    TRY(check_result(result));
     return result;
 }
 
@@ -83,7 +83,7 @@ Answer<Exit> keep_alive(const Globals& globals, const std::string& text, bool on
     while (true) {
         const auto sent = BootClock::now();
         const client::WriteResult result = connection.client->write_sync(kvstore::LeaseKeepAlive{lease});
-        const Answer<void> answer = judge(result);
+        const Answer<void> answer = check_result(result);
         const bool may_be_saved =
             good_until && BootClock::now() < *good_until && !answer && answer.error().exit != Exit::negative;
         if (!answer && !may_be_saved) {
@@ -110,7 +110,7 @@ Answer<Exit> keep_alive(const Globals& globals, const std::string& text, bool on
 
 Answer<kvstore::LeaseReport> read_report(client::Client& client, const kvstore::LeaseQuery& query) {
     const client::ReadResult read = client.read_sync(query);
-    TRY(judge(read));
+    TRY(check_result(read));
     return kvstore::decode_lease_report(read.result).map_error(failure_of);
 }
 

@@ -59,7 +59,7 @@ Answer<Exit> get_ordered(const Globals& globals, const Connection& connection, c
     kvstore::Range range;
     range.begin = key;
     const client::WriteResult result = connection.client->write_sync(range);
-    TRY(judge(result));
+    TRY(check_result(result));
     auto found = TRY(kvstore::decode_range_result(result.outcome.result).map_error(failure_of));
     TRY(save_receipt(globals, connection, range, result, file));
     std::optional<kvstore::Item> item;

@@ -114,7 +114,7 @@ Answer<ResponseComparison> compare_responses(client::Client& client, const kvsto
                                              std::uint64_t timeout_ms) {
     for (int attempt = 1; attempt <= comparison_attempts; ++attempt) {
         ResponseComparison comparison{client.read_sync(range), {}};
-        TRY(judge(comparison.accepted));
+        TRY(check_result(comparison.accepted));
         comparison.responses = read_from_each(client, range, comparison.accepted, timeout_ms);
         if (!comparison.replicas_with(ResponseVerdict::behind).empty() && attempt < comparison_attempts) {
             std::this_thread::sleep_for(catch_up_pause);
@@ -122,7 +122,7 @@ Answer<ResponseComparison> compare_responses(client::Client& client, const kvsto
         }
         if (!comparison.replicas_with(ResponseVerdict::outvoted).empty()) {
             const client::ReadResult again = client.read_sync(range);
-            TRY(judge(again));
+            TRY(check_result(again));
             if (again.result != comparison.accepted.result) {
                 continue;
             }

@@ -146,7 +146,7 @@ Answer<Exit> compact(const Globals& globals, const CompactOptions& options) {
                       "not applied: in a governed cluster, all organizations share the history, so a compaction needs "
                       "approvals; use `loyal propose compact`");
     }
-    const Answer<void> applied = judge(result);
+    const Answer<void> applied = check_result(result);
     if (!applied && options.erase && result.outcome.status == kvstore::Status::invalid &&
         connection.client->cluster().membership().state_formats().newest() != consensus::StateFormat::tree) {
         return refuse_input(

@@ -228,7 +228,7 @@ Answer<Exit> run_txn(const Globals& globals, const TxnOptions& options) {
     if (is_refused_by_replicas(written) && std::exchange(txn.want_path, false)) {
         written = write();
     }
-    TRY(judge(written));
+    TRY(check_result(written));
     Result<kvstore::TxnResult> result = kvstore::decode_txn_result(written.outcome.result);
     if (!result) {
         return refuse_malformed_answer();

@@ -32,7 +32,7 @@ Answer<Exit> write_one(const Globals& globals, const kvstore::Operation& operati
     if (!proof_file.empty() && result.certainty == client::Certainty::done) {
         TRY(save_receipt(globals, connection, operation, result, proof_file));
     }
-    TRY(judge(result));
+    TRY(check_result(result));
     switch (globals.format) {
         case OutputFormat::json: {
             Json document = write_json(result);
@@ -125,7 +125,7 @@ Answer<DeletePart> first_part(client::Client& client, kvstore::Range range, std:
     while (keys > 0 && !part.is_last) {
         range.limit = static_cast<std::uint32_t>(std::min(keys, limits::range_items_max));
         const client::ReadResult page = client::read_page_sync(client, range);
-        TRY(judge(page));
+        TRY(check_result(page));
         const std::vector<kvstore::Item>& items = page.range.items;
         part.is_last = !page.range.more || items.empty();
         if (!items.empty()) {
@@ -178,7 +178,7 @@ Answer<std::uint64_t> delete_in_parts(client::Client& client, kvstore::Delete er
             continue;
         }
         if (!is_dry_run || result.outcome.status != client::dry_run_passed) {
-            if (const Answer<void> answer = judge(result); !answer) {
+            if (const Answer<void> answer = check_result(result); !answer) {
                 return failed(answer.error());
             }
             deleted += kvstore::decode_count(result.outcome.result).value_or(0);
@@ -203,7 +203,7 @@ Answer<Exit> delete_range(const Globals& globals, kvstore::Delete erase) {
         deleted = TRY(delete_in_parts(*connection.client, std::move(erase), false));
         document = Json::object();
     } else {
-        TRY(judge(result));
+        TRY(check_result(result));
         deleted = kvstore::decode_count(result.outcome.result).value_or(0);
     }
     if (globals.format == OutputFormat::json) {

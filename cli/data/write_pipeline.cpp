@@ -24,7 +24,7 @@ struct WritePipeline::State {
     PipelineSummary summary;
 
     void complete(const Bytes& key, std::size_t size, std::uint64_t tag, const client::WriteResult& result) {
-        const Answer<void> answer = judge(result);
+        const Answer<void> answer = check_result(result);
         const std::lock_guard lock(mutex);
         keys.erase(keys.find(key));
         tags.erase(tags.find(tag));

@@ -23,9 +23,6 @@
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
 #include "crypto/random.h"
-#include "lab/judge/judge.h"
-#include "lab/judge/record_json.h"
-#include "lab/judge/verdict_json.h"
 #include "lab/plan/edit.h"
 #include "lab/plan/traitor_files.h"
 #include "lab/report/report.h"
@@ -33,6 +30,9 @@
 #include "lab/run/matrix.h"
 #include "lab/run/rule_listing.h"
 #include "lab/run/runner.h"
+#include "lab/verdict/evaluate.h"
+#include "lab/verdict/record_json.h"
+#include "lab/verdict/verdict_json.h"
 
 namespace loyal::cli {
 
@@ -292,7 +292,7 @@ Answer<Exit> report_again(const fs::path& directory) {
         if (!run.record.simulated) {
             lab::postpone_faults(run.scenario, run.record.during_from_s);
         }
-        run.verdict = lab::judge(run.scenario, run.record);
+        run.verdict = lab::evaluate_run(run.scenario, run.record);
         runs.push_back(std::move(run));
     }
     TRY(write_text(directory / "report.html", lab::render_report(runs)));

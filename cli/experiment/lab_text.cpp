@@ -7,8 +7,8 @@
 #include <fmt/ranges.h>
 
 #include "cli/terminal/progress.h"
-#include "lab/judge/measures.h"
-#include "lab/judge/run_class.h"
+#include "lab/verdict/measures.h"
+#include "lab/verdict/run_class.h"
 
 namespace loyal::cli {
 

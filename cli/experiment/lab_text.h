@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "lab/judge/verdict.h"
 #include "lab/plan/scenario.h"
 #include "lab/run/run.h"
+#include "lab/verdict/verdict.h"
 
 namespace loyal::cli {
 

@@ -15,8 +15,8 @@
 #include "cli/terminal/progress.h"
 #include "crypto/random.h"
 #include "health/reported_status.h"
-#include "lab/judge/price.h"
 #include "lab/run/lab_cluster.h"
+#include "lab/verdict/price.h"
 
 namespace loyal::cli {
 

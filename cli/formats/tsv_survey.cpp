@@ -163,7 +163,7 @@ void TsvSurvey::look_at_backslashes(std::string_view field) {
     }
 }
 
-Answer<void> TsvSurvey::judge_bytes(TsvVerdict& verdict) const {
+Answer<void> TsvSurvey::assess_bytes(TsvVerdict& verdict) const {
     if (legacy_.count > utf8_.count) {
         return refuse_in_line(legacy_.first_line,
                               encoding_error_text(legacy_field_) + "; to import the bytes unchanged, give --exact");
@@ -184,7 +184,7 @@ Answer<void> TsvSurvey::judge_bytes(TsvVerdict& verdict) const {
     return {};
 }
 
-Answer<void> TsvSurvey::judge_quotes(TsvVerdict& verdict, bool saved) const {
+Answer<void> TsvSurvey::assess_quotes(TsvVerdict& verdict, bool saved) const {
     const bool all_well_formed = !bare_quote_ && !in_quotes_;
     if ((long_quote_ && (narrow_ || wide_ || (crlf_ && all_well_formed))) || (cr_ && (quoted_ || bare_quote_))) {
         verdict.quotes = true;
@@ -205,7 +205,7 @@ Answer<void> TsvSurvey::judge_quotes(TsvVerdict& verdict, bool saved) const {
     return {};
 }
 
-Answer<void> TsvSurvey::judge_backslashes(TsvVerdict& verdict, bool saved) const {
+Answer<void> TsvSurvey::assess_backslashes(TsvVerdict& verdict, bool saved) const {
     const bool paths_alone = windows_path_ && !escape_;
     if (verdict.quotes || (bad_escape_ && (saved || paths_alone)) || (saved && !escape_)) {
         verdict.escapes = false;
@@ -234,10 +234,10 @@ Answer<TsvVerdict> TsvSurvey::verdict(const Dialect& specified) const {
     verdict.quotes = specified.quotes.value_or(false);
     verdict.escapes = specified.escapes.value_or(true);
     if (is_text && !specified.quotes) {
-        TRY(judge_quotes(verdict, saved));
+        TRY(assess_quotes(verdict, saved));
     }
     if (is_text && !specified.escapes) {
-        TRY(judge_backslashes(verdict, saved));
+        TRY(assess_backslashes(verdict, saved));
     }
     verdict.plain = !saved && !verdict.quotes && verdict.escapes && specified.columns.empty() &&
                     !specified.trim.value_or(false) && !comment_ && !specified.comments.value_or(false) &&
@@ -247,7 +247,7 @@ Answer<TsvVerdict> TsvSurvey::verdict(const Dialect& specified) const {
                 "a line that starts with # and contains a tab is imported as a record; give --comments to skip it");
     }
     if (verdict.plain && is_text) {
-        TRY(judge_bytes(verdict));
+        TRY(assess_bytes(verdict));
     }
     if (verdict.plain && !specified.header && header_) {
         warn_of(verdict, header_.first_line,

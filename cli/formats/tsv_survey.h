@@ -43,11 +43,11 @@ class TsvSurvey {
     void look_at_quotes(std::string_view field, bool is_key);
     void look_at_backslashes(std::string_view field);
 
-    [[nodiscard]] Answer<void> judge_bytes(TsvVerdict& verdict) const;
+    [[nodiscard]] Answer<void> assess_bytes(TsvVerdict& verdict) const;
     // These two functions decide whether quotes and backslashes are syntax or data. `saved` is true if there are signs
     // that an editor or a spreadsheet saved the file.
-    [[nodiscard]] Answer<void> judge_quotes(TsvVerdict& verdict, bool saved) const;
-    [[nodiscard]] Answer<void> judge_backslashes(TsvVerdict& verdict, bool saved) const;
+    [[nodiscard]] Answer<void> assess_quotes(TsvVerdict& verdict, bool saved) const;
+    [[nodiscard]] Answer<void> assess_backslashes(TsvVerdict& verdict, bool saved) const;
 
     std::uint64_t number_ = 0;
     std::string last_key_;

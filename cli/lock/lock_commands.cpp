@@ -241,13 +241,13 @@ Answer<Exit> evict_from_lock(const Globals& globals, const LockOptions& options)
     for (const kvstore::LockWaiter& waiter : lock.queue) {
         const client::ReadResult own_lease = client.read_sync(kvstore::LeaseQuery{waiter.lease});
         if (own_lease.status != kvstore::Status::no_lease) {
-            TRY(judge(own_lease));
+            TRY(check_result(own_lease));
             continue;
         }
         const client::WriteResult result =
             client.write_sync(kvstore::LockRelease{bytes_of(options.name), waiter.lease});
         if (result.outcome.status != kvstore::Status::no_lease) {
-            TRY(judge(result));
+            TRY(check_result(result));
             ++evicted;
         }
     }

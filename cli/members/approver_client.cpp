@@ -113,8 +113,8 @@ Answer<void> ApproverClient::query_proposals(Outlook& outlook, Patience patience
     for (const bool in_order : {false, true}) {
         const client::ReadResult read = in_order ? client_->read_in_order_sync(kvstore::MembersQuery{}, call)
                                                  : client_->read_sync(kvstore::MembersQuery{}, call);
-        if (const Answer<void> judged = judge(read); !judged) {
-            return older.empty() || judged.error().exit == Exit::not_allowed ? judged : refuse_older_releases(older);
+        if (const Answer<void> checked = check_result(read); !checked) {
+            return older.empty() || checked.error().exit == Exit::not_allowed ? checked : refuse_older_releases(older);
         }
         auto decoded = consensus::decode_governance(read.result);
         if (!decoded) {
@@ -192,7 +192,7 @@ Answer<kvstore::Status> ApproverClient::take_step(kvstore::MembersStep::Kind kin
     }
     if (status != kvstore::Status::exists && status != kvstore::Status::mismatch &&
         status != kvstore::Status::not_found) {
-        TRY(judge(result));
+        TRY(check_result(result));
     }
     return status;
 }
@@ -247,7 +247,7 @@ Answer<bool> has_feature_version_7(client::Client& client) {
     if (probe.malformed || probe.certainty == client::Certainty::done) {
         return !probe.malformed;
     }
-    TRY(probe.denied ? judge(probe) : Answer<void>());
+    TRY(probe.denied ? check_result(probe) : Answer<void>());
     return refuse(Exit::not_applied, "unavailable",
                   "the cluster is not responding, so nothing was changed; `loyal status` shows which replicas are "
                   "reachable");

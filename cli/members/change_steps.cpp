@@ -361,7 +361,7 @@ Answer<consensus::Governance> read_retractions(client::Client& client) {
         return consensus::Governance();
     }
     const client::ReadResult read = client.read_sync(kvstore::MembersQuery{true});
-    TRY(judge(read));
+    TRY(check_result(read));
     return consensus::decode_governance(read.result).map_error([](const Error&) {
         return refuse_malformed_answer().value();
     });

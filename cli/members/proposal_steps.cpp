@@ -88,7 +88,7 @@ Answer<void> check_step_executed(client::Client& client, const client::StepOutco
                       "this client does not belong to a party that the rule names, or may not write the key; `loyal "
                       "rule list` shows the parties. Select another client with --as or --key");
     }
-    return is_denied || (result.certainty != client::Certainty::done && !result.malformed) ? judge(result)
+    return is_denied || (result.certainty != client::Certainty::done && !result.malformed) ? check_result(result)
                                                                                            : Answer<void>();
 }
 
@@ -113,8 +113,8 @@ std::string why_no_such_client(const kvstore::Proposal& proposal) {
 
 // Explains the statuses of kvstore/state/proposal_desk.h. Before feature version 8, the replicas do not say which
 // action caused one.
-Answer<void> judge_proposal_step(const client::WriteResult& result, const kvstore::Proposal& proposal, bool is_new) {
-    TRY(judge_rule_step(result, proposal, is_new));
+Answer<void> check_proposal_step(const client::WriteResult& result, const kvstore::Proposal& proposal, bool is_new) {
+    TRY(check_rule_step(result, proposal, is_new));
     const auto refused = [is_new](const char* code, const std::string& why) {
         return refuse(Exit::negative, code, (is_new ? "nothing was proposed: " : "nothing was approved: ") + why);
     };
@@ -158,7 +158,8 @@ Answer<void> judge_proposal_step(const client::WriteResult& result, const kvstor
     if (status == kvstore::Status::too_large) {
         return refused("too_large", "the proposal exceeds the work limit; split it into smaller proposals");
     }
-    return status == kvstore::Status::no_client ? refused("no_client", why_no_such_client(proposal)) : judge(result);
+    return status == kvstore::Status::no_client ? refused("no_client", why_no_such_client(proposal))
+                                                : check_result(result);
 }
 
 // Warns of a put that is probably a repeated command.
@@ -423,7 +424,7 @@ Answer<Exit> propose_without_epoch(const Globals& globals, ApproverClient& appro
         }
     }
     TRY(check_step_executed(client, *step));
-    TRY(step->failed ? judge_proposal_step(*step->failed, proposal, true) : Answer<void>());
+    TRY(step->failed ? check_proposal_step(*step->failed, proposal, true) : Answer<void>());
     print(globals.format == OutputFormat::json ? "" : formatter.text(step->record));
     return follow_proposal(approver, formatter, step->record, waiting);
 }
@@ -519,7 +520,7 @@ Answer<Exit> approve_proposal(const Globals& globals, const ChangeChoice& choice
                 : confirm_approval(globals, choice, record.full_id(), formatter.text(record), replaces_another));
         const client::StepOutcome step = give_approval(approver.client(), record);
         TRY(check_step_executed(approver.client(), step));
-        TRY(step.failed ? judge_proposal_step(*step.failed, *record.content, false) : Answer<void>());
+        TRY(step.failed ? check_proposal_step(*step.failed, *record.content, false) : Answer<void>());
         latest = step.record;
     } else if (record.state == ProposalState::stale) {
         latest = TRY(latest_state_of(approver.client(), record));  // It may have been executed while it was listed.
@@ -544,7 +545,7 @@ Answer<Exit> withdraw_proposal(const Globals& globals, ApproverClient& approver,
                    : refuse(Exit::negative, "not_found",
                             fmt::format("change {} has no approval of yours to withdraw", record.id()));
     }
-    TRY(step.failed ? judge(*step.failed) : Answer<void>());
+    TRY(step.failed ? check_result(*step.failed) : Answer<void>());
     const ProposalRecord latest = TRY(latest_state_of(approver.client(), record));
     std::vector<std::string> left = latest.parties();
     for (const std::string& party : latest.parties(kvstore::ApprovalState::lapsed)) {
@@ -572,7 +573,7 @@ Answer<Exit> reject_proposal(const Globals& globals, ApproverClient& approver, c
         return refuse(Exit::negative, "change_over",
                       fmt::format("nothing was rejected: change {} has expired or is stale", record.id()));
     }
-    TRY(step.failed ? judge(*step.failed) : Answer<void>());
+    TRY(step.failed ? check_result(*step.failed) : Answer<void>());
     const ProposalFormatter formatter = formatter_for(globals, approver.client(), list.rules);
     if (globals.format == OutputFormat::json) {
         print_json(formatter.json(step.record));

@@ -36,7 +36,7 @@ Json prefix_rule_json(const kvstore::PrefixRule& rule) {
 // Returns an empty report before feature version 9.
 Answer<kvstore::ShareReport> read_shares(client::Client& client) {
     const client::ReadResult read = client.read_sync(kvstore::ShareQuery{});
-    TRY(read.status == kvstore::Status::invalid ? Answer<void>() : judge(read));
+    TRY(read.status == kvstore::Status::invalid ? Answer<void>() : check_result(read));
     return kvstore::decode_share_report(read.result).map_error(failure_of);
 }
 

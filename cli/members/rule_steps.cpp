@@ -88,8 +88,8 @@ Answer<kvstore::JournalList> read_journaled_prefixes(client::Client& client) {
     const kvstore::Range newest{
         .begin = bytes_of(kvstore::journals_key), .limit = 1, .history = true, .authors = true, .seals = true};
     const client::ReadResult read = client.read_sync(newest, {.raw_values = true});
-    if (const Answer<void> judged = judge(read); !judged && judged.error().exit != Exit::not_allowed) {
-        return tl::unexpected(judged.error());
+    if (const Answer<void> checked = check_result(read); !checked && checked.error().exit != Exit::not_allowed) {
+        return tl::unexpected(checked.error());
     }
     if (read.range.items.empty() || !read.range.items.front().seal.has(kvstore::seal_system)) {
         return kvstore::JournalList();
@@ -141,7 +141,7 @@ std::string erasure_text(const kvstore::RecordErasure& erasure, const std::strin
                                       : fmt::format("revision {}", erasure.revision.value));
 }
 
-Answer<void> judge_rule_step(const client::WriteResult& result, const kvstore::Proposal& proposal, bool is_new) {
+Answer<void> check_rule_step(const client::WriteResult& result, const kvstore::Proposal& proposal, bool is_new) {
     const kvstore::Status status = result.outcome.status;
     const auto obstacle = kvstore::decode_obstacle(result.outcome.result);
     if (status == kvstore::Status::ok || !obstacle || obstacle->action >= proposal.actions.size()) {

@@ -26,7 +26,7 @@ inline constexpr const char* revision_numberings =
 [[nodiscard]] std::string erasure_text(const kvstore::RecordErasure& erasure, const std::string& key);
 
 // Fails if the replicas refused the step because of a rule or an erasure, and named the cause.
-[[nodiscard]] Answer<void> judge_rule_step(const client::WriteResult& result, const kvstore::Proposal& proposal,
+[[nodiscard]] Answer<void> check_rule_step(const client::WriteResult& result, const kvstore::Proposal& proposal,
                                            bool is_new);
 
 }  // namespace loyal::cli

@@ -189,11 +189,11 @@ Failure failure_of_read(const client::Failure& failure) {
             failure.why + ". It is safe to retry the read; `loyal status` shows which replicas are reachable."};
 }
 
-Answer<void> judge(const client::WriteResult& result) {
+Answer<void> check_result(const client::WriteResult& result) {
     return client::answer_to(result).map_error(failure_of_write);
 }
 
-Answer<void> judge(const client::ReadResult& result) {
+Answer<void> check_result(const client::ReadResult& result) {
     return client::answer_to(result).map_error(failure_of_read);
 }
 

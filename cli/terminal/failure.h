@@ -62,10 +62,10 @@ using Answer = tl::expected<T, Failure>;
 
 // Checks the result of a write, and returns a Failure unless it succeeded. A negative result, such as a missing key or
 // a failed comparison, counts as a failure too.
-[[nodiscard]] Answer<void> judge(const client::WriteResult& result);
+[[nodiscard]] Answer<void> check_result(const client::WriteResult& result);
 // Checks the result of a read, and returns a Failure if it could not be executed. Finding no key is not a failure here,
 // because only the caller knows whether that is an error (for a single key) or not (for a range).
-[[nodiscard]] Answer<void> judge(const client::ReadResult& result);
+[[nodiscard]] Answer<void> check_result(const client::ReadResult& result);
 
 // Formats a failure for standard error as one newline-terminated line: either text, or the JSON object
 // {"error":{"code","message","exit","applied"}}.

@@ -560,10 +560,10 @@ std::uint64_t local_time_ms() {
 
 Answer<kvstore::RuleBook> read_prefix_rules(Client& client) {
     const ReadResult read = client.read_sync(kvstore::Range{bytes_of(kvstore::rules_key)}, {.raw_values = true});
-    const Answer<void> judged = answer_to(read);
-    if (!judged &&
-        judged.error().status != kvstore::Status::denied) {  // Before feature version 7, the key needs a permission.
-        return tl::unexpected(judged.error());
+    const Answer<void> checked = answer_to(read);
+    if (!checked &&
+        checked.error().status != kvstore::Status::denied) {  // Before feature version 7, the key needs a permission.
+        return tl::unexpected(checked.error());
     }
     if (read.range.items.empty()) {
         return kvstore::RuleBook();

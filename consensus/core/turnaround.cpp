@@ -105,7 +105,7 @@ void Turnaround::accepted(const Block& block, const EnvelopePool& pool, bool on_
         const bool proposed = std::any_of(block.envelopes.begin(), block.envelopes.end(),
                                           [&](const Envelope& each) { return each.digest == sample.envelope; });
         if (proposed && voting_ms_.size() > 0) {
-            judge(sample, on_trial, most, now);
+            evaluate_sample(sample, on_trial, most, now);
         }
         return proposed;
     });
@@ -138,7 +138,7 @@ std::optional<std::uint64_t> Turnaround::usual_of_others_ms() const {
     return values.size() >= setup_.quorum.w ? std::optional(nth_smallest(values, setup_.quorum.w)) : std::nullopt;
 }
 
-void Turnaround::judge(const Sample& sample, bool on_trial, Allowance most, Instant now) {
+void Turnaround::evaluate_sample(const Sample& sample, bool on_trial, Allowance most, Instant now) {
     LOYAL_ASSERT(sample.excused_us <= excused_us_ && sample.bytes <= bytes_,
                  "the running totals must not decrease while a sample is open");
     const auto less = [](std::uint64_t ms, std::uint64_t by_ms) { return ms - std::min(ms, by_ms); };

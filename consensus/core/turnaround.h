@@ -74,7 +74,7 @@ class Turnaround {
     [[nodiscard]] std::optional<std::uint64_t> usual_of_others_ms() const;
     void excuse_work(std::uint64_t usual_us) { excused_us_ += usual_us * slowdown_percent_ / 100; }
     void excuse_wasted_relays(const EnvelopePool& pool);
-    void judge(const Sample& sample, bool on_trial, Allowance most, Instant now);
+    void evaluate_sample(const Sample& sample, bool on_trial, Allowance most, Instant now);
     void charge(std::uint64_t waited_ms, std::uint64_t percent, bool on_trial, std::uint64_t tick);
 
     const Setup& setup_;

@@ -342,8 +342,8 @@ void Backend::serve_quorum_checks() {
 
 void Backend::probe_quorum(OnQuorum take) {
     using Clock = std::chrono::steady_clock;
-    auto judge = [this, take = std::move(take)](const client::Answer<kvstore::Revision>& read,
-                                                const client::SessionStatus& status, Clock::duration waited) {
+    auto evaluate = [this, take = std::move(take)](const client::Answer<kvstore::Revision>& read,
+                                                   const client::SessionStatus& status, Clock::duration waited) {
         note_rollbacks(status);
         (void)loss_.observe(client_.connections());
         const client::Answer<void> orders = check_ordering(status, read.has_value());
@@ -353,9 +353,9 @@ void Backend::probe_quorum(OnQuorum take) {
         }
         take(tl::unexpected(read.error()));
     };
-    auto done = [this, judge = std::move(judge),
+    auto done = [this, evaluate = std::move(evaluate),
                  began = Clock::now()](const client::Answer<kvstore::Revision>& read) mutable {
-        refresh_status([this, next = std::move(judge), began, read] { next(read, status_, Clock::now() - began); },
+        refresh_status([this, next = std::move(evaluate), began, read] { next(read, status_, Clock::now() - began); },
                        shared.turns.common());
     };
     read_revision({probe_timeout_ms()}, std::move(done));

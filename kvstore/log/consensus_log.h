@@ -259,7 +259,7 @@ class ConsensusLog {
     [[nodiscard]] Result<void> load_records(const View& view, const LogRecords::FoundState& found, Walk& walk);
     void load_record(const LogRecords::Record& record, Walk& walk);
     void note_missing(LogSequence first, LogSequence last, Walk& walk);
-    void judge_votes(const View& view, const std::string& doubt, bool lost_unknown);
+    void assess_votes(const View& view, const std::string& doubt, bool lost_unknown);
     [[nodiscard]] std::string lost_support(const View& view, bool lost_unknown) const;
     void load_supports(const View& view);
     [[nodiscard]] Result<void> repair();

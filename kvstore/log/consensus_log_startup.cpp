@@ -59,7 +59,7 @@ Result<void> ConsensusLog::load() {
         TRY(load_records(*view, found, walk));
         next_ = walk.last + 1;
         voting_ = found.state ? found.state->voting : std::nullopt;
-        judge_votes(*view, found.doubt, walk.lost_unknown);
+        assess_votes(*view, found.doubt, walk.lost_unknown);
         load_supports(*view);
     }
     if (options_.read_only) {
@@ -163,7 +163,7 @@ void ConsensusLog::load_record(const LogRecords::Record& record, Walk& walk) {
 
 // Decides whether the replica must become AMNESIAC. If `doubt` is not empty, it says why newer votes may have been
 // lost.
-void ConsensusLog::judge_votes(const View& view, const std::string& doubt, bool lost_unknown) {
+void ConsensusLog::assess_votes(const View& view, const std::string& doubt, bool lost_unknown) {
     std::string why = doubt.empty() ? lost_support(view, lost_unknown) : doubt;
     if (options_.lost && why.empty()) {
         why = "the data directory was lost and has been recreated";

@@ -245,7 +245,7 @@ Result<AdmissionResult> StateMachine::admit(const Envelope& envelope) const {
     StateView view(*engine_, overlay_);
     const auto session = TRY(unless_converted(view.session({envelope.client, envelope.session}),
                                               is_conversion_due(live_.meta), store_, options_.formats));
-    AdmissionResult result = judge(envelope, session.get());
+    AdmissionResult result = check_admission(envelope, session.get());
     if (result.verdict == Admission::admit) {
         classify(envelope, result);
     }
@@ -301,7 +301,7 @@ std::optional<Admission> StateMachine::refused_at_door(const Envelope& envelope)
 
 // Applies the executor's checks in the same order, using the last block's timestamp in place of the next block's. A
 // not_after that is too far ahead is admitted, because in an idle cluster the last timestamp is old.
-AdmissionResult StateMachine::judge(const Envelope& envelope, const ExecutedWindow* session) const {
+AdmissionResult StateMachine::check_admission(const Envelope& envelope, const ExecutedWindow* session) const {
     AdmissionResult result{Admission::already_executed, {envelope.client, envelope.session, {}}};
     const Seq low = std::max(session != nullptr ? session->low() : Seq(0), envelope.ack_low);
     bool is_new = false;

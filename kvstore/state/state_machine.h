@@ -223,7 +223,8 @@ class StateMachine {
     [[nodiscard]] Result<std::optional<StateRoot>> read_regular(const StateMeta& stored) const;
     void record_regular();
     void use_format(StateFormat format);
-    [[nodiscard]] AdmissionResult judge(const consensus::Envelope& envelope, const ExecutedWindow* session) const;
+    [[nodiscard]] AdmissionResult check_admission(const consensus::Envelope& envelope,
+                                                  const ExecutedWindow* session) const;
     [[nodiscard]] std::optional<Admission> refused_at_door(const consensus::Envelope& envelope) const;
 
     Store& store_;

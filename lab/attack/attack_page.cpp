@@ -8,10 +8,10 @@
 #include <nlohmann/json.hpp>
 
 #include "consensus/quorum_switch.h"
-#include "lab/judge/moments.h"
 #include "lab/report/page.h"
 #include "lab/report/play.h"
 #include "lab/run/sim_runner.h"
+#include "lab/verdict/moments.h"
 
 namespace loyal::lab {
 namespace {

@@ -10,8 +10,8 @@
 #include "consensus/quorum_switch.h"
 #include "lab/attack/harm.h"
 #include "lab/attack/phrases.h"
-#include "lab/judge/moments.h"
 #include "lab/report/text.h"
+#include "lab/verdict/moments.h"
 
 namespace loyal::lab {
 namespace {

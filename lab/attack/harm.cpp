@@ -7,7 +7,7 @@
 
 #include "consensus/elapsed_time.h"
 #include "kvstore/operation/operation.h"
-#include "lab/judge/moments.h"
+#include "lab/verdict/moments.h"
 
 namespace loyal::lab {
 namespace {

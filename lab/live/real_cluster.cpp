@@ -59,7 +59,7 @@ Result<RealCluster::Sight> RealCluster::look() {
     Record record = *record_;
     const bool over = over_;
     lock.unlock();
-    return Sight{judged(scenario, std::move(record)), over};
+    return Sight{make_evaluated_run(scenario, std::move(record)), over};
 }
 
 }  // namespace loyal::lab

@@ -8,7 +8,7 @@
 #include <optional>
 #include <thread>
 
-#include "lab/judge/verdict.h"
+#include "lab/verdict/verdict.h"
 
 namespace loyal::lab {
 

@@ -29,7 +29,7 @@ export interface Message extends Place {
   refused?: boolean;
 }
 
-/** An event of the run other than a message. sim/fact.h and lab/judge/record.h document the fields of each kind. */
+/** An event of the run other than a message. sim/fact.h and lab/verdict/record.h document the fields of each kind. */
 export type Fact = { t: number; who: Party } & (
   | { what: 'wrote'; height?: number; block?: string; key?: string; value?: string; stamp?: number }
   | { what: 'dropped'; value: string; kept: string; stamp: number; kept_stamp: number }

@@ -4,9 +4,9 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "lab/judge/record.h"
-#include "lab/judge/verdict.h"
 #include "lab/plan/scenario.h"
+#include "lab/verdict/record.h"
+#include "lab/verdict/verdict.h"
 
 namespace loyal::lab {
 

@@ -9,10 +9,10 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "lab/judge/moments.h"
 #include "lab/plan/edit.h"
 #include "lab/report/model.h"
 #include "lab/report/text.h"
+#include "lab/verdict/moments.h"
 
 namespace loyal::lab {
 

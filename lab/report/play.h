@@ -4,7 +4,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "lab/judge/verdict.h"
+#include "lab/verdict/verdict.h"
 
 namespace loyal::lab {
 

@@ -7,9 +7,9 @@
 
 #include <fmt/format.h>
 
-#include "lab/judge/measures.h"
-#include "lab/judge/moments.h"
 #include "lab/report/text.h"
+#include "lab/verdict/measures.h"
+#include "lab/verdict/moments.h"
 
 namespace loyal::lab {
 

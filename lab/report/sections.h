@@ -4,10 +4,10 @@
 #include <string>
 #include <vector>
 
-#include "lab/judge/record.h"
-#include "lab/judge/verdict.h"
 #include "lab/plan/scenario.h"
 #include "lab/report/model.h"
+#include "lab/verdict/record.h"
+#include "lab/verdict/verdict.h"
 
 namespace loyal::lab {
 

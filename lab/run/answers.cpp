@@ -11,8 +11,8 @@
 
 #include "base/untrusted_json.h"
 #include "crypto/identity.h"
-#include "lab/judge/evidence_words.h"
-#include "lab/judge/moments.h"
+#include "lab/verdict/evidence_words.h"
+#include "lab/verdict/moments.h"
 
 namespace loyal::lab {
 

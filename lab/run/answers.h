@@ -11,8 +11,8 @@
 #include "consensus/evidence.h"
 #include "consensus/verifier.h"
 #include "health/reported_status.h"
-#include "lab/judge/record.h"
 #include "lab/run/cost_meter.h"
+#include "lab/verdict/record.h"
 
 namespace loyal::lab {
 

@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "lab/judge/record.h"
+#include "lab/verdict/record.h"
 
 namespace loyal::lab {
 

@@ -4,13 +4,13 @@
 
 #include <fmt/format.h>
 
-#include "lab/judge/judge.h"
-#include "lab/judge/moments.h"
 #include "lab/run/naive_store.h"
 #include "lab/run/runner.h"
 #include "lab/run/sim_plan.h"
 #include "lab/run/sim_runner.h"
 #include "lab/run/step_facts.h"
+#include "lab/verdict/evaluate.h"
+#include "lab/verdict/moments.h"
 
 namespace loyal::lab {
 
@@ -37,14 +37,14 @@ Result<Run> run_experiment(const Scenario& scenario, Runner runner, const RunOpt
     if (!record.simulated) {
         postpone_faults(as_run, record.during_from_s);
     }
-    return judged(as_run, std::move(record));
+    return make_evaluated_run(as_run, std::move(record));
 }
 
-Run judged(const Scenario& scenario, Record record) {
+Run make_evaluated_run(const Scenario& scenario, Record record) {
     std::stable_sort(record.facts.begin(), record.facts.end(),
                      [](const Fact& a, const Fact& b) { return a.at_s < b.at_s; });
     Run run{scenario, std::move(record), {}};
-    run.verdict = judge(run.scenario, run.record);
+    run.verdict = evaluate_run(run.scenario, run.record);
     for (Event& event : violation_events(run.verdict, run.record.end_s)) {
         run.record.events.push_back(std::move(event));
     }
@@ -56,7 +56,7 @@ Run not_run(const Scenario& scenario, std::uint64_t seed, const std::string& why
     Record record = record_for(scenario, seed);
     record.unfinished = true;
     record.failures = {why};
-    return judged(scenario, std::move(record));
+    return make_evaluated_run(scenario, std::move(record));
 }
 
 }  // namespace loyal::lab

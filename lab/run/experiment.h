@@ -2,8 +2,8 @@
 #pragma once
 
 #include "base/result.h"
-#include "lab/judge/verdict.h"
 #include "lab/run/run.h"
+#include "lab/verdict/verdict.h"
 
 namespace loyal::lab {
 
@@ -15,7 +15,7 @@ enum class Runner : std::uint8_t { processes, simulator };
 [[nodiscard]] Result<Run> run_experiment(const Scenario& scenario, Runner runner, const RunOptions& options);
 // Checks the record of a run against the scenario, and returns a Run with the scenario, the record and the verdict. It
 // also prepares the record for the report, by adding violations to its timeline and dropping uninteresting messages.
-[[nodiscard]] Run judged(const Scenario& scenario, Record record);
+[[nodiscard]] Run make_evaluated_run(const Scenario& scenario, Record record);
 // Returns a placeholder Run for a variant that was not run.
 [[nodiscard]] Run not_run(const Scenario& scenario, std::uint64_t seed, const std::string& why);
 

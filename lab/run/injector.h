@@ -14,11 +14,11 @@
 #include <vector>
 
 #include "client/client.h"
-#include "lab/judge/record.h"
 #include "lab/plan/scenario.h"
 #include "lab/run/geography_links.h"
 #include "lab/run/lab_cluster.h"
 #include "lab/run/observer.h"
+#include "lab/verdict/record.h"
 
 namespace loyal::lab {
 

@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "lab/judge/record.h"
 #include "lab/plan/scenario.h"
+#include "lab/verdict/record.h"
 
 namespace loyal::lab {
 

@@ -12,8 +12,8 @@
 #include "consensus/evidence.h"
 #include "crypto/identity.h"
 #include "health/verdict.h"
-#include "lab/judge/price.h"
 #include "lab/run/answers.h"
+#include "lab/verdict/price.h"
 
 namespace loyal::lab {
 

@@ -14,7 +14,7 @@
 
 #include "client/client.h"
 #include "consensus/verifier.h"
-#include "lab/judge/record.h"
+#include "lab/verdict/record.h"
 
 namespace loyal::lab {
 

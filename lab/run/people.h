@@ -9,8 +9,8 @@
 #include <thread>
 
 #include "client/client.h"
-#include "lab/judge/record.h"
 #include "lab/run/observer.h"
+#include "lab/verdict/record.h"
 
 namespace loyal::lab {
 

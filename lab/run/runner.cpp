@@ -7,7 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "lab/judge/judge.h"
 #include "lab/run/cluster_service.h"
 #include "lab/run/injector.h"
 #include "lab/run/lab_cluster.h"
@@ -16,6 +15,7 @@
 #include "lab/run/observer.h"
 #include "lab/run/people.h"
 #include "lab/run/step_facts.h"
+#include "lab/verdict/evaluate.h"
 
 namespace loyal::lab {
 
@@ -274,7 +274,7 @@ bool ProcessRun::waits_for_violation() {
     record.end_s = record.load_until_s = now;
     record.operations = load_->history();
     add_seen(record);
-    return std::ranges::none_of(judge(scenario_, record).violations, [&](const Violation& found) {
+    return std::ranges::none_of(evaluate_run(scenario_, record).violations, [&](const Violation& found) {
         return std::ranges::count(expected, found.property) > 0;
     });
 }

@@ -10,9 +10,9 @@
 #pragma once
 
 #include "base/result.h"
-#include "lab/judge/record.h"
 #include "lab/plan/scenario.h"
 #include "lab/run/run.h"
+#include "lab/verdict/record.h"
 
 namespace loyal::lab {
 

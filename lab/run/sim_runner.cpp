@@ -11,11 +11,11 @@
 #include "base/bytes.h"
 #include "consensus/evidence.h"
 #include "crypto/identity.h"
-#include "lab/judge/evidence_words.h"
-#include "lab/judge/moments.h"
 #include "lab/run/cost_meter.h"
 #include "lab/run/sim_plan.h"
 #include "lab/run/step_facts.h"
+#include "lab/verdict/evidence_words.h"
+#include "lab/verdict/moments.h"
 #include "sim/export/message_log.h"
 #include "sim/world.h"
 

@@ -4,10 +4,10 @@
 #pragma once
 
 #include "base/result.h"
-#include "lab/judge/record.h"
 #include "lab/plan/scenario.h"
 #include "lab/run/run.h"
 #include "lab/run/sim_plan.h"
+#include "lab/verdict/record.h"
 
 namespace loyal::lab {
 

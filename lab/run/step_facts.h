@@ -4,8 +4,8 @@
 
 #include <vector>
 
-#include "lab/judge/record.h"
 #include "lab/plan/scenario.h"
+#include "lab/verdict/record.h"
 
 namespace loyal::lab {
 

@@ -11,11 +11,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "lab/judge/measures.h"
 #include "lab/plan/traitor_files.h"
 #include "lab/plan/traitors.h"
 #include "lab/report/sections.h"
 #include "lab/run/experiment.h"
+#include "lab/verdict/measures.h"
 
 namespace loyal::lab {
 

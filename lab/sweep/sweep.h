@@ -10,10 +10,10 @@
 #include <vector>
 
 #include "base/result.h"
-#include "lab/judge/measures.h"
-#include "lab/judge/run_class.h"
 #include "lab/plan/edit.h"
 #include "lab/plan/scenario.h"
+#include "lab/verdict/measures.h"
+#include "lab/verdict/run_class.h"
 
 namespace loyal::lab {
 

@@ -101,8 +101,8 @@ std::size_t HostServices::verifier_threads() const {
 
 StartResult<std::unique_ptr<HostServices>> HostServices::start(LocalOptions options, Whose whose) {
     LocalSetup setup = read_local_setup(options, config::local_file_of(whose.cluster, whose.key));
-    judge_http(setup, whose.own, setup.settings.http_listen);
-    judge_key(setup, whose.key);
+    check_http_security(setup, whose.own, setup.settings.http_listen);
+    check_key_expiry(setup, whose.key);
     if (!setup.errors.empty()) {
         return tl::unexpected(setup.errors.front());
     }
@@ -228,8 +228,8 @@ void HostServices::reload() {
         options.file = old->file;  // Makes a deleted file an error, so that it cannot silently disable authentication.
     }
     auto next = std::make_shared<LocalSetup>(read_local_setup(options, old->file));
-    judge_http(*next, whose_.own, at_start_.http_listen);
-    judge_key(*next, whose_.key);
+    check_http_security(*next, whose_.own, at_start_.http_listen);
+    check_key_expiry(*next, whose_.key);
     std::vector<StartError> errors = next->errors;
     const bool is_taken = errors.empty();
     for (StartError& error : put_in_force(is_taken ? next : old)) {

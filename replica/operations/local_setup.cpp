@@ -166,7 +166,7 @@ std::string http_host_of(const config::ReplicaEntry& own, const std::string& cho
     return !chosen.empty() ? chosen : own.http_listen.empty() ? own.listen : own.http_listen;
 }
 
-void judge_http(LocalSetup& setup, const config::ReplicaEntry& own, const std::string& chosen) {
+void check_http_security(LocalSetup& setup, const config::ReplicaEntry& own, const std::string& chosen) {
     const config::LocalSettings& settings = setup.settings;
     const std::string host = http_host_of(own, chosen);
     const bool has_tls = settings.certificate_file.is_given();
@@ -197,7 +197,7 @@ std::optional<std::int64_t> key_expiry(const config::LocalSettings& settings, co
     return status.st_mtim.tv_sec + static_cast<std::int64_t>(*settings.key_max_age_ms / 1'000);
 }
 
-void judge_key(LocalSetup& setup, const fs::path& key) {
+void check_key_expiry(LocalSetup& setup, const fs::path& key) {
     if (const auto end_s = key_expiry(setup.settings, key)) {
         warn_of_end(setup, "according to [key] max_age, the key " + key.string(), *end_s,
                     "rotate it with `loyal key next`");

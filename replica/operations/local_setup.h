@@ -36,7 +36,7 @@ struct LocalSetup {
 [[nodiscard]] std::string http_host_of(const config::ReplicaEntry& own, const std::string& chosen);
 // Adds an error or a warning to `setup` if HTTP would listen on a non-loopback address without both TLS and
 // authentication.
-void judge_http(LocalSetup& setup, const config::ReplicaEntry& own, const std::string& chosen);
+void check_http_security(LocalSetup& setup, const config::ReplicaEntry& own, const std::string& chosen);
 
 // Returns the Unix time in seconds at which the replica's key is due for rotation. That is the key file's modification
 // time plus the `max_age` setting of the per-host settings file. Returns nullopt if the setting or the key file is
@@ -44,7 +44,7 @@ void judge_http(LocalSetup& setup, const config::ReplicaEntry& own, const std::s
 [[nodiscard]] std::optional<std::int64_t> key_expiry(const config::LocalSettings& settings,
                                                      const std::filesystem::path& key);
 // Adds a warning to `setup` if the replica's key is due for rotation soon, or overdue.
-void judge_key(LocalSetup& setup, const std::filesystem::path& key);
+void check_key_expiry(LocalSetup& setup, const std::filesystem::path& key);
 
 // Formats a problem in a configuration file, for example "FILE: line 3: TEXT".
 [[nodiscard]] std::string problem_text(const std::filesystem::path& file, const config::Problem& problem);

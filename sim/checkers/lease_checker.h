@@ -17,8 +17,8 @@ namespace loyal::sim {
 
 class LeaseChecker {
  public:
-    // `judges_old` is true if leases must also expire on time before feature version 9.
-    LeaseChecker(std::uint64_t window, bool judges_old) : window_(window), judges_old_(judges_old) {}
+    // `checks_old` is true if leases must also expire on time before feature version 9.
+    LeaseChecker(std::uint64_t window, bool checks_old) : window_(window), checks_old_(checks_old) {}
 
     // What the faults do to the run at one moment (see sim/disturbances.h).
     struct Conditions {
@@ -43,7 +43,7 @@ class LeaseChecker {
     [[nodiscard]] TimeUs limit_us(std::uint64_t ttl_ms, const Account& since, TimeUs write) const;
 
     std::uint64_t window_;
-    bool judges_old_;
+    bool checks_old_;
     std::unordered_map<std::uint64_t, TimeUs> proposed_;  // Both maps have the block's timestamp as their key.
     std::unordered_map<std::uint64_t, Account> committed_;
     Account account_;

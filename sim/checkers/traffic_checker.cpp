@@ -65,10 +65,10 @@ Finding TrafficChecker::check(std::uint64_t elapsed_ms) {
     const std::uint64_t allowance = allowance_ + std::min(padding_, padding_max) +
                                     pairs * messages_per_second * small_message_bytes * (1 + elapsed_ms / 1'000);
     const std::uint64_t bound = submitted_ * n_ * 3 / 2 + allowance;
-    if (!judges_ || counted_ <= bound) {
+    if (!is_enforcing_ || counted_ <= bound) {
         return std::nullopt;
     }
-    judges_ = false;  // One finding per run is enough.
+    is_enforcing_ = false;  // One finding per run is enough.
     return fmt::format(
         "TRAFFIC: {} bytes were sent for {} bytes of requests without any fault, {} of them by clients; the bound is "
         "{} bytes, including allowances of {}",

@@ -36,10 +36,10 @@ class TrafficChecker {
     // (C2). The allowance covers that up to this size.
     static constexpr std::uint64_t sample_bytes = 1'024;
 
-    // If `judges` is false, the object only counts.
-    TrafficChecker(std::size_t replicas, bool judges) : n_(replicas), judges_(judges) {}
+    // If `enforces` is false, the object only counts.
+    TrafficChecker(std::size_t replicas, bool enforces) : n_(replicas), is_enforcing_(enforces) {}
 
-    void stop_judging() { judges_ = false; }
+    void stop_enforcing() { is_enforcing_ = false; }
 
     // These functions report a message of `bytes` from a correct process to one receiver.
     void sent(const consensus::PeerMessage& message, std::size_t bytes);
@@ -58,7 +58,7 @@ class TrafficChecker {
     };
 
     std::uint64_t n_;
-    bool judges_;
+    bool is_enforcing_;
     std::map<std::pair<consensus::ClientId, consensus::SessionId>, Session> sessions_;
     std::uint64_t submitted_ = 0, pending_ = 0;
     std::uint64_t counted_ = 0;    // The bytes that count towards the bound.

@@ -12,7 +12,7 @@ set_target_properties(loyal_kill_switch PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRE
 add_executable(loyal-durability bit_flips.cpp catch_up.cpp churn.cpp disks.cpp fleet.cpp flip_places.cpp full_disk.cpp http.cpp
     kill_lane.cpp kill_points.cpp load_round.cpp main.cpp power_cuts.cpp powered_fleet.cpp pump.cpp report.cpp switch_file.cpp
     ../system/history.cpp ../system/process.cpp
-    ${PROJECT_SOURCE_DIR}/lab/judge/checks.cpp ${PROJECT_SOURCE_DIR}/lab/run/cluster_service.cpp
+    ${PROJECT_SOURCE_DIR}/lab/verdict/checks.cpp ${PROJECT_SOURCE_DIR}/lab/run/cluster_service.cpp
     ${PROJECT_SOURCE_DIR}/lab/run/load.cpp ${PROJECT_SOURCE_DIR}/sim/checkers/linearizability.cpp)
 target_link_libraries(loyal-durability PRIVATE loyal_client loyal_config loyal_kvstore nlohmann_json::nlohmann_json fmt::fmt
     CLI11::CLI11 loyal_flags)

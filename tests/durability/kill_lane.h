@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "lab/judge/record.h"
+#include "lab/verdict/record.h"
 #include "tests/durability/fleet.h"
 #include "tests/durability/parts.h"
 #include "tests/durability/switch_file.h"

@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "lab/judge/checks.h"
 #include "lab/run/cluster_service.h"
+#include "lab/verdict/checks.h"
 #include "tests/system/history.h"
 
 namespace loyal::durability {

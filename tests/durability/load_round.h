@@ -10,8 +10,8 @@
 #include <thread>
 #include <vector>
 
-#include "lab/judge/record.h"
 #include "lab/run/load.h"
+#include "lab/verdict/record.h"
 #include "tests/durability/fleet.h"
 
 namespace loyal::durability {

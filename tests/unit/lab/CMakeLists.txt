@@ -11,4 +11,4 @@ if(NOT LOYAL_SANITIZE)
     set_target_properties(lab_sim_test PROPERTIES UNITY_BUILD OFF)  # the simulator and the lab both define a type Timing
 endif()
 # Tests of scenario files, the verdict checks, the naive store and the parsing of replica responses.
-loyal_test(lab_test SOURCES answers_test.cpp judge_test.cpp naive_store_test.cpp scenario_test.cpp LINK loyal_lab LABELS unit)
+loyal_test(lab_test SOURCES answers_test.cpp evaluate_test.cpp naive_store_test.cpp scenario_test.cpp LINK loyal_lab LABELS unit)

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "lab/judge/judge.h"
+#include "lab/verdict/evaluate.h"
 
 namespace loyal::lab {
 namespace {
@@ -72,7 +72,7 @@ TEST(LabLastWriterWinsStore, a_last_writer_wins_store_fails_the_linearizability_
         options.seed = seed;
         const Result<Record> record = run_naive(scenario, options);
         ASSERT_TRUE(record);
-        EXPECT_EQ(judge(scenario, *record).linearizable, false) << "seed " << seed;
+        EXPECT_EQ(evaluate_run(scenario, *record).linearizable, false) << "seed " << seed;
     }
 }
 
@@ -82,7 +82,7 @@ TEST(LabLastWriterWinsStore, a_last_writer_wins_store_is_linearizable_without_cl
     options.seed = 7;
     const Result<Record> record = run_naive(scenario, options);
     ASSERT_TRUE(record);
-    const Verdict verdict = judge(scenario, *record);
+    const Verdict verdict = evaluate_run(scenario, *record);
     EXPECT_EQ(verdict.outcome, Outcome::as_expected) << testing::PrintToString(verdict.reasons);
     EXPECT_GT(verdict.ops, 500U);
     const Result<Record> again = run_naive(scenario, options);  // a seed is a run

@@ -1,5 +1,5 @@
 // The arithmetic of `lab price`.
-#include "lab/judge/price.h"
+#include "lab/verdict/price.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -8,12 +8,12 @@
 #include <boost/algorithm/string/replace.hpp>
 #include <nlohmann/json.hpp>
 
-#include "lab/judge/evidence_words.h"
-#include "lab/judge/moments.h"
 #include "lab/report/fault_strips.h"
 #include "lab/report/model.h"
 #include "lab/report/play.h"
 #include "lab/report/text.h"
+#include "lab/verdict/evidence_words.h"
+#include "lab/verdict/moments.h"
 #include "tests/unit/lab/sample_runs.h"
 
 namespace loyal::lab {

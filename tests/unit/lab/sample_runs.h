@@ -1,7 +1,7 @@
 // Small synthetic run records, generated from a seed, for testing the code that processes the records of real runs.
 #pragma once
 
-#include "lab/judge/verdict.h"
+#include "lab/verdict/verdict.h"
 
 namespace loyal::lab {
 

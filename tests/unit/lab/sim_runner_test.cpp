@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <set>
 
-#include "lab/judge/judge.h"
 #include "lab/run/sim_plan.h"
 #include "lab/sweep/sweep.h"
+#include "lab/verdict/evaluate.h"
 
 namespace loyal::lab {
 namespace {
@@ -263,13 +263,13 @@ TEST(LabSimRunnerTest, client_requests_are_lost_during_a_partition_and_succeed_a
 
 TEST(LabSimRunnerTest, healing_the_network_keeps_the_geographic_delays) {
     const Scenario scenario = scenario_of("[[step]]\nat = 1\nheal = true\n", "[cluster]\ngeography = '80ms'\n");
-    EXPECT_GE(judge(scenario, run(scenario)).during.p50_ms, 80);
+    EXPECT_GE(evaluate_run(scenario, run(scenario)).during.p50_ms, 80);
 }
 
 TEST(LabSimRunnerTest, the_slow_primary_fault_delays_requests_by_the_configured_fraction_of_the_timeout) {
     const auto slowest_ms = [](const std::string& share) {
         const Scenario scenario = scenario_of("[[step]]\nat = 1\nfault = '0 byzantine slow-primary=" + share + "'\n");
-        return judge(scenario, run(scenario)).during.p99_ms;
+        return evaluate_run(scenario, run(scenario)).during.p99_ms;
     };
     EXPECT_NEAR(slowest_ms("0.1"), 60, 35);  // of 400 ms; who comes just after a block waits for two
     EXPECT_GT(slowest_ms("0.6"), 240);
@@ -282,7 +282,7 @@ TEST(LabSimRunnerTest, two_cloned_replicas_of_four_break_agreement_but_one_does_
             "times = {before = 0.5, during = 0.5, after = 0.5}\ncluster.twins = " +
             twins + "\n[[step]]\nat = 0\nsplit = \"" + split + " views=0\"\n";
         const Scenario scenario = parse_scenario(text, "twins").value();
-        return judge(scenario, run(scenario)).agreement;
+        return evaluate_run(scenario, run(scenario)).agreement;
     };
     EXPECT_EQ(agreement("[0]", "0,1,2 | 0',3"), true);
     EXPECT_EQ(agreement("[0, 1]", "0,1,2 | 0',1',3"), false);

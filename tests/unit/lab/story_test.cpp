@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
-#include "lab/judge/record_json.h"
+#include "lab/verdict/record_json.h"
 #include "tests/unit/lab/sample_runs.h"
 
 namespace loyal::lab {

@@ -78,7 +78,7 @@ bool finds(
 TEST_F(SimByzantineReplicaTest, the_lease_checker_finds_the_late_leases_of_feature_version_8) {
     EXPECT_TRUE(finds("LATE LEASE", [](Scenario& scenario) {
         scenario.core.feature_version = consensus::feature_version_lease_time;
-        scenario.judges_old_leases = true;
+        scenario.checks_old_leases = true;
     }));
 }
 

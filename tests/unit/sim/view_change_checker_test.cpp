@@ -14,7 +14,7 @@ class SimViewChangeAndLatencyChecker : public ::testing::Test {
  protected:
     static Scenario judged_scenario() {
         Scenario scenario;
-        scenario.judges_view_changes = true;
+        scenario.checks_view_changes = true;
         scenario.core.progress_max_ms = 2'000;
         return scenario;
     }

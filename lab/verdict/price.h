@@ -13,7 +13,7 @@
 
 #include "base/result.h"
 #include "health/reported_status.h"
-#include "lab/judge/record.h"
+#include "lab/verdict/record.h"
 
 namespace loyal::lab {
 

@@ -4,8 +4,8 @@
 
 #include <vector>
 
-#include "lab/judge/record.h"
-#include "lab/judge/verdict.h"
+#include "lab/verdict/record.h"
+#include "lab/verdict/verdict.h"
 
 namespace loyal::lab {
 

@@ -1,4 +1,4 @@
-#include "lab/judge/price.h"
+#include "lab/verdict/price.h"
 
 #include <cmath>
 

@@ -1,4 +1,4 @@
-#include "lab/judge/checks.h"
+#include "lab/verdict/checks.h"
 
 #include <algorithm>
 #include <map>

@@ -1,4 +1,4 @@
-#include "lab/judge/verdict_json.h"
+#include "lab/verdict/verdict_json.h"
 
 #include <algorithm>
 #include <cmath>
@@ -6,8 +6,8 @@
 #include <nlohmann/json.hpp>
 
 #include "base/fast_paths.h"
-#include "lab/judge/measures.h"
-#include "lab/judge/run_class.h"
+#include "lab/verdict/measures.h"
+#include "lab/verdict/run_class.h"
 
 namespace loyal::lab {
 

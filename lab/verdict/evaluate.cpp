@@ -1,4 +1,4 @@
-#include "lab/judge/judge.h"
+#include "lab/verdict/evaluate.h"
 
 #include <algorithm>
 #include <cmath>
@@ -8,8 +8,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "lab/judge/checks.h"
-#include "lab/judge/measures.h"
+#include "lab/verdict/checks.h"
+#include "lab/verdict/measures.h"
 
 namespace loyal::lab {
 
@@ -132,7 +132,7 @@ std::optional<double> recovery_of(const Record& record, double last_s, double to
     return first;
 }
 
-void judge_liveness(const Scenario& scenario, const Record& record, Verdict& verdict) {
+void evaluate_liveness(const Scenario& scenario, const Record& record, Verdict& verdict) {
     const double total = std::max(scenario.times.total(), record.load_until_s);
     const Gap gap = longest_gap(record, 0, total);
     verdict.longest_gap_s = gap.length_s;
@@ -173,7 +173,7 @@ void judge_liveness(const Scenario& scenario, const Record& record, Verdict& ver
 }
 
 // Checks liveness in a scenario with only scripted clients: each of their operations must have got a response.
-void judge_scripted(const Scenario& scenario, const Record& record, Verdict& verdict) {
+void evaluate_scripted(const Scenario& scenario, const Record& record, Verdict& verdict) {
     std::map<std::uint16_t, double> requested_s;
     std::optional<double> in_vain_s;
     for (const Fact& fact : record.facts) {
@@ -201,7 +201,7 @@ void judge_scripted(const Scenario& scenario, const Record& record, Verdict& ver
 }
 
 // Fails liveness if fewer than a quorum of replicas still run. Any responses then came from Byzantine replicas.
-void judge_halts(const Record& record, Verdict& verdict) {
+void evaluate_halts(const Record& record, Verdict& verdict) {
     std::map<std::uint16_t, double> halted_s;
     for (const Sample& sample : record.samples) {
         if (sample.role == "halted") {
@@ -403,7 +403,7 @@ std::string undecided_text(const Verdict& verdict) {
 
 }  // namespace
 
-Verdict judge(const Scenario& scenario, const Record& record) {
+Verdict evaluate_run(const Scenario& scenario, const Record& record) {
     Verdict verdict;
     verdict.scenario = record.scenario;
     verdict.variant = scenario.variant;
@@ -424,8 +424,8 @@ Verdict judge(const Scenario& scenario, const Record& record) {
     if (!record.unfinished) {
         take(check_durability(record), verdict.durable);
         take(check_once(record), verdict.once);
-        (scenario.workload.clients == 0 ? judge_scripted : judge_liveness)(scenario, record, verdict);
-        judge_halts(record, verdict);
+        (scenario.workload.clients == 0 ? evaluate_scripted : evaluate_liveness)(scenario, record, verdict);
+        evaluate_halts(record, verdict);
     }
     verdict.before = numbers_of(record, 0, record.during_from_s);
     verdict.during = numbers_of(record, record.during_from_s, record.during_to_s);

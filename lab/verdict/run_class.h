@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "lab/judge/verdict.h"
+#include "lab/verdict/verdict.h"
 
 namespace loyal::lab {
 

@@ -1,4 +1,4 @@
-#include "lab/judge/moments.h"
+#include "lab/verdict/moments.h"
 
 #include <algorithm>
 #include <charconv>

@@ -6,8 +6,8 @@
 #include <string_view>
 #include <vector>
 
-#include "lab/judge/record.h"
-#include "lab/judge/verdict.h"
+#include "lab/verdict/record.h"
+#include "lab/verdict/verdict.h"
 
 namespace loyal::lab {
 

@@ -1,4 +1,4 @@
-#include "lab/judge/evidence_words.h"
+#include "lab/verdict/evidence_words.h"
 
 #include <fmt/format.h>
 

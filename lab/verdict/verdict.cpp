@@ -1,4 +1,4 @@
-#include "lab/judge/verdict.h"
+#include "lab/verdict/verdict.h"
 
 #include <algorithm>
 

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "base/result.h"
-#include "lab/judge/record.h"
+#include "lab/verdict/record.h"
 
 namespace loyal::lab {
 

@@ -1,4 +1,4 @@
-#include "lab/judge/measures.h"
+#include "lab/verdict/measures.h"
 
 #include <algorithm>
 #include <vector>

@@ -7,9 +7,9 @@
 // The code is the same for real and simulated runs. It is pure and thread-safe.
 #pragma once
 
-#include "lab/judge/record.h"
-#include "lab/judge/verdict.h"
 #include "lab/plan/scenario.h"
+#include "lab/verdict/record.h"
+#include "lab/verdict/verdict.h"
 
 namespace loyal::lab {
 
@@ -18,7 +18,7 @@ inline constexpr std::uint64_t baseline_operations_min = 10;
 
 // Checks the record of a run against the scenario's expectations and returns the verdict. To add the violations found
 // to the run's timeline, also call violation_events().
-[[nodiscard]] Verdict judge(const Scenario& scenario, const Record& record);
+[[nodiscard]] Verdict evaluate_run(const Scenario& scenario, const Record& record);
 [[nodiscard]] std::vector<Event> violation_events(const Verdict& verdict, double end_s);
 
 }  // namespace loyal::lab

@@ -1,4 +1,4 @@
-#include "lab/judge/record_json.h"
+#include "lab/verdict/record_json.h"
 
 #include <nlohmann/json.hpp>
 
