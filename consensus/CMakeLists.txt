@@ -5,8 +5,8 @@ loyal_library(loyal_consensus
         timers.cpp envelope.cpp evidence.cpp evidence_check.cpp messages.cpp receipt.cpp verifier.cpp view_change_safety.cpp
         verifier_messages.cpp safety_check.cpp rules.cpp working_quorum.cpp governance.cpp membership.cpp configuration.cpp codec.cpp
         core/accountability.cpp core/amnesia.cpp core/block_tree.cpp core/catch_up.cpp core/chain.cpp
-        core/checkpoints.cpp core/conductor.cpp core/conductor_blocks.cpp core/conductor_catch_up.cpp
-        core/conductor_time.cpp core/conductor_views.cpp core/core.cpp core/envelope_pool.cpp core/accused_set.cpp
+        core/checkpoints.cpp core/dispatcher.cpp core/dispatcher_blocks.cpp core/dispatcher_catch_up.cpp
+        core/dispatcher_time.cpp core/dispatcher_views.cpp core/core.cpp core/envelope_pool.cpp core/accused_set.cpp
         core/journal.cpp core/feature_versions.cpp core/pacemaker.cpp core/proposals.cpp core/setup.cpp
         core/suspicion.cpp core/unanimity.cpp core/view_changes.cpp core/vote_set.cpp core/voter.cpp
         core/voting_start.cpp core/distances.cpp core/ranking.cpp

@@ -188,8 +188,8 @@ class Core {
     [[nodiscard]] const char* beyond_bounds() const;
 
  private:
-    class Conductor;  // The implementation, defined in consensus/core/conductor.h.
-    std::unique_ptr<Conductor> conductor_;
+    class Dispatcher;  // The implementation, defined in consensus/core/dispatcher.h.
+    std::unique_ptr<Dispatcher> dispatcher_;
 };
 
 }  // namespace loyal::consensus

@@ -1,7 +1,7 @@
 // Chain holds the recent blocks and tracks which of them are committed and executed (protocol.md N6 and N7; S1). A
 // block is executed only when it is both committed and durable in the local log, so that it can be replayed after a
-// restart. Only the Conductor, the class that coordinates the components of the consensus core, modifies the chain. The
-// other components only read it.
+// restart. Only the Dispatcher, the class that coordinates the components of the consensus core, modifies the chain.
+// The other components only read it.
 #pragma once
 
 #include <algorithm>

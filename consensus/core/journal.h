@@ -2,7 +2,7 @@
 // it knows which version of the voting state (the replica's record of its views and votes) is durable.
 //
 // The consensus core processes its inputs, such as messages and timer ticks, in batches. Journal combines the log
-// records from one batch into a single log write, which the core requests by emitting a Persist effect. The Conductor,
+// records from one batch into a single log write, which the core requests by emitting a Persist effect. The Dispatcher,
 // which coordinates the core's components, adds the records and flushes them at the end of each batch. The other
 // components only query what is durable.
 #pragma once

@@ -14,7 +14,7 @@ namespace loyal::consensus {
 
 class Outbox {
  public:
-    // After open(), all emitted effects are appended to `effects`, until close() is called. The Conductor calls open()
+    // After open(), all emitted effects are appended to `effects`, until close() is called. The Dispatcher calls open()
     // before it processes an input, and close() afterwards.
     void open(Effects& effects) {
         LOYAL_ASSERT(effects_ == nullptr, "the core must not be entered again during a step");

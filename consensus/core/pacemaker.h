@@ -13,7 +13,7 @@
 // send VIEW-CHANGE for the next view. They do not lengthen their timeouts, and do not count the primary as failed. If
 // no END block commits before the turn's deadline, which no allowance extends, the backup replicas complain.
 //
-// Time is counted in timer ticks. The Conductor, which coordinates the components of the consensus core, reports each
+// Time is counted in timer ticks. The Dispatcher, which coordinates the components of the consensus core, reports each
 // event with its tick. It also calls why_leave() on every tick, and acts on the result. Pacemaker works only from the
 // values passed to it, and all protocol timeouts are in pacemaker.cpp.
 #pragma once

@@ -1,6 +1,6 @@
 // Proposals manages the candidates for the next block (protocol.md N1 to N3; B1 to B5; C2; H1 and H2). It pools the
 // client request batches (envelopes) that wait to be ordered. On the primary, it builds blocks from them. On a backup
-// replica, it buffers ("holds") the primary's proposals until they can be accepted. The Conductor, which coordinates
+// replica, it buffers ("holds") the primary's proposals until they can be accepted. The Dispatcher, which coordinates
 // the components of the consensus core, passes in envelopes and verified proposals, and appends the returned blocks to
 // the chain.
 #pragma once

@@ -1,7 +1,7 @@
 // ViewChanges stores and builds the messages of the view change protocol (protocol.md V1 to V7): VIEW-CHANGE, NEW-VIEW,
 // timeout reports ("complaints"), and crash mode's pre-votes (Raft thesis §9.6). It follows PBFT (OSDI'99 §4.4), but a
 // VIEW-CHANGE carries only the sender's highest prepare certificate (its lock), as in Jolteon (FC'22). Two other
-// classes do the rest: Voter records which view the replica is in, and the Conductor decides when to leave that view
+// classes do the rest: Voter records which view the replica is in, and the Dispatcher decides when to leave that view
 // and sends the messages built here.
 //
 // 1. A replica broadcasts VIEW-CHANGE for a higher view v, and thereby promises not to vote in lower views. It does so

@@ -1,7 +1,7 @@
 // Voter owns this replica's voting state: its view, its last accepted block, and its highest prepared block. It creates
 // the replica's votes and counts those of its peers (protocol.md N4 to N6; V2 and V5; rule 8a). Safety depends on this
-// class, because no other code changes the voting state. The Conductor, which coordinates the components of the
-// consensus core, reports new views and accepted blocks to it. The Conductor also writes the voting state to the log
+// class, because no other code changes the voting state. The Dispatcher, which coordinates the components of the
+// consensus core, reports new views and accepted blocks to it. The Dispatcher also writes the voting state to the log
 // and sends the votes.
 //
 // Voting follows PBFT (OSDI'99 §4.2), with two differences. First, a single vote message names both a block to prepare

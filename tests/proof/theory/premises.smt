@@ -43,7 +43,7 @@
 (premise N6-votes-cover ((k Event) (m Event))
   (=> (and (commit k) (cites k m)) (extends (ite (and byzantine (fast k)) (block m) (lock m)) (block k))))
 
-; Callers of Conductor::commit: the block leads to the start of the epoch (G7), or the replica has the votes, or a
+; Callers of Dispatcher::commit: the block leads to the start of the epoch (G7), or the replica has the votes, or a
 ; correct replica has already learned the block (a restart; catch-up and state transfer in the crash model), or the
 ; primary of its view has announced the height (8c). S6-certified covers state transfer in the Byzantine model.
 (premise N10-commit-origin ((e Event))
@@ -75,7 +75,7 @@
 (premise V4-base-extends-lock ((e Event))
   (=> (enter e) (extends (block e) (lock e))))
 
-; Proposals::fits, Conductor::propose. The block W heights below may have been committed in any view, even a later one.
+; Proposals::fits, Dispatcher::propose. The block W heights below may have been committed in any view, even a later one.
 ; The replica compares only the executed height and digest, and its committed head may date from an earlier epoch.
 (premise N3-window ((h Event))
   (=> (and (checks h) (> (level h) (+ (height genesis) W)))
@@ -85,7 +85,7 @@
 
 ; ---- The end of an epoch, in both fault models
 
-; Conductor::next_place, here and in the next: a replica knows of a decision only if it has executed it.
+; Dispatcher::next_place, here and in the next: a replica knows of a decision only if it has executed it.
 (premise G5-end ((h Event) (d Block))
   (=> (and (checks h) (decides d) (extends (executed h) d)) (<= (level h) (+ (height d) W))))
 
@@ -104,7 +104,7 @@
 
 ; ---- Lost votes, in both fault models
 
-; Callers of Conductor::start_view_change, and check_new_view_content: views advance one at a time.
+; Callers of Dispatcher::start_view_change, and check_new_view_content: views advance one at a time.
 (premise V1-one-step ((e Event))
   (=> (and (signs e) (> (view e) 1))
       (exists ((g Group))
@@ -142,7 +142,7 @@
         (and (ite byzantine (certificate p) (or (enter p) (propose p))) (= (view p) (lock-view c))
              (= (block p) (lock c))))))
 
-; Conductor::may_speak_in and end_amnesia_if_proven, here and in the next.
+; Dispatcher::may_speak_in and end_amnesia_if_proven, here and in the next.
 (premise A5-resume ((c Event) (e Event))
   (=> (and (recover c) (acts e) (remembers e c)) (>= (view e) (lock-view c))))
 
@@ -150,7 +150,7 @@
   (=> (and (recover c) (report r) (remembers r c))
       (and (>= (lock-view r) (lock-view c)) (=> byzantine (>= (head-view r) (lock-view c))))))
 
-; Conductor::silent_view. In the crash model, the lock can be on the last block of the previous epoch.
+; Dispatcher::silent_view. In the crash model, the lock can be on the last block of the previous epoch.
 ; The code misses one case, a corrupt log record of the last block: see "What is assumed" in ../README.md.
 (premise G8-end ((c Event))
   (=> (and (recover c) (past-genesis (lock c))) (not (last (lock c)))))
@@ -232,7 +232,7 @@
           (and (past-genesis (block h)) (= (proposed-in (block h)) (view h))
                (exists ((l Event)) (and (learn l) (own-earlier l h) (= (block l) (block h))))))))
 
-; Callers of Conductor::hold_proposal, and Proposals::propose.
+; Callers of Dispatcher::hold_proposal, and Proposals::propose.
 (premise N3-view ((h Event))
   (=> (and (head h) (by-proposal h)) (= (proposed-in (block h)) (view h))))
 
@@ -340,7 +340,7 @@
 
 (define-fun two-lives ((a Event) (b Event)) Bool (and (same-replica a b) (not (same-life a b))))
 
-; Conductor::try_new_view: a view has one NEW-VIEW, even if its primary restarts, unless the primary loses its votes.
+; Dispatcher::try_new_view: a view has one NEW-VIEW, even if its primary restarts, unless the primary loses its votes.
 (premise D3-one-base ((a Event) (b Event))
   (=> (and (enter a) (enter b) (same-view a b))
       (and (> (view a) 0)
@@ -352,7 +352,7 @@
 (premise D3-one-chain ((a Event) (b Event))
   (=> (and (propose a) (propose b) (same-view a b)) (or (one-chain (block a) (block b)) (two-lives a b))))
 
-; Conductor::propose, here and in the next.
+; Dispatcher::propose, here and in the next.
 (premise N2-extends-base ((p Event))
   (=> (propose p)
       (ite (= (view p) 0) (extends (block p) genesis)
@@ -381,7 +381,7 @@
       (and (extends (lock e) (block e))
            (exists ((r Event)) (and (cites e r) (= (lock-view r) (lock-view e)) (= (lock r) (lock e)))))))
 
-; Conductor::committed_to_report: the block is committed, and on the chain of the primary's own view (8c).
+; Dispatcher::committed_to_report: the block is committed, and on the chain of the primary's own view (8c).
 (premise crash-announce ((a Event))
   (=> (announce a)
       (and (exists ((l Event)) (and (learn l) (own-earlier l a) (extends (block l) (block a))))

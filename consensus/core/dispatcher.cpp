@@ -1,5 +1,5 @@
-// The Conductor's startup, input dispatch, end-of-batch processing, status queries and the start of an epoch.
-#include "consensus/core/conductor.h"
+// The Dispatcher's startup, input dispatch, end-of-batch processing, status queries and the start of an epoch.
+#include "consensus/core/dispatcher.h"
 
 #include <algorithm>
 #include <utility>
@@ -9,7 +9,7 @@
 
 namespace loyal::consensus {
 
-Core::Conductor::Conductor(const Setup& setup, const Recovered& recovered, VotingStart start)
+Core::Dispatcher::Dispatcher(const Setup& setup, const Recovered& recovered, VotingStart start)
     : setup_(setup),
       distances_(setup_),
       journal_(out_, start.durable),
@@ -32,19 +32,19 @@ Core::Conductor::Conductor(const Setup& setup, const Recovered& recovered, Votin
       accountability_(setup_, chain_, voter_, proposals_, view_changes_),
       restarted_(!recovered.fresh && !recovered.new_in_epoch) {}
 
-void Core::Conductor::start(Effects& effects) {
+void Core::Dispatcher::start(Effects& effects) {
     out_.open(effects);
     begin();
     out_.close();
 }
 
-void Core::Conductor::step(const Input& input, Effects& effects) {
+void Core::Dispatcher::step(const Input& input, Effects& effects) {
     out_.open(effects);
     dispatch(input);
     out_.close();
 }
 
-void Core::Conductor::accuse(const Evidence& evidence, Effects& effects) {
+void Core::Dispatcher::accuse(const Evidence& evidence, Effects& effects) {
     out_.open(effects);
     examine(evidence);
     out_.close();
@@ -53,7 +53,7 @@ void Core::Conductor::accuse(const Evidence& evidence, Effects& effects) {
 // On a first start, the primary of the first view takes the lead. After a restart, the replica resends its last
 // VIEW-CHANGE or vote (D2). A restarted primary moves to the next view, because it cannot know what it proposed before
 // (D3).
-void Core::Conductor::begin() {
+void Core::Dispatcher::begin() {
     pacemaker_.start(voter_.entered(), tick_);
     turnaround_.begin_turn(voter_.primary());
     if (checkpoints_.start(chain_.certified().height, now())) {
@@ -88,7 +88,7 @@ void Core::Conductor::begin() {
     end_batch();
 }
 
-void Core::Conductor::dispatch(const Input& input) {
+void Core::Dispatcher::dispatch(const Input& input) {
     std::visit(Overloaded{
                    [&](const Received& received) { on_received(received.from, *received.message); },
                    [&](const Submitted& each) { on_submitted(*each.envelope, each.relayed_by, each.principal); },
@@ -122,7 +122,7 @@ void Core::Conductor::dispatch(const Input& input) {
                input);
 }
 
-void Core::Conductor::on_received(ReplicaIndex peer, const PeerMessage& message) {
+void Core::Dispatcher::on_received(ReplicaIndex peer, const PeerMessage& message) {
     if (setup_.is_self(peer)) {
         out_.reject(peer, "not a peer");
         return;
@@ -159,7 +159,7 @@ void Core::Conductor::on_received(ReplicaIndex peer, const PeerMessage& message)
 
 // Processes everything that the batch delivered in one pass, and emits a single Persist followed by the effects that
 // depend on it (group commit, N8).
-void Core::Conductor::end_batch() {
+void Core::Dispatcher::end_batch() {
     if (chain_.halted()) {
         // A halted replica still stores evidence, which is most valuable after a safety violation.
         journal_.flush_evidence();
@@ -194,13 +194,13 @@ void Core::Conductor::end_batch() {
                  "N8: a batch must not end with an unwritten record or voting state");
 }
 
-void Core::Conductor::write_batch() {
+void Core::Dispatcher::write_batch() {
     if (const auto id = journal_.flush(voter_.decided())) {
         pacemaker_.persisting(*id, tick_);
     }
 }
 
-void Core::Conductor::on_persisted(PersistId id) {
+void Core::Dispatcher::on_persisted(PersistId id) {
     if (!journal_.persisted(id)) {
         return;
     }
@@ -212,7 +212,7 @@ void Core::Conductor::on_persisted(PersistId id) {
 // Halts the replica because a quorum certificate contradicts its committed chain. Either more than f replicas are
 // Byzantine, or the local log is wrong. A state that merely diverged does not halt the replica; it is fetched again
 // (S1).
-void Core::Conductor::halt(const std::string& why) {
+void Core::Dispatcher::halt(const std::string& why) {
     if (chain_.halt(why)) {
         out_.emit(Trace{"halted: " + why});
     }
@@ -220,7 +220,7 @@ void Core::Conductor::halt(const std::string& why) {
 
 // ---- Status queries
 
-CoreState Core::Conductor::state() const {
+CoreState Core::Dispatcher::state() const {
     CoreState state;
     state.entered = voter_.entered();
     state.promised = voter_.promised();
@@ -243,7 +243,7 @@ CoreState Core::Conductor::state() const {
     return state;
 }
 
-Status Core::Conductor::status() const {
+Status Core::Dispatcher::status() const {
     Status status{state(), {}, 0, {}};
     pacemaker_.fill(status, voter_.entered(), tick_);
     for (const MemberIndex member : setup_.members) {
@@ -264,20 +264,20 @@ Status Core::Conductor::status() const {
     return status;
 }
 
-std::optional<std::uint64_t> Core::Conductor::oldest_request_ms() const {
+std::optional<std::uint64_t> Core::Dispatcher::oldest_request_ms() const {
     const auto arrived = proposals_.pool().oldest_tick();
     return arrived ? std::optional((tick_ - *arrived) * setup_.options.tick_ms) : std::nullopt;
 }
 
-bool Core::Conductor::serving() const {
+bool Core::Dispatcher::serving() const {
     return checkpoints_.may_answer_from(chain_.executed()) && !voter_.must_stay_silent();
 }
 
-bool Core::Conductor::is_executed(const BlockRef& block) const {
+bool Core::Dispatcher::is_executed(const BlockRef& block) const {
     return !checkpoints_.state_lost() && chain_.is_executed(block);
 }
 
-std::optional<Echo> Core::Conductor::echo_for(ReplicaIndex peer) const {
+std::optional<Echo> Core::Dispatcher::echo_for(ReplicaIndex peer) const {
     const auto member = setup_.members.find(peer);
     if (!member) {
         return std::nullopt;
@@ -288,7 +288,7 @@ std::optional<Echo> Core::Conductor::echo_for(ReplicaIndex peer) const {
 
 // Checks the invariants that must hold after every step (docs/internals/protocol/pitfalls.md). They concern only local
 // state, so they are asserted in every build.
-void Core::Conductor::check_invariants() const {
+void Core::Dispatcher::check_invariants() const {
     if (!setup_.rules.is_sound()) {
         return;  // A test that disables a rule is expected to break the invariants.
     }
@@ -298,7 +298,7 @@ void Core::Conductor::check_invariants() const {
 }
 
 // Uses only cheap counters, because it is called after every step.
-const char* Core::Conductor::beyond_bounds() const {
+const char* Core::Dispatcher::beyond_bounds() const {
     const BlockTree& tree = chain_.tree();
     if (tree.top() > chain_.reach(std::max(voter_.head().height, voter_.base().height))) {
         return "a block in memory is too far above the head of the chain";
@@ -319,7 +319,7 @@ const char* Core::Conductor::beyond_bounds() const {
 
 // Commits the previous epoch's last blocks. This replica may hold them without having seen their commit votes; the
 // epoch-change certificate proves that they are committed.
-void Core::Conductor::commit_epoch_certificate() {
+void Core::Dispatcher::commit_epoch_certificate() {
     if (setup_.epoch_certificate == nullptr || chain_.certified().height >= setup_.genesis.height) {
         return;
     }
@@ -332,7 +332,7 @@ void Core::Conductor::commit_epoch_certificate() {
 
 // Handles a message whose sender or receiver is a non-voter. The verifier has already rejected the message types that
 // the sender may not use.
-void Core::Conductor::on_guest_message(ReplicaIndex from, const PeerMessage& message) {
+void Core::Dispatcher::on_guest_message(ReplicaIndex from, const PeerMessage& message) {
     const bool from_member = from.value < setup_.quorum.n;
     const bool is_needed = from_member || chain_.committed().height < setup_.genesis.height;
     const bool is_source = from.value < setup_.sources();
@@ -351,7 +351,7 @@ void Core::Conductor::on_guest_message(ReplicaIndex from, const PeerMessage& mes
 }
 
 // Ends a batch on a non-voter, which only stores and executes blocks. Its voting state is never written.
-void Core::Conductor::end_batch_as_guest() {
+void Core::Dispatcher::end_batch_as_guest() {
     write_batch();
     execute_committed();
     follow_up();

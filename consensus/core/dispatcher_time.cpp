@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "consensus/core/conductor.h"
+#include "consensus/core/dispatcher.h"
 
 namespace loyal::consensus {
 namespace {
@@ -14,7 +14,7 @@ constexpr std::uint8_t fragments_version = 6;  // A peer that supports this feat
 
 }  // namespace
 
-void Core::Conductor::on_tick() {
+void Core::Dispatcher::on_tick() {
     ++tick_;
     exposed_checks_ = 0;
     distances_.expire(tick_);
@@ -47,7 +47,7 @@ void Core::Conductor::on_tick() {
 
 // The primary decides how fast it reads, so it must not be able to hold up the relays for longer than a slow connection
 // would. The expected rate says nothing about this replica's own uplink, which may be the slowest supported one.
-void Core::Conductor::relays_queued(std::size_t bytes) {
+void Core::Dispatcher::relays_queued(std::size_t bytes) {
     const std::uint64_t bytes_per_ms =
         std::min(distances_.expected_bytes_per_ms(voter_.primary()), ConnectionEstimate::uplink_bytes_per_ms_min);
     proposals_.relays_queued(bytes, bytes_per_ms * setup_.options.tick_ms);
@@ -55,7 +55,7 @@ void Core::Conductor::relays_queued(std::size_t bytes) {
 
 // A backup replica relays a client's envelope to the primary if it is not proposed within order_latency_ms (C2). Only
 // then do the progress and fairness timeouts (T1, T5) start for that envelope (pitfall 23).
-void Core::Conductor::relay_envelopes() {
+void Core::Dispatcher::relay_envelopes() {
     if (!voter_.in_view() || setup_.leads(voter_.entered()) || proposals_.pool().size() == 0) {
         return;
     }
@@ -74,7 +74,7 @@ void Core::Conductor::relay_envelopes() {
     }
 }
 
-void Core::Conductor::relay(Envelope envelope) {
+void Core::Dispatcher::relay(Envelope envelope) {
     LOYAL_ASSERT(voter_.in_view() && !setup_.leads(voter_.entered()),
                  "only a backup replica that is in a view relays envelopes");
     if (times_primary()) {
@@ -84,7 +84,7 @@ void Core::Conductor::relay(Envelope envelope) {
 }
 
 // Returns true if this replica measures the primary's turnaround time (T7).
-bool Core::Conductor::times_primary() const {
+bool Core::Dispatcher::times_primary() const {
     return setup_.options.adaptive && !setup_.crash_mode && voter_.in_view() && !setup_.leads(voter_.entered()) &&
            !setup_.is_guest() && setup_.rules.has("T7");
 }
@@ -92,7 +92,7 @@ bool Core::Conductor::times_primary() const {
 // A backup replica that receives data slowly cannot tell whether the primary or the network is to blame. It therefore
 // sends a padded probe to the other backup replicas. They respond by doing the same, so each of them learns the rates
 // of its other connections (W1).
-void Core::Conductor::send_padded_probes() {
+void Core::Dispatcher::send_padded_probes() {
     for (const MemberIndex member : setup_.members) {
         if (!setup_.leads(voter_.entered()) && !setup_.is_self(member) && member != voter_.primary() &&
             distances_.take_probe_turn(member, tick_)) {
@@ -103,7 +103,7 @@ void Core::Conductor::send_padded_probes() {
 
 // ---- Timeouts
 
-void Core::Conductor::check_primary() {
+void Core::Dispatcher::check_primary() {
     if (!voter_.in_view()) {
         watch_for_outage(true);
         return;
@@ -131,7 +131,7 @@ void Core::Conductor::check_primary() {
     }
 }
 
-void Core::Conductor::watch_for_outage(bool waits) {
+void Core::Dispatcher::watch_for_outage(bool waits) {
     lease_timer_.tick(waits, proposals_.pool().size() > 0);
     gaps_.tick(waits, proposals_.pool().size() > 0);
 }
@@ -139,7 +139,7 @@ void Core::Conductor::watch_for_outage(bool waits) {
 // The progress, slowness and fairness timeouts (T1, T7, T5) are suspended while w peers, and so at least one correct
 // peer, have committed more than a window beyond the local executed height. The primary is then working, and this
 // replica has to catch up first.
-Pacemaker::ViewFacts Core::Conductor::view_facts() const {
+Pacemaker::ViewFacts Core::Dispatcher::view_facts() const {
     const Height head = voter_.head().height;
     const Height executed = chain_.executed();
     const bool lags_behind =
@@ -170,7 +170,7 @@ Pacemaker::ViewFacts Core::Conductor::view_facts() const {
     return facts;
 }
 
-void Core::Conductor::check_view_change_timer() {
+void Core::Dispatcher::check_view_change_timer() {
     const View promised = voter_.promised();
     const bool fetches_base = view_changes_.waiting() && view_changes_.waiting()->view == promised;
     if (voter_.in_view() || !view_changes_.quorum_wants(promised) || !may_speak_in(promised.next()) ||
@@ -190,7 +190,7 @@ void Core::Conductor::check_view_change_timer() {
 
 // ---- Retransmission
 
-void Core::Conductor::help_amnesiacs() {
+void Core::Dispatcher::help_amnesiacs() {
     if (voter_.must_stay_silent()) {
         if (const auto next_request = amnesia_.next_request(tick_, wall_ms_)) {
             out_.send(std::nullopt, *next_request);
@@ -201,7 +201,7 @@ void Core::Conductor::help_amnesiacs() {
     }
 }
 
-void Core::Conductor::resend() {
+void Core::Dispatcher::resend() {
     if (voter_.must_stay_silent()) {
         return;
     }
@@ -224,7 +224,7 @@ void Core::Conductor::resend() {
 
 // ---- Heartbeats
 
-void Core::Conductor::heartbeat() {
+void Core::Dispatcher::heartbeat() {
     const Height committed = chain_.committed().height;
     if (!pacemaker_.heartbeat_due(may_propose(), committed, tick_) &&
         !(lease_timer_.owes_report() && reports_lease_time())) {
@@ -235,19 +235,19 @@ void Core::Conductor::heartbeat() {
 }
 
 // The block that activates feature version 9 states a deferred gap, so the reports begin one version earlier.
-bool Core::Conductor::reports_lease_time() const {
+bool Core::Dispatcher::reports_lease_time() const {
     const Header* header = chain_.tree().header(voter_.head());
     return header == nullptr || header->height.value == 0 || header->execution_rules >= feature_version_lease_time;
 }
 
 // Precedes a VIEW-CHANGE, so that a new primary that has just restarted knows the time that it must state (H7).
-void Core::Conductor::report_idle_time() {
+void Core::Dispatcher::report_idle_time() {
     if (const auto wait_ms = chain_.wait_after(voter_.head().height); wait_ms && lease_timer_.is_stale(*wait_ms)) {
         out_.send(std::nullopt, make_heartbeat());
     }
 }
 
-Heartbeat Core::Conductor::make_heartbeat() {
+Heartbeat Core::Dispatcher::make_heartbeat() {
     Heartbeat beat{voter_.entered(), voter_.promised(), committed_to_report(), voter_.head().height};
     feature_versions_.committed(chain_.tree().header(chain_.committed()));
     beat.execution_rules = feature_versions_.version_report(tick_).packed();
@@ -257,7 +257,7 @@ Heartbeat Core::Conductor::make_heartbeat() {
     return beat;
 }
 
-void Core::Conductor::on_heartbeat(MemberIndex from, const Heartbeat& message) {
+void Core::Dispatcher::on_heartbeat(MemberIndex from, const Heartbeat& message) {
     catch_up_.observe(from, message);
     lease_timer_.on_heartbeat(from, message);
     if (from == voter_.primary() && message.entered == voter_.entered() && !message.proposed.is_zero()) {
@@ -284,7 +284,7 @@ void Core::Conductor::on_heartbeat(MemberIndex from, const Heartbeat& message) {
 
 // Treats progress on a large message as a sign of life, because release 0.2.0 queues its heartbeats and votes behind
 // that message.
-void Core::Conductor::on_transfer(const Transfer& transfer) {
+void Core::Dispatcher::on_transfer(const Transfer& transfer) {
     const ReplicaIndex from = transfer.from;
     if (from.value >= setup_.sources()) {
         return;
@@ -306,7 +306,7 @@ void Core::Conductor::on_transfer(const Transfer& transfer) {
     }
 }
 
-void Core::Conductor::note_primary_alive(View view) {
+void Core::Dispatcher::note_primary_alive(View view) {
     if (view == voter_.entered()) {
         pacemaker_.note_primary_alive(voter_.primary(), tick_);
         view_changes_.cancel_pre_vote();

@@ -1,8 +1,8 @@
-// Conductor implements the consensus state machine (Core) by coordinating the components listed below. An input is an
-// event such as a message, a timer tick or a finished log write. The Conductor routes each input to the components.
+// Dispatcher implements the consensus state machine (Core) by coordinating the components listed below. An input is an
+// event such as a message, a timer tick or a finished log write. The Dispatcher routes each input to the components.
 // Inputs arrive in batches, and after each batch it runs the protocol's steps in a fixed order. Components may read
-// each other but never modify each other: they return their findings, and the Conductor acts on them. Its methods are
-// split by topic across conductor_*.cpp.
+// each other but never modify each other: they return their findings, and the Dispatcher acts on them. Its methods are
+// split by topic across dispatcher_*.cpp.
 //
 //   Setup           immutable options and quorum sizes
 //   Outbox          the actions (effects) requested for the current input, such as sending a message
@@ -53,9 +53,9 @@
 
 namespace loyal::consensus {
 
-class Core::Conductor {
+class Core::Dispatcher {
  public:
-    Conductor(const Setup& setup, const Recovered& recovered, VotingStart start);
+    Dispatcher(const Setup& setup, const Recovered& recovered, VotingStart start);
 
     // These methods implement the Core methods of the same names; see consensus/core.h.
     void start(Effects& effects);
@@ -79,7 +79,7 @@ class Core::Conductor {
     [[nodiscard]] const char* beyond_bounds() const;
 
  private:
-    // ---- conductor.cpp: startup, dispatch and the end of a batch
+    // ---- dispatcher.cpp: startup, dispatch and the end of a batch
     void begin();
     void dispatch(const Input& input);
     void on_received(ReplicaIndex peer, const PeerMessage& message);
@@ -90,7 +90,7 @@ class Core::Conductor {
     [[nodiscard]] Now now() const { return chain_.now(tick_); }
     [[nodiscard]] Instant instant() const { return {tick_, wall_ms_}; }
 
-    // ---- conductor_blocks.cpp: proposing, voting, committing and executing (protocol rules N1 to N8)
+    // ---- dispatcher_blocks.cpp: proposing, voting, committing and executing (protocol rules N1 to N8)
     void on_submitted(const Envelope& envelope, std::optional<ReplicaIndex> relayed_by,
                       const std::optional<Principal>& principal = {});
     void on_propose(ReplicaIndex from, const Propose& message);
@@ -125,7 +125,7 @@ class Core::Conductor {
     void lose_state(const StateLost& loss);
     void forget_old_blocks();
 
-    // ---- conductor_views.cpp: view changes and equivocation (V1 to V7, E1)
+    // ---- dispatcher_views.cpp: view changes and equivocation (V1 to V7, E1)
     void start_view_change(View view, ViewChangeReason why);
     void rank_turn(ViewChangeReason why);
     [[nodiscard]] std::vector<Header> headers_to_report() const;
@@ -163,7 +163,7 @@ class Core::Conductor {
     void on_equivocation(const BlockPtr& first, const BlockPtr& second);
     void publish(const Accountability::Proofs& proofs);
 
-    // ---- conductor_catch_up.cpp: fetching blocks, log repair, and recovery after lost votes (protocol rules N10, A1
+    // ---- dispatcher_catch_up.cpp: fetching blocks, log repair, and recovery after lost votes (protocol rules N10, A1
     // to A6)
     void on_fetch(ReplicaIndex from, const Fetch& message);
     [[nodiscard]] Blocks own_tail(const Fetch& request) const;
@@ -189,12 +189,12 @@ class Core::Conductor {
     void on_recover_ack(MemberIndex from, const RecoverAck& message);
     void answer_recover(MemberIndex to);
 
-    // ---- conductor.cpp: the start of an epoch, and non-voters (protocol rules G7 to G10)
+    // ---- dispatcher.cpp: the start of an epoch, and non-voters (protocol rules G7 to G10)
     void commit_epoch_certificate();
     void on_guest_message(ReplicaIndex from, const PeerMessage& message);
     void end_batch_as_guest();
 
-    // ---- conductor_time.cpp: timers and heartbeats
+    // ---- dispatcher_time.cpp: timers and heartbeats
     void on_tick();
     void relay_envelopes();
     void relay(Envelope envelope);

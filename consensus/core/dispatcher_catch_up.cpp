@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "consensus/core/conductor.h"
+#include "consensus/core/dispatcher.h"
 
 namespace loyal::consensus {
 namespace {
@@ -27,7 +27,7 @@ bool is_premature(const Setup& setup, const Journal& journal, const Proposals& p
 
 // ---- Deciding what to fetch
 
-CatchUp::Position Core::Conductor::position() const {
+CatchUp::Position Core::Dispatcher::position() const {
     CatchUp::Position position;
     position.now = now();
     position.entered = voter_.entered();
@@ -49,7 +49,7 @@ CatchUp::Position Core::Conductor::position() const {
 
 // Returns the blocks whose bodies must be fetched by ID: those up to a view's base, which this replica has to vote for,
 // or those of its accepted chain that the log has lost (A6).
-std::vector<BlockRef> Core::Conductor::missing_bodies() const {
+std::vector<BlockRef> Core::Dispatcher::missing_bodies() const {
     const BlockRef* head = nullptr;
     if (view_changes_.waiting()) {
         head = &view_changes_.waiting()->base.block;
@@ -64,13 +64,13 @@ std::vector<BlockRef> Core::Conductor::missing_bodies() const {
 
 // Returns true if `height` is close enough to the committed head to be fetched by ID. Blocks further ahead are fetched
 // as part of the committed chain.
-bool Core::Conductor::is_near(Height height) const {
+bool Core::Dispatcher::is_near(Height height) const {
     return height <= chain_.committed().height.plus(4 * setup_.window);
 }
 
 // ---- Responding to FETCH
 
-void Core::Conductor::on_fetch(ReplicaIndex from, const Fetch& message) {
+void Core::Dispatcher::on_fetch(ReplicaIndex from, const Fetch& message) {
     if (message.what != Fetch::What::new_view && !fetch_budget_.has_credit(from, tick_)) {
         return out_.reject(from, "fetch beyond the peer's budget");
     }
@@ -118,7 +118,7 @@ void Core::Conductor::on_fetch(ReplicaIndex from, const Fetch& message) {
 // them, and the certificate for this replica's lock. That commit certificate may not be in the log yet, so the tail
 // also has the requested blocks below it, if they are all in memory. Otherwise the requester would get an empty
 // response, and take it for a failure.
-Blocks Core::Conductor::own_tail(const Fetch& request) const {
+Blocks Core::Dispatcher::own_tail(const Fetch& request) const {
     Blocks tail;
     if (!voter_.in_view() || !voter_.base_ready()) {
         return tail;
@@ -153,7 +153,7 @@ Blocks Core::Conductor::own_tail(const Fetch& request) const {
 
 // ---- Processing BLOCKS responses
 
-void Core::Conductor::on_blocks(ReplicaIndex from, const Blocks& message) {
+void Core::Dispatcher::on_blocks(ReplicaIndex from, const Blocks& message) {
     if (chain_.halted()) {
         return;
     }
@@ -192,13 +192,13 @@ void Core::Conductor::on_blocks(ReplicaIndex from, const Blocks& message) {
     }
 }
 
-BlockPtr Core::Conductor::block_in_memory(const crypto::Digest& id) const {
+BlockPtr Core::Dispatcher::block_in_memory(const crypto::Digest& id) const {
     const BlockTree::Node* node = chain_.tree().find(id);
     return node != nullptr && node->block != nullptr ? node->block : proposals_.held(id);
 }
 
 // Sends follow-up requests. It runs at the end of a batch, after the fetched blocks have been accepted.
-void Core::Conductor::follow_up() {
+void Core::Dispatcher::follow_up() {
     if (!catch_up_.has_news()) {
         return;
     }
@@ -209,7 +209,7 @@ void Core::Conductor::follow_up() {
 
 // Uses the buffered blocks that have become usable: certified blocks that extend the committed chain, ancestors of the
 // view's base, and proposals that are close enough to be held.
-void Core::Conductor::take_buffered() {
+void Core::Dispatcher::take_buffered() {
     const FetchedBlocks& buffer = catch_up_.buffer();
     catch_up_.committed(chain_.committed().height);
     const bool has_committed = take_committed();
@@ -249,7 +249,7 @@ void Core::Conductor::take_buffered() {
 // Commits the next buffered blocks that extend the committed chain, and returns true if there were any. The verifier
 // has checked that their headers lead to a commit certificate. In crash mode the peer is trusted without one. One call
 // commits about as much as the largest response holds, and the resulting log write triggers the next call.
-bool Core::Conductor::take_committed() {
+bool Core::Dispatcher::take_committed() {
     const FetchedBlocks& buffer = catch_up_.buffer();
     const Height before = chain_.committed().height;
     if (buffer.certified(before.next()) == nullptr || !catch_up_.takes_more(position())) {
@@ -282,7 +282,7 @@ bool Core::Conductor::take_committed() {
     return chain_.committed().height > before;
 }
 
-void Core::Conductor::take_tail(ReplicaIndex from, const Blocks& message) {
+void Core::Dispatcher::take_tail(ReplicaIndex from, const Blocks& message) {
     for (const BlockPtr& block : message.blocks) {
         // The block may have been committed, and even evicted, since it was requested.
         if (catch_up_.take_wanted(from, *block) && block->header.height > chain_.committed().height) {
@@ -313,7 +313,7 @@ void Core::Conductor::take_tail(ReplicaIndex from, const Blocks& message) {
     }
 }
 
-void Core::Conductor::follow_commit() {
+void Core::Dispatcher::follow_commit() {
     // A replica whose state is lost must not vote for these blocks, because it cannot check their execution digests
     // (S1).
     const bool may = !chain_.halted() && !checkpoints_.state_lost() && setup_.rules.has("N10");
@@ -324,7 +324,7 @@ void Core::Conductor::follow_commit() {
 
 // ---- Repairing the local log (A6)
 
-void Core::Conductor::on_log_damaged(const std::vector<BlockRef>& blocks) {
+void Core::Dispatcher::on_log_damaged(const std::vector<BlockRef>& blocks) {
     if (chain_.halted()) {
         return;
     }
@@ -339,7 +339,7 @@ void Core::Conductor::on_log_damaged(const std::vector<BlockRef>& blocks) {
 
 // Rewrites a corrupt block to the log. Any peer's copy is safe to use, because the block ID is a hash of the block and
 // is known from the local committed chain.
-void Core::Conductor::store_again(const BlockPtr& block) {
+void Core::Dispatcher::store_again(const BlockPtr& block) {
     if (!catch_up_.take_damaged(block->id)) {
         return;
     }
@@ -356,7 +356,7 @@ void Core::Conductor::store_again(const BlockPtr& block) {
 
 // Rewrites the accepted blocks that the log had lost, once they have been fetched again by ID. The earlier vote for
 // them remains valid, but is resent only when the blocks are durable again.
-void Core::Conductor::mend_head() {
+void Core::Dispatcher::mend_head() {
     if (!voter_.head_damaged()) {
         return;
     }
@@ -375,7 +375,7 @@ void Core::Conductor::mend_head() {
 
 // Checks whether a peer holds a message from this replica that the local voting state does not cover. The verifier has
 // checked the signatures, which also bind the epoch. In crash mode the peer is trusted.
-void Core::Conductor::on_echo(ReplicaIndex from, const Echo& message) {
+void Core::Dispatcher::on_echo(ReplicaIndex from, const Echo& message) {
     if (voter_.decided().amnesiac || !setup_.rules.has("A1-echo")) {
         return;
     }
@@ -390,7 +390,7 @@ void Core::Conductor::on_echo(ReplicaIndex from, const Echo& message) {
     }
 }
 
-void Core::Conductor::become_amnesiac(const std::string& why) {
+void Core::Dispatcher::become_amnesiac(const std::string& why) {
     LOYAL_ASSERT(!voter_.decided().amnesiac, "a recovery in progress must not be restarted");
     voter_.become_amnesiac();
     amnesia_.restart();
@@ -400,7 +400,7 @@ void Core::Conductor::become_amnesiac(const std::string& why) {
     out_.emit(Trace{"amnesiac: " + why});
 }
 
-std::optional<View> Core::Conductor::silent_view() const {
+std::optional<View> Core::Dispatcher::silent_view() const {
     if (chain_.halted() || checkpoints_.state_lost()) {
         return std::nullopt;
     }
@@ -418,7 +418,7 @@ std::optional<View> Core::Conductor::silent_view() const {
 
 // Returns true if this replica may send signed messages for `view`. Non-voters never may, and an amnesiac may only in a
 // view in which its recovery is complete.
-bool Core::Conductor::may_speak_in(View view) const {
+bool Core::Dispatcher::may_speak_in(View view) const {
     if (setup_.is_guest() || epoch_of(view) != setup_.context.changes) {
         return false;
     }
@@ -431,7 +431,7 @@ bool Core::Conductor::may_speak_in(View view) const {
 
 // Clears the amnesiac flag if recovery is complete. The change goes into the same log write that promises or enters
 // `view`. The lock and prepare head remain those of the view that the replica followed silently.
-void Core::Conductor::end_amnesia_if_proven(View view) {
+void Core::Dispatcher::end_amnesia_if_proven(View view) {
     if (voter_.must_stay_silent() && may_speak_in(view)) {
         out_.emit(Trace{"no longer amnesiac: it holds the lock of view " + std::to_string(silent_view()->value)});
         voter_.end_amnesia();
@@ -441,7 +441,7 @@ void Core::Conductor::end_amnesia_if_proven(View view) {
 
 // ---- RECOVER requests and responses (A3)
 
-void Core::Conductor::on_recover(MemberIndex from, const Recover& message) {
+void Core::Dispatcher::on_recover(MemberIndex from, const Recover& message) {
     if (voter_.decided().amnesiac) {
         return;  // An amnesiac cannot respond, because it does not know which view it promised.
     }
@@ -449,7 +449,7 @@ void Core::Conductor::on_recover(MemberIndex from, const Recover& message) {
     answer_recover(from);
 }
 
-void Core::Conductor::answer_recover(MemberIndex to) {
+void Core::Dispatcher::answer_recover(MemberIndex to) {
     const auto nonce = amnesia_.pending_nonce(to, tick_);
     // A postponed request can be older than this replica's discovery that it has lost votes.
     if (!nonce || voter_.decided().amnesiac) {
@@ -461,7 +461,7 @@ void Core::Conductor::answer_recover(MemberIndex to) {
     }
 }
 
-void Core::Conductor::on_recover_ack(MemberIndex from, const RecoverAck& message) {
+void Core::Dispatcher::on_recover_ack(MemberIndex from, const RecoverAck& message) {
     if (!voter_.decided().amnesiac) {
         return;
     }

@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "consensus/core/conductor.h"
+#include "consensus/core/dispatcher.h"
 
 namespace loyal::consensus {
 namespace {
@@ -19,8 +19,8 @@ void allow_early_tick(Proposals::Place& place, const GapWitness::Parent& parent)
 
 }  // namespace
 
-void Core::Conductor::on_submitted(const Envelope& envelope, std::optional<ReplicaIndex> relayed_by,
-                                   const std::optional<Principal>& principal) {
+void Core::Dispatcher::on_submitted(const Envelope& envelope, std::optional<ReplicaIndex> relayed_by,
+                                    const std::optional<Principal>& principal) {
     const bool at_primary = setup_.leads(voter_.entered()) && voter_.in_view();
     const std::optional<MemberIndex> member = relayed_by ? setup_.members.find(*relayed_by) : std::nullopt;
     if (relayed_by && (!at_primary || !member)) {
@@ -34,13 +34,13 @@ void Core::Conductor::on_submitted(const Envelope& envelope, std::optional<Repli
 
 // ---- Proposing (N1, N2)
 
-bool Core::Conductor::may_propose() const {
+bool Core::Dispatcher::may_propose() const {
     return !chain_.halted() && !voter_.must_stay_silent() && !checkpoints_.state_lost() &&
            setup_.leads(voter_.entered()) && voter_.in_view() && voter_.base_ready() && voter_.led(voter_.entered()) &&
            proposals_.may_go_on();
 }
 
-Proposals::Place Core::Conductor::next_place() const {
+Proposals::Place Core::Dispatcher::next_place() const {
     Proposals::Place place;
     place.view = voter_.entered();
     place.parent = voter_.head();
@@ -78,7 +78,7 @@ Proposals::Place Core::Conductor::next_place() const {
     return place;
 }
 
-GapWitness::Parent Core::Conductor::gap_parent() const {
+GapWitness::Parent Core::Dispatcher::gap_parent() const {
     const Header* header = chain_.tree().header(voter_.head());
     if (header == nullptr) {
         return {};
@@ -88,7 +88,7 @@ GapWitness::Parent Core::Conductor::gap_parent() const {
             due && gap_mark_of(header->hlc, *due, header->execution_rules) == GapMark::witnessed};
 }
 
-bool Core::Conductor::is_lease_time_stale() const {
+bool Core::Dispatcher::is_lease_time_stale() const {
     if (const auto wait_ms = chain_.wait_after(voter_.head().height)) {
         return lease_timer_.is_stale(*wait_ms);
     }
@@ -96,13 +96,13 @@ bool Core::Conductor::is_lease_time_stale() const {
     return parent.is_deferred && wall_ms_ > parent.hlc.wall_ms() + limits::lease_tick_ms;
 }
 
-void Core::Conductor::follow_head() {
+void Core::Dispatcher::follow_head() {
     lease_timer_.follow(voter_.head(), chain_.committed());
 }
 
 // Returns true if this replica agrees with the time that a proposal counts for leases. A primary in crash mode keeps
 // to its own credit, which is all that the lease margin needs.
-bool Core::Conductor::confirms_time(const Header& header, const Proposals::Place& place) const {
+bool Core::Dispatcher::confirms_time(const Header& header, const Proposals::Place& place) const {
     if (header.execution_rules < feature_version_elapsed_time) {
         return gaps_.confirms(gap_parent(), header) || !setup_.rules.has("H8");
     }
@@ -115,7 +115,7 @@ bool Core::Conductor::confirms_time(const Header& header, const Proposals::Place
 // - The state needs a block, for example to expire a lease (B5).
 // - It raises the cluster feature version (N2).
 // - An amnesiac needs a lock to recover and the epoch has no block yet, so the primary ends its view with one (A5).
-void Core::Conductor::propose() {
+void Core::Dispatcher::propose() {
     // A proposal cannot leave before the NEW-VIEW is durable. On a slow disk its timestamp would be too old by then
     // (H2).
     if (journal_.durable_id() < proposals_.leading_persist() && pacemaker_.slow_disk_ms() > 0) {
@@ -173,7 +173,7 @@ void Core::Conductor::propose() {
 // ---- Accepting proposals (N3, N4)
 
 // Handles a PROPOSE. The verifier has already checked its signature, body and envelopes.
-void Core::Conductor::on_propose(ReplicaIndex from, const Propose& message) {
+void Core::Dispatcher::on_propose(ReplicaIndex from, const Propose& message) {
     const View view = message.block->header.view;
     examine_block(message.block);
     view_changes_.proposed_early(view, message.block->ref(), wall_ms_);
@@ -193,7 +193,7 @@ void Core::Conductor::on_propose(ReplicaIndex from, const Propose& message) {
 
 // Holds a proposal until it can be accepted. Only one block is ever accepted per view and height; a second one proves
 // that the primary equivocated.
-void Core::Conductor::hold_proposal(const BlockPtr& block) {
+void Core::Dispatcher::hold_proposal(const BlockPtr& block) {
     const Header& header = block->header;
     if (const BlockPtr held = proposals_.held_at(header.height)) {
         if (held->id != block->id) {
@@ -213,11 +213,11 @@ void Core::Conductor::hold_proposal(const BlockPtr& block) {
 }
 
 // Returns the height of the block after which this replica will accept its next proposal.
-Height Core::Conductor::hold_floor() const {
+Height Core::Dispatcher::hold_floor() const {
     return voter_.base_ready() ? voter_.head().height : voter_.base().height;
 }
 
-void Core::Conductor::accept_held() {
+void Core::Dispatcher::accept_held() {
     while (voter_.in_view() && voter_.base_ready() && !chain_.halted() && proposals_.holds_next_to(voter_.head())) {
         Proposals::Place place = next_place();
         const GapWitness::Parent parent = gap_parent();
@@ -244,7 +244,7 @@ void Core::Conductor::accept_held() {
     proposals_.drop_held(voter_.head_in_view() ? voter_.head().height : Height(0));
 }
 
-void Core::Conductor::accept(const BlockPtr& block) {
+void Core::Dispatcher::accept(const BlockPtr& block) {
     LOYAL_ASSERT(!chain_.halted(), "a halted replica must not accept a block");
     chain_.add_proposal(block, tick_);
     write_block(block->id);
@@ -252,7 +252,7 @@ void Core::Conductor::accept(const BlockPtr& block) {
     proposals_.accepted(*block);
 }
 
-void Core::Conductor::write_block(const crypto::Digest& id) {
+void Core::Dispatcher::write_block(const crypto::Digest& id) {
     if (BlockPtr block = chain_.take_unwritten(id)) {
         journal_.write(BlockRecord{std::move(block)});
     }
@@ -260,7 +260,7 @@ void Core::Conductor::write_block(const crypto::Digest& id) {
 
 // ---- Voting (N5, N8)
 
-void Core::Conductor::vote() {
+void Core::Dispatcher::vote() {
     const auto vote = voter_.next_vote(tick_);
     if (!vote) {
         return;
@@ -274,7 +274,7 @@ void Core::Conductor::vote() {
 
 // The connection authenticates the voter, which is enough for local decisions. The signature check is deferred until
 // the vote goes into a certificate (N9).
-void Core::Conductor::on_vote(MemberIndex from, const Vote& vote) {
+void Core::Dispatcher::on_vote(MemberIndex from, const Vote& vote) {
     const bool proven = !setup_.rules.has("N9-late") || setup_.crash_mode;
     if (!proven && voter_.is_exposed(from)) {
         voter_.take(from, vote, false);
@@ -284,7 +284,7 @@ void Core::Conductor::on_vote(MemberIndex from, const Vote& vote) {
 }
 
 // No peer is charged for the work at the end of a batch, and an exposed voter could start a batch with every vote.
-void Core::Conductor::check_exposed() {
+void Core::Dispatcher::check_exposed() {
     constexpr std::size_t checks_per_tick_max = 4;
     if (exposed_checks_ == checks_per_tick_max) {
         return;
@@ -300,7 +300,7 @@ void Core::Conductor::check_exposed() {
     }
 }
 
-void Core::Conductor::take_vote(MemberIndex from, const Vote& vote, bool proven) {
+void Core::Dispatcher::take_vote(MemberIndex from, const Vote& vote, bool proven) {
     const std::uint64_t unfounded = accountability_.unfounded();
     examine(vote);
     if (accountability_.unfounded() != unfounded && !proven) {
@@ -328,7 +328,7 @@ void Core::Conductor::take_vote(MemberIndex from, const Vote& vote, bool proven)
     }
 }
 
-void Core::Conductor::learn_prepared() {
+void Core::Dispatcher::learn_prepared() {
     if (!chain_.halted()) {
         (void)voter_.learn_prepared(proposals_.chain_on(voter_.head()));
     }
@@ -338,7 +338,7 @@ void Core::Conductor::learn_prepared() {
 // commit needs a lock at most one window below it, and commit certificates need commit votes. Both can wait for a log
 // write that happens anyway, or for an idle moment. Between distant replicas a lock costs little, and two rounds among
 // the nearest quorum can be faster than one round with all replicas.
-bool Core::Conductor::lock_is_due() const {
+bool Core::Dispatcher::lock_is_due() const {
     const Lock& lock = voter_.decided().lock;
     if (!setup_.rules.has("N5-wait") || !setup_.rules.has("N6-fast") || !voter_.on_fast_chain() ||
         !lock.view.is(voter_.entered()) || voter_.view_ends() || chain_.end() || !unanimity_.expected() ||
@@ -354,7 +354,7 @@ bool Core::Conductor::lock_is_due() const {
            (behind >= 3 * setup_.window / 4 && journal_.has_to_write());
 }
 
-void Core::Conductor::learn_lock() {
+void Core::Dispatcher::learn_lock() {
     if (chain_.halted() || !voter_.may_lock_more()) {
         return;
     }
@@ -374,7 +374,7 @@ void Core::Conductor::learn_lock() {
 
 // ---- Committing (N6; rule 8c in crash mode)
 
-void Core::Conductor::learn_unanimous_commit() {
+void Core::Dispatcher::learn_unanimous_commit() {
     if (chain_.halted()) {
         return;
     }
@@ -388,7 +388,7 @@ void Core::Conductor::learn_unanimous_commit() {
                     pacemaker_.slow_disk_ms() / 2, tick_);
 }
 
-void Core::Conductor::learn_commit() {
+void Core::Dispatcher::learn_commit() {
     if (chain_.halted() || (setup_.crash_mode && !setup_.leads(voter_.entered()))) {
         return;
     }
@@ -410,7 +410,7 @@ void Core::Conductor::learn_commit() {
 }
 
 // Stores the commit certificate of a block that was already committed without one, for example by a fast commit.
-void Core::Conductor::certify(const BlockRef& block, const Certificate& certificate) {
+void Core::Dispatcher::certify(const BlockRef& block, const Certificate& certificate) {
     LOYAL_ASSERT(block.height <= chain_.committed().height, "a block must be committed before it is certified");
     if (chain_.relation(block) != Relation::yes) {
         return;
@@ -422,7 +422,7 @@ void Core::Conductor::certify(const BlockRef& block, const Certificate& certific
 
 // Commit records are normally written lazily. The record for the epoch's last block is written immediately, because the
 // epoch-change certificate is built from the log and the next epoch waits for it.
-void Core::Conductor::write_commit(CommitRecord record) {
+void Core::Dispatcher::write_commit(CommitRecord record) {
     if (chain_.is_last(record.block)) {
         journal_.write(std::move(record));
     } else {
@@ -432,7 +432,7 @@ void Core::Conductor::write_commit(CommitRecord record) {
 
 // In crash mode, a backup replica commits up to the height that the primary reports. It trusts that height only from
 // the primary of its current view, and only up to its own prepare head (rule 8c).
-void Core::Conductor::trust_committed(ReplicaIndex from, View view, Height height) {
+void Core::Dispatcher::trust_committed(ReplicaIndex from, View view, Height height) {
     if (!setup_.crash_mode || from != voter_.primary() || chain_.halted()) {
         return;
     }
@@ -455,7 +455,7 @@ void Core::Conductor::trust_committed(ReplicaIndex from, View view, Height heigh
 // the current view (rule 8c). An old primary may have caught up with a later view's chain before learning of that view.
 // It must then report only the common prefix, or its own uncommitted blocks would appear committed. Until it has
 // accepted the view's base, its prepare head is on the chain of an earlier view, and it reports nothing.
-Height Core::Conductor::committed_to_report() const {
+Height Core::Dispatcher::committed_to_report() const {
     const bool of_own_chain = setup_.crash_mode && setup_.leads(voter_.entered()) && setup_.rules.has("8c-own");
     if (!of_own_chain) {
         return chain_.committed().height;
@@ -465,7 +465,7 @@ Height Core::Conductor::committed_to_report() const {
     return has_chain ? chain_.shared_with(voter_.head()) : Height();
 }
 
-void Core::Conductor::commit(const BlockRef& block, std::optional<Certificate> certificate) {
+void Core::Dispatcher::commit(const BlockRef& block, std::optional<Certificate> certificate) {
     const auto [headers, contradicts] = chain_.extend(block);
     if (contradicts) {
         halt("a certified block conflicts with this replica's committed chain");
@@ -523,7 +523,7 @@ void Core::Conductor::commit(const BlockRef& block, std::optional<Certificate> c
 
 // ---- Executing (N7, S1)
 
-void Core::Conductor::execute_committed() {
+void Core::Dispatcher::execute_committed() {
     while (!checkpoints_.state_lost()) {
         BlockPtr block = chain_.next_to_execute();
         if (block == nullptr) {
@@ -533,7 +533,7 @@ void Core::Conductor::execute_committed() {
     }
 }
 
-void Core::Conductor::on_executed(const Executed& result) {
+void Core::Dispatcher::on_executed(const Executed& result) {
     chain_.executed(result);
     pacemaker_.executed(tick_);
     const BlockTree::Node* node = chain_.committed_node(result.height);
@@ -548,7 +548,7 @@ void Core::Conductor::on_executed(const Executed& result) {
 
 // A committed header contains the execution digest of the block one window below it (S1). If the local digest differs,
 // this replica has diverged from the quorum.
-void Core::Conductor::check_executed_digest(Height height) {
+void Core::Dispatcher::check_executed_digest(Height height) {
     if (const auto diverged = chain_.diverged_by(height)) {
         lose_state({"diverged: the state after height " + std::to_string(diverged->value) +
                         " differs from the one that a quorum certified",
@@ -556,7 +556,7 @@ void Core::Conductor::check_executed_digest(Height height) {
     }
 }
 
-void Core::Conductor::lose_state(const StateLost& loss) {
+void Core::Dispatcher::lose_state(const StateLost& loss) {
     if (checkpoints_.lose(loss, tick_)) {
         forget_old_blocks();
     }
@@ -564,7 +564,7 @@ void Core::Conductor::lose_state(const StateLost& loss) {
 
 // While the state is lost, no block is executed. Blocks committed in the meantime stay only in the log, and the driver
 // replays them once the state is installed.
-void Core::Conductor::forget_old_blocks() {
+void Core::Dispatcher::forget_old_blocks() {
     if (checkpoints_.state_lost()) {
         for (const BlockPtr& block : chain_.not_executed()) {
             proposals_.executed(*block, instant());

@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "consensus/core/conductor.h"
+#include "consensus/core/dispatcher.h"
 
 namespace loyal::consensus {
 
@@ -13,7 +13,7 @@ namespace loyal::consensus {
 
 // Promises `view` and sends VIEW-CHANGE. The promise, the lock and the message are durable before the message is sent.
 // The lock then stays frozen until a new view is entered.
-void Core::Conductor::start_view_change(View view, ViewChangeReason why) {
+void Core::Dispatcher::start_view_change(View view, ViewChangeReason why) {
     if (view <= voter_.promised() || !may_speak_in(view)) {
         return;
     }
@@ -52,7 +52,7 @@ void Core::Conductor::start_view_change(View view, ViewChangeReason why) {
 
 // Tells the ranking how the current turn ends. Every replica that sees a working turn cut short records that, whatever
 // its own reason for leaving, because a Byzantine replica can hide its RECOVER from some of them (L4).
-void Core::Conductor::rank_turn(ViewChangeReason why) {
+void Core::Dispatcher::rank_turn(ViewChangeReason why) {
     if (!voter_.in_view()) {
         return;
     }
@@ -84,7 +84,7 @@ void Core::Conductor::rank_turn(ViewChangeReason why) {
 // Returns the headers from the prepare head downward, which let the new primary relate this replica's last vote to the
 // highest lock (V4). They are sent even if these blocks predate fast commits, because an equivocating primary may have
 // given other replicas a chain with a newer feature version.
-std::vector<Header> Core::Conductor::headers_to_report() const {
+std::vector<Header> Core::Dispatcher::headers_to_report() const {
     std::vector<Header> headers;
     const bool knows = !setup_.crash_mode && setup_.options.feature_version >= feature_version_fast_commits;
     const bool reports = voter_.on_fast_chain() || setup_.rules.has("V2-headers");
@@ -102,7 +102,7 @@ std::vector<Header> Core::Conductor::headers_to_report() const {
 
 // Infers which feature versions peers support: a peer that voted for a block supports that block's version, and a peer
 // that attaches headers to its VIEW-CHANGE can parse them. A peer that fakes either only harms itself.
-void Core::Conductor::learn_feature_versions() {
+void Core::Dispatcher::learn_feature_versions() {
     const auto showed = [&](const Vote& vote, const Header& header) {
         if (const auto voter = setup_.members.find(vote.voter)) {
             feature_versions_.showed(*voter, header.execution_rules);
@@ -133,7 +133,7 @@ void Core::Conductor::learn_feature_versions() {
 // Returns the VIEW-CHANGE to send to each peer (V2). Releases without fast commits cannot parse the attached headers,
 // so a peer gets them only if it is known to support fast commits. A peer whose support becomes known later gets them
 // with the next retransmission.
-std::vector<Send> Core::Conductor::copies_of(const ViewChange& message, PersistId after) {
+std::vector<Send> Core::Dispatcher::copies_of(const ViewChange& message, PersistId after) {
     const auto is_skipped = [this](MemberIndex peer) { return view_changes_.skips(peer); };
     if (message.headers.empty() && std::ranges::none_of(setup_.members, is_skipped)) {
         return {Send{std::nullopt, message, after}};
@@ -151,14 +151,14 @@ std::vector<Send> Core::Conductor::copies_of(const ViewChange& message, PersistI
     return copies;
 }
 
-void Core::Conductor::on_view_change(MemberIndex from, const ViewChange& message) {
+void Core::Dispatcher::on_view_change(MemberIndex from, const ViewChange& message) {
     examine(message);
     if (view_changes_.take(from, message)) {
         join_view_change();
     }
 }
 
-void Core::Conductor::join_view_change() {
+void Core::Dispatcher::join_view_change() {
     if (const auto view = view_changes_.view_to_join(voter_.promised())) {
         start_view_change(*view, ViewChangeReason::joined);
     }
@@ -168,7 +168,7 @@ void Core::Conductor::join_view_change() {
 // waiting for the others to time out. That message counts toward the w that make all replicas join; in crash mode it is
 // enough by itself (V1). If this replica is the primary of a view that has not started, it skips that view only once a
 // quorum has requested it, as V1 requires.
-void Core::Conductor::hand_over_lead() {
+void Core::Dispatcher::hand_over_lead() {
     const View view = voter_.promised();
     if (!checkpoints_.state_lost() || chain_.halted() || voter_.decided().amnesiac || !setup_.leads(view)) {
         return;
@@ -182,7 +182,7 @@ void Core::Conductor::hand_over_lead() {
 // broadcasts a complaint and keeps voting. It sends VIEW-CHANGE when f+1 replicas complain, because one of them is
 // correct, and f+1 VIEW-CHANGE messages make all replicas join (V1). In crash mode a single VIEW-CHANGE moves all
 // replicas, so a quorum must first agree that the primary has failed (pre-vote, Raft thesis §9.6).
-void Core::Conductor::time_out(const char* why) {
+void Core::Dispatcher::time_out(const char* why) {
     const View target = voter_.promised().next();
     if (!may_speak_in(target)) {
         return;
@@ -206,7 +206,7 @@ void Core::Conductor::time_out(const char* why) {
 // Skipping a view, and ending one for a recovering peer, need the support of a quorum. Byzantine replicas therefore
 // cannot cause either by misleading one correct replica, and cannot make all correct primaries lose their turns. f+1
 // replicas can shorten the turns that follow a recovery, because Byzantine ones will not help to end their own (L4).
-std::optional<Core::Conductor::Rotation> Core::Conductor::wanted_rotation() const {
+std::optional<Core::Dispatcher::Rotation> Core::Dispatcher::wanted_rotation() const {
     if (ranking_.wants_to_skip(voter_.promised(), tick_)) {
         return Rotation{ViewChangeReason::passed_over, setup_.quorum.q};
     }
@@ -230,7 +230,7 @@ std::optional<Core::Conductor::Rotation> Core::Conductor::wanted_rotation() cons
 // Asks for a planned view change with a complaint, and starts it when enough replicas agree. Returns true if this
 // replica wants one. A view is skipped only after a quorum has requested it, so that views still advance one at a time,
 // on which the recovery of a lost disk depends (V1, A3).
-bool Core::Conductor::rotate() {
+bool Core::Dispatcher::rotate() {
     const auto rotation = wanted_rotation();
     const View target = voter_.promised().next();
     if (!rotation || !may_speak_in(target)) {
@@ -247,7 +247,7 @@ bool Core::Conductor::rotate() {
 }
 
 // Withdraws this replica's complaint, because the primary is working again or the delay had another cause.
-void Core::Conductor::withdraw_complaint() {
+void Core::Dispatcher::withdraw_complaint() {
     if (view_changes_.withdraw()) {
         out_.send(std::nullopt, PreVote{voter_.entered()});
     }
@@ -256,7 +256,7 @@ void Core::Conductor::withdraw_complaint() {
 // In the Byzantine model, records the peer's complaint. In crash mode, grants the pre-vote if this replica also misses
 // the primary, is already changing views, or is making no progress. The last case includes a primary whose proposals
 // are not committed, perhaps because the others have left its view.
-void Core::Conductor::on_pre_vote(MemberIndex from, const PreVote& message) {
+void Core::Dispatcher::on_pre_vote(MemberIndex from, const PreVote& message) {
     if (!setup_.crash_mode) {
         view_changes_.complained(from, message.new_view, tick_);
         return;
@@ -269,7 +269,7 @@ void Core::Conductor::on_pre_vote(MemberIndex from, const PreVote& message) {
     }
 }
 
-void Core::Conductor::on_pre_vote_grant(MemberIndex from, const PreVoteGrant& message) {
+void Core::Dispatcher::on_pre_vote_grant(MemberIndex from, const PreVoteGrant& message) {
     if (message.new_view > voter_.promised() && view_changes_.granted(from, message.new_view)) {
         start_view_change(message.new_view, ViewChangeReason::timed_out);
     }
@@ -281,7 +281,7 @@ void Core::Conductor::on_pre_vote_grant(MemberIndex from, const PreVoteGrant& me
 // VIEW-CHANGE messages without the block proves that it was not committed. The new primary prefers such a quorum to
 // fetching the block, because the proposer may have failed. No other replica has checked the block's timestamp either.
 // If that timestamp is in the future, the new primary waits briefly for such a quorum.
-std::optional<NewView> Core::Conductor::compose_new_view(View view) {
+std::optional<NewView> Core::Dispatcher::compose_new_view(View view) {
     const auto message = view_changes_.compose(view);
     if (!message || !setup_.crash_mode) {
         return message;
@@ -302,7 +302,7 @@ std::optional<NewView> Core::Conductor::compose_new_view(View view) {
     return wait ? std::nullopt : lowest;
 }
 
-bool Core::Conductor::is_ahead_of_time(const BlockRef& block) const {
+bool Core::Dispatcher::is_ahead_of_time(const BlockRef& block) const {
     const auto header = chain_.tree().header(block);
     const auto committed = chain_.tree().header(chain_.committed());
     // The committed timestamp is a lower bound for the current time, because later blocks only count up from it (H1).
@@ -312,7 +312,7 @@ bool Core::Conductor::is_ahead_of_time(const BlockRef& block) const {
 
 // Sends NEW-VIEW if this replica is the primary of the promised view and has a quorum. It never sends two for one view,
 // even across a restart, because `leading` is durable before the message is sent (pitfall 25).
-void Core::Conductor::try_new_view() {
+void Core::Dispatcher::try_new_view() {
     const View view = voter_.promised();
     const bool led_before = voter_.led(view) && setup_.rules.has("D3");
     if (chain_.halted() || voter_.must_stay_silent() || !setup_.leads(view) || voter_.in_view() || led_before) {
@@ -340,7 +340,7 @@ void Core::Conductor::try_new_view() {
 }
 
 // Handles a NEW-VIEW. The verifier has already checked its VIEW-CHANGE messages, signatures and certificate.
-void Core::Conductor::on_new_view(ReplicaIndex from, const NewView& message) {
+void Core::Dispatcher::on_new_view(ReplicaIndex from, const NewView& message) {
     examine(message);
     if (message.view < voter_.promised() || message.view <= voter_.entered() || setup_.is_self(message.leader) ||
         chain_.halted()) {
@@ -370,7 +370,7 @@ void Core::Conductor::on_new_view(ReplicaIndex from, const NewView& message) {
     enter_view(message);
 }
 
-void Core::Conductor::enter_view(const NewView& message) {
+void Core::Dispatcher::enter_view(const NewView& message) {
     for (const ReplicaIndex deposed : pacemaker_.entered(message, voter_.entered(), tick_)) {
         ranking_.failed(deposed, message.view);
     }
@@ -404,7 +404,7 @@ void Core::Conductor::enter_view(const NewView& message) {
     accept_base();
 }
 
-void Core::Conductor::wait_for_base(const NewView& message) {
+void Core::Dispatcher::wait_for_base(const NewView& message) {
     LOYAL_ASSERT(setup_.crash_mode, "only crash mode postpones a view until its base has arrived");
     if (const auto& waiting = view_changes_.waiting(); !waiting || waiting->base.block != message.base.block) {
         catch_up_.needs_base(message);
@@ -412,7 +412,7 @@ void Core::Conductor::wait_for_base(const NewView& message) {
     view_changes_.wait_for_base(message);
 }
 
-void Core::Conductor::enter_waiting_view() {
+void Core::Dispatcher::enter_waiting_view() {
     const auto& waiting = view_changes_.waiting();
     if (!waiting || chain_.tree().first_missing(waiting->base.block, chain_.committed())) {
         return;
@@ -424,7 +424,7 @@ void Core::Conductor::enter_waiting_view() {
     view_changes_.stop_waiting();
 }
 
-void Core::Conductor::accept_base() {
+void Core::Dispatcher::accept_base() {
     if (!voter_.accept_base()) {
         return;
     }
@@ -440,14 +440,14 @@ void Core::Conductor::accept_base() {
 
 // ---- Evidence (E1 to E7)
 
-void Core::Conductor::publish(const Accountability::Proofs& proofs) {
+void Core::Dispatcher::publish(const Accountability::Proofs& proofs) {
     for (const Evidence& proof : proofs) {
         journal_.write_lazily(EvidenceRecord{proof});
         out_.emit(Accuse{proof});
     }
 }
 
-void Core::Conductor::examine_block(const BlockPtr& block) {
+void Core::Dispatcher::examine_block(const BlockPtr& block) {
     if (block->header.view < setup_.first_view) {
         return;
     }
@@ -458,7 +458,7 @@ void Core::Conductor::examine_block(const BlockPtr& block) {
 
 // Publishes the evidence of an equivocation. It starts a view change only if the equivocation is in this replica's
 // current view; otherwise a Byzantine replica could use it to force a jump to a distant view (pitfall 28).
-void Core::Conductor::on_equivocation(const BlockPtr& first, const BlockPtr& second) {
+void Core::Dispatcher::on_equivocation(const BlockPtr& first, const BlockPtr& second) {
     LOYAL_ASSERT(first->id != second->id, "an equivocation needs two different blocks");
     if (setup_.crash_mode) {
         return;
