@@ -19,7 +19,7 @@ loyal_library(loyal_kvstore
         log/log_inspection.cpp log/log_takeover.cpp log/record_format.cpp log/record_places.cpp log/record_reader.cpp
         log/store_log_records.cpp log/file_system.cpp
         state/erasure.cpp state/journal_writer.cpp state/reclaimer.cpp
-        state/block_budget.cpp state/empty_spans.cpp state/holdings.cpp state/proposal_desk.cpp state/protection.cpp
+        state/block_budget.cpp state/empty_spans.cpp state/holdings.cpp state/proposal_executor.cpp state/protection.cpp
         state/block_executor.cpp state/changed_records.cpp state/client_applier.cpp state/key_reader.cpp
         state/live_state.cpp state/locks.cpp state/operation_applier.cpp state/overlay.cpp state/queries.cpp
         state/state_machine.cpp state/state_view.cpp state/state_writer.cpp state/txn_applier.cpp state/governor.cpp

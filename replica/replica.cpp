@@ -106,14 +106,15 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
       sockets_(peers_, clients_, [this](VerifyResult&& result) { deliver(std::move(result)); }),
       http_(
           loop_, [this](const std::string& path) { return http_answer(path); },
-          HttpDoor{[this] { return services_.http_access(); },
-                   [this](const std::string& address, const std::string& why) {
-                       services_.audit().turned_away("http", address, why);
-                   },
-                   [this](const std::string& address, Scheduler::Job respond) {
-                       const auto caller = consensus::Principal::unauthenticated(host_of_address(address) + " http");
-                       scheduler_.post_input(scheduler_.payer(caller), std::move(respond));
-                   }}),
+          HttpAdmission{[this] { return services_.http_access(); },
+                        [this](const std::string& address, const std::string& why) {
+                            services_.audit().turned_away("http", address, why);
+                        },
+                        [this](const std::string& address, Scheduler::Job respond) {
+                            const auto caller =
+                                consensus::Principal::unauthenticated(host_of_address(address) + " http");
+                            scheduler_.post_input(scheduler_.payer(caller), std::move(respond));
+                        }}),
       first_fault_(first_model()),
       node_(node_options(cluster_, self_, data_, options_.upgrade), verifier_, identity_, data_.recovered, *this),
       experiments_(cluster_.experiments

@@ -163,7 +163,7 @@ void Replica::on_peer_frame(consensus::ReplicaIndex from, Link& link, Bytes&& fr
 // ---- From the other threads
 
 void Replica::on_bell() {
-    workers_.bell.answered();
+    workers_.wake_signal.acknowledge();
     auto on_disk_now = workers_.durable.take();
     auto ranges = workers_.served.take();
     auto disk_uses = workers_.disk.take();

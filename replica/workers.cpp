@@ -17,7 +17,7 @@ bool over(std::size_t value, std::size_t limit, bool already) {
 
 Workers::Workers(std::function<void()> wake, const consensus::MessageVerifier& verifier, kvstore::ConsensusLog& log,
                  const KeeperOptions& keeper, std::size_t verifier_threads)
-    : bell(std::move(wake)),
+    : wake_signal(std::move(wake)),
       executor_options(ExecutorOptions::for_disk(total_bytes(keeper.setup.data))),
       log_writer(log, durable, disk_space),
       pool(verifier, verified, verifier_threads),

@@ -38,13 +38,13 @@ struct Workers {
     // pause.
     [[nodiscard]] Overload overload(const Overload& now) const;
 
-    Doorbell bell;
-    Inbox<VerifyResult> verified{bell};
-    Inbox<ExecutorResult> executor_results{bell};
-    Inbox<consensus::PersistId> durable{bell};
-    Inbox<ServedRange> served{bell};
-    Inbox<DiskUse> disk{bell};
-    Inbox<KeeperEvent> keeper_events{bell};
+    WakeSignal wake_signal;
+    Inbox<VerifyResult> verified{wake_signal};
+    Inbox<ExecutorResult> executor_results{wake_signal};
+    Inbox<consensus::PersistId> durable{wake_signal};
+    Inbox<ServedRange> served{wake_signal};
+    Inbox<DiskUse> disk{wake_signal};
+    Inbox<KeeperEvent> keeper_events{wake_signal};
     DiskSpace disk_space;
 
     ExecutorOptions executor_options;

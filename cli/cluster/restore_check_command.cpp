@@ -33,7 +33,7 @@ namespace {
 struct RestoreCheckArguments {
     std::string path, old_cluster, own_data, file, decrypt_with, create_data;
     std::vector<std::string> data, members, accepted;
-    bool trust_folders = false;
+    bool trust_directories = false;
 };
 
 class RestoreChecker {
@@ -217,7 +217,7 @@ class RestoreChecker {
             }
         }
         options.directory = scratch_;
-        options.trust_folders = arguments_.trust_folders;
+        options.trust_directories = arguments_.trust_directories;
         options.on_note = [this](const std::string& note) {
             progress_.clear();
             print_error("note: " + printable(view_of(note), TextForm::plain) + "\n");
@@ -419,7 +419,7 @@ void add_restore_check_command(CLI::App& cluster, CommandContext& context) {
         ->excludes(file);
     add_decrypt_option(command, arguments->decrypt_with)->needs(file);
     command
-        ->add_flag("--trust-folders", arguments->trust_folders,
+        ->add_flag("--trust-folders", arguments->trust_directories,
                    "Accept a state that neither a certificate nor --own-data confirms. The check then proves nothing "
                    "about the records")
         ->excludes(file);

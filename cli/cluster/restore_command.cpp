@@ -34,7 +34,7 @@ struct RestoreArguments {
     std::string directory;
     std::string decrypt_with;
     std::vector<std::string> data, members;
-    bool keep_clients = false, new_clients = false, may_lose_writes = false, trust_folders = false;
+    bool keep_clients = false, new_clients = false, may_lose_writes = false, trust_directories = false;
     bool cluster_flag = false, cluster_variable = false;  // Whether --cluster or LOYAL_CLUSTER named the cluster.
     InitArguments init;
     EtcdArguments etcd;
@@ -385,7 +385,7 @@ Answer<Exit> restore_directories(const Globals& globals, const RestoreArguments&
     };
     options.new_clients = arguments.new_clients;
     options.may_lose_writes = arguments.may_lose_writes;
-    options.trust_folders = arguments.trust_folders;
+    options.trust_directories = arguments.trust_directories;
     options.on_note = [&progress](const std::string& note) {
         progress.clear();
         print_error("note: " + note + "\n");
@@ -486,7 +486,7 @@ void add_restore_command(CLI::App& app, CommandContext& context) {
                    "Proceed even if the given data directories may be missing acknowledged writes")
         ->needs(data);
     command
-        ->add_flag("--trust-folders", arguments->trust_folders,
+        ->add_flag("--trust-folders", arguments->trust_directories,
                    "Accept the state in a data directory even if neither a certificate nor the other data directories "
                    "confirm it")
         ->needs(data);

@@ -111,7 +111,7 @@ std::string why_no_such_client(const kvstore::Proposal& proposal) {
     return fmt::format("{}", fmt::join(causes, "; or "));
 }
 
-// Explains the statuses of kvstore/state/proposal_desk.h. Before feature version 8, the replicas do not say which
+// Explains the statuses of kvstore/state/proposal_executor.h. Before feature version 8, the replicas do not say which
 // action caused one.
 Answer<void> check_proposal_step(const client::WriteResult& result, const kvstore::Proposal& proposal, bool is_new) {
     TRY(check_rule_step(result, proposal, is_new));

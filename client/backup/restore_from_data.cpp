@@ -360,7 +360,7 @@ Result<void> DataRestoring::from_own_states(const Chain& chain) {
                              fmt::join(other.directories, ", ")));
         }
     }
-    if (vouched == outcomes.end() && !options_.trust_folders) {
+    if (vouched == outcomes.end() && !options_.trust_directories) {
         note(fmt::format("the state after block {} in {} cannot be verified; use --trust-folders to accept it anyway",
                          chosen.from.value, fmt::join(chosen.directories, ", ")));
         return {};

@@ -38,7 +38,7 @@ struct DataRestoreOptions {
     bool may_lose_writes = false;
     // If true, the restore accepts the state in the data directories without verification when necessary. Normally it
     // requires that a certificate proves the state, or that enough directories agree on it.
-    bool trust_folders = false;
+    bool trust_directories = false;
     // Called with a warning when a directory is corrupt or cannot be relied on.
     std::function<void(const std::string&)> on_note;
     std::function<void(const std::string& step)> on_step;

@@ -13,7 +13,7 @@ inline constexpr std::uint64_t proposal_lifetime_ms_max = limits::proposal_ms_ma
 
 struct StepOutcome {
     ProposalRecord record;  // The proposal after the step, or before it if it cannot be read again.
-    // The step's result, if it was refused or may not have been applied. kvstore/state/proposal_desk.h lists the
+    // The step's result, if it was refused or may not have been applied. kvstore/state/proposal_executor.h lists the
     // statuses.
     std::optional<WriteResult> failed = {};
     bool is_partial = false;  // True if the failed step followed others that deleted or erased data.

@@ -93,7 +93,7 @@ tl::unexpected<Ending> refuse_applied_change() {
     return refuse(Code::failed_precondition, "the change has already been applied; propose another one to undo it");
 }
 
-// Explains the statuses of kvstore/state/proposal_desk.h.
+// Explains the statuses of kvstore/state/proposal_executor.h.
 tl::unexpected<ProposalError> refuse_proposal_step(const client::StepOutcome& step) {
     const auto refused = [](Code code, const char* why) { return tl::unexpected<ProposalError>(Ending{code, why}); };
     const client::Failure failure = client::answer_to(*step.failed).error();

@@ -290,8 +290,8 @@ struct MembersStep {
     crypto::Digest folder{};
 };
 
-// One step of a proposal that starts no epoch (proposal.h). kvstore/state/proposal_desk.h lists the results. Requires
-// state format 3 and cluster feature version 7, or 9 for a rejection.
+// One step of a proposal that starts no epoch (proposal.h). kvstore/state/proposal_executor.h lists the results.
+// Requires state format 3 and cluster feature version 7, or 9 for a rejection.
 struct ProposalStep {
     enum class Kind : std::uint8_t { propose, approve, withdraw, reject };
     Kind kind = Kind::propose;

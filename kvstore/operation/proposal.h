@@ -1,5 +1,6 @@
 // A Proposal is a list of actions that take effect once enough parties have approved it, without a new epoch (protocol
-// rule G24). kvstore/state/proposal_desk.h executes it, and system_keys.h says where it waits. The functions are pure.
+// rule G24). kvstore/state/proposal_executor.h executes it, and system_keys.h says where it waits. The functions are
+// pure.
 //
 // An approval is an operation in a signed envelope that names the proposal's key. That key ends with the hash of the
 // encoding below, so the approval binds every field.

@@ -8,7 +8,7 @@
 #include "base/limits.h"
 #include "kvstore/operation/long_keys.h"
 #include "kvstore/state/block_budget.h"
-#include "kvstore/state/proposal_desk.h"
+#include "kvstore/state/proposal_executor.h"
 #include "kvstore/state/protection.h"
 #include "kvstore/state/queries.h"
 #include "kvstore/state/tree_records.h"
@@ -510,27 +510,27 @@ Result<Applied> OperationApplier::release(const Caller& caller, const LockReleas
 
 Result<Applied> OperationApplier::take_step(const ProposalStep& step) {
     WorkMeter& meter = writer_.meter();
-    ProposalDesk desk(writer_, governor_, step);
-    const bool planned = TRY(meter.try_read([&] { return desk.plan(); }));
+    ProposalExecutor executor(writer_, governor_, step);
+    const bool planned = TRY(meter.try_read([&] { return executor.plan(); }));
     if (!planned) {
         return out_of_work();
     }
-    if (desk.status() != Status::ok) {
-        return Applied{desk.status(), desk.result(), false};
+    if (executor.status() != Status::ok) {
+        return Applied{executor.status(), executor.result(), false};
     }
-    const std::uint64_t units = desk.work_units();
+    const std::uint64_t units = executor.work_units();
     if (!meter.can_afford(units)) {
         return out_of_work();
     }
-    if (!fits_block(desk.replaced_bytes())) {
+    if (!fits_block(executor.replaced_bytes())) {
         return refused(Status::no_session);
     }
     meter.add(units);
-    const std::optional<Compact> compaction = TRY(meter.run_prepaid([&] { return desk.apply(); }));
+    const std::optional<Compact> compaction = TRY(meter.run_prepaid([&] { return executor.apply(); }));
     if (compaction) {
         TRY(compact(*compaction));
     }
-    return Applied{Status::ok, desk.result(), false};
+    return Applied{Status::ok, executor.result(), false};
 }
 
 // ---- Compaction and snapshots

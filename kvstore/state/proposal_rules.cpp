@@ -1,9 +1,9 @@
-// The part of ProposalDesk that handles rules and erasures (protocol rule G23).
+// The part of ProposalExecutor that handles rules and erasures (protocol rule G23).
 #include <algorithm>
 
 #include "kvstore/operation/long_keys.h"
 #include "kvstore/operation/system_keys.h"
-#include "kvstore/state/proposal_desk.h"
+#include "kvstore/state/proposal_executor.h"
 
 namespace loyal::kvstore {
 namespace {
@@ -15,7 +15,7 @@ bool can_have_clients(const consensus::Policy* policy, const std::string& name) 
 
 }  // namespace
 
-Status ProposalDesk::refuse(Status status, Obstacle::Cause cause, ByteView name) {
+Status ProposalExecutor::refuse(Status status, Obstacle::Cause cause, ByteView name) {
     if (has_rule_options()) {
         result_ = encode_obstacle({cause, static_cast<std::uint8_t>(action_), {name.begin(), name.end()}});
     }
@@ -23,14 +23,14 @@ Status ProposalDesk::refuse(Status status, Obstacle::Cause cause, ByteView name)
 }
 
 // Until a proposal has its approvals, a refusal must not tell an approver about keys that it may not list.
-bool ProposalDesk::may_look_at(const Bytes& begin, const std::optional<Bytes>& end) const {
+bool ProposalExecutor::may_look_at(const Bytes& begin, const std::optional<Bytes>& end) const {
     const Query names = Range{.begin = begin, .end = end, .keys_only = true};
     return executes_ || allows(*writer_.clients().find(writer_.author().client), names);
 }
 
 // An admin usually may not list the shared records that it proposes to erase, but takes their revisions from its
 // organization's applications. A refusal then tells the organization nothing new.
-bool ProposalDesk::may_organization_look_at(const Bytes& key) {
+bool ProposalExecutor::may_organization_look_at(const Bytes& key) {
     const std::string& organization = writer_.author().organization;
     if (lease_.value != 0 || organization.empty() || !are_proposals_final()) {
         return false;
@@ -56,7 +56,7 @@ bool ProposalDesk::may_organization_look_at(const Bytes& key) {
 
 // ---- Planning rules
 
-Result<Status> ProposalDesk::plan_rule(const PrefixRule& proposed) {
+Result<Status> ProposalExecutor::plan_rule(const PrefixRule& proposed) {
     if (!book_) {
         book_ = writer_.prefix_rules();
         const SealedVersion stored = TRY(writer_.sealed_version(view_of(rules_key)));
@@ -97,7 +97,7 @@ Result<Status> ProposalDesk::plan_rule(const PrefixRule& proposed) {
     return Status::ok;
 }
 
-Status ProposalDesk::resolve_parties(PrefixRule& rule) {
+Status ProposalExecutor::resolve_parties(PrefixRule& rule) {
     const consensus::Policy* policy = governor_.policy();
     for (const std::string& party : rule.parties) {
         if (const auto id = policy == nullptr ? writer_.clients().find_name(party) : std::nullopt) {
@@ -110,7 +110,7 @@ Status ProposalDesk::resolve_parties(PrefixRule& rule) {
 }
 
 // A journal records the rules of exactly its prefix, so no other rule may cover any of its keys.
-Status ProposalDesk::plan_journal(const PrefixRule& rule) {
+Status ProposalExecutor::plan_journal(const PrefixRule& rule) {
     const Bytes* stored = writer_.journals().overlapping(rule.prefix);
     if (const Bytes* other = stored != nullptr ? stored : new_journals_.overlapping(rule.prefix)) {
         return *other == rule.prefix ? Status::ok : refuse(Status::exists, Obstacle::Cause::other_journal, *other);
@@ -130,7 +130,7 @@ Status ProposalDesk::plan_journal(const PrefixRule& rule) {
     return Status::ok;
 }
 
-Result<Status> ProposalDesk::plan_empty_prefix(const PrefixRule& rule) {
+Result<Status> ProposalExecutor::plan_empty_prefix(const PrefixRule& rule) {
     const Bytes end = end_of_prefix(rule.prefix);
     if (!may_look_at(rule.prefix, end)) {
         return Status::ok;
@@ -169,7 +169,7 @@ Result<Status> ProposalDesk::plan_empty_prefix(const PrefixRule& rule) {
 }
 
 // A write-once rule stays in the book without effect if its prefix has records or markers, so that writes check them.
-Result<Status> ProposalDesk::plan_rule_removal(const Bytes& prefix) {
+Result<Status> ProposalExecutor::plan_rule_removal(const Bytes& prefix) {
     std::vector<PrefixRule>& rules = book_->rules;
     const auto rule =
         std::ranges::find_if(rules, [&](const PrefixRule& each) { return each.prefix == prefix && each.kinds != 0; });
@@ -189,12 +189,12 @@ Result<Status> ProposalDesk::plan_rule_removal(const Bytes& prefix) {
 
 // ---- Planning erasures
 
-bool ProposalDesk::has_left(const Seal& creator) const {
+bool ProposalExecutor::has_left(const Seal& creator) const {
     return creator.organization.empty() ? writer_.clients().find(creator.client) == nullptr
                                         : !can_have_clients(governor_.policy(), creator.organization);
 }
 
-Result<Status> ProposalDesk::plan_erasure(const RecordErasure& erasure) {
+Result<Status> ProposalExecutor::plan_erasure(const RecordErasure& erasure) {
     if (!may_look_at(erasure.key, std::nullopt) && !may_organization_look_at(erasure.key)) {
         return Status::ok;
     }
@@ -240,7 +240,7 @@ Result<Status> ProposalDesk::plan_erasure(const RecordErasure& erasure) {
 
 // ---- Applying them
 
-Result<bool> ProposalDesk::delete_and_erase() {
+Result<bool> ProposalExecutor::delete_and_erase() {
     for (const Bytes& key : deletions_) {
         TRY(writer_.delete_key(key));
     }
@@ -259,7 +259,7 @@ Result<bool> ProposalDesk::delete_and_erase() {
 
 // Between the steps, a writer could otherwise add keys faster than the proposal deletes them. A closure ends by itself,
 // in case the proposal is withdrawn, becomes stale or is abandoned.
-Result<void> ProposalDesk::update_closed_prefixes(bool is_finished) {
+Result<void> ProposalExecutor::update_closed_prefixes(bool is_finished) {
     if (!book_ || !has_rule_options()) {
         return {};
     }

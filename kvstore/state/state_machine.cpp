@@ -138,7 +138,7 @@ StateMachine::StateMachine(Store& store, StateFormat format, StateMachineOptions
     };
     rules_.dedupe = !is_off("C4");
     rules_.horizon = !is_off("horizon");
-    rights_at_door_ = is_off("C6");
+    checks_rights_on_admission_ = is_off("C6");
     rules_.margin = !is_off("H5-margin");
     rules_.lean = !is_off("S1-lean");
 }
@@ -239,7 +239,7 @@ Result<AdmissionResult> StateMachine::admit(const Envelope& envelope) const {
     if (live_.clients.find(envelope.client) == nullptr) {
         return AdmissionResult{Admission::denied, {}};
     }
-    if (const auto refused = rights_at_door_ ? refused_at_door(envelope) : std::nullopt) {
+    if (const auto refused = checks_rights_on_admission_ ? refusal_on_admission(envelope) : std::nullopt) {
         return AdmissionResult{*refused, {}};
     }
     StateView view(*engine_, overlay_);
@@ -288,7 +288,7 @@ bool StateMachine::needs_disk_space(const Operation& operation) const {
 }
 
 // Used only when a test disables rule C6: returns the rejection that the envelope would get if it were executed next.
-std::optional<Admission> StateMachine::refused_at_door(const Envelope& envelope) const {
+std::optional<Admission> StateMachine::refusal_on_admission(const Envelope& envelope) const {
     const auto operations = decode_operations(envelope.operations, envelope.count);
     if (!operations) {
         return Admission::invalid;
@@ -334,7 +334,7 @@ Result<ReadAnswer> StateMachine::read(const consensus::ClientId& client, const Q
     if (may_query(client, query)) {
         return read_as(live_.clients.find(client), query, cancel);
     }
-    if (rights_at_door_) {
+    if (checks_rights_on_admission_) {
         return fail(Errc::permission, "this client does not have permission for that read");
     }
     const StateMeta& meta = live_.meta;

@@ -225,7 +225,7 @@ class StateMachine {
     void use_format(StateFormat format);
     [[nodiscard]] AdmissionResult check_admission(const consensus::Envelope& envelope,
                                                   const ExecutedWindow* session) const;
-    [[nodiscard]] std::optional<Admission> refused_at_door(const consensus::Envelope& envelope) const;
+    [[nodiscard]] std::optional<Admission> refusal_on_admission(const consensus::Envelope& envelope) const;
 
     Store& store_;
     StateFormat format_ = StateFormat::tree;
@@ -237,7 +237,7 @@ class StateMachine {
     std::uint8_t last_feature_version_ = consensus::feature_version_newest;
     // True if permissions are checked when a request arrives, before it is ordered. Only tests that disable protocol
     // rule C6 do this.
-    bool rights_at_door_ = false;
+    bool checks_rights_on_admission_ = false;
     LiveState live_;  // The in-memory state after the last executed block.
     Overlay overlay_;
     consensus::Height extra_checkpoint_;

@@ -46,14 +46,16 @@ bool is_token(std::string_view shown, const crypto::Digest& token) {
 }  // namespace
 
 struct HttpServer::State {
-    State(asio::io_context& io, std::function<HttpAnswer(const std::string&)> on_get, HttpDoor its_door)
-        : loop(io), answer(std::move(on_get)), door(std::move(its_door)) {}
+    State(asio::io_context& io, std::function<HttpAnswer(const std::string&)> on_get, HttpAdmission its_admission)
+        : loop(io), answer(std::move(on_get)), admission(std::move(its_admission)) {}
 
-    [[nodiscard]] std::shared_ptr<const HttpAccess> access() const { return door.access ? door.access() : for_anybody; }
+    [[nodiscard]] std::shared_ptr<const HttpAccess> access() const {
+        return admission.access ? admission.access() : for_anybody;
+    }
 
     asio::io_context& loop;
     std::function<HttpAnswer(const std::string&)> answer;
-    HttpDoor door;
+    HttpAdmission admission;
     const std::shared_ptr<const HttpAccess> for_anybody = std::make_shared<const HttpAccess>();
     std::shared_ptr<Listener> listener;
     ConnectionSlots slots{http_connections_max, http_connections_max};
@@ -162,10 +164,10 @@ class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
     }
 
     void schedule_response() {
-        if (!server_->door.schedule) {
+        if (!server_->admission.schedule) {
             return respond();
         }
-        server_->door.schedule(counted_->to_string(), [self = shared_from_this()] {
+        server_->admission.schedule(counted_->to_string(), [self = shared_from_this()] {
             if (!self->server_->stopped && self->stream_.socket().is_open()) {
                 self->respond();
             }
@@ -194,8 +196,8 @@ class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
     }
 
     void report_refusal(const std::string& why) {
-        if (server_->door.refused && !server_->stopped) {
-            server_->door.refused(counted_->to_string(), why);
+        if (server_->admission.refused && !server_->stopped) {
+            server_->admission.refused(counted_->to_string(), why);
         }
     }
 
@@ -261,8 +263,9 @@ class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
     http::response<http::string_body> response_;
 };
 
-HttpServer::HttpServer(asio::io_context& loop, std::function<HttpAnswer(const std::string& path)> answer, HttpDoor door)
-    : state_(std::make_shared<State>(loop, std::move(answer), std::move(door))) {}
+HttpServer::HttpServer(asio::io_context& loop, std::function<HttpAnswer(const std::string& path)> answer,
+                       HttpAdmission admission)
+    : state_(std::make_shared<State>(loop, std::move(answer), std::move(admission))) {}
 
 HttpServer::~HttpServer() {
     stop();

@@ -23,7 +23,7 @@ struct HttpAnswer {
     std::string body;
 };
 
-struct HttpDoor {
+struct HttpAdmission {
     // Returns the current access settings. It is called for every request, so an open connection cannot keep using
     // revoked credentials. If it is not set, the server uses plain HTTP without authentication.
     std::function<std::shared_ptr<const HttpAccess>()> access;
@@ -36,7 +36,7 @@ class HttpServer {
  public:
     // `answer` receives the path of each GET request, without the query string, and returns the status and body.
     HttpServer(boost::asio::io_context& loop, std::function<HttpAnswer(const std::string& path)> answer,
-               HttpDoor door = {});
+               HttpAdmission admission = {});
     ~HttpServer();
 
     // Sets the maximum number of connections. A further connection evicts an idle one (base/connection_slots.h).

@@ -1,5 +1,5 @@
-// Doorbell and Inbox carry results from worker threads to the event loop. The results of one producer arrive in order,
-// and the loop is woken only once for results that arrive together.
+// WakeSignal and Inbox carry results from worker threads to the event loop. The results of one producer arrive in
+// order, and the loop is woken only once for results that arrive together.
 #pragma once
 
 #include <algorithm>
@@ -11,34 +11,34 @@
 
 namespace loyal::replica {
 
-class Doorbell {
+class WakeSignal {
  public:
     // `wake` is the callback that wakes the event loop, and may be called from any thread. It must post a handler to
-    // the loop that first calls answered() and then collects the results from all inboxes.
-    explicit Doorbell(std::function<void()> wake) : wake_(std::move(wake)) {}
+    // the loop that first calls acknowledge() and then collects the results from all inboxes.
+    explicit WakeSignal(std::function<void()> wake) : wake_(std::move(wake)) {}
 
-    void ring() {
-        if (!rung_.exchange(true)) {
+    void notify() {
+        if (!is_pending_.exchange(true)) {
             wake_();
         }
     }
     // Acknowledges a wakeup, so that the next result wakes the event loop again. The loop calls this before it collects
     // the results from the inboxes.
-    void answered() { rung_.store(false); }
+    void acknowledge() { is_pending_.store(false); }
 
  private:
     std::function<void()> wake_;
-    std::atomic<bool> rung_{false};
+    std::atomic<bool> is_pending_{false};
 };
 
 template <class T>
 class Inbox {
  public:
-    explicit Inbox(Doorbell& bell) : bell_(bell) {}
+    explicit Inbox(WakeSignal& wake_signal) : wake_signal_(wake_signal) {}
 
     void push(T value) {
         put(std::move(value));
-        bell_.ring();
+        wake_signal_.notify();
     }
     // Adds a value without waking the event loop. Used for results that the loop produces itself.
     void put(T value) {
@@ -60,7 +60,7 @@ class Inbox {
  private:
     static constexpr std::size_t reserved_max = 64;
 
-    Doorbell& bell_;
+    WakeSignal& wake_signal_;
     std::mutex mutex_;
     std::vector<T> values_;
 };

@@ -54,7 +54,7 @@ loyal_test(tree_test
 
 # Tests of prefix rules, of journals and of proposals that start no epoch.
 loyal_test(shared_records_test
-    SOURCES operation/proposal_test.cpp state/prefix_rules_test.cpp state/proposal_desk_test.cpp
+    SOURCES operation/proposal_test.cpp state/prefix_rules_test.cpp state/proposal_executor_test.cpp
             state/proposal_ends_test.cpp state/proposal_rules_test.cpp state/protection_property_test.cpp
             journal/journal_writer_test.cpp
     LINK loyal_kvstore

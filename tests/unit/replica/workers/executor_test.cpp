@@ -126,7 +126,7 @@ struct ExecutorRig {
     }
 
     Waiter waiter;
-    Inbox<ExecutorResult> results{waiter.bell};
+    Inbox<ExecutorResult> results{waiter.wake_signal};
     TestDisk disk;
     std::unique_ptr<kvstore::StateMachine> machine =
         must(kvstore::StateMachine::open(disk, kvstore::test::two_clients()));

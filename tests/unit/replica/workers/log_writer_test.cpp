@@ -20,7 +20,7 @@ const Error no_space{Errc::disk_full, "no space left"};
 
 TEST(WalWriterTest, queued_writes_share_a_transaction_and_are_acknowledged_in_order) {
     Waiter waiter;
-    Inbox<PersistId> durable(waiter.bell);
+    Inbox<PersistId> durable(waiter.wake_signal);
     TestLog log;
     DiskSpace room;
     log.hold(true);
@@ -44,7 +44,7 @@ TEST(WalWriterTest, queued_writes_share_a_transaction_and_are_acknowledged_in_or
 
 TEST(WalWriterTest, all_queued_records_are_written_before_the_writer_stops) {
     Waiter waiter;
-    Inbox<PersistId> durable(waiter.bell);
+    Inbox<PersistId> durable(waiter.wake_signal);
     TestLog log;
     DiskSpace room;
     LogWriter writer(*log, durable, room);
@@ -59,7 +59,7 @@ TEST(WalWriterTest, all_queued_records_are_written_before_the_writer_stops) {
 // time.
 TEST(WalWriterTest, a_write_to_a_full_disk_waits_for_space_and_is_not_acknowledged_meanwhile) {
     Waiter waiter;
-    Inbox<PersistId> durable(waiter.bell);
+    Inbox<PersistId> durable(waiter.wake_signal);
     TestLog log;
     DiskSpace room;
     log.refuse_writes(no_space);
@@ -98,7 +98,7 @@ TEST(WalWriterTest, a_write_to_a_full_disk_waits_for_space_and_is_not_acknowledg
 
 TEST(WalWriterTest, flush_waits_for_all_writes_and_an_empty_write_is_not_acknowledged) {
     Waiter waiter;
-    Inbox<PersistId> durable(waiter.bell);
+    Inbox<PersistId> durable(waiter.wake_signal);
     TestLog log;
     DiskSpace room;
     LogWriter writer(*log, durable, room);
@@ -117,7 +117,7 @@ TEST(WalWriterTest, flush_waits_for_all_writes_and_an_empty_write_is_not_acknowl
 // Whoever flushed appends to the log itself, and that takes one writing thread.
 TEST(WalWriterTest, preparing_the_log_for_the_next_write_delays_flush_but_not_acknowledgements) {
     Waiter waiter;
-    Inbox<PersistId> durable(waiter.bell);
+    Inbox<PersistId> durable(waiter.wake_signal);
     TestLog log;
     DiskSpace room;
     log.prepare_for(std::chrono::milliseconds(200));
@@ -135,7 +135,7 @@ TEST(WalWriterTest, preparing_the_log_for_the_next_write_delays_flush_but_not_ac
 // To hand over one short write and to be told takes as long as the write.
 TEST(WalWriterTest, writes_run_on_the_calling_thread_only_while_the_queue_is_empty_and_the_disk_is_fast) {
     Waiter waiter;
-    Inbox<PersistId> durable(waiter.bell);
+    Inbox<PersistId> durable(waiter.wake_signal);
     TestLog log;
     DiskSpace room;
     LogWriter writer(*log, durable, room);
@@ -170,7 +170,7 @@ TEST(WalWriterTest, writes_run_on_the_calling_thread_only_while_the_queue_is_emp
 TEST(WalWriterTest, another_thread_runs_the_event_loop_while_an_inline_write_is_blocked) {
     for (const bool flushes : {false, true}) {
         Waiter waiter;
-        Inbox<PersistId> durable(waiter.bell);
+        Inbox<PersistId> durable(waiter.wake_signal);
         TestLog log;
         DiskSpace room;
         LogWriter writer(*log, durable, room);
@@ -200,7 +200,7 @@ TEST(WalWriterTest, another_thread_runs_the_event_loop_while_an_inline_write_is_
 
 TEST(WalWriterTest, a_blocked_inline_write_that_finds_the_disk_full_is_repeated_before_later_writes) {
     Waiter waiter;
-    Inbox<PersistId> durable(waiter.bell);
+    Inbox<PersistId> durable(waiter.wake_signal);
     TestLog log;
     DiskSpace room;
     LogWriter writer(*log, durable, room);
@@ -229,8 +229,8 @@ TEST(WalWriterDeathTest, the_process_exits_with_a_fatal_io_error_if_a_log_write_
     ::testing::FLAGS_gtest_death_test_style = "threadsafe";
     EXPECT_EXIT(
         {
-            Doorbell bell([] {});
-            Inbox<PersistId> durable(bell);
+            WakeSignal wake_signal([] {});
+            Inbox<PersistId> durable(wake_signal);
             TestLog log;
             log.refuse_writes(Error{Errc::io, "input/output error"});
             DiskSpace room;

@@ -11,10 +11,10 @@
 
 namespace loyal::replica::test {
 
-// Replaces the event loop in tests: it sleeps until a worker signals `bell`.
+// Replaces the event loop in tests: it sleeps until a worker signals `wake_signal`.
 class Waiter {
  public:
-    Doorbell bell{[this] {
+    WakeSignal wake_signal{[this] {
         const std::lock_guard lock(mutex_);
         rung_ = true;
         ready_.notify_all();
@@ -30,7 +30,7 @@ class Waiter {
                 ready_.wait_until(lock, deadline, [this] { return rung_; });
                 rung_ = false;
             }
-            bell.answered();
+            wake_signal.acknowledge();
             for (T& one : inbox.take()) {
                 result.push_back(std::move(one));
             }

@@ -101,12 +101,12 @@ TEST(ReplicaBackgroundWorkerTest, a_block_fetch_that_starts_above_the_commit_hei
 
 TEST(ReplicaBackgroundWorkerTest, the_background_worker_serves_block_fetch_requests_and_reports_disk_usage) {
     Waiter waiter;
-    Inbox<ServedRange> served(waiter.bell);
-    Inbox<DiskUse> disk(waiter.bell);
+    Inbox<ServedRange> served(waiter.wake_signal);
+    Inbox<DiskUse> disk(waiter.wake_signal);
     TestLog log;
     DiskSpace room;
     log.commit_blocks(10);
-    Inbox<KeeperEvent> events(waiter.bell);
+    Inbox<KeeperEvent> events(waiter.wake_signal);
     KeeperOptions options;
     options.setup.data = "/";
     options.replicas = 4;
@@ -127,9 +127,9 @@ TEST(ReplicaBackgroundWorkerTest, the_background_worker_serves_block_fetch_reque
 
 TEST(ReplicaBackgroundWorkerTest, the_background_worker_wakes_a_thread_each_time_that_thread_waits_for_disk_space) {
     Waiter waiter;
-    Inbox<ServedRange> served(waiter.bell);
-    Inbox<DiskUse> disk(waiter.bell);
-    Inbox<KeeperEvent> events(waiter.bell);
+    Inbox<ServedRange> served(waiter.wake_signal);
+    Inbox<DiskUse> disk(waiter.wake_signal);
+    Inbox<KeeperEvent> events(waiter.wake_signal);
     TestLog log;
     DiskSpace room;
     KeeperOptions options;
@@ -147,9 +147,9 @@ TEST(ReplicaBackgroundWorkerTest, the_background_worker_wakes_a_thread_each_time
 
 TEST(ReplicaBackgroundWorkerTest, a_state_chunk_request_returns_unavailable_if_there_is_no_checkpoint) {
     Waiter waiter;
-    Inbox<ServedRange> served(waiter.bell);
-    Inbox<DiskUse> disk(waiter.bell);
-    Inbox<KeeperEvent> events(waiter.bell);
+    Inbox<ServedRange> served(waiter.wake_signal);
+    Inbox<DiskUse> disk(waiter.wake_signal);
+    Inbox<KeeperEvent> events(waiter.wake_signal);
     TestLog log;
     DiskSpace room;
     KeeperOptions options;
@@ -167,9 +167,9 @@ TEST(ReplicaBackgroundWorkerTest, a_state_chunk_request_returns_unavailable_if_t
 
 TEST(ReplicaBackgroundWorkerTest, requests_wait_until_the_event_loop_has_taken_the_earlier_responses) {
     Waiter waiter;
-    Inbox<ServedRange> served(waiter.bell);
-    Inbox<DiskUse> disk(waiter.bell);
-    Inbox<KeeperEvent> events(waiter.bell);
+    Inbox<ServedRange> served(waiter.wake_signal);
+    Inbox<DiskUse> disk(waiter.wake_signal);
+    Inbox<KeeperEvent> events(waiter.wake_signal);
     TestLog log;
     DiskSpace room;
     KeeperOptions options;
@@ -221,7 +221,7 @@ class SignatureVerifierPoolTest : public ::testing::Test {
     crypto::Ed25519Verifier signatures_;
     std::unique_ptr<consensus::MessageVerifier> verifier_;
     Waiter waiter_;
-    Inbox<VerifyResult> results_{waiter_.bell};
+    Inbox<VerifyResult> results_{waiter_.wake_signal};
 };
 
 TEST_F(SignatureVerifierPoolTest, results_of_a_connection_keep_the_order_of_its_frames) {

@@ -1,4 +1,4 @@
-// ProposalDesk executes one step of a proposal that starts no epoch (protocol rule G24). It first plans the step
+// ProposalExecutor executes one step of a proposal that starts no epoch (protocol rule G24). It first plans the step
 // without changing anything, so that the caller can defer it. It is deterministic.
 //
 // A proposal and its approvals are system keys on one lease, which no client owns and which ends when the proposal
@@ -34,10 +34,10 @@
 
 namespace loyal::kvstore {
 
-class ProposalDesk {
+class ProposalExecutor {
  public:
     // All arguments must outlive this object. The writer's current operation must be the caller's.
-    ProposalDesk(StateWriter& writer, const Governor& governor, const ProposalStep& step)
+    ProposalExecutor(StateWriter& writer, const Governor& governor, const ProposalStep& step)
         : writer_(writer), governor_(governor), step_(step) {}
 
     // Can be interrupted by the work meter.

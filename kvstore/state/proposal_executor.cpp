@@ -1,4 +1,4 @@
-#include "kvstore/state/proposal_desk.h"
+#include "kvstore/state/proposal_executor.h"
 
 #include <algorithm>
 
@@ -28,12 +28,12 @@ bool is_action(const Action& action) {
 
 // ---- Planning a step
 
-Result<void> ProposalDesk::plan() {
+Result<void> ProposalExecutor::plan() {
     status_ = TRY(make_plan());
     return {};
 }
 
-Result<Status> ProposalDesk::make_plan() {
+Result<Status> ProposalExecutor::make_plan() {
     if (!writer_.has_seals() || !governor_.has_configuration()) {
         return Status::invalid;
     }
@@ -51,7 +51,7 @@ Result<Status> ProposalDesk::make_plan() {
 }
 
 // Proposing what is already pending approves it.
-Result<Status> ProposalDesk::load() {
+Result<Status> ProposalExecutor::load() {
     const bool proposes = step_.kind == ProposalStep::Kind::propose;
     const SealedVersion stored = TRY(writer_.sealed_version(step_.key));
     if (!stored.is_system() && !proposes) {
@@ -93,7 +93,7 @@ Result<Status> ProposalDesk::load() {
     return Status::ok;
 }
 
-Status ProposalDesk::check_approvers() {
+Status ProposalExecutor::check_approvers() {
     const bool is_new = lease_.value == 0;
     const std::uint64_t now_ms = writer_.meta().hlc.wall_ms();
     if (proposal_.cluster != governor_.cluster_id() || proposal_.expires_ms <= now_ms) {
@@ -118,7 +118,7 @@ Status ProposalDesk::check_approvers() {
 }
 
 // Without governance, one operator can change the rules.
-std::size_t ProposalDesk::approvals_needed() const {
+std::size_t ProposalExecutor::approvals_needed() const {
     if (rule_) {
         return rule_->approvals;
     }
@@ -127,7 +127,7 @@ std::size_t ProposalDesk::approvals_needed() const {
     return is_up_to_operator ? 1 : governor_.configuration().approvals_needed();
 }
 
-std::string ProposalDesk::party_of(const consensus::ClientId& id) const {
+std::string ProposalExecutor::party_of(const consensus::ClientId& id) const {
     const ClientRecord* client = writer_.clients().find(id);
     if (client == nullptr) {
         return "";
@@ -146,7 +146,7 @@ std::string ProposalDesk::party_of(const consensus::ClientId& id) const {
     return sets_rules || governor_.may_approve(client->key) ? client->name : "";
 }
 
-bool ProposalDesk::is_rejected() const {
+bool ProposalExecutor::is_rejected() const {
     const auto rejections = static_cast<std::size_t>(std::ranges::count(approvals_, true, &Approval::is_rejection));
     const auto refusals = static_cast<std::size_t>(std::ranges::count(approvals_, true, &Approval::is_withdrawn));
     return are_proposals_final() &&
@@ -155,7 +155,7 @@ bool ProposalDesk::is_rejected() const {
                                 approvals_needed());
 }
 
-Result<Status> ProposalDesk::plan_approval() {
+Result<Status> ProposalExecutor::plan_approval() {
     const bool is_new = lease_.value == 0;
     party_ = party_of(writer_.author().client);
     if (party_.empty()) {
@@ -203,7 +203,7 @@ Result<Status> ProposalDesk::plan_approval() {
 }
 
 // A party can withdraw even if the approvers have changed, in case they change back.
-Status ProposalDesk::plan_withdrawal(bool has_same_approvers) {
+Status ProposalExecutor::plan_withdrawal(bool has_same_approvers) {
     const Seal& caller = writer_.author();
     const KeyChange* change = proposal_.key_change();
     const bool speaks_for_organization =
@@ -224,7 +224,7 @@ Status ProposalDesk::plan_withdrawal(bool has_same_approvers) {
 }
 
 // A rejection replaces the party's approval. No quota restricts it, because a party can reject each proposal only once.
-Status ProposalDesk::plan_rejection() {
+Status ProposalExecutor::plan_rejection() {
     party_ = party_of(writer_.author().client);
     if (party_.empty()) {
         return Status::denied;
@@ -240,14 +240,14 @@ Status ProposalDesk::plan_rejection() {
     return Status::ok;
 }
 
-Status ProposalDesk::over_quota(const ExceededQuota& exceeded) {
+Status ProposalExecutor::over_quota(const ExceededQuota& exceeded) {
     result_ = encode_exceeded_quota(exceeded);
     return Status::exhausted;
 }
 
 // ---- Planning the actions. Every approval checks them, and the last one executes them.
 
-Result<Status> ProposalDesk::plan_actions() {
+Result<Status> ProposalExecutor::plan_actions() {
     const consensus::Policy* policy = governor_.policy();
     replaced_bytes_ = executes_ ? proposal_bytes_ : 0;
     for (; action_ < proposal_.actions.size(); ++action_) {
@@ -286,7 +286,7 @@ Result<Status> ProposalDesk::plan_actions() {
     return applies ? Status::ok : Status::no_client;
 }
 
-Result<Status> ProposalDesk::plan_key_change(const KeyChange& change) {
+Result<Status> ProposalExecutor::plan_key_change(const KeyChange& change) {
     const auto value_bytes = change.value ? std::optional(change.value->size()) : std::nullopt;
     if (const auto violation = TRY(violation_by(writer_, change.key, Intent::approved_change, value_bytes))) {
         result_ = encode_violation(*violation);
@@ -316,13 +316,13 @@ Result<Status> ProposalDesk::plan_key_change(const KeyChange& change) {
 
 // ---- Applying a step
 
-std::uint64_t ProposalDesk::work_units() const {
+std::uint64_t ProposalExecutor::work_units() const {
     const std::size_t keys = 2 + (executes_ ? 2 + approvals_.size() + proposal_.actions.size() : 0);
     return writer_.meter().used() + keys * price::key_change + (executes_ ? action_units_ : 0) +
            (proposal_bytes_ + replaced_bytes_) / price::bytes_per_unit;
 }
 
-Result<std::optional<Compact>> ProposalDesk::apply() {
+Result<std::optional<Compact>> ProposalExecutor::apply() {
     const Seal system{seal_system};
     const auto ttl_ms = [this] { return proposal_.expires_ms - writer_.meta().hlc.wall_ms(); };
     if (lease_.value == 0) {
@@ -368,7 +368,7 @@ Result<std::optional<Compact>> ProposalDesk::apply() {
     return compaction_;
 }
 
-void ProposalDesk::end_rivals() {
+void ProposalExecutor::end_rivals() {
     for (const Action& action : proposal_.actions) {
         if (const auto* erasure = std::get_if<RecordErasure>(&action)) {
             writer_.proposals().note_write(writer_, erasure->key);
@@ -378,7 +378,7 @@ void ProposalDesk::end_rivals() {
     }
 }
 
-Result<void> ProposalDesk::execute() {
+Result<void> ProposalExecutor::execute() {
     for (const Action& action : proposal_.actions) {
         if (const auto* erasure = std::get_if<RecordErasure>(&action)) {
             const SealedVersion current = TRY(writer_.sealed_version(erasure->key));
