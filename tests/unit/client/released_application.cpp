@@ -10,9 +10,29 @@
 #include "config/cluster.h"
 #include "config/limits.h"
 #include "config/result.h"
+#include "consensus/roster.h"
 #include "crypto/identity.h"
+#include "crypto/passphrase.h"
 #include "kvstore/answers.h"
 #include "kvstore/operation.h"
+
+// Uses the names of release 0.5.0, and passes an ID to Client as that release allowed. It only needs to compile.
+[[maybe_unused]] static std::size_t use_old_names(const loyal::consensus::Membership& members,
+                                                  loyal::client::Client& store) {
+    using namespace loyal;
+    const consensus::Roster& roster = members.roster(members.epoch());
+    const consensus::Handover& handover = *members.handovers.back();
+    const std::vector<consensus::Newcomer>& newcomers = handover.decision.newcomers;
+    const crypto::AskPassphrase ask;
+    const client::Asked asked;
+    const client::Session::OnRead on_read;
+    const consensus::ReplicaIndex id(members.id_of(consensus::ReplicaIndex(0)));
+    return static_cast<std::size_t>(store.control_sync(id, "none").has_value()) + newcomers.size() +
+           static_cast<std::size_t>(consensus::decode_roster(consensus::encode_roster(roster)).has_value()) +
+           static_cast<std::size_t>(consensus::decode_handover(consensus::encode_handover(handover)).has_value()) +
+           members.roster().members.size() + members.handovers_from({}).size() + members.first_newcomer() +
+           limits::roster_bytes_max + limits::handover_bytes_max + limits::handovers_page_max;
+}
 
 // Puts a value, and gets it back; "" when there is none.
 loyal::Result<std::string> put_and_get(loyal::client::ClientOptions options, const std::string& key,
