@@ -23,7 +23,7 @@ void ConnectionEstimate::add_round_trip(std::uint64_t elapsed_us) {
     const std::uint64_t error = std::max(sample, smoothed_us_) - std::min(sample, smoothed_us_);
     deviation_us_ = is_first ? sample / 2 : (3 * deviation_us_ + error) / 4;
     smoothed_us_ = is_first ? sample : (7 * smoothed_us_ + sample) / 8;
-    // Follow a lasting change of distance within one ring buffer of samples.
+    // Clamp the average to the recent samples, so that it follows a lasting latency change within one ring buffer.
     const auto filled = static_cast<std::ptrdiff_t>(std::min<std::uint64_t>(round_trips_, recent_us_.size()));
     const auto [least, most] = std::minmax_element(recent_us_.begin(), recent_us_.begin() + filled);
     smoothed_us_ = std::clamp<std::uint64_t>(smoothed_us_, *least, *most);

@@ -9,7 +9,8 @@
 namespace loyal {
 namespace {
 
-// A host needs this many times more connections to lose one that is progressing before another host loses an idle one.
+// A progressing connection is evicted before another host's idle one only if its own host has this many times more
+// pending connections.
 constexpr std::size_t idle_connection_weight = 8;
 
 }  // namespace

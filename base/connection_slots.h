@@ -24,10 +24,10 @@ class ConnectionSlots {
  public:
     using Clock = std::chrono::steady_clock;
     // For this long after it made progress, a connection is evicted only if its host has more pending connections than
-    // the newcomer's. Otherwise the connections of a burst could keep evicting each other.
+    // the host of the new connection. Otherwise the connections of a burst could keep evicting each other.
     static constexpr std::chrono::seconds grace{1};
 
-    // The place of one connection, which is freed on destruction. It may outlive the ConnectionSlots.
+    // The slot of one connection, which is freed on destruction. It may outlive the ConnectionSlots.
     class Slot {
      public:
         Slot(std::shared_ptr<State> state, std::uint64_t id) : state_(std::move(state)), id_(id) {}

@@ -111,8 +111,8 @@ Result<void> check_readable(const std::filesystem::path& path, const struct stat
         return fail(Errc::invalid_argument, path.string() + " is not a regular file");
     }
     // Kubernetes (fsGroup) grants access to a secret through its group, and systemd through an ACL, whose mask shows as
-    // the group's permissions. So the group may read, and an ACL that lets anyone write is refused like a group that
-    // may.
+    // the group's permissions. Group read permission is therefore accepted, and an ACL that grants write permission is
+    // treated as if the file were group-writable.
     if (secrecy == Secrecy::owner_only &&
         ((status.st_mode & S_IRWXO) != 0 ||
          ((status.st_mode & S_IWGRP) != 0 && !is_in_directory_of_its_group(path, status)))) {

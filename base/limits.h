@@ -223,7 +223,7 @@ inline constexpr std::uint64_t checkpoint_interval_max = 1'000'000;
 // Minimum time between two snapshots of the state, measured by block timestamps. Snapshots are rate-limited because
 // each one costs every replica some work.
 inline constexpr std::uint64_t snapshot_pause_ms = 1'000;
-// The same before a snapshot for a state proof. It is longer, so that readers cannot take every turn from a backup.
+// Minimum time before a snapshot for a state proof. It is longer, so that proof requests cannot starve a backup.
 inline constexpr std::uint64_t proof_snapshot_pause_ms = 2'000;
 static_assert(state_chunk_bytes_max + state_record_bytes_max <= frame_bytes_max);
 

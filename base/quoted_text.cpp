@@ -19,7 +19,7 @@ enum class GlyphKind : std::uint8_t {
     accent,        // Shown only directly after a letter.
     other_script,  // Escaped in a word with a Latin letter.
     look_alike,    // Also escaped in a word with an ASCII digit, and in text without any `other_script` character.
-    separator,     // Resembles ASCII punctuation or a digit, and is escaped between two ASCII characters but spaces.
+    separator,     // Resembles ASCII punctuation or a digit. Escaped between two non-space ASCII characters.
     plain,
     unlisted,
 };

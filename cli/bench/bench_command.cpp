@@ -123,7 +123,7 @@ Answer<BenchClients> open_bench_clients(const Globals& globals, const config::Cl
         loop = TRY(client::EventLoop::start().map_error(failure_of));
     }
     BenchClients clients;
-    bool is_reachable = true;  // Otherwise, each further group would only wait for its own timeout.
+    bool is_reachable = true;  // Once false, stop waiting for handshakes: each group would only time out.
     for (const std::filesystem::path& key : keys) {
         client::ClientOptions options = TRY(client_options_of(cluster, key));
         options.timeout_ms = globals.timeout_or(default_timeout_ms);

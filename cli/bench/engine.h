@@ -31,7 +31,7 @@ struct BenchPlan {
     std::uint64_t seed = 0;
     // How long to wait for operations still in flight when the run is over. It should exceed the operation timeout.
     std::uint64_t drain_ms = 7'000;
-    // How long the load runs before `seconds` begin. Of that time, the report includes only the errors.
+    // How long the load runs before the measured `seconds` begin. Only the errors of this warm-up are reported.
     double warm_up_seconds = 0.0;
 };
 

@@ -97,7 +97,8 @@ Answer<Exit> assemble(const Globals& globals, const AssembleArguments& arguments
     const auto there = config::load_cluster(file);
     config::InitOptions options = arguments.options;
     if (there && arguments.state_format->count() == 0) {
-        options.state_format = there->first_state_format();  // The command can be repeated for a cluster of format 2.
+        // Keep the existing file's state format, so that the command can be repeated for a cluster of format 2.
+        options.state_format = there->first_state_format();
     }
     const config::Cluster cluster = TRY(config::assemble_cluster(parties, options).map_error(failure_of));
     const std::string text = config::render_cluster(cluster);

@@ -48,8 +48,8 @@ bool is_governed(const client::Client& client) {
     return client.cluster().membership().configuration().policy.has_value();
 }
 
-// Fails if `name` is reserved for another organization. The only admin that an organization sees with its admin
-// permission is its own.
+// Fails if `name` is reserved for another organization. The client list identifies the caller's organization, because
+// the only client with admin permission that an organization can see there is its own admin.
 Answer<void> check_name_is_unreserved(client::Client& client, const std::string& name) {
     const consensus::Policy policy = *client.cluster().membership().configuration().policy;
     for (const kvstore::ClientRecord& each : known_clients(client).value_or(std::vector<kvstore::ClientRecord>())) {
@@ -258,7 +258,8 @@ Answer<client::WriteResult> add_with(const Connection& connection, const AuthOpt
     return change(*connection.client, kvstore::ClientAdd{options.client, key});
 }
 
-// In a governed cluster, the only admin that an organization sees with its admin permission is its own.
+// Fails unless the caller's organization administers `prefix`. In a governed cluster, the only client with admin
+// permission that an organization can see in the client list is its own admin.
 Answer<void> check_prefix_is_own(client::Client& client, const Bytes& prefix) {
     const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(client));
     const auto administers = [&](const kvstore::ClientRecord& each) {
@@ -289,7 +290,8 @@ Answer<Exit> add_client(const Globals& globals, const AuthOptions& options) {
         return refuse_input(checked.error().message);  // fail early, so the client is not added without its permissions
     }
     if (rights != 0 && prefix.size() > limits::key_bytes_max) {
-        TRY(known_clients(*connection.client));  // A request makes the client learn of a conversion of the state.
+        // Send any request, so that the client learns whether the state was converted to a format with long keys.
+        TRY(known_clients(*connection.client));
         if (!client::takes_long_keys(connection.client->cluster().membership())) {
             return refuse_input(kvstore::explain_long_key(prefix.size()));
         }

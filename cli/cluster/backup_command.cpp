@@ -58,7 +58,7 @@ std::string cluster_text_of(const config::Cluster& cluster) {
     Bytes buffer(std::size_t{1} << 20);
     const Result<std::size_t> size = read_file(cluster.directory / "cluster.toml", buffer, Secrecy::open_to_all);
     if (!size) {
-        return config::render_cluster(cluster.founded());  // --cluster named a file of another name
+        return config::render_cluster(cluster.founded());  // --cluster named a file other than cluster.toml.
     }
     return string_of(ByteView(buffer).first(*size));
 }

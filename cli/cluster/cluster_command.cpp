@@ -199,7 +199,7 @@ Answer<Exit> report_start(const Globals& globals, const UpResult& result) {
     if (!result.deaths.empty()) {
         const auto refusals = std::ranges::count(result.replicas, true, &ReplicaLine::stopped_for_good);
         if (refusals == std::ssize(result.deaths) && globals.format != OutputFormat::json) {
-            return Exit::negative;  // Their messages say it all.
+            return Exit::negative;  // The messages printed above already explain the failure.
         }
         return refuse(Exit::negative, "replica_died",
                       "some replicas failed to start (see their logs above); the others are still running");

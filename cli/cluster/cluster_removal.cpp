@@ -49,7 +49,8 @@ bool is_key_file_of(const fs::path& file, const fs::path& key) {
     return suffix.empty() || suffix == ".next" || numbered;
 }
 
-// Clients that were added later are not in the cluster file. Their key files are named after the client in them.
+// Returns true for the key file of a client that was added later, and so is not in the cluster file. Such a file is
+// recognized because its name matches the client name stored inside it.
 bool is_key_of_added_client(const config::Cluster& cluster, const fs::path& file) {
     const auto key = crypto::read_stored_key(file);
     return key && key->kind == "client" && is_key_file_of(file, cluster.client_key_path(key->name));
@@ -68,8 +69,8 @@ PathList own_key_files(const config::Cluster& cluster, const std::vector<config:
     return files;
 }
 
-// Every file outside the replicas' data directories. The descriptions go last, so that an interrupted wipe can be
-// repeated.
+// Returns the cluster's files outside the replicas' data directories. The files that describe the cluster come last, so
+// that an interrupted wipe can be repeated.
 PathList own_cluster_files(const config::Cluster& cluster, const std::vector<config::DirectoryReplica>& replicas,
                            bool keep_keys) {
     PathList files = keep_keys ? PathList() : own_key_files(cluster, replicas);

@@ -81,7 +81,7 @@ Answer<config::Cluster> delete_and_recreate(const config::Cluster& old) {
 
 Answer<config::Cluster> load_resettable_cluster(const fs::path& path) {
     config::Cluster cluster = TRY(load_cluster_of(path));
-    // An edited copy of cluster.toml says nothing about the cluster whose files are next to it.
+    // Reject a copy of cluster.toml: it may have been edited, and need not describe the cluster in its directory.
     if (std::error_code ignored; fs::is_regular_file(path, ignored) && path.filename() != "cluster.toml") {
         return refuse_reset(path.string() + " is not the cluster.toml of its directory", "give the cluster directory");
     }

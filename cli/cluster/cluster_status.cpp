@@ -26,7 +26,8 @@ std::optional<std::size_t> reporter_of_agreed_change(const health::ReportedStatu
     return std::nullopt;
 }
 
-// The oldest fields come first, in a fixed order. The others follow in the order of the response.
+// Returns one replica's JSON row. The long-established fields come first, in a fixed order. The others follow in the
+// order of the response.
 Json status_row(const ClusterStatus& status, const health::ReportedStatus& replica, const std::string& response) {
     const Json sent = replica.reachable ? parse_untrusted_json(response) : Json::object();
     Json row = {{"id", replica.id}, {"reachable", replica.reachable}};

@@ -31,7 +31,8 @@ Answer<GatewayLine> bring_gateway_up(const config::Cluster& cluster, const Globa
                       "the gateway is already running without this keyring, so it does not encrypt with it; run "
                       "`loyal cluster down` first");
     }
-    if (process && last_line_of(cluster, "url").empty()) {  // Only a new gateway can report its URL again.
+    // The URL file is missing or empty. Restart the gateway, because only a new process reports its URL.
+    if (process && last_line_of(cluster, "url").empty()) {
         TRY(bring_gateway_down(cluster));
         process.reset();
     }

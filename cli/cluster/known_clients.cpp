@@ -8,7 +8,8 @@ Answer<std::vector<kvstore::ClientRecord>> known_clients(client::Client& client,
     std::vector<kvstore::ClientRecord> clients;
     kvstore::ClientQuery query{.suspended = with_suspended};
     for (bool more = true; more;) {
-        // Only through consensus do replicas of an earlier release reject the newer query with a reply.
+        // Replicas of an earlier release do not support `suspended`, and reply with a rejection only if the query goes
+        // through consensus.
         const client::ReadResult page = with_suspended ? client.read_in_order_sync(query) : client.read_sync(query);
         TRY(check_result(page));
         auto report = kvstore::decode_client_report(page.result);

@@ -15,8 +15,8 @@ namespace loyal::cli {
 [[nodiscard]] Answer<std::vector<kvstore::ClientRecord>> known_clients(client::Client& client,
                                                                        bool with_suspended = false);
 
-// Call this after a query of cluster feature version 7 has failed. Warns that the output lacks `what`, unless the
-// cluster has an older version and so has none of them.
+// Call this after a query that needs cluster feature version 7 has failed. Warns that the output lacks `what`, unless
+// the cluster has an older version, in which there is nothing of that kind to show.
 void warn_of_omission(client::Client& client, const std::string& what);
 
 }  // namespace loyal::cli

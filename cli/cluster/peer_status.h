@@ -11,12 +11,13 @@
 namespace loyal::cli {
 
 struct PeerReports {
-    // By the IDs of the reporter and of its peer. It holds only plausible times between the listed replicas.
+    // Indexed by the reporter's ID and then the peer's ID. Holds only plausible times between the listed replicas.
     std::map<MemberNumber, std::map<MemberNumber, double>> round_trips_ms;
     health::ReplicaIds on_trial, passed_over;
 };
 
-// A replica counts as on trial or as passed over if at least `needed` others report that.
+// Combines the reports. A replica counts as on trial (its last turn as primary failed or was too slow) or as passed
+// over (its next turn is skipped) if at least `needed` other replicas report it as such.
 [[nodiscard]] PeerReports peer_reports(const health::ReportedStatuses& replicas, std::size_t needed);
 // Returns {"FROM": {"TO": milliseconds}}.
 [[nodiscard]] Json round_trips_json(const PeerReports& reports);

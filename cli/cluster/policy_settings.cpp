@@ -106,7 +106,8 @@ void add_organization_of(Policy& policy, const std::string& approver) {
 }
 
 Answer<void> apply_policy_settings(Policy& policy, std::vector<std::string> words) {
-    // Organizations are added first, and the quota of all is set before that of one.
+    // Apply `prefixes.*` first, because it adds organizations. Then apply `quota=`, which covers all organizations, so
+    // that the quota of a single organization overrides it.
     const auto rest = std::stable_partition(words.begin(), words.end(),
                                             [](const std::string& word) { return word.starts_with("prefixes."); });
     std::stable_partition(rest, words.end(), [](const std::string& word) { return word.starts_with("quota="); });

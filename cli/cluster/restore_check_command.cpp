@@ -92,7 +92,8 @@ class RestoreChecker {
                 std::filesystem::directory_iterator()};
     }
 
-    // The changes are known only after the directory has been filled. The directory itself may be a mount point.
+    // Undoes --create-data if the restore made changes that the user has not accepted, which is known only after the
+    // directory has been filled. Only the new entries are removed, because the directory may be a mount point.
     [[nodiscard]] Answer<void> discard_data_directory() const {
         if (arguments_.create_data.empty()) {
             return {};
@@ -232,7 +233,8 @@ class RestoreChecker {
         return {};
     }
 
-    // The original replaces a copy, so that all members can pass the same --from-data options.
+    // Returns true if `path` is a copy of this member's own data directory. The original is used instead of such a
+    // copy, so that all members can pass the same --from-data options.
     [[nodiscard]] bool is_copy_of_own_data(const std::string& path) const {
         if (arguments_.own_data.empty()) {
             return false;

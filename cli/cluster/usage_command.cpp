@@ -45,7 +45,7 @@ void print_storage_usage(const kvstore::UsageReport& report, OutputFormat format
 
 Answer<Exit> show_storage_usage(const Globals& globals) {
     const Connection connection = TRY(connect(globals, {.shared = true}));
-    // Charges for history end only when a block executes, so the query goes through consensus.
+    // Old versions stop counting toward a quota only when a block executes, so the query goes through consensus.
     const client::ReadResult read = connection.client->read_in_order_sync(kvstore::UsageQuery{});
     TRY(check_result(read));
     const auto report = kvstore::decode_usage_report(read.result);

@@ -135,7 +135,7 @@ void add_model_alerts(const ClusterStatus& status, std::vector<Alert>& alerts) {
 void add_conviction_alerts(const ClusterStatus& status, const consensus::Quorum& quorum, std::vector<Alert>& alerts) {
     const health::ReplicaIds convicted = status.health.with(health::FaultKind::convicted);
     for (const MemberNumber id : convicted) {
-        // A conviction that fewer than w replicas report rests on a proof that the console has verified.
+        // If fewer than `quorum.w` replicas report a conviction, it rests on a proof that the console has verified.
         const auto accusers = std::ranges::count_if(
             status.replicas, [id](const ReportedStatus& replica) { return replica.convicted.contains(id); });
         alerts.push_back(
@@ -199,7 +199,7 @@ void add_quota_alerts(const ClusterStatus& status, std::vector<Alert>& alerts) {
     }
 }
 
-// The title names a party only if w replicas report it, because one replica could accuse an innocent party.
+// The title names a party only if `quorum.w` replicas report it, because one replica could accuse an innocent party.
 void name_throttled_parties(const std::vector<ThrottledParty>& parties, Alert& alert) {
     alert.basis = parties.empty() ? "claim" : "agreed";
     if (!parties.empty()) {

@@ -27,7 +27,8 @@ Answer<std::unique_ptr<ConsoleServer>> ConsoleServer::start(const Globals& globa
     self->server_ = TRY(lab::WebServer::listen(web, post).map_error(input_failure_of));
     if (cluster.experiments) {
         self->resettable_id_ = cluster.cluster_id;
-        // Even while no page is open, the old client must stop connecting to the new replicas.
+        // Check for a cluster reset even while no page is open, so that the old cluster's client stops connecting to
+        // the new replicas.
         self->following_ = std::jthread([self] {
             for (; !self->stop_; std::this_thread::sleep_for(reset_check_interval)) {
                 self->current();

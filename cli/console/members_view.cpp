@@ -48,7 +48,8 @@ Json proposal_json(const ApproverClient& approver, const Outlook& outlook, const
     return change;
 }
 
-// Returns the storage usage by organization. The replicas omit those on whose prefixes the client has no permission.
+// Returns the storage usage by organization. The replicas omit an organization if the client has no permission on its
+// prefixes.
 Json usage_json(client::Client& client) {
     Json usage = Json::array();
     const client::ReadResult read = client.read_sync(kvstore::UsageQuery{}, {.timeout_ms = usage_timeout_ms});

@@ -68,7 +68,8 @@ void ClusterMonitor::run(const std::stop_token& stop, const std::function<void()
 }
 
 bool ClusterMonitor::poll() {
-    // Responsive replicas read their counters when the request arrives, however long a silent one is awaited.
+    // Take the time before polling. Responsive replicas read their counters as soon as the request arrives, while the
+    // poll may wait much longer for an unresponsive one.
     const Clock::time_point at = Clock::now();
     const std::vector<client::ReplicaStatus> responses = client_.poll_status_sync(poll_wait_ms);
     const config::Cluster cluster = client_.cluster();

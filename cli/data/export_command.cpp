@@ -149,18 +149,19 @@ class Exporter {
         }
     }
 
-    // Returns true for a key that the replicas maintain. A client may have written a key with such a name, so the seal
-    // decides, which only a history read returns.
+    // Returns true for a key that the replicas maintain. A client may have written a key with such a name, so the
+    // function checks the version's `seal_system` flag, which only a history read returns.
     [[nodiscard]] Answer<bool> omits(const kvstore::Item& item) {
         if (with_system_keys_ || !client::has_system_key_form(item.key)) {
             return false;
         }
-        // A read for each record of a journal would take longer than the export, and no other data has their format.
+        // Recognize journal records by their format, which no other data has. A history read for each of them would
+        // take longer than the export.
         if (kvstore::is_journal_key(item.key) &&
             (kvstore::decode_journal_entry(item.value) || kvstore::decode_journal_copy(item.value))) {
             return true;
         }
-        // The newest version may be a deletion since the page was read.
+        // Read two versions, because the key may have been deleted since the page was read.
         kvstore::Range history{
             .begin = item.key, .limit = 2, .keys_only = true, .history = true, .authors = true, .seals = true};
         history.revision = revision_;

@@ -161,7 +161,8 @@ class VersionPrinter {
 Answer<client::ReadResult> read_with_receipt(const Globals& globals, const Connection& connection, kvstore::Range range,
                                              const std::string& file) {
     client::WriteResult result = connection.client->write_sync(range);
-    if (result.malformed && std::exchange(range.seals, false)) {  // The cluster is too old to have seals.
+    // An older cluster rejects the `seals` option, so retry without it.
+    if (result.malformed && std::exchange(range.seals, false)) {
         result = connection.client->write_sync(range);
     }
     TRY(check_result(result));
@@ -175,7 +176,7 @@ Answer<client::ReadResult> read_with_receipt(const Globals& globals, const Conne
 // Lists the store's history, beginning with `page`, which is the result of `range`.
 Answer<Exit> print_retained(const Connection& connection, kvstore::Range range, client::ReadResult page,
                             bool is_only_page, VersionPrinter& printer) {
-    // The older versions may be compacted at any time.
+    // Older versions may be compacted between two pages. That ends the list, unless nothing has been listed yet.
     while (printer.empty() || page.status != kvstore::Status::compacted) {
         TRY(check_result(page));
         const std::vector<kvstore::Item>& items = page.range.items;
@@ -212,7 +213,7 @@ Answer<bool> print_journaled(const Globals& globals, const crypto::Keyring& keyr
     const kvstore::JournalEntry& entry = change.entry;
     if (change.value && !globals.raw_values && printer.left() != 0) {
         if (const Result<void> decrypted = crypto::decrypt_value(keyring, entry.key, *change.value); !decrypted) {
-            // Any writer can cause this, so it must not look like a forged journal.
+            // Any writer can store an undecryptable value, so the error must not suggest a forged journal.
             return refuse(Exit::negative, "cannot_decrypt", decrypted.error().message);
         }
     }
@@ -243,7 +244,8 @@ Answer<void> print_copies(const Globals& globals, client::Client& client, const 
                                        })
             .map_error(failure_of_journal);
     };
-    // Only JSON has the revision that created the key. It comes after the versions that need it, so it takes a pass.
+    // Only JSON output shows the revision that created the key. Versions are read newest first, so an extra pass has to
+    // find the creations beforehand.
     std::set<kvstore::Revision, std::greater<>> creations;
     if (globals.format == OutputFormat::json) {
         std::uint64_t count = 0;

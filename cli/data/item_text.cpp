@@ -69,7 +69,7 @@ std::string AuthorColumn::text(const std::string& author, const std::string& org
         return author_text(author, organization);
     }
     if (noted_.size() >= limits::known_clients_max && !noted_.contains(author)) {
-        noted_.clear();  // A watch can outlive any number of clients.
+        noted_.clear();  // Bounds the map, because a long watch can see any number of authors.
     }
     if (std::string& noted = noted_[author]; noted != organization) {
         noted = organization;
@@ -124,7 +124,7 @@ std::string provenance_text(const kvstore::Item& item) {
     }
     text += " at " + rfc3339(item.timestamp.wall_ms());
     if (const std::string rules = kvstore::rule_names(seal.flags); !rules.empty()) {
-        // Only write-once outlasts the removal of its rule.
+        // Write-once still applies to a record after the rule is removed. The other rules may no longer apply.
         const bool may_have_changed = seal.has(kvstore::seal_creator_only) || seal.has(kvstore::seal_approved);
         text += (may_have_changed ? "; rules at that time: " : "; rules: ") + rules;
     }

@@ -40,15 +40,15 @@ struct JournalOptions {
     [[nodiscard]] const std::string& proof_file() const { return proof.empty() ? full_proof : proof; }
 };
 
-// With -w json, standard error holds only an error.
+// Prints a note, except with -w json, where standard error is reserved for an error.
 void note_journal(const Globals& globals, const std::string& text) {
     if (globals.format != OutputFormat::json) {
         print_error("note: " + text + "\n");
     }
 }
 
-// Only the reader of a pipe knows which lines it has stored. The warning precedes the first save, so that an earlier
-// error is still alone on standard error with -w json.
+// Warns if --position is used with a pipe, because only the pipe's reader knows which lines it has stored. The warning
+// is delayed until the first save, so that with -w json an earlier error is alone on standard error.
 void warn_of_position_with_pipe() {
     struct stat output {};
     if (::fstat(STDOUT_FILENO, &output) == 0 && (S_ISFIFO(output.st_mode) || S_ISSOCK(output.st_mode))) {
@@ -126,7 +126,8 @@ class JournalFeed {
                                            newest_ > at_.entry.number ? fmt::format(" of {}", newest_) : "",
                                            after_ == 0 ? "" : "; the journal still contains the earlier copy",
                                            compares ? compared : ""));
-        if (undecryptable_ != 0) {  // Any writer can cause this, so it must not look like a forged journal.
+        // Any writer can store an undecryptable value, so the error must not suggest a forged journal.
+        if (undecryptable_ != 0) {
             return refuse(Exit::negative, "cannot_decrypt",
                           fmt::format("the journal is intact, but {} of the values cannot be decrypted, and are "
                                       "printed as \"stored_value\"; use "

@@ -13,7 +13,7 @@ namespace loyal::cli {
 
 namespace {
 
-constexpr std::size_t position_bytes_max = 160;  // Every proof is longer.
+constexpr std::size_t position_bytes_max = 160;  // Any proof is longer than this.
 
 Answer<SavedPosition> parse_position(std::string_view text, const Bytes& prefix, const std::string& source) {
     const auto saved = SavedPosition::parse(text.substr(0, text.find_last_not_of("\r\n ") + 1), prefix);
@@ -26,7 +26,7 @@ Answer<SavedPosition> parse_position(std::string_view text, const Bytes& prefix,
     return *saved;
 }
 
-// Verifies nothing.
+// Returns the position of the journal's newest entry in `proof`, without verifying the proof.
 Answer<proof::JournalPosition> newest_entry_in(const proof::Proof& proof, const Bytes& prefix) {
     const auto* state = std::get_if<kvstore::StateProof>(&proof.content);
     for (std::size_t i = state != nullptr && state->tree ? state->tree->range.versions.size() : 0; i > 0; --i) {

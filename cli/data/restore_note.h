@@ -17,7 +17,7 @@ class RestoreNote {
     // These two describe the last restore. They return null and an empty string if there was none.
     [[nodiscard]] Json json() const;
     [[nodiscard]] std::string text() const;
-    // Adds "before_restore" to a JSON object that has a "revision", if that is known.
+    // Adds "before_restore" to a JSON object that has a "revision", if the revision of the restore is known.
     void mark(Json& version) const;
     // Returns words such as "; older than the restore", or an empty string if that is unknown.
     [[nodiscard]] std::string age_text(kvstore::Revision revision) const;

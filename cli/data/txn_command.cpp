@@ -222,7 +222,8 @@ Answer<Exit> run_txn(const Globals& globals, const TxnOptions& options) {
     const auto write = [&] {
         return connection.client->write_sync(txn, write_options(globals, connection.cluster, txn));
     };
-    // An old feature version rejects the request for the path. A cluster with state format 3 rarely has one.
+    // Old feature versions reject `want_path`, so set it only with state format 3, where such a version is rare. If the
+    // replicas reject the transaction, it is retried without `want_path`.
     txn.want_path = connection.cluster.membership().state_formats().newest() == consensus::StateFormat::tree;
     client::WriteResult written = write();
     if (is_refused_by_replicas(written) && std::exchange(txn.want_path, false)) {

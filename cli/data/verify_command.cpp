@@ -85,7 +85,7 @@ std::optional<std::uint64_t> deleted_by(const proof::ProvenOperation& proven) {
     return has_count ? std::optional(*count) : std::nullopt;
 }
 
-// The operations that are shown only in their encoding.
+// The operations that are printed only as their encoded bytes.
 template <class Operation>
 concept ShownEncoded =
     kvstore::OneOf<Operation, kvstore::Txn, kvstore::LeaseGrant, kvstore::LeaseRevoke, kvstore::LeaseKeepAlive,
@@ -140,7 +140,8 @@ std::string name_of_client(const config::Cluster& cluster, const consensus::Clie
     return {};
 }
 
-// A receipt does not name an organization. The cluster file does, for the admins of its first and its last epoch.
+// Returns the client's organization, or an empty string if it is unknown. A receipt does not name the organization, and
+// the cluster file does so only for the admins of its first and last epochs.
 std::string organization_of_client(const config::Cluster& cluster, consensus::Epoch epoch,
                                    const consensus::ClientId& id) {
     const consensus::Membership members = cluster.membership();
@@ -264,7 +265,8 @@ std::string text_of_signers(const std::vector<consensus::ReplicaId>& signers) {
     return text;
 }
 
-// Returns true for ASCII text that a pipe gets without quotes, because scripts compare it.
+// Returns true if `text` is ordinary ASCII and the output is not a terminal. Such text is printed without quotes,
+// because scripts compare it.
 bool is_piped_verbatim(std::string_view text) {
     return !text.empty() && !text.starts_with('"') && !text.starts_with(' ') && !text.ends_with(' ') &&
            !text.ends_with(" (binary)") && std::ranges::all_of(text, [](char c) { return c >= ' ' && c <= '~'; }) &&
@@ -579,7 +581,7 @@ Answer<void> print_verified(const Globals& globals, const VerifyOptions& options
                           proven.signers.size(), proven.signers.size() == 1 ? "" : "s", cluster.cluster_id.hex()));
     }
     if (verified.is_decrypted && verified.unreadable != 0) {
-        // Any writer can put such a value into a journal, which must not make it look forged.
+        // Any writer can put an undecryptable value into a journal, so the error must not suggest a forged journal.
         return refuse(verified.journals.empty() ? Exit::integrity : Exit::negative, "cannot_decrypt",
                       fmt::format("the proof is valid, but {} of its values cannot be decrypted; use their keyring, or "
                                   "read the stored bytes (--raw-values)",

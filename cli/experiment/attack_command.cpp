@@ -1,4 +1,4 @@
-// `loyal lab attack`: searches for a run that a change to the protocol breaks, and tells its story.
+// `loyal lab attack`: searches for a run in which a modified protocol fails, and explains that run.
 #include <filesystem>
 #include <fstream>
 #include <memory>

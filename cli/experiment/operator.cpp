@@ -133,7 +133,7 @@ Answer<Exit> done_except(const Operator& admin) {
 Answer<Operator> Operator::open(const Globals& globals) {
     const std::filesystem::path path = cluster_path_of(globals.cluster);
     if (std::error_code ignored; !std::filesystem::exists(path, ignored)) {
-        // The usual advice would create a cluster without --experiments.
+        // Replace the usual error message, whose suggested command would create a cluster without --experiments.
         Failure failure = input_failure_of({Errc::not_found, ""});
         failure.message = fmt::format(
             "there is no cluster at {}; select one with --cluster DIR (or LOYAL_CLUSTER), or create one with `loyal "

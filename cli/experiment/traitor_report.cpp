@@ -33,7 +33,7 @@ std::string count_phrase(std::uint64_t count, std::string_view noun) {
     return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
-// The kinds of message are in upper case.
+// Returns true if the action's subject is a kind of message. Those names are in upper case.
 bool is_message(const TraitorActivity::Action& action) {
     return std::ranges::none_of(action.subject, [](char c) { return c >= 'a' && c <= 'z'; });
 }
@@ -291,7 +291,7 @@ void TraitorSection::add_proposal(const TraitorActivity::FalseProposal& proposal
         observers.insert(voters.begin(), voters.end());
         outcomes.push_back(fmt::format("{} got {} of {} votes needed ({})", letter, voters.size(), cluster_.quorum.q,
                                        replicas_phrase(voters)));
-        // Blocks that differ in something other than their operations would look alike.
+        // Show the excerpt only if it is unique. Blocks that differ only outside their operations have the same one.
         const bool shows_content =
             !version.excerpt.empty() &&
             std::ranges::count(proposal.versions, version.excerpt, &TraitorActivity::Version::excerpt) == 1;
@@ -412,7 +412,8 @@ void TraitorSection::add_reactions() {
         add_reaction(phrase, false);
     }
     add_reaction({"diverged", "found that its own state had diverged, and stopped using it"}, true);
-    // A replica's unmodified consensus core can request a view change too.
+    // Count only the view change requests that the fault added, because the replica's unmodified consensus core can
+    // send such requests too.
     if (std::ranges::any_of(traitor_.actions, [](const TraitorActivity::Action& action) {
             return action.verb == "added" && (action.subject == "VIEW-CHANGE" || action.subject == "PRE-VOTE");
         })) {

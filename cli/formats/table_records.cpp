@@ -119,7 +119,8 @@ class TableRecords {
         }
     }
 
-    // An export keeps its header row when a spreadsheet saves it again, but its delimiter may become a semicolon.
+    // Returns true if the apostrophes that `loyal export` adds to cells must be decoded. An export is recognized by its
+    // header row, which survives when a spreadsheet saves it again, whereas its delimiter may become a semicolon.
     [[nodiscard]] bool unmarks() const {
         return dialect_.apostrophes.value_or(has_header_ && named_ && dialect_.columns.empty() &&
                                              syntax_.delimiter != '\t');

@@ -68,7 +68,7 @@ class RowParser {
             return refuse_input("a quote is not closed; check whether the file is truncated");
         }
         TRY(hand_over());
-        // Without any other row, the comments may be the whole table.
+        // If there was no row, the lines that were skipped as comments may have been the table itself.
         return width_ == 0 && !early_comments_.empty() ? refuse_comment(early_comments_.begin()->second)
                                                        : Answer<void>();
     }

@@ -65,7 +65,7 @@ class HelperChannel {
     // Waits until a message or a signal arrives, or `loyal` exits, and returns the messages. It also consumes
     // SIGCHLD, so the caller must reap its children after each call.
     [[nodiscard]] std::vector<GuardMessage> wait(std::chrono::milliseconds time) {
-        // The timeout does not count a suspend, so it must be short.
+        // The timeout of poll() does not advance while the machine is suspended, so it must be short.
         std::array<pollfd, 2> entries = {{{socket_.get(), POLLIN, 0}, {signals_.get(), POLLIN, 0}}};
         (void)::poll(entries.data(), entries.size(), static_cast<int>(std::clamp<long>(time.count(), 0, 1'000)));
         report_signals();
@@ -143,12 +143,14 @@ class CommandGuard {
           channel_(plan.guard_socket, start_.get()) {}
 
     [[noreturn]] void run(bool has_terminal) {
-        // The kernel discards SIGTSTP for an orphaned process group, which has no parent in another group of the same
-        // session. The guard must not change that for the caller's group, and must be that parent for the command's.
+        // The kernel discards SIGTSTP for an orphaned process group, one in which no member has a parent in another
+        // group of the same session. With a terminal, the command is in the caller's group, so the guard leaves the
+        // session in order not to affect whether that group is orphaned. Without one, the guard stays in the session,
+        // so that the command's own group is not orphaned.
         (void)(has_terminal ? ::setsid() : ::setpgid(0, 0));
         channel_.send({GuardKind::forked});
         while (true) {
-            // The pause grows while a process survives SIGKILL.
+            // Once the deadline has passed, abs() makes the wait grow for as long as a process survives SIGKILL.
             const auto left = std::chrono::ceil<std::chrono::milliseconds>(next_step_at() - BootClock::now());
             for (const GuardMessage& message : channel_.wait(std::max(std::chrono::abs(left), kill_interval))) {
                 handle(message);

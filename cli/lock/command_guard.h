@@ -24,12 +24,15 @@ namespace loyal::cli {
 struct GuardMessage {
     enum class Kind : std::uint8_t {
         // To the guard:
-        held_until,      // The value is a time of BootClock. The first one that is late enough starts the command.
+        // The value is a BootClock time until which the lock is held. The first that is late enough starts the command.
+        held_until,
         signal_command,  // The value is a signal for the command alone.
         signal_job,      // The value is a signal for the command and the descendants in its process group.
         signal_group,    // The same, but the process group of `loyal` has received the signal already.
         terminate,       // Ends all descendants, because the lock is lost.
-        drain,   // The same with more time, while the lock is held. A value of 1: the group of `loyal` has had SIGTERM.
+        // Like `terminate`, but with more time, because the lock is still held. The value is 1 if the process group of
+        // `loyal` has already received SIGTERM.
+        drain,
         detach,  // Exits, and leaves the remaining descendants running.
         // To both helpers, which return it after reporting all signals that they have received:
         sync,

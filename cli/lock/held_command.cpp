@@ -24,8 +24,8 @@
 namespace loyal::cli {
 namespace {
 
-// Also the delay before a signal is forwarded. timeout(1) signals its child and then its process group, and killall(1)
-// one process after the other; both count as one signal.
+// The polling interval, and also the delay before a signal is forwarded. timeout(1) signals its child and then its
+// process group, and killall(1) signals one process after another; the delay makes each of these count as one signal.
 constexpr std::chrono::milliseconds supervision_interval(20);
 constexpr std::chrono::seconds sync_wait_max(1);  // A stopped helper does not respond.
 
@@ -246,13 +246,15 @@ class CommandSupervisor {
         }
     }
 
-    // A command that succeeds after any signal but SIGTERM has handled it, for example as a request to reload.
+    // Returns true if the signal `number` interrupted the command. If the command succeeds after any signal but
+    // SIGTERM, it is assumed to have handled the signal, for example as a request to reload.
     [[nodiscard]] bool was_interrupted_by(int number) const {
         return received_.contains(number) && (number == SIGTERM || status_ != 0);
     }
 
-    // A command that finishes by itself may have started a daemon on purpose. What an interrupted or killed command
-    // leaves behind is part of the job, and must not run beside the next holder.
+    // A command that finishes by itself may have started a daemon on purpose, so its descendants are left running.
+    // Those of an interrupted or killed command are terminated, because they must not overlap with the next lock
+    // holder.
     void release_guard() {
         const bool was_interrupted = std::ranges::any_of(std::array{SIGHUP, SIGINT, SIGQUIT, SIGTERM},
                                                          [this](int number) { return was_interrupted_by(number); });
@@ -264,7 +266,8 @@ class CommandSupervisor {
         std::map<int, int> at_witness = std::exchange(witness_.signals, {});
         std::map<int, int> at_guard = std::exchange(guard_.signals, {});
         for (int number = 1; number < NSIG; ++number) {
-            // The guard is in no common group, so its signal was sent to each process, or to the command's parent.
+            // A signal to our process group reaches the witness but not the guard, which has its own group. If the
+            // guard received the signal too, it was sent to each process separately, or to the command's parent.
             const bool was_to_group = at_witness[number] > 0 && at_guard[number] == 0;
             const int times = std::max(CountedSignals::take(number), at_guard[number]);
             if (times == 0 || !signals_.counts(number) || (is_stop_signal(number) && stop_requested_by == 0)) {
@@ -305,7 +308,8 @@ class CommandSupervisor {
                 }
                 if (size > 0) {
                     handle(*helper, message);
-                } else if (size == 0 || errno != ECONNRESET) {  // The helper's last messages follow a reset.
+                    // After ECONNRESET, the helper's last messages can still be read.
+                } else if (size == 0 || errno != ECONNRESET) {
                     helper->socket.close();
                 }
             }
