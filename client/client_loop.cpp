@@ -202,8 +202,8 @@ void Client::State::not_reached(ReplicaIndex replica, const std::string& why, bo
     fail_what_nobody_took();
 }
 
-// Finds the time since which an attempt to reach every unconnected replica has failed. Operations submitted before then
-// that could not be sent to any replica have had their chance, and fail.
+// Fails the operations that could not be sent to any replica, provided that an attempt to reach every unconnected
+// replica has failed since they were submitted.
 //
 // A rejected handshake names no height, and f+1 rejections may come from f Byzantine replicas and one that has not
 // executed the block that added this client. A request is therefore denied only when a quorum has rejected the key
@@ -554,8 +554,9 @@ void Client::State::send_request(PendingRequest& each) {
     links[each.replica.value]->send(wire::encode(each.message));
 }
 
-// The time on the network is three round trips (TCP, handshake, request). Parts of the state also queue behind each
-// other, so for them it includes the time that the bytes received meanwhile need on a slow line shared by all replicas.
+// Returns true if the request has timed out. With `excludes_network`, the deadline is extended by three round trips
+// (TCP, handshake, request). Parts of the state also queue behind each other, so a request for one also gets the time
+// that the bytes received meanwhile would take on a slow network path shared by all replicas.
 bool Client::State::is_late(const PendingRequest& each, std::uint64_t now) const {
     if (now < each.deadline_ms || !each.excludes_network) {
         return now >= each.deadline_ms;

@@ -13,8 +13,9 @@ constexpr std::uint64_t unconfirmed_report_ms_max = 5'000;
 
 }  // namespace
 
-// Lowers the expired reports to the estimate, which this never changes. A block's timestamp expires as soon as its
-// sender reports an earlier one. A WELCOME does not, because an idle cluster's newest block is older than its clocks.
+// Lowers each expired report to the current estimate, which leaves the estimate unchanged. A report far above the
+// estimate expires if it stays unconfirmed for too long. A block's timestamp also expires as soon as its sender reports
+// a much earlier one. The time in a WELCOME does not, because an idle cluster's newest block is older than its clocks.
 void ClusterClock::expire_unconfirmed(consensus::ReplicaIndex sender, consensus::Hlc hlc, std::uint64_t now_ms) {
     std::size_t current = 0;
     std::uint64_t lowest_ms = UINT64_MAX, highest_ms = 0;
@@ -52,8 +53,9 @@ void ClusterClock::report(consensus::ReplicaIndex replica, consensus::Hlc hlc, s
     report.is_current = true;
 }
 
-// A WELCOME that is merely old, because this process was paused, still shows that the time advances. A busy cluster
-// whose time stands still gains a few milliseconds from the timestamps' counter.
+// Discards a report that has run far ahead if the replica's time has not advanced since its previous WELCOME. A WELCOME
+// that is merely old, because this process was paused, still shows an advance. Up to `counted_ms_max` does not count as
+// an advance, because the HLC counter adds a few milliseconds in a busy cluster whose time stands still.
 void ClusterClock::welcomed(consensus::ReplicaIndex replica, consensus::Hlc hlc, std::uint64_t now_ms) {
     constexpr std::uint64_t counted_ms_max = 100;
     if (replica.value >= reports_.size()) {

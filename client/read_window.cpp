@@ -7,8 +7,8 @@ namespace loyal::client {
 namespace {
 
 constexpr std::size_t small_reads_max = 512, large_reads_max = 64;
-// Over a distance, a read spends most of its time on the way. The limits grow by their own size for each step of the
-// round trip, up to a factor at which the reads that wait at a replica still fit its queue.
+// On a wide-area network, a read spends most of its time in transit. The limits therefore grow by their base value for
+// every `distance_step_ms` of round-trip time. The factor is capped so that the reads still fit a replica's queue.
 constexpr std::uint64_t distance_step_ms = 20, distance_factor_max = 4;
 constexpr std::size_t remembered_queries_max = 1024;
 

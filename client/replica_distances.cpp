@@ -11,8 +11,8 @@ using consensus::ReplicaIndex;
 
 namespace {
 
-// A replica is distant from this round trip on. Once it has been nearer, a higher threshold applies, because a busy
-// machine also responds slowly.
+// A replica counts as distant if its round trip is at least `distant_us`. Once a replica has been measured as near,
+// `distant_again_us` applies instead, because a busy machine also responds slowly.
 constexpr std::uint64_t distant_us = 4'000, distant_again_us = 20'000;
 constexpr std::uint64_t fresh_probe_intervals = 3;
 constexpr std::uint64_t latencies_per_probe = 8;
@@ -65,7 +65,7 @@ void ReplicaDistances::add_response(ReplicaIndex replica, std::uint64_t sent_ms,
         want_probe(replica);  // Find out quickly whether the distance has changed.
     } else if (loaded_ && elapsed_us >= peer.least_us + peer.least_us / 8 + distant_again_us &&
                (!peer.probed_ms || now_ms >= *peer.probed_ms + probe_every_ms_)) {
-        want_probe(replica);  // This response cannot raise the distance, but that to a probe may.
+        want_probe(replica);  // This response cannot raise the distance, but a probe's response may.
     }
     if (peer.responded_ms == now_ms && !is_first) {
         // Responses that arrive together are one sample.
@@ -110,7 +110,7 @@ void ReplicaDistances::combine() {
 
 // ---- Probes
 
-// The primary controls the latency, so it counts only up to a limit.
+// The primary controls the write latency, so its effect on the probe interval is capped.
 void ReplicaDistances::pace_probes(std::uint64_t latency_ms) {
     const std::uint64_t counted_ms = std::min(latency_ms, least_probe_every_ms_);
     probe_every_ms_ = std::max(least_probe_every_ms_, latencies_per_probe * counted_ms);

@@ -81,7 +81,7 @@ class ReplicaDistances {
         std::uint64_t least_us = 0;  // Unlike the estimate's own value, this one does not grow under lasting load.
         bool was_near = false;
         std::optional<std::uint64_t> responded_ms;  // The time of the latest response.
-        std::uint64_t received_ms = 0;              // The latest time of sending of a request with a response.
+        std::uint64_t received_ms = 0;              // When the newest request that has a response was sent.
         std::optional<std::uint64_t> probed_ms;
     };
     void add_round_trip(Peer& peer, std::uint64_t elapsed_us, bool may_raise);

@@ -207,8 +207,9 @@ void ReplicaLink::received(const AttemptPtr& attempt, std::size_t size) {
         return;
     }
     attempt->queued.insert(attempt->queued.end(), got->to_send.begin(), got->to_send.end());
-    // The replica applies its limit only after our first keepalive. Only the replica can notice that our direction is
-    // silent while it sends watch events, so that keepalive must precede every request.
+    // The replica applies its silence timeout only after the client's first keepalive. While the replica sends watch
+    // events, only it can notice that the client-to-replica direction has gone silent, so that keepalive must precede
+    // every request.
     if (got->established) {
         attempt->channel.seal_frame(wire::client_keepalive(), attempt->queued);
     }

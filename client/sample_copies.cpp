@@ -8,20 +8,21 @@ using consensus::ReplicaIndex;
 
 namespace {
 
-// Copies of tiny envelopes are free. Small ones are exempt from the budget for as long as backup replicas need to judge
-// a primary, and again if the primary becomes much slower or stays for long.
+// Copies of tiny envelopes are not charged to the budget. Copies of small ones are exempt for `exempt_ms`, which the
+// backup replicas need to judge a slow primary. They are exempt again if the primary becomes much slower, or is still
+// slow `exempt_again_ms` later.
 constexpr std::size_t tiny_copy_bytes = 1U << 10U, small_copy_bytes = 32U << 10U;
 constexpr std::uint64_t exempt_ms = 3'000, exempt_again_ms = 30'000;
 constexpr std::size_t budget_parts = 10, budget_bytes_max = 8U << 20U;
 constexpr std::uint64_t copy_interval_ms = 50;
-// A substitute needs a block of its own, for which a write may have to wait. It therefore leaves after its envelope,
-// and only until shortly after the exemption of small copies has ended.
+// A substitute needs a block of its own, which can delay a write. It is therefore sent after the envelope that it
+// stands for, and only until shortly after the exemption of small copies has ended.
 constexpr std::uint64_t substitute_after_ms = 10, substitute_interval_ms = 250, substitute_longer_ms = 1'000;
 // A large envelope waits this long for a primary whose turn the backup replicas may not be timing yet (L5).
 constexpr std::uint64_t untimed_wait_ms = 1'000;
 constexpr unsigned slow_envelopes_max = 4;
-// If this many envelopes with a copy were all this much faster than as many without, all replicas get every small
-// envelope for a while.
+// If the last `compared_envelopes` envelopes with a copy were all `copy_speedup` times as fast as the same number
+// without one, every small envelope goes to all replicas for `to_all_ms`.
 constexpr std::size_t compared_envelopes = 3;
 constexpr std::uint64_t copy_speedup = 3, to_all_ms = 5'000;
 
@@ -106,7 +107,7 @@ SampleCopies::Choice SampleCopies::choose(std::size_t bytes, ReplicaSet backups)
     for (const ReplicaIndex replica : members_of(requests_ & backups)) {
         due |= next_copy_ms_.at(replica.value) <= now_ms ? bit_of(replica) : 0;
     }
-    // All or none, so that one replica that keeps asking cannot take the whole budget from the others.
+    // Send to all due replicas or to none, so that one that keeps requesting copies cannot use up the whole budget.
     if (due == 0 || !((is_small && now_ms < exempt_until_ms_) || pay(bytes, due))) {
         return {};
     }

@@ -517,8 +517,8 @@ wire::ReadReply answer_of(const wire::Refusal& denial) {
     return reply;
 }
 
-// A read may have waited for a commit, which the primary can delay. It therefore never raises the distance, and only a
-// probe may contradict the handshake.
+// Uses the response to a read as a round-trip sample. The read may have waited for a commit, which the primary can
+// delay, so the sample never raises the distance. Only a probe may contradict the handshake's measurement.
 void measure_read(ReplicaDistances& distances, ReplicaIndex from, std::uint64_t sent_ms, std::uint64_t now_ms) {
     constexpr std::uint64_t slow_ms = 20;
     const bool has_responded = distances.has_received(from, 1);
@@ -659,7 +659,8 @@ void SessionReads::begin_round(PendingRead& read) {
     }
 }
 
-// A replica could otherwise keep its place in the nearest quorum by responding only to probes.
+// Asks the remaining replicas, because the first quorum is overdue. If some replicas are distant, the late ones may
+// also be avoided for a while: a replica could otherwise stay in the nearest quorum by responding only to probes.
 void SessionReads::rest_is_due(PendingRead& read) {
     const ReplicaSet missing = read.round.queried & ~read.round.finished;
     sources_.overdue(missing);
@@ -834,9 +835,9 @@ void SessionReads::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) {
 
 // ---- Decisions
 
-// Records how long each replica has held up the round, which is over now. That is the time from the (f+1)-th vote,
-// which Byzantine replicas cannot bring forward beyond all correct ones, to its own vote or to the end of the round.
-// The time that its distance explains, with an eighth more for jitter, does not count.
+// Records how long each replica has delayed the round that has just ended. The delay runs from the (f+1)-th vote to the
+// replica's own vote, or to the end of the round. Byzantine replicas cannot make the (f+1)-th vote precede all correct
+// ones. The replica's usual response time, plus an eighth for jitter, does not count as delay.
 void SessionReads::rate_round(PendingRead& read) {
     Round& round = read.round;
     if (round.queried == 0 || read.stale_from || std::exchange(round.is_rated, true)) {
@@ -1002,9 +1003,9 @@ bool SessionReads::replace_source(PendingRead& read, const Agreement& agreed) {
     return true;
 }
 
-// A distant source with the maximum allowance gets the time that the largest result takes on a slow line. To keep a
-// silent source from using all that time, this asks other replicas for the result, but only if it is so small that it
-// should have arrived by now (R5). The source keeps that time if the distance turns out to be shorter.
+// A distant source with the maximum allowance may take as long as the largest result needs on a slow network. To keep a
+// silent source from using all that time, this function asks other replicas to send the result if it is so small that
+// it should have arrived by now (R5). The source keeps its time even if the distance turns out to be shorter.
 void SessionReads::check_size(PendingRead& read) {
     auto& source = read.round.source;
     const ReplicaDistances& distances = cluster_.distances;
@@ -1080,8 +1081,8 @@ void SessionReads::timed_out(PendingRead& read) {
     }
 }
 
-// A direct read needs responses from a quorum, and an ordered one from only f+1 replicas. Returns true if the second
-// seems possible and the first does not. If fewer than f+1 have responded, the cluster is slow or far away.
+// A direct read needs responses from a quorum, and an ordered one from only f+1 replicas. Returns true if an ordered
+// read seems possible and a direct one does not. If fewer than f+1 have responded, the cluster is slow or far away.
 bool SessionReads::needs_consensus(const PendingRead& read) const {
     const Round& round = read.round;
     const ReplicaSet voters = read.replies.voters();

@@ -64,7 +64,8 @@ class ChangeFollower {
             }
             const auto time = std::chrono::steady_clock::now();
             const bool leaves = !hindrance_.empty() || interrupted || output_is_closed() || time >= waiting_.deadline;
-            // A healthy learner passes through several reasons within moments, and their remedies would mislead.
+            // Print the reasons for waiting only every 2 s, or before returning. A healthy learner passes through
+            // several reasons within moments, and showing the remedy for each would mislead.
             if (leaves || progress_.waits_for.empty() || time >= reasons_due) {
                 print_new(awaited_lines(progress_), printed_reasons_);
                 reasons_due = time + 2s;

@@ -168,7 +168,7 @@ void warn_of_risks(const Outlook& outlook, const consensus::Configuration& next,
     }
 }
 
-// Returns the description of the change, which it has printed unless the output is JSON.
+// Prints the description of the change, unless the output is JSON, and returns that description.
 std::string show_change(const Globals& globals, ApproverClient& approver, const Outlook& outlook,
                         const consensus::Configuration& next, const Proposer& proposer) {
     note_competing_changes(outlook, next, approver.key());

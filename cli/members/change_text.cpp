@@ -90,7 +90,7 @@ void add_admin_key_differences(std::vector<std::string>& lines, const consensus:
     }
 }
 
-// The last line has all timers, because the change also fixes those that equal the values in the local file.
+// The last line lists all timers, because the change also pins the timers whose values match the local cluster.toml.
 void add_timer_differences(std::vector<std::string>& lines, const config::Cluster& cluster,
                            const consensus::Configuration& now, const consensus::TimerChange& change) {
     const consensus::Timers& in_file = cluster.founded().timers;

@@ -36,7 +36,7 @@ struct MemberStatus {
 // Returns true if membership changes must wait for a software upgrade of the cluster to finish. The answer is true only
 // if enough members report this that one of them is honest (f+1, or 1 in the crash fault model).
 [[nodiscard]] bool awaits_upgrade(const config::Cluster& cluster, const std::vector<MemberStatus>& members);
-// The same for membership changes that set timers or the state format.
+// Like awaits_upgrade(), but for membership changes that set timers or the state format.
 [[nodiscard]] bool timers_await_upgrade(const config::Cluster& cluster, const std::vector<MemberStatus>& members);
 // Returns the IDs of the reachable members whose release does not support membership changes.
 [[nodiscard]] ReplicaNumbers of_older_releases(const std::vector<MemberStatus>& members);

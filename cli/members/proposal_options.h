@@ -1,4 +1,4 @@
-// The options that all commands share that propose or approve a change.
+// The options shared by all commands that propose or approve a change.
 #pragma once
 
 #include "cli/command.h"

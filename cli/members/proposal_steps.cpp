@@ -303,7 +303,8 @@ Answer<std::vector<kvstore::Action>> complete_actions(client::Client& client, co
     return actions;
 }
 
-// For --once, fixes the revision, so that a repeated command means the same change.
+// Returns the rules, erasures and key changes to propose. With --once, a put without a revision requires that the key
+// is absent, so that a repeated command means the same change.
 Answer<std::vector<kvstore::Action>> record_actions_of(const ProposedOperations& operations) {
     std::vector<kvstore::Action> actions = operations.on_records;
     auto* change = operations.once ? std::get_if<kvstore::KeyChange>(&actions.front()) : nullptr;
@@ -596,7 +597,7 @@ Answer<std::optional<ProposalRecord>> find_past_proposal(const Globals& globals,
     if (found) {
         return found;
     }
-    // A short ID, or a removed rule, needs the history of all proposals.
+    // If the ID is short, or the proposal's rule has been removed, only a search of the whole history finds it.
     const ProposalList past = TRY(client::ProposalFeed(client)
                                       .start(true, globals.timeout_or(default_timeout_ms), {id})
                                       .map_error(failure_of_read));

@@ -31,13 +31,14 @@ struct ActionDescriber {
                                value.size());
         }
         std::size_t shown = std::min(value.size(), formatter.abbreviates ? abbreviated_value_bytes : SIZE_MAX);
-        // Half a character would make the text look binary.
+        // Do not cut inside a UTF-8 character, because that would make the text look binary.
         while (audience == Audience::person && shown < value.size() && shown + 3 > abbreviated_value_bytes &&
                (value[shown] & 0xC0U) == 0x80U) {
             --shown;
         }
         const bool lacks_encryption = !is_encrypted && formatter.keyring.covers(change.key);
-        // A long value can push its key off the screen, and end like the description of another change.
+        // Repeat the key after a long value. Such a value can push its key off the screen, and its end can be crafted
+        // to look like the description of another change.
         const std::string ending =
             audience == Audience::person && shown > abbreviated_value_bytes
                 ? fmt::format(" (end of the {} bytes for key {})", shown, key_for(audience, change.key))

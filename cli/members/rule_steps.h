@@ -8,12 +8,13 @@
 
 namespace loyal::cli {
 
-// Ends the message on a revision that does not match.
+// The last part of the error message for a revision that does not match.
 inline constexpr const char* revision_numberings =
     ". Note that --revision takes the revision that `loyal get` shows, which is one less than the mod_revision of the "
     "gateway";
 
-// Returns an empty list if the cluster does not support journals, or if their key holds an imitation.
+// Returns an empty list if the cluster does not support journals, or if a client, rather than the replicas, wrote the
+// key that lists them.
 [[nodiscard]] Answer<kvstore::JournalList> read_journaled_prefixes(client::Client& client);
 
 // Sets `any_rule` only if the key needs it, so that release 0.4.0 can still approve the erasure of a write-once record.

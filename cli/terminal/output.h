@@ -45,7 +45,7 @@ enum class TextForm : std::uint8_t { plain, hex, base64 };
 [[nodiscard]] std::string listed_key(ByteView key, TextForm form);
 [[nodiscard]] std::string listed_value(ByteView value, TextForm form);
 
-// The reader of a sentence that names keys or values. The sentences in JSON output do not quote them.
+// Whether a message that names keys or values is meant for a person or a program. JSON output does not quote them.
 enum class Audience : std::uint8_t { person, program };
 // These two functions quote anything but a plain word for a person.
 [[nodiscard]] std::string key_for(Audience audience, ByteView key);

@@ -288,7 +288,8 @@ Result<std::optional<kvstore::StateRecord>> restored_record(const kvstore::State
 
 Result<RestoreCheck> check_restored(const std::filesystem::path& file, const Decryption& decryption,
                                     const BackupFacts& from, const config::Cluster& restored, std::uint64_t skipped) {
-    // The number comes from the party that restored. Too small a skip would reuse the old cluster's fencing tokens.
+    // `skipped` comes from the party that ran the restore. Too small a skip would reuse the old cluster's fencing
+    // tokens.
     if (skipped < numbers_to_skip(0) ||
         skipped > numbers_to_skip(age_ms_of(from.proof.block.hlc) + restorer_clock_error_ms)) {
         return fail(Errc::unauthentic, "no restore of this backup can have skipped " + std::to_string(skipped) +

@@ -72,7 +72,7 @@ struct RestoreCheck {
     // The clients in the new cluster.toml that the backup does not have with the same name, key and permissions.
     std::vector<config::ClientEntry> new_clients;
 };
-// The check for a restore without recorded parameters, as releases up to 0.4.0 made them.
+// Checks a restore that has no recorded parameters. Releases up to 0.4.0 did not record them.
 //
 // Checks that `restored` starts with the state that restore_backup() makes of the backup `file` when it skips `skipped`
 // numbers, and that it has no policy but the backup's. `from` is the result of verify_backup() for that file. Fails

@@ -208,7 +208,8 @@ Result<void> DataRestoring::check_uncertified(const consensus::Block& block, con
 
 Result<void> DataRestoring::execute(Replay& replay, const Chain& chain) const {
     constexpr std::uint64_t clock_skew_ms = 600'000;
-    // A restore only warns of a clock that is behind. A check sets the limit once, so that blocks cannot creep past it.
+    // The latest timestamp allowed for an uncertified block. A restore sets no limit, and only warns if the local clock
+    // is behind. A check of a restore computes the limit once, so that successive blocks cannot push it forward.
     std::uint64_t latest_ms = reproduction_ != nullptr ? 0 : UINT64_MAX;
     return replay.execute([&](Height height) -> Result<consensus::BlockPtr> {
         if (height > chain.last.voted.height) {

@@ -12,7 +12,7 @@
 namespace loyal::backup {
 namespace {
 
-// It must change if the same input and parameters ever lead to another state.
+// This version must change if the same input and parameters ever produce a different state.
 constexpr std::uint64_t parameters_format = 1;
 constexpr std::size_t parameters_bytes_max = std::size_t{1} << 20U;
 

@@ -21,7 +21,7 @@ namespace loyal::backup {
 
 enum class RestoreSource : std::uint8_t { backup, data, etcd };
 inline constexpr std::array<const char*, 3> restore_source_names{"backup", "data", "etcd"};
-// Half of the range in which JSON's numbers are exact.
+// Half of the range in which JSON numbers are exact.
 inline constexpr std::uint64_t above_revision_max = std::uint64_t{1} << 52U;
 
 struct RestoreParameters {

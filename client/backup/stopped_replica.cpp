@@ -23,7 +23,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Of the `tables`, only the `required` ones must exist.
+// Opens the store with `tables`. Only those listed in `required` must exist.
 Result<std::unique_ptr<kvstore::Store>> open_if_sound(const fs::path& directory, const std::vector<std::string>& tables,
                                                       const std::vector<std::string>& required) {
     const auto wrong = TRY(kvstore::check_store({directory, required, {}, true}));

@@ -73,7 +73,8 @@ class Taking {
     std::unique_ptr<Download> download_;              // It holds a state of the format `report_.format`.
     std::optional<Encryption> encryption_;
     ProvenRoot proof_;
-    std::optional<ProvenRoot> replaced_;  // The proof of the fetcher's target, if `proof_` has only been offered to it.
+    // The proof of the state that the fetcher still targets, if the fetcher has not yet switched to `proof_`.
+    std::optional<ProvenRoot> replaced_;
     std::uint64_t next_look_ms_ = 0;
     bool is_discarded_ = false;  // True if a replica has responded that it does not have the state of `proof_`.
     TakeReport report_;

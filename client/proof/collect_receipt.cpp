@@ -1,3 +1,4 @@
+// Implements collect_receipt() (collect.h), which asks the replicas until f+1 have signed the same receipt.
 #include "client/proof/collect.h"
 
 #include <algorithm>
@@ -61,7 +62,7 @@ std::optional<SignedReceipt> ReceiptCollection::take(ReplicaIndex from, const wi
         receipt.operation == operation_ && receipt.outcome == outcome_ && receipt.session == request_.session && digest;
     if (!matches_request || !verifier_.signature_ok(receipt, *digest, signature)) {
         if (matches_request && verifier_.membership().epoch().value > 0) {
-            again_.emplace(Clock::now() + retry_interval, from);  // it may still be in the epoch before
+            again_.emplace(Clock::now() + retry_interval, from);  // The replica may still be in the previous epoch.
         } else {
             ++never_;
         }

@@ -32,7 +32,7 @@ constexpr milliseconds page_wait{1'000};
 constexpr milliseconds snapshot_retry{limits::proof_snapshot_pause_ms / 8}, snapshot_poll{50};
 // How long the replicas may take to write a snapshot before another one is requested.
 constexpr milliseconds snapshot_wait{5'000};
-// How often a range is begun before giving up because its checkpoint keeps being discarded.
+// The number of attempts to collect a range whose checkpoint keeps being discarded.
 constexpr int range_attempts_max = 3;
 
 Error invalid_proof_from(ReplicaId replica, const Error& why) {
@@ -155,7 +155,7 @@ Result<std::vector<kvstore::GapSignature>> StateCollection::sign_gap(const kvsto
     return signatures;
 }
 
-// A certificate may be of an earlier epoch than the replica that gives it.
+// The certificate may be from an earlier epoch than the one that the responding replica is in.
 Bytes StateCollection::epoch_certificates_to_root(const kvstore::StateProof& state) const {
     const consensus::Membership now = client_.cluster().membership();
     const consensus::Epoch epoch = state.certified ? consensus::epoch_of(state.certified->view) : now.epoch();
@@ -253,7 +253,8 @@ Result<Proof> StateCollection::first_page(const PageRequest& request, Clock::tim
     if (newest) {
         return std::move(*newest);
     }
-    // A Byzantine replica must not hide with an error of its own that the caller should request a snapshot.
+    // If f+1 replicas have no checkpoint, return Errc::unavailable, so that the caller requests a snapshot. A Byzantine
+    // replica must not prevent that by sending a different error.
     const bool is_confirmed = lacks_checkpoint_ && why.code != Errc::unavailable;
     return tl::unexpected(is_confirmed ? unavailable.front() : why);
 }
@@ -353,7 +354,7 @@ Result<kvstore::RangeProof> StateCollection::next_page(const kvstore::StateRoot&
             slow_.erase(from);
             return std::move(*answer->page);
         }
-        if (why.code != Errc::unavailable) {  // That code lets the caller start again, so no other replaces it.
+        if (why.code != Errc::unavailable) {  // Keep Errc::unavailable, because it lets the caller start again.
             why = accepted.error().code == Errc::unauthentic ? invalid_proof_from(from, accepted.error())
                                                              : accepted.error();
         }
@@ -429,7 +430,7 @@ Result<Proof> await_snapshot_page(client::Client& client, const config::Cluster&
     if (!takes_snapshots(cluster)) {
         return unsupported;
     }
-    std::optional<kvstore::Revision> revision;  // That of the first response, which covers all earlier writes.
+    std::optional<kvstore::Revision> revision;  // The revision in the first response, which covers all earlier writes.
     Result<Proof> proof = fail(Errc::timed_out, "the replicas did not take a snapshot in time");
     // After a membership change, the replicas sign for another epoch than `collection` expects.
     const auto is_same_epoch = [&] { return epoch_of(client) == cluster.membership().epoch(); };
@@ -445,8 +446,9 @@ Result<Proof> await_snapshot_page(client::Client& client, const config::Cluster&
             return fail(taken.denied ? Errc::permission : Errc::unavailable,
                         "the replicas could not take a snapshot for the proof: " + taken.why);
         }
-        // The snapshot that made this request too early will do if no key has changed since. Otherwise the next one
-        // does, whoever requests it, so no client can keep the others from getting proofs.
+        // If the request was refused because a recent snapshot exists, that snapshot is usable as long as no key has
+        // changed since. Otherwise the next snapshot is, whichever client requests it, so no client can keep the others
+        // from getting proofs.
         revision = revision.value_or(taken.outcome.revision);
         const consensus::Height height = is_too_early ? consensus::Height() : taken.outcome.height;
         const auto until = std::min(deadline, Clock::now() + (is_too_early ? milliseconds() : snapshot_wait));

@@ -31,7 +31,7 @@ class JournalReader::Comparison {
             more = TRY(compare_next_key());
         }
         TRY(await_seals(0));
-        // Of the changes that were made meanwhile, only those count whose copies the scan has met.
+        // An entry that was added during the comparison counts only if the scan has seen its copy.
         for (JournalPosition position = start_; position.number < chain_.number;) {
             const std::vector<JournalChange> changes = TRY(reader_.entries_after(position, chain_.number));
             for (const JournalChange& change : changes) {
@@ -61,7 +61,8 @@ class JournalReader::Comparison {
         bool was_erased_meanwhile = false;
     };
 
-    // Proofs go by the seal, so a forged record must not pass for a client's imitation here.
+    // Fails if a sealed record is older than entry 1. The scan would skip such a forged record as a key that a client
+    // wrote before the journal started, but proofs would accept it because of its seal.
     [[nodiscard]] JournalAnswer<void> check_not_backdated(const Bytes& key) const {
         const auto sealed = TRY(detail::read_system_key(*reader_.client_, key, true));
         if (sealed && sealed->revision < reader_.started_) {

@@ -33,8 +33,9 @@ JournalAnswer<JournalChange> read_entry(client::Client& client, ByteView prefix,
                      entry_name(number));
 }
 
-// Removes the imitations from a page of copies, for a client that may not read entry 1. Every imitation is older than
-// every copy, so a bisection finds them, usually in one read. Returns false if the page has changed meanwhile.
+// Removes the imitations (keys that clients wrote before the journal started) from a page of copies, for a client that
+// may not read entry 1. Every imitation is older than every copy, so a bisection finds them, usually in one read.
+// Returns false if the page has changed meanwhile.
 JournalAnswer<bool> remove_imitations(client::Client& client, std::vector<kvstore::Item>& items) {
     std::vector<const kvstore::Item*> by_age;
     for (const kvstore::Item& item : items) {

@@ -98,8 +98,8 @@ bool is_sealed_proposal(const kvstore::Item& version) {
     return version.version != 0 && version.seal.has(kvstore::seal_system);
 }
 
-// Returns the oldest version in the history of a proposal's key that was executed, or the end. Its deletion precedes
-// it.
+// Returns the oldest executed version in the history of a proposal's key, or history.end() if there is none. The
+// history is newest first, so the item before that version is its deletion.
 auto first_executed(const std::vector<kvstore::Item>& history) {
     auto found = history.end();
     for (auto each = history.begin(); each != history.end(); ++each) {
@@ -110,8 +110,8 @@ auto first_executed(const std::vector<kvstore::Item>& history) {
     return found;
 }
 
-// Drops the imitations, which lack the replicas' seal, and sets the proposers. Only a history read returns seals. A
-// proposal whose history has been compacted cannot be checked, and is dropped too.
+// Drops the imitations (keys that a client wrote, which lack the replicas' seal), and sets the proposers. Only a
+// history read returns seals. A proposal whose history has been compacted cannot be checked, and is dropped too.
 Answer<std::vector<ProposalRecord>> sealed_proposals(Client& client, std::vector<ProposalRecord> records) {
     std::vector<std::future<ReadResult>> reads;
     for (const ProposalRecord& record : records) {
@@ -144,7 +144,8 @@ kvstore::Revision revision_in(const ReadResult& read) {
     return read.range.items.empty() ? kvstore::Revision() : read.range.items.front().revision;
 }
 
-// An approval deletes the keys of the proposal that it executes. The expiry of their lease has no author.
+// The approval that executes a proposal deletes its keys, so that deletion has an author. A deletion without an author
+// is the expiry of the proposal's lease.
 ProposalState outcome_of_deletion(const std::string& author) {
     return author.empty() ? ProposalState::expired : ProposalState::done;
 }
@@ -440,7 +441,8 @@ class ProposalSearch {
 Answer<std::optional<ProposalRecord>> read_proposal_at(Client& client, const kvstore::RuleBook& rules,
                                                        const ProposalScope& scope, ProposalRecord record,
                                                        std::uint64_t now_ms) {
-    // This read comes first, so that the history shows the end of a proposal that it misses.
+    // Read the current keys before the history. If the proposal has ended and this read misses it, the history then
+    // shows how it ended.
     ProposalAssembler assembler;
     TRY(assemble_proposals(client, scope, record.key, assembler));
     const ReadResult read = client.read_sync(seals_of(record.key));

@@ -98,7 +98,8 @@ struct ProposalFilter {
 // Returns the Unix time in ms by the local clock.
 [[nodiscard]] std::uint64_t local_time_ms();
 
-// Returns an empty book if the cluster does not support rules, or if the key holds an imitation.
+// Returns an empty book if the cluster does not support rules, or if a client, rather than the replicas, wrote the key
+// that holds them.
 [[nodiscard]] Answer<kvstore::RuleBook> read_prefix_rules(Client& client);
 // Returns the revision of the key's last change, or 0 if the key does not exist.
 [[nodiscard]] Answer<kvstore::Revision> read_revision_of(Client& client, const Bytes& key);

@@ -8,7 +8,7 @@
 
 namespace loyal::client {
 
-// Less than the replicas accept, because they check that limit with their own clocks.
+// The maximum lifetime of a proposal: 10 minutes below the replicas' limit, which they check with their own clocks.
 inline constexpr std::uint64_t proposal_lifetime_ms_max = limits::proposal_ms_max - 600'000;
 
 struct StepOutcome {

@@ -16,8 +16,8 @@ constexpr int futile_counts_max = 3;
 // each key or version that a read skips is a change in it. A change takes more than 32 bytes there and costs less than
 // 128 work units to skip, and each count-only read spends 400,000 units (kvstore::WorkLimits::operation).
 constexpr std::uint64_t skips_max = limits::history_bytes_max / 32 * 128 / 400'000;
-// A page that fails costs a replica far more than a count from the tree. A bisection therefore tries the page after
-// this many counts, and again whenever their number has doubled.
+// A failed page read costs a replica far more than a count from the tree. A bisection therefore retries the page only
+// after this many counts, and again whenever the number of counts has doubled.
 constexpr std::uint64_t bisections_before_page = 16;
 
 // Returns a key that halves the keys between `low` and `high`, or nullopt if there is none. An empty `high` means no

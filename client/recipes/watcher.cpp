@@ -60,7 +60,8 @@ struct Watcher::Inbox {
 Answer<Watcher> Watcher::open(Client& client, WatchOptions watched, const CallOptions& call) {
     const ReadResult now = client.read_sync(kvstore::Range{watched.begin, watched.end, 1, false, true},
                                             {.timeout_ms = call.timeout_ms, .stop = call.stop, .exact_revision = true});
-    // The read only checks the permission and gets the revision, so deleted keys that it cannot pass do not matter.
+    // The read only checks the permission and gets the revision, so it does not matter if a long run of deleted keys
+    // makes it exceed the work limit.
     if (now.status != kvstore::Status::too_large) {
         TRY(answer_to(now));
     }

@@ -40,7 +40,7 @@ PageHeader header_of(ByteView page) {
             in.number<std::uint32_t>()};
 }
 
-// Returns a reader of the page from one of its elements on. It fails at once if the page ends before.
+// Returns a reader that starts at element `index` of the page. If the page is too short, its first read fails.
 crypto::CanonicalReader element_of(ByteView page, std::size_t index) {
     return crypto::CanonicalReader(page.subspan(std::min(page.size(), page_header_bytes + index * element_bytes)));
 }

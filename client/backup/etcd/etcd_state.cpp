@@ -41,7 +41,8 @@ std::optional<EtcdChange> etcd_change_in(ByteView key) {
     return change.revision <= etcd_revision_max && change.part <= UINT32_MAX ? std::optional(change) : std::nullopt;
 }
 
-// What the sort by key holds of a version, behind this byte: nothing, the encoded version, or why it cannot be stored.
+// The first byte of a version's record in the sort by key. It is followed, respectively, by nothing, by the encoded
+// version, or by the reason why the version cannot be stored.
 enum VersionKind : std::uint8_t { deleted_version, stored_version, refused_version };
 
 class EtcdConverter {
@@ -193,7 +194,8 @@ class EtcdConverter {
                           kvstore::encode_key_entry({{now.id, kvstore::version_digest(encoded)}, true}));
     }
 
-    // One client gets all leases, and could delete another organization's keys by revoking one.
+    // Only one organization may have leased keys. A single client will own all leases, and could otherwise delete
+    // another organization's keys by revoking a lease.
     void check_lease_owner(ByteView key, kvstore::LeaseId lease, const consensus::Organization& owner) {
         if (lease.value == 0) {
             return;
