@@ -41,7 +41,8 @@ void SessionWatches::watch(WatchId id, WatchOptions watched, OnWatch on_watch) {
         return;
     }
     if (!watched.end && longest > limits::key_bytes_max && !takes_long_keys(cluster_.membership)) {
-        // A read through consensus shows whether the cluster has converted meanwhile (client/long_keys.h).
+        // The key is too long for the known state format. A read through consensus shows whether the cluster has since
+        // converted to a format that accepts long keys (client/long_keys.h).
         auto done = [this, id, longest, from = std::exchange(watched.from, {})](const WriteResult& result) {
             if (is_long_key_rejected(result)) {
                 book_.end(id, WatchNews::Ending::invalid, {}, kvstore::explain_long_key(longest));

@@ -188,7 +188,8 @@ bool SessionWrites::may_launch() const {
                             cluster_.distances.is_wide_area() && fills_envelope());
 }
 
-// A new envelope keeps only the abandoned writes of its own stream from executing after it.
+// Returns true if several streams have abandoned writes. A new envelope prevents only those of its own stream from
+// executing later, so it could overtake the others.
 bool SessionWrites::may_overtake_abandoned() const {
     return std::count_if(streams_.begin(), streams_.end(),
                          [](const Stream& stream) { return !stream.stuck && stream.abandoned; }) > 1;
@@ -252,7 +253,8 @@ void SessionWrites::launch() {
 
 // Reads and writes do not share an envelope, because a missing permission for one kind rejects the whole envelope.
 // Likewise, operations that a full disk accepts are not mixed with those that it rejects. That makes envelopes small,
-// so a few backup replicas cannot cause it: the envelope commits without them.
+// so it is done only if the primary is full or the cluster refuses writes. A few full backup replicas do not matter,
+// because the envelope commits without them.
 std::vector<SubmittedOperation> SessionWrites::next_batch() {
     std::vector<SubmittedOperation> batch;
     std::size_t bytes = 0;
@@ -541,7 +543,7 @@ namespace {
 constexpr std::uint64_t resend_max_ms = 2'000;
 constexpr std::uint64_t probe_wait_max_ms = ConnectionEstimate::round_trip_us_max / 1'000;
 constexpr std::uint64_t primary_wait_max_ms = 1'500;
-// In a near cluster, a probe follows an envelope of this size to show whether the line is slow.
+// Even in a nearby cluster, an envelope of at least this size is followed by a probe, to detect a slow connection.
 constexpr std::size_t probed_bytes_least = 64U << 10U;
 
 // Whatever the primary does, half of the call's timeout remains for the backup replicas to relay the envelope.
@@ -802,7 +804,8 @@ void SessionWrites::connected(ReplicaIndex replica) {
             if (envelope.to_all) {
                 send(envelope, replica);
             } else if (cluster_.primary() == replica && (envelope.holders & bit_of(replica)) == 0) {
-                // If backup replicas in a local cluster have the envelope, a late handshake earns the primary no time.
+                // If backup replicas in a local cluster already have the envelope, the resend timer is not restarted
+                // for a primary that connects late.
                 envelope.all_sent_ms && !is_costly(envelope) ? send(envelope, replica)
                                                              : send_to_primary(envelope, replica);
             }

@@ -112,7 +112,7 @@ namespace {
 
 constexpr std::uint64_t scan_ms = 100, long_scan_ms = 500;
 constexpr std::size_t long_scan_watches = 1'000;
-// Outstanding watch requests per replica, on a local network and over a distance.
+// Limits on the outstanding watch requests per replica, on a local network and on a wide-area network.
 constexpr std::size_t askings_max = 256, distant_askings_max = 1'024;
 constexpr std::uint64_t answer_wait_ms = 3'000;  // Timeout for the first response to a request; doubles on retry.
 
@@ -720,7 +720,8 @@ void WatchTable::receive(ReplicaIndex from, const wire::WatchEnd& end, std::uint
 
 // ---- Agreement
 
-// The position at which a watch starts confirms nothing, because the caller may have chosen a future revision.
+// Advances the watch, and records the revision as confirmed only if it lies beyond the current position. The start
+// position confirms nothing, because the caller may have chosen a future revision.
 void WatchTable::move_to(Watch& watch, const ChangeId& confirmed) {
     if (confirmed > watch.at) {
         watch.at = confirmed;

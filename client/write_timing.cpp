@@ -15,7 +15,7 @@ constexpr std::size_t wide_bytes_initial = 512U << 10U;
 // Each hop stores a whole envelope before it forwards it, so several moderate envelopes are faster than a large one.
 constexpr std::size_t wide_envelope_bytes_least = 64U << 10U, wide_envelope_bytes_most = 128U << 10U;
 constexpr std::size_t wide_burst_parts = 12, wide_envelope_operations_least = 4;
-// The transfer time of fewer bytes is lost in the latency.
+// Below this size, the transfer time is too small to be distinguished from the latency.
 constexpr std::size_t transfer_bytes_least = 32U << 10U;
 constexpr std::uint64_t processing_ms = 8;
 
@@ -91,8 +91,8 @@ std::uint64_t WriteTiming::wait_ms(const SentEnvelope& envelope) const {
     if (const auto rate = path_.bytes_per_ms()) {
         transfer_ms = std::min(transfer_ms, 2 * bytes / *rate);
     } else if (!is_wide_area) {
-        // A near cluster probably has fast lines, unless the probe behind the envelope is overdue. Even then, leave
-        // time to replace a primary that ignores both.
+        // A nearby cluster is assumed to have fast connections, unless the probe sent after the envelope is overdue.
+        // Even then, the wait leaves time to replace a primary that ignores both the envelope and the probe.
         const bool is_late = cluster_.now_ms() >= envelope.waiting_since_ms + wait_ms() + fastest_ms &&
                              envelope.primary &&
                              !cluster_.distances.has_received(*envelope.primary, envelope.arrival_checked_ms);

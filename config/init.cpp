@@ -363,7 +363,8 @@ class Initializer {
         TRY(fill_data());
         TRY(sync_directory(cluster_.directory / "data"));
         TRY(sync_directory(cluster_.directory));
-        // A parent that this user cannot read holds a directory that someone else has prepared.
+        // A permission error is ignored: if this user cannot read the parent, someone else created the cluster
+        // directory.
         const Result<void> synced = sync_directory_of(cluster_.directory);
         return !synced && synced.error().code == Errc::permission ? Result<void>() : synced;
     }

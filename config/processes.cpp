@@ -353,7 +353,7 @@ Result<ClusterLock> ClusterLock::take(const Cluster& cluster) {
     if (fd < 0) {
         return system_refusal(path.string(), error ? error.value() : errno);
     }
-    // Held for as long as an `up` or `down` takes, which is bounded; a second one waits for its turn.
+    // The lock is held for the duration of one `up` or `down`, which is bounded, so a second command just waits.
     while (::flock(fd, LOCK_EX) != 0) {
         if (errno != EINTR) {
             const int why = errno;
@@ -464,7 +464,7 @@ void remove_pid_file(const DirectoryReplica& replica) {
 
 std::vector<std::string> last_lines(const fs::path& file, std::size_t count) {
     std::ifstream input(file, std::ios::binary);
-    // Logs grow without end; lines are short.
+    // A log can be arbitrarily large, so read only its end, allowing 1 KiB per line.
     const std::streamoff window = static_cast<std::streamoff>(count + 1) * 1024;
     input.seekg(0, std::ios::end);
     const std::streamoff size = input.tellg();

@@ -153,7 +153,7 @@ class Core {
     void clock_gained(std::uint64_t gained_us);
     // Returns the time since which this replica has seen neither an outage nor a clock step.
     [[nodiscard]] std::uint64_t calm_since_ms() const;
-    // Passes on a peer's claim that it saw neither between these two readings of its clock.
+    // Reports a peer's claim that it saw no outage and no clock step between these two readings of its clock.
     void peer_was_calm(ReplicaIndex peer, std::uint64_t since_ms, std::uint64_t until_ms);
     // Reports that requests are stuck before they reach the core, for example behind a stalled disk.
     void report_outage();

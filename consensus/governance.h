@@ -31,7 +31,7 @@ struct Proposal {
     [[nodiscard]] bool is_ready(const crypto::PublicKey& key, Hlc at) const;
 };
 
-// An approver has withdrawn or replaced a proposal of its own, which would have been open until that time.
+// Records that an approver has withdrawn or replaced its own proposal, which would have stayed open until `until`.
 struct Retraction {
     crypto::PublicKey author;
     Hlc until;

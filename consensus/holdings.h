@@ -18,8 +18,8 @@ class Holdings {
  public:
     Holdings(std::size_t items_max, std::size_t bytes_max) : items_(items_max), bytes_(bytes_max) {}
 
-    // Evicts the newest items of the largest holders until `learner` can add an item of this size. Returns false if
-    // the newcomer must be refused instead. `evict(principal, value)` must call remove() for that item.
+    // Evicts the newest items of the largest holders until the given principal can add an item of this size. Returns
+    // false if the new item must be refused instead. `evict(principal, value)` must call remove() for the evicted item.
     template <class Evict>
     [[nodiscard]] bool make_room(const Principal& learner, std::size_t bytes, const Evict& evict) {
         return bytes_.make_room(learner, bytes, evict) && items_.make_room(learner, 1, evict);

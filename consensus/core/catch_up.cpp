@@ -16,7 +16,8 @@ constexpr std::uint64_t rate_tolerance = 2;
 // After an announcement, nothing shows that the proposal is arriving until this much of it has. The value must equal
 // wire::fragment_bytes, which is defined in a higher layer.
 constexpr std::uint64_t first_chunk_bytes = 16U << 10U;
-constexpr std::uint64_t by_id_bytes_max = 3 * limits::fetch_bytes_max;  // In flight to one peer, before one more.
+// A request by ID is not served while more than this many bytes of earlier responses are in flight to the same peer.
+constexpr std::uint64_t by_id_bytes_max = 3 * limits::fetch_bytes_max;
 
 constexpr auto anybody = [](const auto&) { return true; };
 
@@ -183,12 +184,15 @@ void CatchUp::age_reports(const Position& position) {
     }
 }
 
-// Determines what may be requested from each peer. A body below the newest proposal is lost, and is requested
-// immediately. A higher one is requested when a report of it has aged, unless a large proposal is arriving. While this
-// replica makes progress by itself, w aged reports are needed, so a primary that feeds it slowly cannot hold it back.
-// While chunks of a proposal arrive, however slowly, w reports are needed too. The primary's counts only if it is of a
-// commit, and the primary is not asked, because the response would share the connection with the proposal. No bodies
-// are requested while the missing blocks seem to be arriving, until the reports are stale.
+// Determines what may be requested from each peer. A peer's report is "aged" once the messages that it describes have
+// had time to arrive.
+// - A missing body below the newest proposal was lost, and is requested immediately.
+// - A higher body is requested once a report of it has aged, unless a large proposal is arriving.
+// - While this replica is committing from proposals, w aged reports are needed. They suffice, so a primary that sends
+//   proposals slowly cannot hold this replica back.
+// - While chunks of a proposal arrive, however slowly, w reports are needed too. Of the primary's report, only the
+//   committed height counts. The primary is not asked, because its response would share a connection with the proposal.
+// - No bodies are requested while the missing blocks seem to be arriving, until the reports are stale.
 RangeScheduler::Demand CatchUp::demand(const Position& position) const {
     const Height committed = position.now.committed;
     const std::uint64_t transit = transit_ms(position);
@@ -317,7 +321,8 @@ std::vector<FetchRequest> CatchUp::due_requests(const Position& position) {
     committed(position.now.committed);
     age_reports(position);
     std::vector<FetchRequest> requests;
-    // All Byzantine peers together earn less than half of the view's timeout.
+    // The wait for a peer is extended while it sends data. This cap keeps all Byzantine peers together from gaining
+    // half of the view's timeout that way.
     const std::uint64_t earned_ms_max = position.timeout_ms / (2 * setup_.quorum.w);
     const auto in_later_view = [&](const Reports& peer) {
         return std::min(peer.aged.entered, peer.latest.entered) > position.entered;
@@ -541,7 +546,7 @@ std::optional<FetchRequest> CatchUp::request_repair(const Position& position) {
     return peer ? std::optional(start_request(repair_rotation_, *peer, fetch)) : std::nullopt;
 }
 
-// The core does not see the send queue, so a response counts as in flight for the time that it needs.
+// The core does not see the send queue, so a response counts as in flight for its estimated transfer time.
 bool CatchUp::may_send_by_id(ReplicaIndex to, const crypto::Digest& first, std::uint64_t bytes) {
     Served& served = served_by_id_[to];
     const std::uint64_t rate =

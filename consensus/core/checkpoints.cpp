@@ -68,8 +68,8 @@ bool Checkpoints::start(Height certified_top, const Now& now) {
 // ---- Headers
 
 // Returns the checkpoint whose root the header at `height` must contain, or 0. The result is final once the block one
-// window below has been executed. An extra checkpoint takes the place of the regular one before it, unless the
-// state records that one's root for the replicas that fetch the extra checkpoint.
+// window below has been executed. A regular header carries the root of a later extra checkpoint instead of that of the
+// previous regular checkpoint, unless the state itself records the regular root for replicas that fetch the extra one.
 Height Checkpoints::carried_by(Height height) const {
     const Height extra = extra_ < height ? extra_ : Height();
     if (setup_.grid.has(height)) {

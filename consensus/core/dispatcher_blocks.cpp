@@ -100,8 +100,8 @@ void Core::Dispatcher::follow_head() {
     lease_timer_.follow(voter_.head(), chain_.committed());
 }
 
-// Returns true if this replica agrees with the time that a proposal counts for leases. A primary in crash mode keeps
-// to its own credit, which is all that the lease margin needs.
+// Returns true if this replica agrees with the elapsed time that a proposal counts for leases. In crash mode the
+// primary is trusted not to state more time than has passed on its own clock, which is all that the lease margin needs.
 bool Core::Dispatcher::confirms_time(const Header& header, const Proposals::Place& place) const {
     if (header.execution_rules < feature_version_elapsed_time) {
         return gaps_.confirms(gap_parent(), header) || !setup_.rules.has("H8");
@@ -283,7 +283,8 @@ void Core::Dispatcher::on_vote(MemberIndex from, const Vote& vote) {
     take_vote(from, vote, proven);
 }
 
-// No peer is charged for the work at the end of a batch, and an exposed voter could start a batch with every vote.
+// Verifies the waiting votes of exposed voters, which are those that have sent an invalid signature. The checks per
+// tick are limited, because no peer is charged for work at the end of a batch, and each such vote could start a batch.
 void Core::Dispatcher::check_exposed() {
     constexpr std::size_t checks_per_tick_max = 4;
     if (exposed_checks_ == checks_per_tick_max) {

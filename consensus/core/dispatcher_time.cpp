@@ -240,7 +240,8 @@ bool Core::Dispatcher::reports_lease_time() const {
     return header == nullptr || header->height.value == 0 || header->execution_rules >= feature_version_lease_time;
 }
 
-// Precedes a VIEW-CHANGE, so that a new primary that has just restarted knows the time that it must state (H7).
+// Sends a heartbeat ahead of a VIEW-CHANGE, so that a new primary that has just restarted learns how much elapsed time
+// its next block must state (H7).
 void Core::Dispatcher::report_idle_time() {
     if (const auto wait_ms = chain_.wait_after(voter_.head().height); wait_ms && lease_timer_.is_stale(*wait_ms)) {
         out_.send(std::nullopt, make_heartbeat());

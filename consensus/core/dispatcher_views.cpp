@@ -20,7 +20,7 @@ void Core::Dispatcher::start_view_change(View view, ViewChangeReason why) {
     if (!setup_.rules.has("V2-after-commit") && voter_.voted_to_commit()) {
         return;
     }
-    // A replica can be overtaken by the view change that it was itself asking for.
+    // If this replica joins a view change while it wants a planned rotation itself, record the rotation as the reason.
     if (const auto rotation = wanted_rotation(); rotation && why == ViewChangeReason::joined) {
         why = rotation->why;
     }
@@ -50,8 +50,8 @@ void Core::Dispatcher::start_view_change(View view, ViewChangeReason why) {
     join_view_change();
 }
 
-// Tells the ranking how the current turn ends. Every replica that sees a working turn cut short records that, whatever
-// its own reason for leaving, because a Byzantine replica can hide its RECOVER from some of them (L4).
+// Records in the ranking how the current turn ends. Every replica that sees a working primary's turn cut short records
+// that, whatever its own reason for leaving, because a Byzantine replica can hide its RECOVER from some replicas (L4).
 void Core::Dispatcher::rank_turn(ViewChangeReason why) {
     if (!voter_.in_view()) {
         return;

@@ -10,7 +10,8 @@ namespace {
 // A peer is probed once per second, and stops counting after this long without a response.
 constexpr std::uint64_t unresponsive_ms = 4'000;
 constexpr std::uint64_t padded_probe_interval_ms = 30'000;
-// From this round trip to the nearest quorum on, the replicas are distant and the primary pipelines its blocks (B3).
+// If the round trip to the nearest quorum is at least this long, the network counts as wide-area and the primary
+// pipelines its blocks (B3).
 constexpr std::uint64_t wide_area_us = 4'000;
 // However fast the network is, a busy host needs time to decrypt, copy and hash a block.
 constexpr std::uint64_t hashing_bytes_per_ms = 32'768;

@@ -19,12 +19,13 @@ constexpr std::size_t waiting_relays_max = 2 * EnvelopePool::relayed_envelopes_m
 // half of the blocks however many parties there are.
 constexpr Principal all_backups{{Party::Kind::member, {}}, {}};
 
-// A block is limited in bytes and in operations, and an envelope costs the larger of its two parts of a block.
+// Returns an envelope's cost in bytes. A block is limited in both bytes and operations, so the cost is the larger of
+// the envelope's shares of those two limits.
 std::uint64_t block_cost(const Envelope& envelope) {
     return std::max(envelope.bytes.size(), envelope.count * (limits::body_bytes_target / limits::block_ops_target));
 }
 
-// The same for the three limits of the relay quota.
+// Returns an envelope's cost in bytes as its largest share of the three limits of the relay quota.
 std::uint64_t relay_cost(const Envelope& envelope, std::size_t operations_max) {
     constexpr std::size_t whole = EnvelopePool::relayed_bytes_max;
     return std::max({envelope.bytes.size(), envelope.count * (whole / operations_max),

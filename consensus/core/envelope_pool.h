@@ -37,8 +37,8 @@ class EnvelopePool {
     // reserves this much pool capacity for each backup replica, in addition to the shared capacity.
     static constexpr std::size_t relayed_envelopes_max = 64;
     static constexpr std::size_t relayed_bytes_max = 2 * limits::envelope_bytes_max;
-    // The send queue for the primary gets this many bytes of relays, or a single larger one. Other requests wait in the
-    // pool, where they start no timer, and from where they are never sent if they become obsolete.
+    // The send queue for the primary holds at most this many bytes of relays, or a single larger relay. Other requests
+    // wait in the pool. There they start no timer, and they are never sent if they become obsolete.
     static constexpr std::size_t queued_bytes_max = 64U << 10U;
 
     struct Entry {

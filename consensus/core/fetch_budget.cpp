@@ -75,8 +75,8 @@ void FetchBudget::charge(const ServeCommitted& response, Height stable) {
     }
 }
 
-// The blocks that were committed before startup have earned no credit, so one pass over them costs next to nothing. A
-// repeated request is taken to be for large blocks.
+// Prices a response with blocks that were committed before startup, whose sizes are unknown. Those blocks added no
+// credit, so fetching them once costs almost nothing. A repeated request is priced as if the blocks were large.
 std::uint64_t FetchBudget::price_of_unknown(const ServeCommitted& response) {
     const bool is_limited = response.bytes_max != 0;
     if (is_limited && response.blocks_max == 0) {

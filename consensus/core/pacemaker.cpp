@@ -33,7 +33,8 @@ constexpr std::uint64_t in_transit_bytes_max = limits::body_bytes_max + Envelope
 // its own votes (T8).
 constexpr std::uint64_t progress_voting_times = 3;
 constexpr std::uint64_t fast_voting_ms = 100;  // The configured timeouts cover voting times up to this (T8).
-// For longer than this, only votes that were slow under f+1 primaries keep the timeouts long (T6, T8).
+// Once a primary has led for this long, its own slow votes no longer keep the backoff from decaying. Only votes that
+// were slow under f+1 primaries then keep the timeouts long (T6, T8).
 constexpr std::uint64_t backoff_kept_ms_max = 30'000;
 // A slow disk postpones deferred log records by at most this time, because lagging peers wait for them.
 constexpr std::uint64_t slow_idle_ms_max = 2'000;
@@ -68,8 +69,8 @@ std::uint64_t Pacemaker::slow_votes_ms() const {
     return setup_.options.adaptive && setup_.rules.has("T8-votes") ? voting_times_.confirmed_ms() : 0;
 }
 
-// The local disk needs no confirmation, because others can lengthen a write only by its size. Any other cause of delay
-// must have shown under f+1 primaries.
+// A slow local disk counts without confirmation, because other parties can slow a write down only by making it larger.
+// Any other cause of delay counts only if it was observed under f+1 primaries.
 std::uint64_t Pacemaker::allowance_ms() const {
     return std::max(slow_disk_ms(), slow_votes_ms());
 }
@@ -335,7 +336,7 @@ void Pacemaker::ordered(const Block& block, View view, const std::vector<std::ui
     std::erase(suspects_, setup_.primary_of(view));
 }
 
-// The time that the distance and the size of the blocks explain is left out, because the timeouts already allow for
+// The recorded voting time excludes the delay due to distance and block size, because the timeouts already allow for
 // both.
 void Pacemaker::voted(std::uint64_t appended_tick, std::uint64_t tick) {
     LOYAL_ASSERT(appended_tick <= tick, "a block must be accepted before it is committed");

@@ -38,7 +38,8 @@ class Proposals {
         // Time at which the next block must be proposed even without client writes, for example to expire a lease
         // (protocol rule B5).
         std::optional<Hlc> due;
-        // The elapsed time after which the same holds, whatever the timestamps show.
+        // The elapsed time after which the next block is needed even without client writes, whatever the timestamps
+        // show.
         std::optional<std::uint64_t> wait_ms = {};
         // True if no further block may be added, because the previous block was marked as the last of its view or of
         // its epoch.
@@ -52,8 +53,8 @@ class Proposals {
         // Highest cluster feature version that this replica accepts when the primary proposes an upgrade (protocol rule
         // N3).
         std::uint8_t feature_version_max = 0;
-        // The oldest version of the execution rules (the cluster feature version) that this replica accepts in the
-        // first block of a new cluster (protocol rule N3).
+        // The oldest cluster feature version that this replica accepts in the first block of a new cluster (protocol
+        // rule N3).
         std::uint8_t feature_version_min = 0;
         // True if the next block may raise the cluster feature version. It is false in two cases: the previous block
         // already uses the newest version that this replica supports, or the next block is the first block of a new

@@ -224,10 +224,11 @@ RangeRequest RangeScheduler::range_for(const BlockSource& source, Height from, K
     return range;
 }
 
-// A slow peer costs no time while the other peers have ranges of their own to deliver. Its ranges are therefore taken
-// away only for a peer that is idle and would be asked in its place. Returns true if they were. One call replaces one
-// peer, so an idle peer has to deliver before it displaces another. An avoided peer displaces only the last one that is
-// not avoided, and only after a while, because that one may have got all others avoided in order to stall.
+// Takes the ranges away from a slow peer, and returns true if it did. A slow peer costs no time while the other peers
+// have ranges of their own to deliver, so it is replaced only by an idle peer that would be asked instead. One call
+// replaces one peer, so an idle peer has to deliver before it displaces another. A peer that is avoided after a failure
+// displaces only the last peer that is not avoided, and only after a while. That last peer may have caused the others'
+// failures in order to stall the fetch.
 bool RangeScheduler::replace_slow_sources(const Demand& demand) {
     const std::size_t sharing = busy();
     for (BlockSource& source : sources_) {

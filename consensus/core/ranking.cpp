@@ -27,12 +27,12 @@ void Ranking::failed(ReplicaIndex primary, View view) {
     record.failures = std::min(record.failures + 1, trial_doublings_max + 1);
 }
 
-// A Byzantine replica could shorten only the turns of correct primaries with RECOVER messages. All turns of the
-// following round are therefore as short, and the sender loses its next one. That round includes the next turn of the
-// same primary, which could otherwise gain a share by getting itself replaced at the end of a full turn.
+// Starts a round of short turns, because a Byzantine replica could otherwise use RECOVER messages to shorten only the
+// turns of correct primaries. The sender also loses its next turn. The round includes the next turn of the interrupted
+// primary, which could otherwise gain time as primary by getting itself replaced at the end of a full turn.
 //
-// A short turn of another replica's round looks like a cut too. Without a RECOVER, a round therefore starts only after
-// a long turn, or the replicas would restart each other's rounds forever.
+// A turn that is short because another replica started such a round also looks as if it was cut short. Without a
+// RECOVER, a round therefore starts only after a long turn, or the replicas would restart each other's rounds forever.
 void Ranking::cut_short(View view, bool saw_recover) {
     if (is_enabled() && setup_.rules.has("L4") && !is_short(view) &&
         (saw_recover || saw_long_turn_ || !setup_.rules.has("L4-once"))) {
@@ -52,8 +52,8 @@ void Ranking::ended_by_plan(View view) {
     }
 }
 
-// A skip needs a quorum, but the f+1 correct replicas that ended the view for `peer` can shorten its turns by
-// themselves. They do so for two rounds, so that every other replica has a full turn before it has one.
+// Skipping a turn needs a quorum, but the f+1 correct replicas that ended the view for `peer` can shorten its turns by
+// themselves. They do so for two rounds, so that every other replica has a full turn before `peer` does.
 void Ranking::forfeit(ReplicaIndex peer, View view) {
     if (is_enabled() && setup_.rules.has("L4")) {
         forfeited_below_.at(peer.value) = view.plus(2 * setup_.quorum.n);
@@ -62,9 +62,10 @@ void Ranking::forfeit(ReplicaIndex peer, View view) {
     }
 }
 
-// Each interruption adds the length of its view to exactly one turn of every replica. A Byzantine replica therefore
-// gains no share of the lead by causing one before its own turn, and no timeout changes. The limit keeps it from
-// delaying a real recovery for long. It allows for the largest block at the lowest rate, and the longest timeout.
+// Each interruption adds the length of the interrupted view to exactly one turn of every replica. A Byzantine replica
+// therefore gains no time as primary by causing an interruption before its own turn, and no timeout changes. The length
+// is capped, so that such a replica cannot delay a real recovery for long. The cap allows for the largest block at the
+// lowest rate, plus the longest timeout.
 void Ranking::interrupted(View view, std::uint64_t waited_ms) {
     const std::uint64_t length_ms = least_view_ms(view);
     if (2 * waited_ms < length_ms || !setup_.rules.has("A4-longer")) {

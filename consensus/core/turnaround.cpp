@@ -62,8 +62,9 @@ void Turnaround::syncing(std::uint64_t ms) {
     }
 }
 
-// An envelope that is never proposed is not judged here. It may have become invalid, and T5 covers the other case.
-// Nor is one that waits behind earlier relays, because it would measure this replica's uplink.
+// Starts timing a relayed envelope. An envelope that is never proposed does not count here: either it has become
+// invalid, or the fairness timeout covers it (T5). Nor does an envelope that waits behind earlier relays, because its
+// delay would measure this replica's uplink.
 void Turnaround::relayed(const Envelope& envelope, const EnvelopePool& pool, Instant now) {
     excuse_wasted_relays(pool);
     std::erase_if(open_, [&](const Sample& sample) { return pool.find(sample.envelope) == nullptr; });
@@ -75,8 +76,9 @@ void Turnaround::relayed(const Envelope& envelope, const EnvelopePool& pool, Ins
     }
 }
 
-// The primary may have verified such a relay without proposing it. It divides its time fairly, so meanwhile it may have
-// verified one from every other backup replica, and as many from clients.
+// Excuses the time spent on relays that became obsolete, which the primary may have verified without proposing them.
+// The primary divides its time fairly, so for each such relay it may also have verified one from every other backup
+// replica, and as many envelopes from clients.
 void Turnaround::excuse_wasted_relays(const EnvelopePool& pool) {
     const EnvelopePool::Wasted wasted = pool.wasted_relays();
     const EnvelopePool::Wasted before = std::exchange(wasted_, wasted).value_or(wasted);

@@ -9,7 +9,8 @@
 namespace loyal::consensus {
 namespace {
 
-// One of this many retransmissions is expected to arrive. A complaint then expires, and a VIEW-CHANGE backs off.
+// At least one of this many retransmissions is expected to arrive. After that many resend intervals, a complaint
+// expires and the resending of a VIEW-CHANGE slows down.
 constexpr std::uint64_t repetitions = 4;
 
 }  // namespace

@@ -25,9 +25,9 @@ class ProposalFlow {
     }
     // Records that the message to which the last chunks belonged is complete.
     void completed() { flows_until_ms_ = 0; }
-    // Records a chunk of a large proposal, or with `bytes` 0 its announcement. The first one earns the primary
-    // `slack_ms`, and each chunk earns the time that it takes at `bytes_per_ms`, so a trickle soon earns nothing.
-    // Each doubling of the size earns a round trip, which TCP slow start needs for it.
+    // Records a chunk of a large proposal, or its announcement if `bytes` is 0. The first call extends the wait for the
+    // proposal by `slack_ms`, and each chunk by its transfer time at `bytes_per_ms`, so a trickle soon falls behind.
+    // Each doubling of the size adds a round trip, for TCP slow start.
     void receives(std::uint64_t bytes, std::uint64_t bytes_per_ms, std::uint64_t slack_ms, std::uint64_t round_trip_ms,
                   std::uint64_t now_ms) {
         if (!arrived_bytes_ || now_ms > chunk_ms_ + slack_ms + pause_ms_max) {

@@ -8,7 +8,7 @@
 namespace loyal::consensus {
 namespace {
 
-// Replicas see the same event at different times, so a primary stays careful for longer than its voters require.
+// Replicas see the same clock step at different times, so a primary keeps skipping gaps for longer than voters require.
 constexpr std::uint64_t gap_settle_ms = limits::lease_margin_ms + 1'200;
 constexpr std::uint64_t withheld_ms_max = 5'000;
 // A clock that slews forward gains this much in 10 s, which the lease margin covers until it is skipped (H5).
@@ -118,7 +118,7 @@ GapMark GapWitness::mark(const Parent& parent) const {
     if (now_ms_ > begin_ms + limits::lease_step_ms_max && parent.is_deferred) {
         return is_witnessed(begin_ms, now_ms_) ? GapMark::witnessed : GapMark::none;
     }
-    // A short retention has long gaps that cannot end early. Skipping all of those would stop its time.
+    // A short retention period has long gaps that cannot end early. If all of them were skipped, it would never elapse.
     const bool is_short = now_ms_ <= begin_ms + limits::lease_step_ms_max;
     const bool skips = is_short ? to_skip_ms_ > 0 : to_skip_ms_ >= limits::lease_margin_ms;
     return skips && parent.is_timed ? GapMark::skipped : GapMark::none;

@@ -77,7 +77,8 @@ class GapWitness {
     std::optional<std::uint64_t> waits_since_ms_;
     std::uint64_t disturbed_ms_ = 0;  // The end of the last outage, or the last step.
     std::uint64_t jumped_ms_ = 0;     // The last reading that was far from the previous tick, for whatever reason.
-    // A gap that begins before these times must be skipped in the blocks of others, and is skipped in its own blocks.
+    // A gap that begins before the first time must be skipped in other primaries' blocks. One that begins before the
+    // second time is skipped in this replica's own blocks.
     std::uint64_t require_skip_until_ms_ = 0, skip_until_ms_ = 0;
     std::uint64_t tick_requested_ms_ = 0;
     // What the clock has gained by slewing: since the last installment, and in installments that no block has skipped

@@ -14,7 +14,8 @@ using Ms = std::int64_t;
 constexpr Ms drift_divisor = 4'096;    // A replica discounts its clock by this fraction, in case it runs fast.
 constexpr Ms credit_kept_max = 2'000;  // The credit that survives a block. The lease margin covers it (H5).
 static_assert(credit_kept_max < Ms{limits::lease_margin_ms - limits::lease_margin_cut_ms});
-// The primary leaves this much of the quorum's credit, so that a block that arrives unusually fast need not wait.
+// The primary leaves this much of the quorum's credit unused, so that a block that arrives unusually fast need not
+// wait.
 constexpr Ms credit_reserve = 500;
 // A replica without credit has to wait for each block that states any time, so a busy primary states it in steps.
 constexpr Ms statement_min = 100, unstated_kept_max = 250;
@@ -86,8 +87,8 @@ void LeaseTimer::follow(const BlockRef& head, const BlockRef& committed) {
     }
 }
 
-// Drops the timed blocks that `head` does not extend, and returns the blocks after the rest, newest first. A replica
-// that has jumped further than a pipeline starts again without credit.
+// Drops the timed blocks that are not ancestors of `head`, and returns the blocks up to `head` that are not timed yet,
+// newest first. If `head` is more than two windows ahead, the timing starts again without credit.
 std::vector<BlockRef> LeaseTimer::rewind_to_ancestor_of(const BlockRef& head) {
     std::vector<BlockRef> blocks;
     for (BlockRef block = head;;) {
@@ -141,8 +142,9 @@ void LeaseTimer::carry_reports(std::size_t committed) {
     }
 }
 
-// One of f+1 peers is correct, so their figures are as safe as this replica's own. If a quorum reports some figure,
-// every correct replica therefore adopts it. That keeps the limits of confirms() from excluding each other.
+// Adopts the credit and witnessed time that f+1 peers report. One of those peers is correct, so the values are as safe
+// as this replica's own. Every correct replica therefore adopts a value that a quorum reports, which keeps the lower
+// limit in confirms() from exceeding the upper limits.
 void LeaseTimer::adopt_reports(std::size_t committed) {
     Timed& timed = chain_[committed];
     if (const auto from = ranked(&Peer::reported, &Figures::witnessed_from, settings_.quorum.w)) {
@@ -248,7 +250,8 @@ Ms LeaseTimer::quorum_time() const {
     return from ? std::min({witnessed(), stopwatch_ - *from, Ms{elapsed_ms_max}}) : 0;
 }
 
-// The peers may only now be receiving the blocks that are not committed yet. In crash mode, they check nothing.
+// Returns the credit that a quorum has for the head, assuming that the peers are only now receiving the uncommitted
+// blocks. In crash mode peers do not check the stated time, so only the local credit counts.
 Ms LeaseTimer::quorum_credit() const {
     Ms from = chain_.back().credit_from;
     if (const auto index = committed_index(); index && !settings_.crash_mode) {
@@ -286,8 +289,9 @@ bool LeaseTimer::is_due(std::uint64_t wait_ms) const {
     return (!defers || elapsed() >= wait) && statable() >= std::min(wait, tick_interval);
 }
 
-// The primary may have received the parent later than this replica, and may have to rebuild the reserve. A primary
-// must not defer a block while time passes unwitnessed, or it could cause that itself by stalling one backup replica.
+// Allows extra time, because the primary may have received the parent later than this replica, and may have to rebuild
+// credit_reserve. A block is also overdue once too much time has passed unwitnessed. The primary must not defer it
+// then, because the primary itself can make time pass unwitnessed by stalling one backup replica.
 bool LeaseTimer::is_overdue(std::uint64_t wait_ms) const {
     return elapsed() >= in_units(wait_ms) + 2 * credit_reserve || elapsed() - witnessed() > 2 * interruption_max;
 }
@@ -321,8 +325,9 @@ bool LeaseTimer::confirms(std::uint64_t stated_ms, bool is_timed) const {
     return has_passed && is_witnessed && is_complete;
 }
 
-// A block that arrives late makes the observed time before it longer, and the time after it shorter by as much. The
-// figures of peers that got it sooner would undo only the second effect.
+// Adds up the time that the primary's blocks have left out, and complains if it is too much. The observed time ignores
+// the peers' reports: a late block lengthens the observed time before it, and shortens the time after it by as much.
+// The reports of peers that got the block sooner would undo only the second effect.
 void LeaseTimer::accepted(std::uint64_t stated_ms, bool is_timed) {
     if (head() == nullptr || !is_timed) {
         return;

@@ -2,10 +2,10 @@
 // blocks state, and checks the statements of other primaries (consensus/elapsed_time.h, protocol rule H7).
 //
 // It keeps two figures for the head of the chain:
-// - The *credit* is the time that has passed here, and that the chain has not stated. No block may state more, and
-//   only a little credit survives a block, so no lease expires early.
-// - The *witnessed time* is the time since the block in which the cluster was available. A long statement must be close
-//   to it, so that it neither counts an outage nor leaves out idle time.
+// - The *credit* is the time that has passed on this replica's clock and that no block has stated yet. No block may
+//   state more, and only a little credit survives a block, so no lease expires early.
+// - The *witnessed time* is how long the cluster has been available since the head block. A long statement must be
+//   close to it, so that the statement neither counts an outage nor leaves out idle time.
 //
 // Nothing is stored on disk. Heartbeats report both figures, so that a replica that has restarted or received a block
 // late can adopt those of its peers, and so that the primary states only what a quorum accepts at once.
