@@ -62,9 +62,9 @@ class Shares {
         const auto by_total = [](const auto& a, const auto& b) { return a.second.total < b.second.total; };
         return largest_in(std::max_element(parties_.begin(), parties_.end(), by_total)->first);
     }
-    // Returns the principal that must give up a holding so that `learner` can get `amount` more, or nullopt if the
-    // newcomer must be refused. The victim, or its party, holds at least twice as much as the newcomer would. That
-    // margin keeps two principals from evicting each other in turn.
+    // Returns the principal that must give up a holding so that the requester, `learner`, can get `amount` more, or
+    // nullopt if the request must be refused. The victim, or its party, holds at least twice as much as the requester
+    // would. That margin keeps two principals from evicting each other in turn.
     [[nodiscard]] std::optional<Principal> victim_for(const Principal& learner, std::size_t amount = 1) const {
         if (total_ == 0) {
             return std::nullopt;

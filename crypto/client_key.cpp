@@ -27,7 +27,7 @@ Result<Identity> unlock_identity(const StoredKey& key, const std::filesystem::pa
     const Passphrase passphrase = TRY(obtain_passphrase(passphrase_file_variable, "passphrase of " + path.string(),
                                                         prompt ? note_and_prompt : prompt));
     Result<Identity> exact = decrypt_seed(*encrypted, key.public_key, passphrase);
-    // Blanks in a file may be part of the passphrase, or may have been added by an editor.
+    // Whitespace around a passphrase in a file may be part of it, or may have been added by an editor.
     const std::string_view trimmed = without_outer_whitespace(passphrase.text());
     const bool tries_trimmed = !exact && is_from_file && trimmed != passphrase.text();
     Result<Identity> decrypted =

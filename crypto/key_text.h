@@ -1,4 +1,4 @@
-// The text of a key file or keyring, with the whitespace that it was written with and that its checksum covers.
+// Restores the original whitespace of a key file or keyring, which is the form that the file's checksum covers.
 #pragma once
 
 #include <cstddef>

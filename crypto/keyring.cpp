@@ -188,7 +188,7 @@ Result<void> Keyring::merge(const Keyring& earlier) {
     Keyring merged = *this;
     merged.keys_.clear();
     merged.retired_ = earlier.retired_;
-    // The keys stay in the order of their age. Those that precede all common keys are older than this copy's.
+    // Keep the keys oldest first. The keys of `earlier` that precede every shared key are older than this copy's keys.
     for (const Key& key : earlier.keys_) {
         if (find(key.id) != nullptr) {
             break;

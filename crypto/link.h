@@ -122,8 +122,8 @@ class LinkHandshake {
     [[nodiscard]] const HandshakeRefusal& refusal() const;
     [[nodiscard]] bool done() const;
     [[nodiscard]] const LinkPeer& peer() const;  // Returns the authenticated peer. Requires done().
-    // Encrypts a frame that follows the responder's HELLO, before the initiator has sent its PROOF. Whoever sent the
-    // first HELLO can read it, and has only named an accepted key so far.
+    // Encrypts a frame that follows the responder's HELLO, before the initiator has sent its PROOF. The initiator can
+    // read the frame although it is not authenticated yet: it has only claimed an accepted public key.
     [[nodiscard]] Bytes seal_before_proof(ByteView plain);
     // Returns the cipher for the established connection. Call it only once, after the handshake is done.
     [[nodiscard]] LinkCipher take_cipher();

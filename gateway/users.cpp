@@ -23,7 +23,7 @@ namespace {
 constexpr std::chrono::seconds users_settle_time(1);
 constexpr std::chrono::seconds users_retry_interval(2);
 
-// Network file systems also refuse a lease if no process is writing.
+// Returns true on known local file systems. Network file systems can refuse a file lease even if no process is writing.
 bool has_reliable_leases(const FileHandle& file) {
     constexpr std::uint32_t local[] = {EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC, TMPFS_MAGIC,
                                        OVERLAYFS_SUPER_MAGIC};

@@ -27,7 +27,7 @@ Claims claims_of(const ReportedStatus& status, const ReportedStatuses& statuses)
     using Reason = ReportedStatus::Reason;
     claims.able = status.is_voting() && !status.has_reason(&Reason::hinders, "part");
     claims.working = claims.able && !status.has_reason(&Reason::hinders, "all");
-    // The field "hinders" is unsuitable, because it also says "writes" when other replicas refuse them.
+    // Do not use the field "hinders" here, because it is also "writes" when only other replicas refuse writes.
     claims.refuses_writes = status.refuses_writes;
     claims.sees_refusals = status.has_reason(&Reason::name, "room");
     claims.clocks_split = status.has_reason(&Reason::name, "clocks");
@@ -40,7 +40,7 @@ Claims claims_of(const ReportedStatus& status, const ReportedStatuses& statuses)
         if (is_silent) {
             claims.silent_peers.insert(peer.id);
         }
-        // The list is kept through a view change, so it still has a primary that has just crashed.
+        // `works_with` is kept through a view change, so it may still list a primary that has just crashed.
         if (status.works_with && status.works_with->contains(peer.id) && (!is_silent || peer.reachable)) {
             claims.works_with->insert(peer.id);
         }
@@ -59,7 +59,8 @@ bool reports_quorum(const Claims& claims, const consensus::Quorum& quorum) {
 
 enum class Participation : std::uint8_t { yes, no, unknown };
 
-// A replica's own word is enough to count it out. Any other conclusion needs w replicas, so at least one correct one.
+// A replica's own report is enough to show that it does not participate. Conclusions from the reports of others need w
+// replicas, so that at least one of them is correct.
 Participation participation_of(const Claims& replica, const std::vector<Claims>& all, const consensus::Quorum& quorum) {
     if (replica.reachable && !replica.working) {
         return Participation::no;
@@ -200,7 +201,8 @@ ClusterHealth cluster_health(const consensus::Membership& members, const crypto:
         add_fault(health.faulty, id, FaultKind::convicted);
     }
     health.disagreement = find_disagreement(members, signatures, statuses);
-    if (health.disagreement && health.byzantine() <= health.quorum.fb) {  // More could outvote a correct replica.
+    // Ignore `outvoted` if too many replicas are Byzantine, because they could outvote a correct replica.
+    if (health.disagreement && health.byzantine() <= health.quorum.fb) {
         for (const MemberNumber id : health.disagreement->outvoted) {
             add_fault(health.faulty, id, FaultKind::outvoted);
         }

@@ -16,7 +16,7 @@ constexpr std::int64_t wrong_clock_ms = 1'000;
 
 std::optional<FaultKind> kind_of_setting(const faults::Fault& fault) {
     if (const auto* disk = std::get_if<faults::Disk>(&fault)) {
-        // Flipped bits are still reported after their repair.
+        // Bit rot does not count, because a replica still reports that fault after it has repaired the data.
         const bool stops = disk->kind == faults::Disk::Kind::slow ? disk->value >= hung_disk_ms
                                                                   : disk->kind != faults::Disk::Kind::rot;
         return stops ? std::optional(FaultKind::disk) : std::nullopt;

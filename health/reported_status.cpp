@@ -17,7 +17,7 @@
 namespace loyal::health {
 namespace {
 
-// A correct replica lists no more. The limits bound the signatures that a reader verifies, and the text that it prints.
+// A correct replica stays within these limits. They bound the signatures that a reader verifies and the text it prints.
 constexpr std::size_t certificates_max = 128, throttled_parties_max = 16;
 constexpr std::array throttled_kinds{"replica", "organization", "client", "unauthenticated"};
 

@@ -61,7 +61,8 @@ struct ReportedStatus {
         std::string reason, detail;
         Count bytes, bytes_left;
     };
-    // A party that the replica throttles. The words are known ones and the name is valid, so all are safe to print.
+    // A party that the replica throttles. The parser accepts only known values of `kind` and `resource` and a valid
+    // `name`, so all three are safe to print.
     struct Throttling {
         std::string kind, name, resource;
         bool is_sustained = false;

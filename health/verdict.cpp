@@ -51,7 +51,8 @@ std::string faults_text(const ClusterHealth& health) {
     return fmt::format("{}", fmt::join(parts, ", "));
 }
 
-// Names the replicas that only this client is known to miss, and the source of what it knows of the cluster.
+// Names the replicas that this client cannot reach but that are not known to be down, and where its information about
+// the cluster comes from.
 std::string reach_text(const ClusterHealth& health) {
     ReplicaIds ids = health.unreachable;
     for (const MemberNumber id : health.with(FaultKind::missing)) {

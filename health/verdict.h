@@ -1,4 +1,4 @@
-// Puts a cluster's health into words and into JSON. No text of a replica appears in the results.
+// Formats a cluster's health as text and as JSON. The results contain no text that a replica supplied.
 #pragma once
 
 #include <string>

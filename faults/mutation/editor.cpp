@@ -21,7 +21,7 @@ std::size_t bytes_in(const Draft& draft, std::size_t index) {
     return bytes;
 }
 
-// Returns the index of the header that is or contains that field.
+// Returns the index of the block header that is, or contains, the field at `index`.
 std::optional<std::size_t> enclosing_header(const Draft& draft, std::size_t index) {
     for (; index != 0; index = draft.fields()[index].parent) {
         if (field_as<consensus::Header>(draft.fields()[index]) != nullptr) {
@@ -242,8 +242,8 @@ Bytes Editor::other_bytes(ByteView value, bool fixed_length) {
     return bytes;
 }
 
-// A random id names nothing, and the receiver could only wait for it. This edits the block behind the reference
-// instead, or makes a child of it, and keeps the result to serve it later.
+// A random block ID would refer to no block, so the receiver could only wait for it. Instead, this function edits the
+// referenced block or creates a child of it, and keeps the result to serve it later.
 bool Editor::refer_to_invented_block(consensus::BlockRef& ref) {
     const consensus::BlockPtr named = recording_.block(ref.id);
     const consensus::BlockPtr model = named ? named : recording_.some_block(choices_);
@@ -259,7 +259,7 @@ bool Editor::refer_to_invented_block(consensus::BlockRef& ref) {
     move_to_own_view(block->header);
     auto draft = std::make_unique<Draft>(consensus::PeerMessage(consensus::Propose{block, {}}));
     if (!choices_.one_in(4)) {
-        draft = edit(*draft);  // ends here: a block contains no BlockRef
+        draft = edit(*draft);  // the recursion stops here: a block contains no BlockRef
     }
     repair(context_, *draft, Repair::everything);
     const consensus::BlockPtr edited = proposed_block(*draft);

@@ -90,7 +90,8 @@ class Mutate final : public FaultModel {
         if (const auto* fetch = std::get_if<consensus::Fetch>(&message)) {
             serve_invented_blocks(from, *fetch);
         }
-        // Peers discard replies that they did not ask for, and the honest core may have nothing to reply.
+        // Peers discard unsolicited replies, and the honest core may not reply at all, so a request can trigger a
+        // mutant.
         if (const auto kind = reply_kind(message); kind && takes_turn(*kind)) {
             if (auto mutant = mutant_of(some_message(*kind))) {
                 send_soon({from, std::move(*mutant)});
@@ -252,7 +253,7 @@ class Mutate final : public FaultModel {
         send_at(now_ms_.value_or(0) + choices_.below(longest_ms), std::move(send));
     }
 
-    // The honest core does not have these blocks.
+    // Responds to a fetch of blocks that the editor invented, which the honest core does not have.
     void serve_invented_blocks(ReplicaIndex to, const consensus::Fetch& fetch) {
         consensus::Blocks reply;
         for (const crypto::Digest& id : fetch.ids) {
@@ -327,8 +328,8 @@ class Mutate final : public FaultModel {
         return context_.verifier == nullptr || context_.verifier->verify(message, context_.self).has_value();
     }
 
-    // Returns the message as its receiver decodes it, or nullopt if the receiver would reject it. Handovers are not
-    // checked: they are served on anonymous connections, where there is no ban to avoid.
+    // Returns the message as its receiver decodes it, or nullopt if the receiver would reject it. Epoch-change
+    // certificates are not checked: they are served on anonymous connections, where there is no ban to avoid.
     [[nodiscard]] std::optional<Message> as_received(const Message& message) const {
         if (std::holds_alternative<PeerMessage>(message)) {
             auto decoded = wire::decode_peer(context_.membership.context, encoding_of(message));
@@ -338,7 +339,7 @@ class Mutate final : public FaultModel {
             const auto* answer = std::get_if<wire::StateProofAnswer>(reply);
             if (answer != nullptr && !answer->page && !answer->gap &&
                 answer->proof.certified.has_value() == answer->proof.vouched.has_value()) {
-                return std::nullopt;  // the encoding holds exactly one of the two
+                return std::nullopt;  // an encoded proof has either `certified` or `vouched`
             }
             auto decoded = wire::decode_replica(encoding_of(message));
             return decoded ? std::optional<Message>(std::move(*decoded)) : std::nullopt;

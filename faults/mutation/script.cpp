@@ -45,7 +45,8 @@ void edit_value(const Field& field, const FieldEdit& edit) {
         }
         type.write(field.address, bytes_of(text));
     } else if (const ByteView old = type.read(field.address); !old.empty()) {
-        // Traces show the beginning of a hash, and an encoding begins with tags and lengths.
+        // Flip a bit in the first byte of a fixed-size field, because traces show the beginning of a hash. Otherwise
+        // use the last byte, because an encoding begins with tags and lengths.
         Bytes bytes(old.begin(), old.end());
         (type.width != 0 ? bytes.front() : bytes.back()) ^= 1U;
         type.write(field.address, bytes);
@@ -212,7 +213,7 @@ Result<std::unique_ptr<FaultModel>> make_script(const FaultContext& context, con
     return std::make_unique<Script>(context, std::move(rules));
 }
 
-// A replica calls this before it checks the sender's permission, so this leaves the TOML to make_script().
+// Does not parse the TOML (make_script() does), because a replica calls this before it checks the sender's permission.
 Result<void> check_script(const std::string& argument) {
     return unpack_traitor_file(argument).map([](const TraitorFile&) {});
 }

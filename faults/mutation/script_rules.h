@@ -9,7 +9,7 @@
 namespace loyal::faults::mutation {
 
 inline constexpr std::size_t script_rules_max = 16, rule_edits_max = 8;
-// These two limit what all rules together make of one message.
+// Limits on the messages that all rules together produce from one message.
 inline constexpr std::size_t script_copies_max = 16;
 inline constexpr std::uint64_t script_delay_ms_max = 60'000;
 // These two limit the delayed messages that wait at any time.

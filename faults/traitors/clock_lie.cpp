@@ -50,9 +50,9 @@ Result<std::unique_ptr<FaultModel>> make_clock_lie(const FaultContext&, const st
     return std::make_unique<ClockLie>(offset_ms);
 }
 
-// Towards a peer to which it poses as distant, the replica delays its responses to clock probes, to inflate timeouts.
-// Towards a peer to which it poses as near, it responds immediately and sends padded probes at full speed, but delays
-// its votes, so that the timeouts are too short for a quorum that needs them.
+// The replica pretends to be distant from some peers and near to others. For the first kind, it delays its responses to
+// clock probes, to inflate their timeouts. For the second, it responds immediately and sends padded probes at full
+// speed, but delays its votes, so that their timeouts are too short for a quorum that needs those votes.
 class TrainEstimates final : public FaultModel {
  public:
     TrainEstimates(const FaultContext& context, std::string pose)

@@ -39,7 +39,8 @@ class LieToClients final : public FaultModel {
         }
         return one(std::move(message));
     }
-    // A client avoids the sender of a result that contradicts its digest, so its first reads get the other lies.
+    // Selects the reads that get an altered result under the true digest. A client's first reads are never selected,
+    // because the client avoids a replica that sends such a result, and would then see none of the other lies.
     [[nodiscard]] bool from_client(const consensus::ClientId&, const wire::Read& request) override {
         if (request.takes_versions && !request.stale && request.nonce > 8 && mix(request.nonce) % 8 == 0) {
             forged_nonce_ = request.nonce;

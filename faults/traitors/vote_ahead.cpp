@@ -69,7 +69,8 @@ bool VoteAhead::from_peer(consensus::ReplicaIndex from, const consensus::PeerMes
     return true;
 }
 
-// The vote has to wait for the locks, because a peer keeps only the latest vote and needs the earlier one to lock.
+// Waits until the chosen replicas have locked the target. A peer keeps only this replica's latest vote, and needs the
+// earlier vote to form its lock.
 std::vector<PeerSend> VoteAhead::vote_ahead() {
     if (target_ == nullptr || !waiting_.empty() || std::exchange(voted_ahead_, true)) {
         return {};

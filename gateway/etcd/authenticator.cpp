@@ -31,7 +31,8 @@ crypto::Digest token_hash(std::string_view token) {
     return crypto::digest_of("etcd-token-id", view_of(token));
 }
 
-// A local process can connect from any loopback address.
+// Returns the host that a password attempt counts against. All loopback addresses count as one host, because a local
+// process can connect from any of them.
 std::string attempt_host(const std::string& address) {
     const bool is_local = address.starts_with("127.") || address.starts_with("::ffff:127.") || address == "::1";
     return is_local ? "localhost" : host_of_address(address);
@@ -101,7 +102,8 @@ void Authenticator::note_failure(User& user, const crypto::Digest& check, const 
 
 void Authenticator::authenticate(const std::string& address, const std::string& name, const std::string& password,
                                  OnToken done) {
-    // As in etcd, names are no secret. An unknown one takes no counter and no check, so it cannot delay any user.
+    // As in etcd, user names are not secret. An unknown name uses no attempt counter and no password check, so it
+    // cannot delay any user.
     const std::optional<std::size_t> index = find(name);
     if (!index || users_[*index].account.password_hash.empty() || password.size() > crypto::password_bytes_max) {
         return done(errors::wrong_password);

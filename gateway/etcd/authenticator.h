@@ -28,8 +28,8 @@ class Authenticator {
     // Each host may try this many different wrong passwords for a name, and then one per `attempt_interval`.
     static constexpr int attempts_max = 10;
     static constexpr std::chrono::seconds attempt_interval{2};
-    // Repeating one of a user's latest wrong passwords is no attempt. It is verified and logged once per interval,
-    // because a check also fails if memory is short.
+    // Repeating one of a user's latest wrong passwords does not count as an attempt. The password is still verified and
+    // logged once per `recheck_interval`, because a check also fails if memory is short.
     static constexpr std::size_t wrong_passwords_max = 1'024;
     static constexpr std::chrono::minutes recheck_interval{1};
     // Limits on the passwords that wait to be verified, and on the calls that wait for one of them.
@@ -46,7 +46,7 @@ class Authenticator {
 
     Authenticator(std::vector<Account> accounts, std::chrono::milliseconds token_ttl, Environment environment);
 
-    // Replaces the accounts. Only one whose token key is unchanged keeps its tokens and what is known of its password.
+    // Replaces the accounts. An account keeps its tokens and cached password checks only if its token key is unchanged.
     void set_accounts(std::vector<Account> accounts);
     // Passes a new token or an error to `done`, possibly from within this function.
     void authenticate(const std::string& address, const std::string& name, const std::string& password, OnToken done);

@@ -17,12 +17,12 @@ kvstore::LeaseQuery probe_query() {
     return {.lease = kvstore::LeaseId(UINT64_MAX), .limit = 1};
 }
 
-// Each window has this size, and as much again for each step of the round trip to the replicas.
+// The base size of a request window. The window grows with each `window_step_ms` of the round trip to the replicas.
 constexpr std::size_t window_cost = 1'024 * RequestWindow::request_cost;
 // The writes' window starts smaller, because a keep-alive is ordered behind all writes in it.
 constexpr std::size_t write_window_cost = 384 * RequestWindow::request_cost;
 constexpr std::uint64_t window_step_ms = 10, window_steps_max = 15;
-// What each step of a transaction adds to its cost, and what a step that can return a whole page adds.
+// The extra cost of each step of a transaction, and of a step that can return a whole page.
 constexpr std::size_t txn_step_cost = 2U << 10U, txn_page_cost = 32U << 10U;
 constexpr std::uint32_t few_keys_max = 16;
 constexpr std::size_t ticked_streams_max = 64;  // Per task.
@@ -113,7 +113,7 @@ Backend::Weight Backend::weight_of(const kvstore::Txn& txn) {
     return weight;
 }
 
-// All results pass the same lane, so that an older status never replaces a newer one.
+// All status results go through the common lane, so that an older status never replaces a newer one.
 void Backend::refresh_status(Task task, LanePtr lane) {
     auto take = [this, task = std::move(task), lane = std::move(lane)](const client::SessionStatus& status) mutable {
         status_ = status;
@@ -252,7 +252,8 @@ std::optional<Ending> Backend::ending_of(const client::Failure& failure) {
                       "the cluster feature version does not support this request yet; upgrade all replicas"};
     }
     if (failure.verdict == client::Verdict::maybe_applied) {
-        shared.stall.suspect(std::chrono::steady_clock::now());  // The write may have come and gone between two probes.
+        // The write may have started and timed out between two probes.
+        shared.stall.suspect(std::chrono::steady_clock::now());
         return errors::timed_out.value();
     }
     switch (failure.status) {
@@ -430,7 +431,8 @@ void Backend::tick() {
             return;  // The probe began before the handshakes had shown how distant the replicas are.
         }
         loss_.probed(in_loss);
-        // A rejection comes from a quorum too. The client library denies the calls, until the key is added.
+        // A rejection of the key also shows that a quorum works. The client library denies calls until the key is
+        // added.
         const bool is_rejected = !works && works.error().status == kvstore::Status::denied;
         const std::pair before(has_quorum_, is_key_rejected_);
         has_quorum_ = works || is_rejected;

@@ -118,7 +118,8 @@ class Backend {
     // that the request must not be sent, and is never passed from within this function.
     void enter(Access access, const LanePtr& lane, const client::CallOptions& options, Weight weight,
                std::function<void(client::Answer<Reservation>)> take);
-    // Like enter() for a unary call, which keeps its part of the window until its response, or else fails.
+    // Like enter(), for a unary call. The call holds its window reservation until it responds, and fails if it gets
+    // none.
     void start(Access access, const CallPtr& call, Weight weight, Task task);
     [[nodiscard]] static Weight weight_of(const kvstore::Txn& txn);
 
@@ -234,7 +235,7 @@ class Backend {
     client::Client& client_;
     const std::shared_ptr<void> pins_ = std::make_shared<bool>();
     std::optional<Ending> retirement_;
-    // What these hold was read with the permissions and the keyring of `client_`, and must serve no other client.
+    // These members hold data read with the permissions and keyring of `client_`, so they must serve no other client.
     std::unique_ptr<ClusterPort> watch_port_, cache_port_;
     std::unique_ptr<Feeds> feeds_;
     std::unique_ptr<ReadCache> cache_;

@@ -33,7 +33,7 @@ std::string_view prefix_of(const kvstore::Range& range) {
 std::optional<std::string> CacheAdmission::note_read(const kvstore::Range& range, const kvstore::RangeResult& result,
                                                      std::int64_t cost) {
     if (result.items.empty()) {
-        return std::nullopt;  // A probe would cost as much.
+        return std::nullopt;  // Caching saves nothing: the probe would cost as much as this read.
     }
     // A list counts as repeated while its oldest version remains, because the feed resends only what has changed.
     const auto oldest = std::min_element(result.items.begin(), result.items.end(),

@@ -177,7 +177,7 @@ bool CachedRange::expects(const kvstore::Range& range) const {
     return (listing != nullptr && (listing->read_at > position_ || listing->known_end == listing->end)) || find(range);
 }
 
-// Evicts the keys in turn, so that neighbors, which belong to the same listings, go together.
+// Evicts one key per call, in key order, so that neighbors, which belong to the same listings, are evicted together.
 void CachedRange::evict() {
     if (entries_.empty()) {
         return erase_listings([](const Listing&) { return true; });

@@ -9,7 +9,8 @@ namespace {
 using client::WatchNews;
 using WholeAnswer = client::Answer<client::WholeRange>;
 
-// While this much news waits for the server's thread, a watch ends if it has more than a little of it.
+// While more than `waiting_news_bytes_max` of watch notifications wait for the server's thread, a watch is terminated
+// if its own share would exceed `little_news_bytes`.
 constexpr std::size_t waiting_news_bytes_max = 64U << 20U, little_news_bytes = 4U << 10U;
 constexpr std::size_t inline_list_bytes_max = 1U << 20U;  // A worker thread encodes a larger list.
 
@@ -107,7 +108,7 @@ class RangeRead : public std::enable_shared_from_this<RangeRead> {
         }
         auto take = [self = shared_from_this()](WholeAnswer answer) {
             HeldBytes held = self->backend_.shared.buffers.hold(answer ? memory_of(answer->range) : 0);
-            // The port's lane keeps the result behind the news of a rollback.
+            // Posting to the port's lane keeps the result from overtaking the notification of a rollback.
             self->port_lane_->post([self, memory = std::move(held), result = std::move(answer)]() mutable {
                 self->on_result(std::move(result), std::exchange(memory, {}).bytes());
             });
@@ -162,7 +163,8 @@ class RangeRead : public std::enable_shared_from_this<RangeRead> {
         lane_->offload(
             bytes, [self, encoded] { *encoded = encode_range(self->whole_); }, done);
     }
-    // These two give up all that belongs to the server's thread, because the library's thread may destroy this object.
+    // finish() and fail() release everything that must be destroyed on the server's thread, because the client
+    // library's thread may destroy this object.
     void finish(EncodedRange encoded) {
         encoded.reserved = {std::move(window_part_), std::move(list_)};
         std::exchange(done_, nullptr)(std::move(encoded), whole_.range);
@@ -248,7 +250,7 @@ class ClientPort final : public ClusterPort {
             return;
         }
         if (news.rolled_back) {
-            // The cache must learn of this before the next probe, and etcd watches need a fresh Backend::status().
+            // The cache must see the rollback before its next probe, and etcd watches need a fresh Backend::status().
             WatchNews behind;
             behind.kind = WatchNews::Kind::behind;
             pass_on(watcher, behind);

@@ -14,7 +14,7 @@ class Backend;
 // made them, and never from within a method. Only the result of read_whole() can be overtaken.
 class ClusterPort {
  public:
-    // Takes a result in both forms.
+    // Receives the result of a range read, both encoded for etcd and as the client library returned it.
     using OnRange = std::function<void(const client::Answer<EncodedRange>&, const kvstore::RangeResult&)>;
 
     virtual ~ClusterPort() = default;

@@ -165,7 +165,8 @@ class Feeds::Group : public std::enable_shared_from_this<Group> {
         }
         return nullptr;
     }
-    // Waiting for a feed that catches up may at most double the revisions that a subscription has to get through.
+    // Returns true if a subscription at revision `at` should wait for `feed` to get there. Waiting for a feed that is
+    // catching up may at most double the number of revisions that the subscription waits for.
     [[nodiscard]] bool arrives_soon(const Feed& feed, Revision at) const {
         const std::uint64_t gap_max = feed.position < feed.started_at ? newest_.minus(at.value).value : current_lag_max;
         return feed.source && at.value - feed.position.value <= gap_max;

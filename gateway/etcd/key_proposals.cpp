@@ -255,7 +255,8 @@ ProposalReply<etcd::Proposal> KeyProposals::approve(const etcd::ProposalRequest&
         if (record.state != ProposalState::proposed) {
             return refuse_closed_proposal(record.state);
         }
-        // The caller cannot have seen such a value, and readers with its keyring could not use it.
+        // Refuse a value that cannot be decrypted: the caller cannot have seen it, and readers with the same keyring
+        // could not use it.
         if (const std::string why = describe(record).value_error(); !why.empty()) {
             return refuse(Code::failed_precondition, "nothing was approved: " + why);
         }
@@ -315,7 +316,7 @@ ProposalReply<etcd::Proposal> KeyProposals::reject(const etcd::ProposalRequest& 
     return describe(record);
 }
 
-// ---- Their parts
+// ---- Helpers for the requests
 
 const crypto::Keyring& KeyProposals::keyring() const {
     static const crypto::Keyring none;

@@ -191,7 +191,7 @@ Reply<void> serve_time_to_live(Backend& backend, const CallPtr& call, const etcd
                           const kvstore::LeaseReport& report, kvstore::Revision revision) {
         auto response = backend.response_at<etcd::LeaseResponse>(revision);
         response.set_id(id);
-        // Some time has passed since the block whose clock this is, so a lease never has its whole TTL left.
+        // The time left is as of a block's timestamp, which is already past, so a lease never reports its whole TTL.
         const auto left = [](std::uint64_t ms) { return seconds_of(std::max<std::uint64_t>(ms, 1) - 1); };
         response.set_ttl(report.leases.empty() ? -1 : left(report.leases.back().left_ms));
         response.set_grantedttl(report.leases.empty() ? 0 : seconds_of(report.leases.back().ttl_ms));

@@ -116,8 +116,8 @@ void ReadCache::schedule_probe(const PrefixPtr& prefix) {
     }
 }
 
-// A result is added only to a prefix that has been cached throughout the read, so no rollback and no change of the
-// keyring lies between them.
+// The result is added only to a prefix that has been cached throughout the read. That ensures that no rollback and no
+// keyring change happened between the read and the insertion.
 void ReadCache::read_from_cluster(Read read) {
     auto take = [this, prefix = covering(read.range), range = read.range, done = std::move(read.done)](
                     const client::Answer<EncodedRange>& result, const kvstore::RangeResult& plain) {

@@ -59,7 +59,7 @@ class SnapshotHandler final : public Handler, public std::enable_shared_from_thi
         ++backend_.pending_snapshots;
         backend_.shared.snapshot_thread.add([this, self = shared_from_this()]() mutable {
             const Ending ending = run();
-            // The reference moves back, because a call must be destroyed on the server's thread.
+            // Move the reference back to the server's thread, because a call must be destroyed there.
             backend_.shared.post([last = std::move(self), ending] { last->end(ending); });
         });
     }

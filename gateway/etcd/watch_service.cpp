@@ -304,7 +304,8 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
     void on_check_read(const StartCheckPtr& check, const client::ReadResult& read, bool is_past) {
         StartCheck::Findings& found = check->found;
         if (read.denied) {
-            found.is_denied = found.is_denied || !is_past || !check->keys.end;  // The read of all its keys decides.
+            // A denied read of the past is ignored for a range, because it covers only one key of the range.
+            found.is_denied = found.is_denied || !is_past || !check->keys.end;
         } else if (read.replicas.empty()) {
             found.has_failed = true;
         } else {
@@ -494,7 +495,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         backend_.shared.batched_event_bytes -= std::exchange(watch.batch_bytes, 0);
         return std::exchange(watch.batch, {});
     }
-    // Gives up the watch's subscription. A new one delivers the changes that were not sent again.
+    // Drops the watch's subscription. A later subscription fetches the unsent changes again.
     void rest(EtcdWatch& watch) {
         watch.resume_after = watch.sent_upto();
         take_batch(watch);
@@ -502,7 +503,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
     }
     // Passes the newest known revision, so that the changes missed since rest() count toward the catch-up window.
     void resubscribe(std::int64_t id, EtcdWatch& watch) {
-        // Only a watch that starts in the past and has not left its start behind needs the check for compaction.
+        // The compaction check is needed only if the watch starts in the past and has not advanced beyond its start.
         const bool has_history = watch.resume_after >= watch.created_at ||
                                  outer(watch.resume_after) >= std::max<std::int64_t>(watch.request.start_revision(), 2);
         subscribe(id, watch, std::max({watch.created_at, now_, backend_.newest()}), has_history);
@@ -618,7 +619,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         }
     }
     // Returns a read that makes the replicas report the progress of all watches before they respond (R7). It names a
-    // future revision, so they read nothing, and watched keys, so they audit no denial.
+    // future revision, so that the replicas read nothing, and a watched key, so that they have no denial to audit.
     [[nodiscard]] kvstore::Range progress_probe() const {
         const std::string key = string_of(watches_.begin()->second.keys.begin);
         kvstore::Range probe = *keys_of(key, key + '\0');
@@ -647,7 +648,8 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             wants_progress_ = true;  // The next tick reads again.
             return;
         }
-        if (read.path == client::ReadPath::ordered && !watches_.empty()) {  // Consensus reports no progress.
+        // A read that went through consensus triggers no progress reports, so send another one.
+        if (read.path == client::ReadPath::ordered && !watches_.empty()) {
             backend_.read_together(*call_, progress_probe(), [](const client::ReadResult&) {});
         }
         now_ = std::max(now_, read.revision);

@@ -18,7 +18,7 @@ class OrderingStall {
     void suspect(Time now) { suspected_ = suspected_.value_or(now); }
     void clear() { *this = {}; }
 
-    // Returns true if the caller must send an ordered read. A write that completes within `usual` causes none.
+    // Returns true if the caller must send a read through consensus, which is once a suspicion has lasted for `usual`.
     [[nodiscard]] bool begin_probe(Time now, std::chrono::milliseconds usual) {
         if (!suspected_ || now - *suspected_ < usual) {
             return false;

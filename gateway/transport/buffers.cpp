@@ -71,7 +71,7 @@ void SendQueue::push(std::string head, std::span<const std::shared_ptr<const std
     };
     add(std::make_shared<const std::string>(std::move(head)));
     std::for_each(shared.begin(), shared.end(), add);
-    account_.resize(memory);  // Only now, because an eviction must not leave a part of the message behind.
+    account_.resize(memory);  // Resize last, because an eviction must not leave a part of the message in the queue.
 }
 
 void SendQueue::pop_into(std::string& out, std::size_t bytes) {

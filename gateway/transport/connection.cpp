@@ -19,7 +19,8 @@ constexpr std::chrono::seconds handshake_time(10), linger_time(2);
 constexpr std::chrono::milliseconds shutdown_linger_time(200);
 // TCP keepalive probes detect a client whose machine has vanished while a call is blocked. etcd uses the same interval.
 constexpr int keepalive_seconds = 30;
-// A larger read can hold many requests, and a larger write is likely to be followed by more.
+// Larger reads and writes are scheduled as bulk tasks: such a read can hold many requests, and such a write is likely
+// to be followed by more.
 constexpr std::size_t quick_read_bytes_max = 2U << 10U, quick_write_bytes_max = 32U << 10U;
 
 RefusalLogLimiter& handshake_failures() {
@@ -156,7 +157,8 @@ void Connection::read() {
             self->received({self->in_.data(), size});
             self->read();
         };
-        self->line_.lane->add(take, error || size > quick_read_bytes_max);  // Many clients can leave at once.
+        // An error is a bulk task too, because many clients can disconnect at once.
+        self->line_.lane->add(take, error || size > quick_read_bytes_max);
     };
     tls_ ? tls_->async_read_some(boost::asio::buffer(in_), std::move(done))
          : socket_.async_read_some(boost::asio::buffer(in_), std::move(done));

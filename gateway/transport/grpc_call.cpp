@@ -116,7 +116,8 @@ GrpcCall::GrpcCall(GrpcSession& session, std::int32_t id)
                       std::string().swap(in_);
                       end({Code::resource_exhausted, "etcdserver: too many requests"});
                   }),
-      // Clients report these two errors as Internal, after which etcd's client resumes a stream, and ResourceExhausted.
+      // Clients report INTERNAL_ERROR as Internal, after which etcd's client resumes a stream. They report
+      // ENHANCE_YOUR_CALM as ResourceExhausted.
       out_(session.line.buffers, [this] {
           reset((*method_)->streams ? NGHTTP2_INTERNAL_ERROR : NGHTTP2_ENHANCE_YOUR_CALM);
           set_timer(session_.line.now());

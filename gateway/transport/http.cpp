@@ -28,9 +28,9 @@ namespace http = boost::beast::http;
 
 // Leaves space for base64, field names and whitespace. requests_in() checks the size of the decoded requests.
 constexpr std::size_t body_bytes_max = 2 * request_bytes_max;
-// A worker thread decodes a larger body. Each JSON object in it counts as some further bytes.
+// A larger body is decoded on a worker thread. Each JSON object adds `object_cost_bytes` to the body's size.
 constexpr std::size_t inline_body_bytes_max = 8U << 10U, object_cost_bytes = 128;
-// What one call of produce() takes from the input.
+// Limits on the input that one call of produce() consumes.
 constexpr std::size_t parsed_bytes_target = 64U << 10U, taken_requests_max = 32, taken_messages_max = 8;
 
 using Requests = std::vector<std::unique_ptr<Message>>;
@@ -311,7 +311,7 @@ class Http final : public Protocol {
         }
         in_.erase(0, parsed);
         const bool is_invalid = error && error != http::error::need_more;
-        // Such a body is neither read nor parsed.
+        // A large body from an unauthenticated caller is neither read nor parsed.
         const bool is_too_large = !is_invalid && parser_->is_header_done() &&
                                   std::max<std::uint64_t>(parser_->content_length().value_or(0),
                                                           parser_->get().body().size()) > anonymous_request_bytes_max &&
@@ -357,7 +357,7 @@ class Http final : public Protocol {
         if (error != http::error::body_limit) {
             return {Code::invalid_argument, "invalid HTTP request: " + error.message()};
         }
-        std::uint64_t bytes = body_bytes_max + 1;  // Stays if the body is chunked.
+        std::uint64_t bytes = body_bytes_max + 1;  // Unchanged for a chunked body, which has no Content-Length.
         (void)std::from_chars(content_length.begin(), content_length.end(), bytes);
         return request_too_large(bytes, body_bytes_max);
     }
@@ -414,7 +414,7 @@ class Http final : public Protocol {
             websocket_.emplace(line_.routes.knows(call_->caller) ? body_bytes_max : anonymous_request_bytes_max);
         }
         handler_ = method_->begin(call_);
-        if (is_too_large) {  // Unless the method has already refused the caller, which says more.
+        if (is_too_large) {  // If the method has already refused the caller, its more specific error takes precedence.
             return refuse(Code::unauthenticated, "a request of this size needs a valid token or client certificate");
         }
         if (!upgrades) {

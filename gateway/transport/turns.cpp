@@ -46,7 +46,7 @@ void Lane::offload(std::size_t bytes, Task work, Task done, std::stop_token stop
 void Lane::start_jobs(std::size_t worker) {
     Jobs& jobs = jobs_[worker];
     for (; !jobs.waiting.empty() && jobs.started < started_jobs_max; ++jobs.started) {
-        // A job that stop() discards takes the waiting ones along, because they may own their lane.
+        // When stop() discards a job, the waiting jobs are discarded too, because they may own their lane.
         const auto release = [self = shared_from_this(), &jobs](const Job* job) {
             delete job;
             if (self->turns_.has_stopped_) {
@@ -158,8 +158,8 @@ bool Turns::run() {
     return had_tasks;
 }
 
-// A lane keeps the front for one bulk task or a streak of others. Tasks are counted and not timed, so that a connection
-// does not become busy because the thread was preempted.
+// A lane stays at the front of its round robin for one bulk task, or for up to `streak_max` other tasks. Tasks are
+// counted rather than timed, so that a connection is not classed as busy because the thread was preempted.
 void Turns::serve(Round& round) {
     if (round.empty()) {
         return;

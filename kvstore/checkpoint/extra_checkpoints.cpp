@@ -88,7 +88,7 @@ void count_log_growth(StateMeta& meta, consensus::Hlc parent, const consensus::H
         growth.regular_root.emplace();
     }
     place_planned_checkpoint(meta, grid);
-    // The blocks after the header with the root carry the news of its commit to all replicas.
+    // Wait for the blocks after the header that carries the root, from which all replicas learn that it is committed.
     if (growth.checkpoint.value != 0 && meta.height < grid.carrier_of(growth.checkpoint).plus(2)) {
         return;
     }

@@ -24,7 +24,7 @@ constexpr std::uint8_t kind_certified = 1;
 constexpr std::uint8_t kind_vouched = 2;
 constexpr std::uint8_t kind_tree_offset = 2;  // Added to the kind in state format 3.
 constexpr std::uint8_t kind_cosigned = 5;
-// From the header that carries the root to the highest one that somebody voted for.
+// A proof's headers run from the one that carries the root to the highest one that any of its votes names.
 constexpr std::size_t headers_max = limits::fetch_blocks_max + limits::window_max;
 static_assert(headers_max < 256);
 constexpr std::size_t neighbours_max = 64U << 10U;  // a bucket of a state of four thousand million records

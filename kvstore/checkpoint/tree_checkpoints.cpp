@@ -103,7 +103,8 @@ class TreeCheckpoints final : public Checkpoints {
         return Snapshot{{height, newest.root}, true, buckets};
     }
 
-    // tree() does not do this, because a Byzantine peer could then keep a snapshot and all later garbage forever.
+    // Records a read by a backup. tree() does not record its reads this way, because a Byzantine peer could then keep a
+    // snapshot and all later garbage forever.
     void note_backup(Height height) override {
         if (const auto found = snapshots_.find(height); found != snapshots_.end()) {
             found->second.backed_up = Clock::now();
@@ -291,7 +292,7 @@ class TreeCheckpoints final : public Checkpoints {
         }
     }
 
-    // Dates the latest reads, and forgets those that are too old to keep a root.
+    // Stamps the latest reads with the height `now`, and drops the reads that are too old to keep a root readable.
     void note_reads(Height now) {
         for (auto& [height, snapshot] : snapshots_) {
             snapshot.backed_up_at = snapshot.backed_up_at.value_or(now);
