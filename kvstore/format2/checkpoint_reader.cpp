@@ -83,7 +83,7 @@ Result<BucketLeaves> CheckpointReader::leaves(Bucket bucket) const {
         for (TRY(cursor.start(bucket)); cursor.record() && bucket_of(cursor.record()->name) == bucket;) {
             const PreRecord& changed = *cursor.record();
             const auto [leaf, is_new] = overriding.try_emplace(changed.name);
-            // Otherwise it was changed after the snapshot as well, and is known.
+            // If the name is not new, the record also changed after the snapshot, so its leaf is already known.
             const auto now = is_new ? TRY(linked_table(changed.table).find(txn_, changed.key)) : std::nullopt;
             if (now) {
                 leaf->second.emplace(LeafRecord{

@@ -25,16 +25,16 @@ class CheckpointReader {
     // `complete`: the height of the store's meta record.
     CheckpointReader(const ReadTxn& txn, consensus::Height checkpoint, consensus::Height complete,
                      const consensus::CheckpointGrid& grid);
-    // Of a snapshot. `below`: the checkpoints from the newest one on that are not above it.
+    // Reads a snapshot. `below` lists the checkpoint heights from the newest computed one up to the snapshot's height.
     CheckpointReader(const ReadTxn& txn, consensus::Height snapshot_base, std::vector<consensus::Height> below)
         : txn_(txn), checkpoints_{snapshot_base}, below_(std::move(below)) {}
 
-    // The digest of its leaf; nothing: it was absent. `name` is the leaf's.
+    // Returns the digest of the record's leaf `name`, or nullopt if the record did not exist at the checkpoint.
     [[nodiscard]] Result<std::optional<crypto::Digest>> leaf(const LeafName& name, StateTable table,
                                                              ByteView key) const;
-    // What the record was. Errc::not_found: there was no room to keep it.
+    // Returns the record's content at the checkpoint. Fails with Errc::not_found if a full disk prevented saving it.
     [[nodiscard]] Result<std::optional<ByteView>> content(const LeafName& name, StateTable table, ByteView key) const;
-    // Keys live as long as the transaction.
+    // The returned keys are valid as long as the transaction.
     [[nodiscard]] Result<BucketLeaves> leaves(Bucket bucket) const;
     // True if the record may have changed after the checkpoint.
     [[nodiscard]] Result<bool> changed_since(const LeafName& name) const;
@@ -44,7 +44,7 @@ class CheckpointReader {
 
     const ReadTxn& txn_;
     std::vector<consensus::Height> checkpoints_;  // this one and those above it, ascending
-    std::vector<consensus::Height> below_;        // of a snapshot
+    std::vector<consensus::Height> below_;        // used only for a snapshot
 };
 
 }  // namespace loyal::kvstore

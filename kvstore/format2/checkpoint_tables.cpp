@@ -19,7 +19,7 @@ constexpr std::string_view checkpoints_key = "checkpoints";
 constexpr std::string_view transfer_key = "transfer";
 constexpr std::string_view snapshot_key = "snapshot";
 constexpr std::size_t kept_max = 2;
-// Of a record of `leaves`: name, digest, table and the key's length.
+// The fixed part of a leaf in the table `leaves`: name, digest, table and key length.
 constexpr std::size_t leaf_head_bytes = 16 + 32 + 1 + 4;
 
 tl::unexpected<Error> malformed_in(std::string_view table) {
@@ -38,7 +38,7 @@ LeafName read_leaf_name(crypto::CanonicalReader& in) {
     return name;
 }
 
-// Content of a record of a small table, if it is there.
+// Returns the verified content of a record of a small table, or nullopt if there is no such record.
 Result<std::optional<ByteView>> read_verified(const ReadTxn& txn, TableIndex table, std::string_view name,
                                               ByteView key) {
     const auto checksummed = TRY(txn.get(table, key));
@@ -188,7 +188,7 @@ Result<BucketLeaves> open_leaves(Bucket bucket, ByteView checksummed) {
     BucketLeaves leaves;
     leaves.reserve(content.size() / leaf_head_bytes);
     if (content.empty()) {
-        return malformed_in(leaves_table_name);  // a bucket without records has no record either
+        return malformed_in(leaves_table_name);  // an empty bucket is never stored
     }
     while (in.ok() && in.left() > 0) {
         LeafRecord record;

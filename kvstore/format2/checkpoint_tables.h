@@ -28,13 +28,13 @@ struct PreRecord {
     LeafName name{};
     StateTable table = StateTable::keys;
     ByteView key;
-    std::optional<ByteView> content;       // nothing: it was absent, or
-    std::optional<crypto::Digest> spared;  // there was no room for it: the leaf's digest alone
+    std::optional<ByteView> content;       // nullopt if the record was absent, or if `spared` is set
+    std::optional<crypto::Digest> spared;  // the leaf's digest, if there was no disk space for the content
 };
 [[nodiscard]] Bytes pre_key(consensus::Height checkpoint, const LeafName& name);
 [[nodiscard]] Result<std::pair<consensus::Height, LeafName>> parse_pre_key(ByteView key);
 [[nodiscard]] Bytes checksummed_pre(ByteView pre_key, const PreRecord& record);
-// Views are into `entry`.
+// The result points into `entry`.
 [[nodiscard]] Result<PreRecord> open_pre(const RawEntry& entry);
 [[nodiscard]] Result<std::optional<PreRecord>> find_pre(const ReadTxn& txn, consensus::Height checkpoint,
                                                         const LeafName& name);
@@ -61,12 +61,12 @@ class PreCursor {
 struct LeafRecord {
     Leaf leaf;
     StateTable table = StateTable::keys;
-    ByteView key;  // where it was read
+    ByteView key;  // points into the buffer that it was read from
 };
 using BucketLeaves = std::vector<LeafRecord>;
 [[nodiscard]] Bytes bucket_key(Bucket bucket);
 [[nodiscard]] Result<Bucket> parse_bucket_key(ByteView key);
-// Every record of `leaves` or `nodes`, ascending: take(bucket, value) -> Result<void>.
+// Calls take(bucket, value) -> Result<void> for every record of `leaves` or `nodes`, in ascending order.
 template <class Take>
 [[nodiscard]] Result<void> walk_buckets(const ReadTxn& txn, TableIndex table, const Take& take) {
     auto entry = txn.seek(table, {});
@@ -79,7 +79,7 @@ template <class Take>
 }
 [[nodiscard]] Bytes checksummed_leaves(Bucket bucket, const BucketLeaves& leaves);
 [[nodiscard]] Result<BucketLeaves> open_leaves(Bucket bucket, ByteView checksummed);
-// The same, and they give the digest that stands in `nodes` as the newest.
+// Like open_leaves(), but also checks the leaves against the bucket's newest digest in `nodes`.
 [[nodiscard]] Result<BucketLeaves> open_checked_leaves(const ReadTxn& txn, Bucket bucket, ByteView checksummed);
 // Empty when the bucket has no record.
 [[nodiscard]] Result<BucketLeaves> read_leaves(const ReadTxn& txn, Bucket bucket);
@@ -97,7 +97,7 @@ struct BucketVersion {
 struct BucketNode {
     BucketVersion newest;
     BucketVersion previous;
-    // Of the checkpoint at `height`, which is not below `previous.since`.
+    // Returns the bucket's digest at the checkpoint `height`, which must not be below `previous.since`.
     [[nodiscard]] const crypto::Digest& at(consensus::Height height) const {
         return newest.since <= height ? newest.digest : previous.digest;
     }
@@ -112,17 +112,18 @@ struct BucketNode {
 struct CheckpointProgress {
     std::uint64_t interval = 0;
     std::vector<StateRoot> kept;  // ascending, the newest last; one or two, among them genesis
-    // Being taken: the buckets below `next` are at `taking`; 0: none is.
+    // The checkpoint being computed, or 0 if there is none. The buckets below `next` already reflect it.
     consensus::Height taking;
     Bucket next = 0;
     [[nodiscard]] const StateRoot& newest() const { return kept.back(); }
 };
-// Of a store in which none was ever written: nothing but genesis, which is the empty state.
+// If no progress was ever stored, the result lists only genesis, which is the empty state.
 [[nodiscard]] Result<CheckpointProgress> read_progress(const ReadTxn& txn, std::uint64_t interval);
 [[nodiscard]] Result<void> write_progress(WriteTxn& txn, const CheckpointProgress& progress);
 
-// How many records of `pre` there are for a checkpoint, and how many of them the next one has met so far while it is
-// taken: `pre` is not linked, so one that is hidden would not be missed otherwise. Zeros when nothing is stored.
+// Counts a checkpoint's records in `pre`, and how many of them the computation of the next checkpoint has read so far.
+// `pre` has no predecessor hashes, so only this count reveals a record that corruption has hidden. Both counts are zero
+// if nothing is stored.
 struct ChangedCount {
     std::uint64_t stored = 0;
     std::uint64_t met = 0;
@@ -131,8 +132,8 @@ struct ChangedCount {
 [[nodiscard]] Result<void> write_changed_count(WriteTxn& txn, consensus::Height checkpoint, const ChangedCount& count);
 [[nodiscard]] Result<void> erase_changed_count(WriteTxn& txn, consensus::Height checkpoint);
 
-// The snapshot that is kept, 0: none. What records were at it is in `pre` as for a checkpoint of this other height,
-// which is above all real ones.
+// The height of the kept snapshot is 0 if there is none. The snapshot's old record contents are stored in `pre` as if
+// for a checkpoint at snapshot_base(), which is above all real heights.
 [[nodiscard]] constexpr consensus::Height snapshot_base(consensus::Height snapshot) {
     return consensus::Height(snapshot.value | std::uint64_t{1} << 63U);
 }
@@ -140,7 +141,7 @@ struct ChangedCount {
 [[nodiscard]] Result<void> write_snapshot(WriteTxn& txn, consensus::Height snapshot);
 [[nodiscard]] Result<void> erase_snapshot(WriteTxn& txn);
 
-// The mark of a store that is being put together.
+// The transfer marker is present while the store's state is being assembled.
 [[nodiscard]] Result<std::optional<StateRoot>> read_transfer(const ReadTxn& txn);
 [[nodiscard]] Result<void> write_transfer(WriteTxn& txn, const StateRoot& target);
 [[nodiscard]] Result<void> erase_transfer(WriteTxn& txn);

@@ -10,8 +10,9 @@ namespace {
 
 using consensus::Height;
 
-// A checkpoint that is fetched stays readable for so many intervals and blocks more; what they change is kept that
-// long. With long intervals it is none: a checkpoint lives long enough.
+// A checkpoint that is being fetched stays readable for at most this many more intervals and blocks, and the old
+// contents of the records that they change are kept as long. An interval above held_blocks_max gets no extension,
+// because its checkpoints already live long enough.
 constexpr std::uint64_t held_intervals_max = 32, held_blocks_max = 2048;
 constexpr std::size_t held_max = 3;
 
@@ -89,7 +90,8 @@ void CheckpointTaker::hold(Height checkpoint) {
     }
 }
 
-// Once an interval: those that nobody asked for since the last time, and those that are too old or too many.
+// Runs once per interval. Drops the held checkpoints that were not requested since the last call, are too old, or
+// exceed held_max.
 void CheckpointTaker::let_go_of_held() {
     const std::uint64_t blocks = std::min(held_blocks_max, held_intervals_max * options_.grid.interval());
     for (auto held = held_.begin(); held != held_.end();) {
@@ -101,7 +103,7 @@ void CheckpointTaker::let_go_of_held() {
 }
 
 void CheckpointTaker::release_below(Height height) {
-    // The newest stays: what comes next starts from it.
+    // The newest checkpoint is always kept, because the next one is computed from it.
     while (progress_.kept.size() > 1 && progress_.kept.front().height < height) {
         hold(progress_.kept.front().height);
         trees_.erase(progress_.kept.front().height);
@@ -135,8 +137,9 @@ Result<bool> CheckpointTaker::is_due() const {
 
 Result<void> CheckpointTaker::take(std::size_t records_max) {
     if (progress_.taking == Height(0)) {
-        // Two versions of each bucket are stored: from here on they are the newest checkpoint's and the next one's.
-        // That next one is executed, so a committed header carries the newest one's root: it is the stable one.
+        // Only two digests are stored per bucket, and from here on they belong to the newest checkpoint and the next
+        // one. The next one's block has been executed, so a committed header carries the newest one's root, which makes
+        // that checkpoint stable.
         release_below(progress_.newest().height);
         let_go_of_held();
         progress_.taking = next_checkpoint();
@@ -194,7 +197,8 @@ Result<CheckpointTaker::ChangedBucket> CheckpointTaker::read_bucket(const ReadTx
     return result;
 }
 
-// A record of `pre` that is hidden would leave the root with what its key holds now.
+// Checks that every changed record was read. If corruption hid a record of `pre`, its leaf would not be updated and the
+// root would be wrong.
 Result<void> CheckpointTaker::count_changed(WriteTxn& txn, const Step& step, bool taken) const {
     const Height since = progress_.newest().height;
     auto count = TRY(read_changed_count(txn, since));
@@ -240,7 +244,7 @@ Result<void> CheckpointTaker::write_step(const Step& step) {
         after.next = 0;
     }
     TRY(write_progress(txn, after));
-    // A root that was told to others stays known here.
+    // Sync a finished checkpoint, so that a root that was sent to other replicas survives a crash.
     TRY(txn.commit(taken ? Durability::synced : Durability::lazy));
     progress_ = std::move(after);
     released_ = false;

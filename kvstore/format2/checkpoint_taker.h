@@ -18,21 +18,22 @@ namespace loyal::kvstore {
 class CheckpointTaker {
  public:
     CheckpointTaker(Store& store, CheckpointOptions options) : store_(store), options_(options) {}
-    // Reads where the last process stopped; Errc::corrupted when the digests do not give the roots.
+    // Loads the stored progress. Fails with Errc::corrupted if the bucket digests do not hash to the kept roots.
     [[nodiscard]] Result<void> load();
 
-    // One step; false when there is nothing to do.
+    // Does one step. Returns false if there is nothing to do.
     [[nodiscard]] Result<bool> work(std::size_t records_max);
     void release_below(consensus::Height height);
 
-    // Those kept, ascending; the first may be genesis.
+    // Returns the kept checkpoints in ascending order. The first may be genesis.
     [[nodiscard]] const std::vector<StateRoot>& kept() const { return progress_.kept; }
-    // Null when it is not readable.
+    // Returns null if the checkpoint is not readable.
     [[nodiscard]] const DigestTree* tree(consensus::Height checkpoint) const;
-    // Somebody fetches this one: it stays readable a little longer than it is kept.
+    // Notes that the checkpoint is being fetched, so that it stays readable for a while after it is released.
     void note_served(consensus::Height checkpoint) { served_.insert(checkpoint); }
     [[nodiscard]] const consensus::CheckpointGrid& grid() const { return options_.grid; }
-    // The next one can be taken, or is being taken: up to which bucket.
+    // is_due() returns true if the next checkpoint can be computed or is being computed. looked_at() returns the bucket
+    // that the computation has reached.
     [[nodiscard]] Result<bool> is_due() const;
     [[nodiscard]] Bucket looked_at() const { return progress_.next; }
 
@@ -50,7 +51,7 @@ class CheckpointTaker {
     [[nodiscard]] consensus::Height next_checkpoint() const { return options_.grid.after(progress_.newest().height); }
     [[nodiscard]] Result<void> take(std::size_t records_max);
     [[nodiscard]] Result<Step> read_step(std::size_t records_max) const;
-    // All of one bucket, on the first of whose records `changed` stands.
+    // Applies all changed records of one bucket to its leaves. `changed` must be at the first of those records.
     [[nodiscard]] Result<ChangedBucket> read_bucket(const ReadTxn& txn, const CheckpointReader& reader,
                                                     PreCursor& changed, std::size_t& records) const;
     [[nodiscard]] Result<void> write_step(const Step& step);
@@ -58,7 +59,7 @@ class CheckpointTaker {
     [[nodiscard]] Result<bool> forget(std::size_t records_max);
     void hold(consensus::Height checkpoint);
     void let_go_of_held();
-    // What the tables have to tell of.
+    // Returns the oldest checkpoint whose records in `pre` must be kept.
     [[nodiscard]] consensus::Height oldest_readable() const {
         return held_.empty() ? progress_.kept.front().height : held_.begin()->first;
     }
@@ -66,10 +67,10 @@ class CheckpointTaker {
     Store& store_;
     CheckpointOptions options_;
     CheckpointProgress progress_;
-    std::map<consensus::Height, DigestTree> trees_;  // of what is kept and of what is being taken
-    // Beyond those kept, while somebody fetches them; their trees are in memory only, so no start finds them again.
+    std::map<consensus::Height, DigestTree> trees_;  // for the kept checkpoints and the one being computed
+    // Released checkpoints that are still being fetched. Their trees are only in memory, so a restart loses them.
     std::map<consensus::Height, DigestTree> held_;
-    std::set<consensus::Height> served_;  // since the last checkpoint was begun
+    std::set<consensus::Height> served_;  // requested since the last checkpoint was begun
     bool released_ = false;               // the stored progress still names checkpoints that are not kept
 };
 

@@ -34,7 +34,7 @@ class StoredCheckpoints final : public Checkpoints {
     Result<bool> work(std::size_t records_max) override;
     StateFormat format_at(Height) const override { return StateFormat::linked_tables; }
     std::optional<Snapshot> snapshot() const override {
-        snapshots_.note_served();  // whoever asks waits for other replicas, and reads it then
+        snapshots_.note_served();  // the caller waits for other replicas before it reads the snapshot
         return snapshots_.snapshot();
     }
     std::vector<StateRoot> roots() const override {
@@ -65,7 +65,7 @@ class StoredCheckpoints final : public Checkpoints {
         std::unique_ptr<ReadTxn> txn;
         CheckpointReader reader;
         const DigestTree& tree;
-        // Leaves that give the bucket's digest.
+        // Returns the bucket's leaves, which hash to the bucket's digest.
         [[nodiscard]] Result<BucketLeaves> leaves(Bucket bucket) const;
     };
     [[nodiscard]] Result<Reading> begin(Height checkpoint) const;
@@ -78,7 +78,8 @@ class StoredCheckpoints final : public Checkpoints {
     StateScrubber scrubber_;
 };
 
-// A snapshot first: somebody waits for it, and no checkpoint may be taken meanwhile. Unless it gives way itself.
+// A snapshot has priority unless it yields (SnapshotTaker::replace_by), because a client is waiting for it and no
+// checkpoint may be computed meanwhile.
 Result<bool> StoredCheckpoints::work(std::size_t records_max) {
     if (!taker_.grid().any()) {
         return false;
@@ -109,7 +110,7 @@ Result<StoredCheckpoints::Reading> StoredCheckpoints::begin(Height checkpoint) c
     const auto meta = TRY(read_meta(*txn));
     const bool is_snapshot = tree == snapshots_.tree(checkpoint);
     if (is_snapshot) {
-        // From the moment on that the store keeps a newer one, what this one was is overwritten.
+        // Once the store keeps a newer snapshot, this snapshot's records are no longer protected from overwrites.
         const auto kept = TRY(read_snapshot(*txn));
         if (kept != checkpoint) {
             return no_checkpoint(checkpoint);

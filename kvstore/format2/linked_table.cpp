@@ -1,3 +1,5 @@
+// Implements LinkedTable, its appender and its cursor. Each record holds a predecessor hash, which reveals missing
+// records.
 #include "kvstore/tables/linked_table.h"
 
 #include <algorithm>
@@ -273,7 +275,7 @@ Result<void> LinkedCursor::start_reverse(ByteView from) {
     return step_back(bound, entry.link);
 }
 
-// To the record that the one at or above `below` links to.
+// Moves to the last record before `below`, and checks it against `link`, the predecessor hash in the record after it.
 Result<void> LinkedCursor::step_back(ByteView below, const Link& link) {
     const auto before = TRY(txn_.seek_before(table_.index(), below));
     if ((before && !key_less(before->key, below)) || link_to(before) != link) {

@@ -58,7 +58,7 @@ std::vector<StateRecord> OldState::records(const std::vector<Leaf>& wanted) {
             missing = std::move(elsewhere);
             continue;
         }
-        for (const LeafName& name : names) {  // one by one: a damaged one takes no other with it
+        for (const LeafName& name : names) {  // one by one, so that a corrupt record does not fail the others
             if (auto one = checkpoints_->records(root.height, {name}, limits::state_chunk_bytes_max); one) {
                 std::move(one->begin(), one->end(), std::back_inserter(found));
             }

@@ -19,7 +19,7 @@ bool by_name(const Leaf& leaf, const LeafName& name) {
     return leaf.name < name;
 }
 
-// The digests beside the way to `bucket`, out of two parts of the tree.
+// Fills in the sibling digests on the Merkle path to `bucket`, which come from two parts of the tree.
 Result<void> fill_siblings(const Checkpoints& checkpoints, consensus::Height checkpoint, Bucket bucket,
                            RecordProof& record) {
     const std::uint32_t node = bucket / static_cast<std::uint32_t>(subtree_digests);  // of level 2

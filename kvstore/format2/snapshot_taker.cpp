@@ -9,10 +9,11 @@ namespace {
 
 using consensus::Height;
 
-// Under load some ten seconds; a cluster that does not change keeps it, at no cost.
+// An unused snapshot is discarded after this many blocks, about ten seconds under load. An idle cluster keeps it at no
+// cost.
 constexpr std::uint64_t idle_blocks_max = 8192;
 
-// Its first record in `pre` that is not of `snapshot`, if there is one.
+// Returns the first key in the snapshots' section of `pre`, or nullopt if there is none or it belongs to `snapshot`.
 Result<std::optional<Bytes>> first_stale(const ReadTxn& txn, Height snapshot) {
     const auto first = TRY(txn.seek(pre_table, pre_key(snapshot_base(Height(0)), {})));
     if (!first) {
@@ -55,8 +56,8 @@ void SnapshotTaker::save_disk_space(std::chrono::milliseconds rest) {
     spared_ = height_ != Height(0) && Clock::now() - served_time_ >= rest;
 }
 
-// One whose digests were begun in vain has kept the next checkpoint waiting. Where snapshots follow one another quickly
-// none would ever be taken, and no log be cut: so that one goes first now.
+// A snapshot that is replaced before its digests are complete has delayed the next checkpoint for nothing. That
+// checkpoint now goes first, or a rapid series of snapshots would prevent all checkpoints and log truncation.
 void SnapshotTaker::replace_by(Height height) {
     if (begun_ && !whole_) {
         checkpoint_above_ = checkpoints_.kept().back().height;
@@ -145,7 +146,7 @@ Result<bool> SnapshotTaker::forget(std::size_t records_max) {
     auto txn = TRY(store_.begin_write());
     const auto marked = TRY(read_snapshot(*txn));
     if (marked != height_) {
-        return true;  // a newer one: take() comes first
+        return true;  // there is a newer snapshot, which take() must handle first
     }
     if (idle) {
         TRY(erase_snapshot(*txn));

@@ -25,23 +25,23 @@ namespace loyal::kvstore {
 
 class SnapshotTaker {
  public:
-    // Both outlive it.
+    // Both arguments must outlive this object.
     SnapshotTaker(Store& store, const CheckpointTaker& checkpoints) : store_(store), checkpoints_(checkpoints) {}
 
-    // One bounded step toward the digests of the newest snapshot; no checkpoint may be taken before they are whole.
-    // False when there is nothing to do, or a checkpoint goes first.
+    // Does one bounded step of computing the newest snapshot's digests. No checkpoint may be computed until they are
+    // complete. Returns false if there is nothing to do, or if a checkpoint goes first.
     [[nodiscard]] Result<bool> take(std::size_t records_max);
-    // The same toward forgetting what nobody reads any more.
+    // Does one bounded step of deleting an idle or replaced snapshot. Returns false if there is nothing to do.
     [[nodiscard]] Result<bool> forget(std::size_t records_max);
 
     [[nodiscard]] std::optional<Checkpoints::Snapshot> snapshot() const;
-    // Null when there is none of that height, or its digests are not whole.
+    // Returns null if there is no snapshot at that height, or its digests are incomplete.
     [[nodiscard]] const DigestTree* tree(consensus::Height snapshot) const {
         return whole_ && snapshot == height_ ? &tree_ : nullptr;
     }
     [[nodiscard]] CheckpointReader reader(const ReadTxn& txn) const;
     void note_served();
-    // Room is short: one that nobody has asked for or read for `rest` is forgotten.
+    // Call this when disk space is low. The snapshot is discarded if it has not been requested or read for `rest`.
     void save_disk_space(std::chrono::milliseconds rest);
 
  private:
@@ -57,11 +57,11 @@ class SnapshotTaker {
     consensus::Height height_;  // 0: none
     DigestTree tree_;
     bool begun_ = false;
-    Bucket next_ = 0;  // of the buckets below it the digests are right
+    Bucket next_ = 0;  // the digests of the buckets below this one are up to date
     bool whole_ = false;
-    std::optional<consensus::Height> checkpoint_above_;  // goes first if it is due
-    bool served_ = false;                                // since somebody looked
-    consensus::Height served_at_;                        // how far the state was then
+    std::optional<consensus::Height> checkpoint_above_;  // the checkpoint after this height goes first if it is due
+    bool served_ = false;                                // requested since the last is_idle()
+    consensus::Height served_at_;                        // the state's height when is_idle() last saw a request
     Clock::time_point served_time_;
     bool spared_ = false;
 };

@@ -34,7 +34,7 @@ Result<BlockId> parse_block_key(ByteView key) {
     return BlockId{read_big_endian<std::uint32_t>(key), read_big_endian<std::uint32_t>(key.subspan(4))};
 }
 
-// Tables stand in the order of their numbers.
+// Orders entries by table number, then by key.
 bool before(StateTable table_a, ByteView a, StateTable table_b, ByteView b) {
     return table_a != table_b ? table_a < table_b : key_less(a, b);
 }
@@ -73,7 +73,7 @@ class RunReader {
  public:
     explicit RunReader(BlockId first) : at_(first) {}
 
-    // In a new transaction, or at the beginning: the entry at which it stood.
+    // Reads the current entry. Call it before the first use and in each new transaction.
     [[nodiscard]] Result<void> resume(const ReadTxn& txn) {
         return open(txn).and_then([this] { return parse(); });
     }
@@ -88,7 +88,7 @@ class RunReader {
         verified_ = false;
         return resume(txn);
     }
-    // Nothing at the end.
+    // Returns nullopt at the end of the run.
     [[nodiscard]] const std::optional<RunEntry>& entry() const { return entry_; }
     [[nodiscard]] std::uint32_t run() const { return at_.run; }
     // Blocks that were read to their end since the last call.
@@ -101,7 +101,7 @@ class RunReader {
         const Bytes key = block_key(at_);
         const auto stored = TRY(txn.get(runs_table, key));
         if (!stored) {
-            return {};  // the run's end; one that was hidden is missed by the check of the whole
+            return {};  // The run ends here. check_whole_state() detects a block that corruption has hidden.
         }
         if (!std::exchange(verified_, true)) {
             TRY(crypto::verify_checksum(runs_table_name, key, *stored));
@@ -123,7 +123,7 @@ class RunReader {
     BlockId at_;
     std::size_t offset_ = 0;
     std::size_t next_offset_ = 0;
-    bool verified_ = false;  // the block's checksum
+    bool verified_ = false;  // true once the block's checksum has been verified
     ByteView block_;
     std::optional<RunEntry> entry_;
     std::vector<BlockId> finished_;
@@ -137,7 +137,7 @@ class Merge {
         }
     }
     [[nodiscard]] Result<void> load();
-    // False: everything is merged.
+    // Returns false once everything is merged.
     [[nodiscard]] Result<bool> step(Durability durability);
 
  private:
@@ -146,7 +146,7 @@ class Merge {
         Bytes key;
         Bytes record;
     };
-    struct Later {  // of a priority queue, whose first is the largest
+    struct Later {  // the order for a priority queue, which yields its largest element first
         bool operator()(const RunReader* a, const RunReader* b) const {
             const RunEntry &x = *a->entry(), &y = *b->entry();
             if (x.table == y.table && std::equal(x.key.begin(), x.key.end(), y.key.begin(), y.key.end())) {
@@ -162,7 +162,7 @@ class Merge {
     [[nodiscard]] Result<void> write_batch(Durability durability);
     void append(const RunEntry& entry);
     [[nodiscard]] LinkedAppender& appender(StateTable table) { return tables_[static_cast<std::size_t>(table) - 1]; }
-    // It is in its table already, from before an interruption.
+    // Returns true if an interrupted merge has already stored the entry in its table.
     [[nodiscard]] bool is_merged(const RunEntry& entry) const;
 
     Store& store_;
@@ -220,7 +220,7 @@ void Merge::append(const RunEntry& entry) {
     batch_.push_back(std::move(one));
 }
 
-// Reads in one transaction and writes in another: what is read stays where it is meanwhile.
+// A batch is read in one transaction and written in another, so that the writes do not move the data being read.
 Result<void> Merge::read_batch() {
     const auto txn = TRY(store_.begin_read());
     Heap heap;
@@ -236,8 +236,8 @@ Result<void> Merge::read_batch() {
         }
     }
     gathered_bytes_ = 0;
-    // A batch ends with a record in a table, and behind all entries of its key: what an interruption finds in the
-    // tables says how far the runs were read.
+    // A batch must end with a record that is stored in a table, and after all entries for that key. After an
+    // interruption, the last record in the tables then shows how far the runs were read.
     Bytes last;
     std::optional<StateTable> last_table;
     bool last_is_stored = true;

@@ -24,14 +24,14 @@ namespace loyal::kvstore {
 struct RunEntry {
     StateTable table = StateTable::keys;
     ByteView key;
-    std::optional<ByteView> content;  // nothing: there is no such record any more
+    std::optional<ByteView> content;  // nullopt if the record is deleted
 };
 
-// Sorts `entries`, no two of one key, and writes them as the next run.
+// Sorts `entries`, whose keys must be distinct, and writes them as the next run.
 [[nodiscard]] Result<void> write_run(WriteTxn& txn, std::vector<RunEntry> entries, std::size_t block_bytes);
 
 enum class MergeState : std::uint8_t { not_begun, begun, done };
-// Of a store that is being put together.
+// Returns the progress of the merge in a store whose state is being assembled.
 [[nodiscard]] Result<MergeState> merge_state(const ReadTxn& txn);
 
 // Merges all runs of the store into its tables, which hold what an interrupted merge left, and writes the tables' ends.

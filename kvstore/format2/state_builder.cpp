@@ -14,7 +14,7 @@ namespace {
 
 using consensus::Height;
 
-// A synced transaction now and then bounds what an interrupted transfer fetches again.
+// Syncing once per this many batches limits how much an interrupted transfer must fetch again.
 constexpr std::uint64_t batches_per_sync = 8;
 
 tl::unexpected<Error> misfit(Bucket bucket, const char* why) {
@@ -44,7 +44,7 @@ class StoredBuilder final : public StateBuilder {
     struct Pending {
         Bytes leaves;  // checksummed; empty when it has none
         std::vector<StateRecord> records;
-        std::vector<NamedKey> gone;  // that it held before
+        std::vector<NamedKey> gone;  // the keys that the bucket no longer holds
         [[nodiscard]] std::size_t weight() const;
     };
     [[nodiscard]] Result<BucketLeaves> merged_leaves(Bucket bucket, const BucketLeaves& before,
@@ -62,15 +62,15 @@ class StoredBuilder final : public StateBuilder {
     StateRoot target_;
     BuilderLimits limits_;
     MergeState merge_ = MergeState::not_begun;
-    bool settled_ = false;  // it was read back, and changed by this object alone since
-    DigestTree tree_;       // buckets only; with what waits
+    bool settled_ = false;  // the state was verified, and only this object has changed it since
+    DigestTree tree_;       // only the bucket digests are current; includes `pending_`
     std::map<Bucket, Pending> pending_;
     std::size_t pending_records_ = 0;
     std::size_t pending_bytes_ = 0;
     std::uint64_t batches_ = 0;
 };
 
-// Of the memory that it takes.
+// Returns the approximate memory usage.
 std::size_t StoredBuilder::Pending::weight() const {
     std::size_t bytes = leaves.size() + sizeof(Pending);
     for (const StateRecord& record : records) {
@@ -121,7 +121,7 @@ Result<std::vector<Leaf>> StoredBuilder::leaves(Bucket bucket) const {
     return read_leaves(*txn, bucket).map(leaves_of);
 }
 
-// What the bucket is to be, with the tables and keys that its leaves stand for.
+// Returns `leaves` with the table and key of each leaf, which are taken from `records` or from `before`.
 Result<BucketLeaves> StoredBuilder::merged_leaves(Bucket bucket, const BucketLeaves& before,
                                                   const std::vector<Leaf>& leaves,
                                                   const std::vector<StateRecord>& records) const {
@@ -163,7 +163,8 @@ Result<void> StoredBuilder::put(Bucket bucket, const std::vector<Leaf>& leaves, 
         TRY(flush());
     }
     if (merge_ == MergeState::begun) {
-        // Interrupted while it was merging for an older target: behind the front of a merge nothing can be added.
+        // A merge for an older target was interrupted. Finish it first, because it cannot take keys that it has already
+        // passed.
         TRY(merge());
     }
     Pending change;
@@ -251,7 +252,7 @@ Result<void> StoredBuilder::settle() {
         return flushed;
     }
     if (merge_ != MergeState::done) {
-        merge_ = MergeState::begun;  // also when it fails on the way
+        merge_ = MergeState::begun;  // stays set if the merge fails
         TRY(merge());
     }
     const auto txn = TRY(store_.begin_read());
@@ -260,7 +261,8 @@ Result<void> StoredBuilder::settle() {
     return checked;
 }
 
-// What was put after it was read back was proved against leaves, and those give the digests of their buckets.
+// Comparing the root is enough after settle(): each record that was put since then was verified against its leaf, and
+// the leaves determine the bucket digests.
 Result<void> StoredBuilder::check_target() {
     tree_.update();
     if (tree_.root() != target_.root) {

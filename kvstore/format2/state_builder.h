@@ -19,7 +19,7 @@
 
 namespace loyal::kvstore {
 
-// Memory and transactions: both are as large as this.
+// Limits the size of a batch, and so both the memory use and the size of a transaction.
 struct BuilderLimits {
     std::size_t batch_records = 65'536;
     std::size_t batch_bytes = std::size_t{16} << 20U;
@@ -28,30 +28,31 @@ struct BuilderLimits {
 
 class StateBuilder {
  public:
-    // An empty store, or one that an interrupted transfer left, also of an older target: its buckets are kept where
-    // their digest is still the wanted one. Durable when it returns: 'transferring to `target`'. Errc::conflict: the
-    // store holds a state in force. An interruption loses what was put since the last transaction that was synced.
+    // `store` must be empty or left by an interrupted transfer, possibly for an older target. Its buckets are kept if
+    // their digests still match. On return, the store is durably marked as transferring to `target`. Fails with
+    // Errc::conflict if it holds a state that is in use. An interruption loses what was put since the last sync.
     [[nodiscard]] static Result<std::unique_ptr<StateBuilder>> begin(Store& store, const CheckpointOptions& options,
                                                                      const StateRoot& target,
                                                                      const BuilderLimits& limits = {});
     virtual ~StateBuilder() = default;
 
-    // Digest of a bucket that is complete in the store, or waits to be written; zero for one that holds nothing yet,
-    // which is complete if it is to be empty.
+    // Returns the digest of a bucket that is complete in the store or waiting to be written. Returns zero for a bucket
+    // that holds nothing yet, which is complete if it is empty in the target too.
     [[nodiscard]] virtual std::optional<crypto::Digest> done(Bucket bucket) const = 0;
-    // Leaves of a bucket that are in the store already, of this or of an older target.
+    // Returns the leaves that the bucket already has, for this target or an older one.
     [[nodiscard]] virtual Result<std::vector<Leaf>> leaves(Bucket bucket) const = 0;
-    // The bucket becomes exactly `leaves`: `records` are those of them that the store lacks, each checked by the caller
-    // against its leaf. Buffered; written in bounded transactions.
+    // Replaces the bucket's leaves with `leaves`. `records` are the records that the store lacks, and the caller must
+    // have verified each against its leaf. Changes are buffered and written in bounded transactions.
     [[nodiscard]] virtual Result<void> put(Bucket bucket, const std::vector<Leaf>& leaves,
                                            std::vector<StateRecord> records) = 0;
-    // A newer state is wanted. Durable when it returns, with all that was put; buckets that are the same stay.
+    // Switches to a newer target, keeping the unchanged buckets. The switch and all earlier puts are durable on return.
     [[nodiscard]] virtual Result<void> retarget(const StateRoot& target) = 0;
-    // Every bucket is done: puts everything in its place and reads it back, which takes time in proportion to the
-    // state. After that a newer target costs what differs. Errc::corrupted: the transfer begins again.
+    // Call this when every bucket is complete. It merges the records into their tables and reads them back, which takes
+    // time proportional to the state's size. A newer target then costs only the differences. After Errc::corrupted, the
+    // transfer must start over.
     [[nodiscard]] virtual Result<void> settle() = 0;
-    // Settles, compares the root, takes the mark away, syncs. Errc::corrupted: nothing is taken away, the transfer
-    // begins again.
+    // Calls settle(), checks the root, removes the transfer marker and syncs. After Errc::corrupted, the marker stays
+    // and the transfer must start over.
     [[nodiscard]] virtual Result<void> finish() = 0;
 };
 

@@ -1,3 +1,4 @@
+// Implements the Merkle tree of state format 2 (DigestTree) and the encodings of its parts for state transfer.
 #include "kvstore/tables/state_digest.h"
 
 #include <algorithm>
@@ -15,7 +16,7 @@ namespace {
 using crypto::Digest;
 
 constexpr std::size_t leaf_bytes = consensus::leaf_name_bytes + sizeof(Digest::bytes);
-// A user's value, or a session's record, which is smaller, and what the codec puts around it.
+// The largest record content: a user's value or a session's record, which is smaller, plus the encoding overhead.
 constexpr std::size_t content_bytes_max = limits::state_record_bytes_max;
 static_assert(content_bytes_max + limits::table_key_bytes_max + 16 <= limits::state_chunk_bytes_max,
               "the largest record must fit in a state chunk");

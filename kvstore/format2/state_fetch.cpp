@@ -28,7 +28,7 @@ constexpr std::size_t wanted_buckets_max = 4'096, gathering_max = 16'384;
 // The number of samples that a mean keeps when the target changes.
 constexpr double mean_weight_kept = 16;
 
-// In strictly ascending order, of that bucket, and not none.
+// Returns true if `leaves` is not empty, is strictly ascending, and belongs to `bucket`.
 bool is_of(Bucket bucket, const std::vector<Leaf>& leaves) {
     const auto falls = [](const Leaf& a, const Leaf& b) { return a.name >= b.name; };
     return !leaves.empty() && std::adjacent_find(leaves.begin(), leaves.end(), falls) == leaves.end() &&
@@ -42,7 +42,7 @@ StateFetch::StateFetch(const FetchOptions& options, const StateRoot& target, Sta
     begin();
 }
 
-// ---- Its driver
+// ---- Functions that the transfer's driver calls
 
 bool StateFetch::work() {
     if (failed_ || finished_) {
@@ -143,7 +143,7 @@ bool StateFetch::complete() {
         if (Result<void> whole = builder_.settle(); !whole) {
             failed_ = std::move(whole.error());
         }
-        return !failed_;  // what came meanwhile is looked at first
+        return !failed_;  // let the caller first handle what has arrived in the meantime
     }
     if (prefers_newer()) {
         move_on();
@@ -159,7 +159,7 @@ bool StateFetch::complete() {
 
 // ---- Buckets
 
-// Bounded by what is gathered, and by what is wanted and not yet asked for.
+// Returns true while the records already gathered, plus those not yet requested, stay within the memory limits.
 bool StateFetch::may_open() const {
     const double each = record_bytes_.value + static_cast<double>(sizeof(WantedRecord) + 2 * sizeof(Leaf));
     const auto expected = static_cast<std::size_t>(static_cast<double>(wanted_.records.size()) * each);

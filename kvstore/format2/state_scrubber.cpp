@@ -10,10 +10,10 @@ namespace loyal::kvstore {
 namespace {
 
 constexpr std::array plain_tables{pre_table, leaves_table, nodes_table, progress_table};
-// Runs are of a checkpoint that is being made and read within minutes; everything else stays.
+// One stage per table. The table `runs` is skipped, because its records are read within minutes of being written.
 constexpr std::size_t stages = rooted_tables.size() + plain_tables.size();
 
-// The smallest key above `key`; the first of all when it is empty.
+// Returns the smallest key above `key`. An empty `key` stays empty, which selects the start of the table.
 Bytes resume_key(const Bytes& key) {
     Bytes after = key;
     if (!after.empty()) {

@@ -16,14 +16,14 @@ class StateScrubber {
     [[nodiscard]] Result<Checkpoints::ScrubStep> step(std::size_t records_max);
 
  private:
-    // One record behind `at_`; false at the end of the table.
+    // Checks the record after `at_`. Returns false at the end of the table.
     [[nodiscard]] Result<bool> check_next(const ReadTxn& txn);
     [[nodiscard]] Result<bool> check_linked(const ReadTxn& txn, const RootedTable& rooted);
     [[nodiscard]] Result<bool> check_plain(const ReadTxn& txn, TableIndex table);
-    // The record's leaf says what the record holds, if the record is what it was at the newest checkpoint.
+    // Checks the record against its Merkle leaf, unless the record has changed since the newest checkpoint.
     [[nodiscard]] Result<void> check_leaf(const ReadTxn& txn, const RootedTable& rooted,
                                           const LinkedEntry& entry) const;
-    // Behind a record that is damaged.
+    // Moves past a corrupt record, or on to the next table if that is impossible.
     [[nodiscard]] Result<void> skip(const ReadTxn& txn);
     [[nodiscard]] TableIndex table() const;
 

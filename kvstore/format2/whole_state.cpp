@@ -13,9 +13,9 @@ namespace {
 
 using consensus::Height;
 
-// A set of leaf digests, whatever their order: their number, and their sum modulo 2^64 in each of four words. Leaves
-// come in the order of names and records in that of keys; both are this replica's own, and compared against faults of
-// its disk and memory, not against somebody who could choose digests: those were proved one by one.
+// An order-independent summary of leaf digests: their count, and the sum modulo 2^64 of each of their four words. It is
+// needed because leaves are read in name order and records in key order. It detects faults of this replica's disk and
+// memory. It need not resist an attacker who chooses digests, because each digest was already verified.
 class DigestSum {
  public:
     void add(const crypto::Digest& digest) {
@@ -34,7 +34,7 @@ class DigestSum {
     std::uint64_t count_ = 0;
 };
 
-// Of all leaves, which name what they should and give the root.
+// Returns the sum of all leaves. Also checks that each leaf's name matches its key, and that they hash to the root.
 Result<DigestSum> sum_of_leaves(const ReadTxn& txn, const Salt& salt, const StateRoot& expected) {
     DigestTree tree;
     DigestSum sum;

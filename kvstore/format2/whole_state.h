@@ -9,7 +9,7 @@
 
 namespace loyal::kvstore {
 
-// The meta record is of that height.
+// Checks that the meta record has the height `expected`.
 [[nodiscard]] Result<void> check_height(const ReadTxn& txn, consensus::Height expected);
 [[nodiscard]] tl::unexpected<Error> wrong_root(const StateRoot& expected, const crypto::Digest& root);
 [[nodiscard]] Result<void> check_whole_state(const ReadTxn& txn, const Salt& salt, const StateRoot& expected);

@@ -166,7 +166,7 @@ class ConsensusLog {
     // transfer.
     [[nodiscard]] consensus::Height first_height() const;
     [[nodiscard]] std::uint64_t used_bytes() const { return records_->used_bytes(); }
-    // Returns the cluster feature version recorded for the log (LogOptions::rules). No record has a newer version.
+    // Returns the cluster feature version recorded for the log (see LogOptions). No record has a newer version.
     [[nodiscard]] std::uint8_t feature_version() const { return feature_version_.load(std::memory_order_relaxed); }
     // Does work, such as preallocating file space, that the next append() would otherwise wait for. The appending
     // thread calls it after it has reported the completion of the last append(). Fails like append().

@@ -137,8 +137,8 @@ Result<std::optional<BlockPtr>> ConsensusLog::committed_block(Height height) con
 
 namespace {
 
-// Last height of an answer of the heights `from` .. `last`: the highest with a certificate, `top` or below if there is
-// one there, otherwise the first above. Zero: none, as when all of them rotted.
+// Returns the height in [from, last] at which a response ends: the highest one up to `top` that has a certificate, or
+// else the first such height above `top`. Returns 0 if there is none, for example if all certificates are corrupt.
 Height last_certified(const std::map<Height, LogSequence>& certificates, Height from, Height last, Height top) {
     const auto beyond = certificates.upper_bound(std::min(top, last));
     if (beyond != certificates.begin() && std::prev(beyond)->first >= from) {
@@ -149,7 +149,7 @@ Height last_certified(const std::map<Height, LogSequence>& certificates, Height 
 
 }  // namespace
 
-// What an answer is made of.
+// The records from which a CommittedRange is built.
 struct ConsensusLog::RangePlan {
     std::vector<ChainStep> blocks;
     Height end;
@@ -186,7 +186,7 @@ Result<CommittedRange> ConsensusLog::read_range(Height from, Height top, std::si
     const auto view = TRY(records_->look());
     const RecordReader reader(*view, context_);
     std::size_t bytes = 0;
-    bool with_body = true;  // the first ones, without a gap; one at least
+    bool with_body = true;  // Only the leading blocks get their bodies, and the first block always does.
     for (const ChainStep& step : plan.blocks) {
         const auto header = TRY(reader.header(step.id, step.sequence, suspect));
         const std::size_t size = header.body_bytes + consensus::header_bytes;
@@ -232,7 +232,7 @@ Result<std::vector<consensus::Evidence>> ConsensusLog::evidence() const {
         } else if (one.error().code == Errc::corrupted) {
             Suspect suspect;
             suspect.record = number;
-            note_damage(suspect, one.error());  // others hold it, too
+            note_damage(suspect, one.error());  // skip it, because other replicas hold the evidence too
         } else {
             return tl::unexpected(one.error());
         }
@@ -247,8 +247,8 @@ Result<std::vector<consensus::Evidence>> ConsensusLog::evidence() const {
 // certificate, and that certificate.
 
 struct ConsensusLog::ProofPlan {
-    std::optional<ChainStep> block;        // at the checkpoint; none: its header is in the record below
-    std::optional<LogSequence> installed;  // with the state
+    std::optional<ChainStep> block;        // the checkpoint's block, or nullopt if `installed` has its header
+    std::optional<LogSequence> installed;  // the record of the state transfer that installed the checkpoint
     std::vector<ChainStep> headers;
     std::optional<LogSequence> certificate;
 };
@@ -327,7 +327,7 @@ Height ConsensusLog::newest_checkpoint() const {
         const std::shared_lock guard(mutex_);
         return index_.newest_carried(std::min(top, index_.committed().height));
     };
-    // The header that carries the checkpoint before another is at or below that other one.
+    // The header that carries a checkpoint's root is at or below the height of the next checkpoint.
     for (Height checkpoint = newest_carried(Height(limits::height_max)); checkpoint.value > 0;
          checkpoint = newest_carried(checkpoint)) {
         if (const auto proof = checkpoint_proof(checkpoint); proof && *proof) {

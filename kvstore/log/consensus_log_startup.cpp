@@ -53,7 +53,7 @@ Result<void> ConsensusLog::load() {
             state_damaged = true;
         }
         fresh_ = found.never_written();
-        const auto last = view->last();  // an end that cannot be read is a doubt about the voting state, too
+        const auto last = view->last();  // an unreadable end also casts doubt on the voting state
         Walk walk;
         walk.last = std::max(last.value_or(0), found.state ? found.state->sequence : 0);
         TRY(load_records(*view, found, walk));
@@ -79,8 +79,8 @@ Result<void> ConsensusLog::load() {
 
 // ---- The records
 
-// Every number from the first kept one on is there, or something is lost. Nothing is cut off behind what is damaged:
-// later records hold votes, too.
+// Record numbers are consecutive from the first kept record on, so a gap means that a record was lost. The log is not
+// cut off at a corrupt record, because later records hold votes too.
 Result<void> ConsensusLog::load_records(const View& view, const LogRecords::FoundState& found, Walk& walk) {
     const BlockRef genesis = consensus::genesis_block(context_);
     const bool trusted = found.state && found.doubt.empty();
@@ -127,9 +127,9 @@ void ConsensusLog::note_missing(LogSequence first, LogSequence last, Walk& walk)
     walk.lost_unknown = true;
 }
 
-// Blocks are indexed by their head, so that a start does not read all bodies; theirs is checked when they are used.
-// Everything else is checked here. A record that does not open may have been of any kind: its first byte may be what
-// rotted.
+// Blocks are indexed from their headers, so that startup does not read all bodies; a block's checksum is verified when
+// the block is used. All other records are verified here. A record that fails verification may have been of any kind,
+// because the corrupt byte may be the first one, which holds the kind.
 void ConsensusLog::load_record(const LogRecords::Record& record, Walk& walk) {
     const auto lose = [&](const Error& error) {
         damage_.add(damage_of(record.number, error).message);
@@ -244,8 +244,8 @@ namespace {
 
 using Found = std::map<std::pair<Height, crypto::Digest>, LogSequence>;
 
-// Walks parents from `from` down to just above `floor`, or to the first block that is not here: the core fetches that
-// by its id (A6), and so it does with bodies of a NEWVIEW's base that are still on their way (V5).
+// Follows parents from `from` down to just above `floor`, or to the first block that the log lacks. The core fetches
+// that block by its ID (A6), as it does the bodies of a NEWVIEW's base that have not arrived yet (V5).
 void collect_chain(const LogIndex& index, BlockRef from, Height floor, Found& out) {
     while (from.height > floor) {
         const BlockEntry* entry = index.block(from.id);
@@ -279,7 +279,7 @@ Result<Record> ConsensusLog::read_support(const View& view, LogSequence number) 
     return std::get<Record>(kept->second);
 }
 
-// Nothing when this lock has none, or none that is intact.
+// Returns nullopt if the log has no intact certificate for the current lock.
 std::optional<consensus::Certificate> ConsensusLog::lock_certificate(const View& view) const {
     const auto at = voting_ ? index_.lock(voting_->lock) : std::nullopt;
     if (!at || voting_->lock.view.is_genesis()) {
@@ -326,7 +326,7 @@ Result<std::vector<BlockPtr>> ConsensusLog::recover_blocks(const View& view, con
         if (state.new_view) {
             collect_chain(index_, state.new_view->base.block, floor, found);
         }
-        // A later view may choose as its base what only this replica and one more still have (V6).
+        // A later view may choose as its base a block that only this replica and one other still have (V6).
         for (const BlockRef& block : index_.blocks_above(std::max(committed.height, index_.committed().height))) {
             collect_chain(index_, block, floor, found);
         }

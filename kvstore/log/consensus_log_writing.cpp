@@ -65,7 +65,7 @@ Result<void> ConsensusLog::append(const std::vector<consensus::Persist>& group) 
         plan_truncation(draft);
         TRY(truncate(before, draft));
         if (draft.next == next_) {
-            // Every write moves the last record's number, or a lost write of a voting state would go unnoticed.
+            // Every write must advance the last record number, or the loss of a voting state would go unnoticed.
             draft.add_mark();
         }
         return {};
@@ -154,7 +154,7 @@ void ConsensusLog::add_record(const consensus::LogRecord& record, Draft& draft) 
     draft.add(checksummed_record(draft.next, record));
 }
 
-// A block that is damaged here comes back into the place of its record.
+// If the block's record is corrupt, the block is written again under the same record number.
 void ConsensusLog::add_block(const consensus::BlockRecord& record, Draft& draft) const {
     const auto hole = hole_of(record.block->id);
     {
@@ -209,10 +209,10 @@ void ConsensusLog::follow(Draft& draft) {
 namespace {
 
 constexpr std::size_t truncated_at_once = 64;
-// Headers, certificates and executed digests reach so far back from a block (docs/internals/storage.md).
+// Headers, certificates and execution digests can refer this many blocks back (docs/internals/storage.md).
 constexpr std::uint64_t kept_below_checkpoint = 2 * limits::window_max + 2;
 
-// Of the block in that record, if one is; nothing of it is verified.
+// Returns the ID of the block in the record, or nullopt if it holds no block. Verifies nothing.
 std::optional<crypto::Digest> block_id_in(ByteView checksummed) {
     crypto::Digest id;
     const auto kind = kind_of(checksummed);
@@ -223,7 +223,7 @@ std::optional<crypto::Digest> block_id_in(ByteView checksummed) {
     return id;
 }
 
-// The first record at or after `number`, as a write under way leaves it.
+// Returns the first record at or after `number`, including the records `written` by the pending write.
 Result<std::optional<LogRecords::Record>> next_record(const LogRecords::View& before,
                                                       const std::map<LogSequence, Bytes>& written, LogSequence number) {
     const auto own = written.lower_bound(number);
@@ -251,9 +251,9 @@ void ConsensusLog::release_below(Height height) {
     }
 }
 
-// What is given up, as far as this log itself can prove that the checkpoint is stable: the commit of the header that
-// carries its root is written lazily, and its certificate may come later still (N6). Without it replicas whose states
-// are lost would be given an older checkpoint, and nobody would have the blocks above that one.
+// Limits the released height to a checkpoint that this log can itself prove stable. The commit of the header that
+// carries the checkpoint's root is written lazily, and its certificate may arrive even later (N6). Without that proof,
+// a replica that lost its state would get an older checkpoint, and no replica would have the blocks above it.
 Height ConsensusLog::releasable() const {
     const Height committed = index_.committed().height;
     const Height provable = has_certificates() ? index_.certified(committed) : committed;
@@ -263,7 +263,8 @@ Height ConsensusLog::releasable() const {
     return std::min(Height(released_.load()), index_.newest_carried(provable));
 }
 
-// Only records of earlier groups are looked at: what is written again at the end is not met again in this round.
+// A round of truncation covers only the records of earlier groups, so it never revisits those that it copies to the
+// end.
 void ConsensusLog::plan_truncation(Draft& draft) const {
     const std::shared_lock guard(mutex_);
     Truncation& plan = draft.truncation;
@@ -301,7 +302,7 @@ Result<void> ConsensusLog::truncate(const View& before, Draft& draft) const {
         draft.first = record->number;
         std::optional<consensus::LogRecord> moving;
         if (fate_of(*record, draft, moving) == Fate::stays) {
-            draft.truncation.cut = record->number;  // in its time, with a higher checkpoint
+            draft.truncation.cut = record->number;  // a later checkpoint will release this record
             break;
         }
         if (moving) {
@@ -341,14 +342,14 @@ ConsensusLog::Fate ConsensusLog::fate_of(const LogRecords::Record& record, Draft
     return fate;
 }
 
-// A record that rotted although the voting state leans on it must not vanish without a trace: the next start has to see
-// that something is missing.
+// Returns true if the voting state depends on the record. Such a record must not vanish without a trace if it is
+// corrupt, because the next startup has to see that it is missing.
 bool ConsensusLog::is_support(LogSequence number, const Draft& draft) const {
     const std::shared_lock guard(mutex_);
     return draft.voting && index_.leans_on(*draft.voting, number);
 }
 
-// `draft.voting` is what the voting state will be: what only an earlier one needed may go with this group.
+// `draft.voting` is the voting state after this write, so the write may delete records that only earlier states needed.
 ConsensusLog::Fate ConsensusLog::fate_of(LogSequence number, const consensus::LogRecord& record, Draft& draft) const {
     const auto by_height = [&](Height height) {
         if (height > draft.truncation.floor) {
@@ -416,11 +417,11 @@ Result<void> ConsensusLog::erase_step() {
 namespace {
 
 constexpr std::size_t repairs_per_write_max = 64;
-// More of them wait until the scrub comes by again.
+// Further holes are not registered until the scrub finds them again.
 constexpr std::size_t holes_max = 4096;
-// Missing records that are looked at one by one.
+// The largest number of missing records that are examined one by one.
 constexpr LogSequence gap_max = 64;
-// Of one step of the scrub, whatever its records are.
+// A step of the scrub stops after this many bytes, however few records it has read.
 constexpr std::size_t scrub_bytes_max = std::size_t{1} << 20U;
 
 // Checks only that the record is what was written. Its content is validated where it is used.
@@ -450,7 +451,8 @@ std::optional<LogSequence> ConsensusLog::hole_of(const crypto::Digest& block) co
     return found == holes_.end() ? std::nullopt : std::optional(found->first);
 }
 
-// A block above the committed ones may be of the voted chain: it is kept in mind until that is decided.
+// Returns true if the hole must wait for its block. An uncommitted block may belong to the chain that this replica
+// voted for, so its hole is kept until that height is committed.
 bool ConsensusLog::awaits_block(LogSequence last, const Hole& hole) const {
     if (!hole.block || hole.block->height > index_.committed().height) {
         return hole.block.has_value();
@@ -487,7 +489,7 @@ void ConsensusLog::repair_holes(Draft& draft) const {
 void ConsensusLog::repair_hole(LogSequence last, const Hole& hole, Draft& draft) const {
     draft.repaired.push_back(last);
     if (last < draft.first) {
-        return;  // forgotten meanwhile
+        return;  // truncated in the meantime
     }
     if (is_support(last, draft)) {
         LOYAL_ASSERT(supports_.contains(last),
@@ -501,7 +503,8 @@ void ConsensusLog::repair_hole(LogSequence last, const Hole& hole, Draft& draft)
 
 // ---- Scrubbing
 
-// What looks wrong at one moment. A record that is being forgotten or written in its place may look so.
+// Returns the suspected gaps in one snapshot of the log. A record that is concurrently being truncated or repaired can
+// cause a false suspicion.
 Result<std::vector<ConsensusLog::Gap>> ConsensusLog::look_through(LogSequence from, std::size_t records_max,
                                                                   LogScrub& done) const {
     std::vector<Gap> suspects;

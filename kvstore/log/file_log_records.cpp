@@ -13,7 +13,7 @@ namespace fs = std::filesystem;
 
 namespace {
 
-// Files that are kept open, about.
+// The approximate number of segment files in a large log, all of which are kept open.
 constexpr std::uint64_t files_wanted = 16;
 // From this frame size on, zero-filling the space first costs more than letting the file system journal the new blocks.
 constexpr std::uint64_t long_frame_bytes = 32U << 10U;
@@ -234,8 +234,8 @@ constexpr const char* doubt_name = "records.doubt";
 struct FileLogRecords::Load {
     Newest newest;
     GroupNumber highest_group = 0;
-    LogSequence first = 0;          // the highest lower end of all
-    std::uint32_t newest_file = 0;  // number of the highest one that there was then
+    LogSequence first = 0;          // the highest LogState::first in any frame
+    std::uint32_t newest_file = 0;  // the highest file number that existed at the last write
     bool damaged_end = false;       // there may have been another frame
 };
 
@@ -393,7 +393,7 @@ void FileLogRecords::forget_doubt() {
 Result<void> FileLogRecords::write_again(const Newest& newest) {
     Bytes sectors(newest.frame.mark.count * sector_bytes);
     if (!newest.file->read(newest.frame.first, sectors)) {
-        return {};  // not what a write that went wrong leaves
+        return {};  // a failed write does not leave unreadable sectors
     }
     const auto used =
         std::find_if(files_.begin(), files_.end(), [&](const Used& one) { return one.file == newest.file; });

@@ -29,7 +29,7 @@ Number number_at(const std::uint8_t* at) {
     return value;
 }
 
-// Seeded by where the sector lies, so that one that landed elsewhere is none.
+// The checksum is seeded with the sector's position, so that a sector written to the wrong place fails it.
 std::uint64_t checksum_of(const std::uint8_t* sector, std::uint64_t position) {
     return crypto::xxh3_64({sector + checksum_bytes, sector_bytes - checksum_bytes}, position);
 }

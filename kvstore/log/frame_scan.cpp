@@ -23,7 +23,7 @@ std::uint64_t FrameScan::sectors() const {
     return (std::max(file_.bytes(), expected_bytes_) + sector_bytes - 1) / sector_bytes;
 }
 
-// What an earlier write left, or an earlier use of the file, was not written by the group that is asked for.
+// Classifies a sector. Leftovers of an earlier write, or of an earlier use of the file, count as unwritten.
 FrameScan::Sector FrameScan::look(std::uint64_t at, GroupNumber above, SectorMark& mark) {
     const std::uint64_t first = at - at % page_sectors;
     if (page_at_ != first) {
@@ -56,9 +56,9 @@ FrameScan::Sector FrameScan::look(std::uint64_t at, GroupNumber above, SectorMar
     return mark.group > above ? Sector::written : Sector::unwritten;
 }
 
-// Any sector that survived tells where its frame begins.
+// Any intact sector is enough to locate the start of its frame.
 std::optional<Frame> FrameScan::next() {
-    std::uint64_t damaged = 0;  // without a gap behind the last frame
+    std::uint64_t damaged = 0;  // the number of consecutive corrupt sectors directly after the last frame
     for (std::uint64_t at = end_; at < sectors(); ++at) {
         SectorMark mark;
         const Sector found = look(at, newest_, mark);
@@ -90,7 +90,7 @@ bool FrameScan::was_finished(const Frame& frame) {
     return followed || received_ == frame.mark.group || !misses_sector(frame);
 }
 
-// Looks at all of them, for highest_group().
+// Examines every sector of the frame, even after a missing one, so that highest_group() covers them all.
 bool FrameScan::misses_sector(const Frame& frame) {
     bool misses = false;
     for (std::uint32_t i = 0; i < frame.mark.count; ++i) {

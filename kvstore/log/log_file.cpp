@@ -130,7 +130,7 @@ Result<void> LogFile::grow(std::uint64_t more) {
 
 Result<void> LogFile::set_aside(std::uint64_t more) {
     if (file_->allocate(bytes(), more) != 0) {
-        return grow(more);  // which says what is wrong, if anything is
+        return grow(more);  // grow() reports the error, if there is one
     }
     TRY(sync());
     bytes_.store(bytes() + more, std::memory_order_relaxed);
@@ -161,7 +161,7 @@ bool LogFile::read(std::uint64_t sector, std::span<std::uint8_t> out) const {
         auto done = static_cast<std::size_t>(std::max<std::int64_t>(got, 0));
         if (got <= 0) {
             readable = readable && got == 0;
-            done = got == 0 ? out.size() : wanted;  // it ends here, or this page cannot be read
+            done = got == 0 ? out.size() : wanted;  // end of file, or an unreadable page
             std::fill_n(out.begin(), done, std::uint8_t{0});
         }
         out = out.subspan(done);

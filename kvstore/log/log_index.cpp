@@ -39,7 +39,7 @@ crypto::Digest LogIndex::committed_id(Height height) const {
     return height == base_->height ? base_->id : chain_[height.value - base_->height.value - 1];
 }
 
-// Names the blocks of one chain, from `at` down, as far as their parents are known and were not named before.
+// Enters the IDs of `at` and its ancestors into the committed chain. Stops at a missing block or at a known ID.
 Result<void> LogIndex::fill(BlockRef at) {
     while (crypto::Digest* named = slot(at.height)) {
         if (!named->is_zero()) {
@@ -229,7 +229,7 @@ void LogIndex::mark_damaged(const crypto::Digest& id, bool header_too) {
     }
     const Height height = found->second.height;
     blocks_.erase(found);
-    // What is at the base is not needed for the chain above it.
+    // Losing the base block leaves the chain above it complete.
     if (base_ && height > base_->height && committed_id(height) == id && whole_.height >= height) {
         const Height below = height.minus(1);
         whole_ = {below, committed_id(below)};

@@ -17,7 +17,7 @@ namespace fs = std::filesystem;
 constexpr const char* released_name = "data.mdb";
 constexpr std::size_t copied_at_once_bytes = std::size_t{4} << 20U;
 
-// What the files take of the disk: a fifteenth more than the records for the marks of their sectors, and zeros ahead.
+// The files need 1/15 more space than the records for their sector headers, plus the zeros written in advance.
 std::uint64_t disk_space_for_copy(const LogRecords& log) {
     return log.used_bytes() + log.used_bytes() / 8 + 4 * LogFile::growth_bytes;
 }
@@ -78,7 +78,8 @@ Result<TakenOverLog> take_over_released_log(const fs::path& directory, const con
         if (!copied) {
             TRY(FileLogRecords::remove(directory));
         }
-        if (!copied && copied.error().code == Errc::disk_full) {  // others write to the disk, too
+        // Other writers may have used the space since the check.
+        if (!copied && copied.error().code == Errc::disk_full) {
             done.bytes_needed = needed;
             return done;
         }

@@ -160,7 +160,7 @@ Result<ByteView> open_record(LogSequence number, ByteView stored, RecordKind kin
 
 Result<LogSequence> open_lost(LogSequence number, ByteView stored) {
     const auto kind = kind_of(stored);
-    if (!kind || *kind != RecordKind::lost) {  // nothing else is hashed for this
+    if (!kind || *kind != RecordKind::lost) {  // avoids computing the checksum of other kinds of record
         return malformed("placeholder for lost records");
     }
     const auto payload = TRY(open_record(number, stored, RecordKind::lost));

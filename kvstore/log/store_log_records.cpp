@@ -6,7 +6,7 @@ namespace loyal::kvstore {
 
 namespace {
 
-// An environment that never held a record is smaller than this; a larger one without records has lost sight of them.
+// An LMDB environment that never held a record is smaller than this. A larger one without records has lost them.
 constexpr std::uint64_t empty_log_bytes_max = 64U << 10U;
 
 struct CopyRead {
@@ -15,7 +15,7 @@ struct CopyRead {
     std::string why;                // when damaged
 };
 
-// An error is a failure to read at all.
+// Reports corruption in the result, and fails only if the store cannot be read at all.
 Result<CopyRead> read_copy(const ReadTxn& txn, TableIndex table, std::string_view name) {
     const auto stored = txn.get(table, view_of(vote_key));
     if (!stored) {
@@ -114,7 +114,7 @@ class StoreView final : public LogRecords::View {
     const ReadTxn& txn_;
 };
 
-// The highest number, once nothing is behind it that would stop new records.
+// Deletes malformed keys at the end of the table, which would block new records. Returns the highest record number.
 Result<LogSequence> clear_end(WriteTxn& txn) {
     for (;;) {
         const auto end = TRY(txn.seek_before(records_table, {}));

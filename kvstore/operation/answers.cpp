@@ -57,7 +57,7 @@ bool read_flag(CanonicalReader& in) {
 
 constexpr unsigned page_has_more = 1, page_has_total = 2, page_has_authors = 4, page_has_seals = 8;
 
-// A page holds a seal like the author field of a version without the name.
+// A page encodes a seal in the same way as a version's author field, but without the name.
 Bytes page_field_of(const Seal& seal) {
     Bytes field;
     append_author(field, "", seal);

@@ -39,7 +39,7 @@ Result<void> check_parties(const PrefixRule& rule) {
     return {};
 }
 
-// Returns null if `flag` is no reason of a journal.
+// Returns null if `flag` is not one of the reasons for which a journal refuses a put.
 const char* journal_refusal_text(std::uint8_t flag) {
     switch (flag) {
         case journal_refuses_lease: return "a record cannot expire; put it without a lease or TTL";

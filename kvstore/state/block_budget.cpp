@@ -87,7 +87,8 @@ bool is_work_bounded(const consensus::Block& block, const BlockWork& work, const
     constexpr std::uint64_t overdrawn_bytes = limits::replaced_block_bytes + 4 * limits::value_bytes_max;
     const std::uint64_t rows_max = std::min<std::uint64_t>(limits.pool(), clients.size() * limits.client) +
                                    operations * limits.own + clients.size() * overdrawn_rows;
-    // Behind the operations: expired leases, the last of which may hold the most keys, and one trimming of the history.
+    // The work after the operations: expiring leases, of which the last may have the maximum number of keys, and
+    // trimming the history once.
     constexpr std::uint64_t last_lease_rows = 4 * limits::lease_keys_max;
     constexpr std::uint64_t trimming_rows = 150'000;
     return work.operations.rows <= rows_max &&

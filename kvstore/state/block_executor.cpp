@@ -382,7 +382,7 @@ Result<Applied> BlockExecutor::apply(Submission& submission, std::size_t index) 
         return Applied{Status::invalid, {}, false};
     }
     const Operation& operation = (*submission.operations)[index].operation;
-    // Looked up each time: an operation before this one may have changed it.
+    // Look the client up for each operation, because an earlier operation may have changed its record.
     const ClientRecord* client = context_.live.clients.find(submission.key.client);
     if (client == nullptr || !allows(*client, operation, writer_.feature_version())) {
         return Applied{Status::denied, {}, false};

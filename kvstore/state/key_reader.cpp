@@ -129,7 +129,7 @@ Result<void> KeyReader::walk(ByteView begin, ByteView end, bool reverse, const V
 Result<std::optional<KeyView>> KeyReader::previous_of(const KeyView& view) {
     auto change = TRY(view_.layout().change(view.id));
     if (change.previous_dropped) {
-        return missing_change(view.id);  // only what is before `compacted` is dropped
+        return missing_change(view.id);  // only changes before `compacted` are ever dropped
     }
     return change.previous;
 }
@@ -150,7 +150,7 @@ Result<std::optional<KeyView>> KeyReader::version_at(const KeyView& newest, Revi
 }
 
 Result<Revision> KeyReader::revision_at(consensus::Hlc time) {
-    // The newest revision whose block is not later than `time`: records ascend in revisions and in time alike.
+    // Binary search for the newest revision whose block is not later than `time`. History records are ordered by both.
     std::uint64_t low = meta_.compacted.value;  // not later than `time`, as the caller has made sure
     std::uint64_t high = meta_.revision.value;
     while (low < high) {
@@ -160,7 +160,7 @@ Result<Revision> KeyReader::revision_at(consensus::Hlc time) {
             return missing_change({Revision(middle), 0});
         }
         if (!record) {
-            low = middle;  // between the backup that it was restored from and the first change here
+            low = middle;  // a revision that a restore skipped
             continue;
         }
         const auto timestamp = TRY(decode_history_time(record->content));

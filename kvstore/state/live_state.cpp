@@ -23,7 +23,7 @@ Result<StateMeta> load_meta(StoredRecords& stored) {
     return genesis;
 }
 
-// take(entry) -> Result<void>, for every record of the table.
+// Calls take(entry) -> Result<void> for every record of the table.
 template <class Take>
 Result<void> each_record(StoredRecords& stored, StateTable table, const Take& take) {
     const auto cursor = TRY(stored.scan(table, {}, false));

@@ -8,7 +8,7 @@ namespace loyal::kvstore {
 
 namespace {
 
-// What a record takes besides key and value.
+// The memory that a record uses in addition to its key and value.
 constexpr std::size_t record_bytes = 150;
 constexpr std::size_t version_slot_bytes = 32;
 constexpr std::size_t tally_entry_bytes = 16;
@@ -91,7 +91,7 @@ void Overlay::freeze(StateMeta meta, std::uint8_t feature_version) {
     frozen->meta = std::move(meta);
     frozen->feature_version = feature_version;
     for (const ChangedRecords& table : frozen->tables) {
-        (void)table.ordered();  // from here on two threads read it
+        (void)table.ordered();  // sort it now, because two threads will read it
     }
     frozen_ = std::move(frozen);
 }

@@ -71,7 +71,7 @@ Result<QueryAnswer> answer_one_lease(const QuerySource& source, const LeaseQuery
 
 Result<QueryAnswer> list_leases(const QuerySource& source, const LeaseQuery& query) {
     LeaseReport report;
-    // Under older rules the ID behind the highest one wraps around, and the list starts at the first lease.
+    // In older feature versions, the ID after the highest one wraps around, and the list starts at the first lease.
     if (query.after.value == UINT64_MAX && source.feature_version >= consensus::feature_version_block_budget) {
         return QueryAnswer{Status::ok, encode_lease_report(report)};
     }

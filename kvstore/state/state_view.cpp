@@ -15,13 +15,13 @@ bool equal(ByteView a, ByteView b) {
     return std::equal(a.begin(), a.end(), b.begin(), b.end());
 }
 
-// One of the three sources of a merged walk, standing at an entry or at its end.
+// One of the three sources of a merged walk. It is positioned at an entry or at its end.
 class Source {
  public:
     virtual ~Source() = default;
     // Empty at the end; keys are never empty.
     [[nodiscard]] virtual ByteView key() const = 0;
-    // Nothing when it is marked as deleted.
+    // Returns nullopt if the entry marks a deleted record.
     [[nodiscard]] virtual std::optional<ByteView> content() const = 0;
     [[nodiscard]] virtual Result<void> advance() = 0;
     // Passes the entries that the walk would meet before `bound`.
@@ -130,7 +130,7 @@ class StoreSource final : public Source {
     ByteView key_;
 };
 
-// The next key over all sources; at equal keys the first source wins. Null at the end.
+// Returns the source with the next key, or null at the end. If keys are equal, the first source wins.
 Source* next_of(const std::array<Source*, 3>& sources, bool reverse) {
     Source* best = nullptr;
     for (Source* source : sources) {

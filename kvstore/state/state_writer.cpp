@@ -490,7 +490,7 @@ Result<void> StateWriter::trim_history(std::uint64_t revisions_max) {
 }
 
 Result<void> StateWriter::drop_old_history(std::uint64_t revisions_max) {
-    // The policy moves the limit by whole records, so that it costs nothing to find the time that belongs to it.
+    // Automatic compaction advances by whole history records, so that its revision's timestamp needs no extra lookup.
     const Revision wanted = meta_.before(revisions_max);
     const bool nothing_is_old = meta_.history_first.revision > std::max(wanted, meta_.discarded());
     if (nothing_is_old && meta_.history_bytes <= limits::history_bytes_max) {

@@ -134,7 +134,7 @@ Result<Status> OperationApplier::check_branch(const Caller& caller, TxnPlan& pla
     return grants.empty() ? Status::ok : may_grant_for(caller, grants);
 }
 
-// The answer to a branch that reads at a revision that cannot be read any more.
+// Returns the result for a branch that reads at a compacted revision: the oldest revision that can still be read.
 Bytes OperationApplier::oldest_for(const Steps& steps) {
     const auto refused = std::find_if(steps.begin(), steps.end(), [this](const TxnOperation* step) {
         const auto* range = std::get_if<Range>(step);
@@ -280,7 +280,7 @@ Result<Applied> OperationApplier::txn(Caller& caller, const Txn& txn) {
     if (plan.refusal_for_space) {
         return std::move(*plan.refusal_for_space);
     }
-    // The second term leaves enough for reads of single keys behind the writes.
+    // The second term leaves enough work for single-key reads after the writes.
     if (!meter.can_afford(plan.write_units + plan.steps.size() * 2 * price::seek)) {
         return out_of_work();
     }
