@@ -92,14 +92,14 @@ class PortFinder {
 
  private:
     [[nodiscard]] std::uint16_t random_port() const noexcept {
-        constexpr std::uint16_t range_begin = 10240;  // well above where services live
+        constexpr std::uint16_t range_begin = 10240;  // Well above the ports of common services.
         if (range_end_ < range_begin + 1000) {
             return 0;
         }
         return static_cast<std::uint16_t>(range_begin + crypto::random_u64() % (range_end_ - range_begin));
     }
 
-    // Returns 0 or errno; keeps the socket, and with it the port.
+    // Binds a socket and keeps it open, which reserves the port. Returns 0 or errno.
     [[nodiscard]] int bind_to(sockaddr_storage& address, socklen_t size, std::uint16_t port) {
         FileHandle socket(::socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
         if (!socket.valid()) {
@@ -115,7 +115,7 @@ class PortFinder {
             return errno;
         }
         chosen_ = port_of(bound);
-        if (!taken_.insert(chosen_).second) {  // the same number on another address
+        if (!taken_.insert(chosen_).second) {  // This port was already chosen for another address.
             return EADDRINUSE;
         }
         held_.push_back(std::move(socket));

@@ -1,4 +1,4 @@
-#undef _FORTIFY_SOURCE  // would define some of these here already
+#undef _FORTIFY_SOURCE  // Fortified headers would already define some of the functions below.
 #include "kvstore/store/disk_calls.h"
 
 #include <dlfcn.h>
@@ -37,7 +37,8 @@ bool send_piece(int file) {
     const int result = instead != nullptr
                            ? instead(file)
                            : ::sync_file_range(file, 0, 0, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
-    if (result == 0 || errno == ENOSYS || errno == EPERM || errno == ESPIPE) {  // or it was not tried at all
+    // These errors mean that no flush was tried.
+    if (result == 0 || errno == ENOSYS || errno == EPERM || errno == ESPIPE) {
         return true;
     }
     ++failures;
@@ -45,7 +46,7 @@ bool send_piece(int file) {
     return false;
 }
 
-// LMDB passes each page, or run of overflow pages, as a buffer of its own. It recycles only those of single pages.
+// LMDB passes each page, or run of overflow pages, as a separate buffer. It recycles only single-page buffers.
 std::uint8_t* recycled_page(const void* bytes, std::size_t size) {
     return size != 0 && size == cleaned_page_bytes ? static_cast<std::uint8_t*>(const_cast<void*>(bytes)) : nullptr;
 }

@@ -21,11 +21,11 @@ namespace loyal::kvstore {
 namespace {
 
 constexpr MDB_dbi free_table = 0;
-constexpr std::size_t meta_pages = 2;  // the first ones, never free
+constexpr std::size_t meta_pages = 2;  // The first pages of the file, which are never free.
 constexpr std::chrono::milliseconds step_time{30};
 constexpr std::size_t hole_pages_max = 8192;  // Bounds the time of one system call.
 constexpr std::chrono::seconds anew_every{10};
-// Less than this in a file is not worth a look: metadata of the file system, pages on their way.
+// Less unused space than this is not worth reclaiming: it may be file system metadata, or pages about to be reused.
 constexpr std::uint64_t worthwhile_bytes = 2U << 20U;
 
 // One entry of LMDB's free list: a count, followed by that many page numbers in descending order.
@@ -83,13 +83,13 @@ PageList list_in(const MDB_val& value) {
     return {{static_cast<const std::uint8_t*>(value.mv_data), value.mv_size}};
 }
 
-// The snapshots of readers are in LMDB's text about them: process, thread, transaction.
+// Lowers `oldest` to a reader's snapshot. `line` is from mdb_reader_list(): process, thread and transaction ID.
 int note_reader(const char* line, void* oldest) {
     const std::string_view text(line);
     const std::size_t space = text.find_last_of(' ');
     char* end = nullptr;
     const unsigned long long txn = space == std::string_view::npos ? 0 : std::strtoull(line + space, &end, 10);
-    if (txn != 0) {  // neither the heading nor an idle reader's dash
+    if (txn != 0) {  // Skips the heading, and the dash of an idle reader.
         auto& known = *static_cast<std::uint64_t*>(oldest);
         known = std::min<std::uint64_t>(known, txn);
     }

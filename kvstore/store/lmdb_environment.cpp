@@ -15,9 +15,9 @@ namespace {
 
 constexpr std::size_t idle_readers_max = 8;
 
-// A synced store keeps this much of its data file written with zeros beyond the last page in use. A commit into blocks
-// that the file system has already given to the file flushes data alone; one that must take new blocks waits for the
-// file system's journal, too. Measured on ext4: 0.35 instead of 0.54 ms for 20 KB.
+// A synced store keeps this much of its data file zero-filled beyond the last page in use. A commit into blocks that
+// are already allocated flushes only data, whereas one that allocates blocks also waits for the file system's journal.
+// Measured on ext4: 0.35 instead of 0.54 ms for 20 KB.
 constexpr std::uint64_t zeroed_ahead_bytes = 4U << 20U;
 constexpr std::size_t zeroed_step_bytes = 1U << 20U;
 
@@ -40,7 +40,7 @@ Errc code_of(int rc) {
     }
 }
 
-// Folders of the environments that this process has open.
+// The directories of the environments that this process has open.
 class OpenDirectories {
  public:
     static OpenDirectories& instance() {
@@ -159,7 +159,7 @@ Result<void> LmdbStore::Environment::check_free_pages() {
     if (!map || !map->has_zeros() || TRY(lists_free_pages())) {
         return {};
     }
-    map->look_again();  // perhaps the disk reads them by now
+    map->look_again();  // The disk may be able to read the pages by now.
     return TRY(lists_free_pages())
                ? Result<void>()
                : Result<void>(fail(Errc::corrupted, "cannot read the list of free pages in " + path));
@@ -172,9 +172,9 @@ Result<bool> LmdbStore::Environment::lists_free_pages() {
     return sound;
 }
 
-// Only while a write transaction that wrote nothing yet keeps other writers out, and only beyond the last page that
-// any transaction ever had: nothing of value is overwritten. A failure is no harm; the commit that runs into it
-// says what is wrong. The zeros reach the disk with the next commit's sync.
+// Call this only inside a write transaction that has not written yet, which keeps other writers out. The zeros go
+// beyond the last page that any transaction has used, so no data is overwritten. A failure is ignored, because a commit
+// that hits the same problem reports it. The zeros reach the disk with the next commit's sync.
 void LmdbStore::Environment::write_zeros_ahead() {
     static const Bytes zeros(zeroed_step_bytes);
     const std::uint64_t used_end = used_bytes();

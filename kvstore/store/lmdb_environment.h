@@ -19,7 +19,7 @@ namespace loyal::kvstore {
 
 struct LmdbStore::Environment {
     std::string path;
-    std::string registered;  // in OpenDirectories
+    std::string registered;  // The path under which OpenDirectories lists this environment.
     MDB_env* env = nullptr;
     std::vector<MDB_dbi> tables;
     bool lazy = false;
@@ -28,11 +28,11 @@ struct LmdbStore::Environment {
     std::mutex sync_mutex;
     mutable std::atomic<int> sync_failure{MDB_SUCCESS};
     bool are_hooks_checked = false;      // Guarded by sync_mutex.
-    std::vector<MDB_txn*> idle_readers;  // reset, to be renewed: a fifth of the price of a new one
-    std::uint64_t zeroed_end = 0;        // the data file is written up to here; of the writing thread
+    std::vector<MDB_txn*> idle_readers;  // Reset transactions. Renewing one costs a fifth of a new one.
+    std::uint64_t zeroed_end = 0;        // The data file is written up to this offset. Writer thread only.
     ReaderTable reader_table;
     std::optional<ReadableMap> map;
-    FreePages free_pages;  // of the thread that gives back room
+    FreePages free_pages;  // Used only by the thread that releases disk space.
 
     Environment() = default;
     Environment(const Environment&) = delete;

@@ -24,7 +24,8 @@ namespace loyal::kvstore {
 
 namespace {
 
-// Readers at one time: executor, log reader, background threads and their idle, pooled transactions.
+// The limit on concurrent readers: the executor, the log reader, background threads and their idle, pooled
+// transactions.
 constexpr unsigned readers_max = 126;
 
 using Environment = LmdbStore::Environment;
@@ -142,7 +143,7 @@ Result<void> open_environment(Environment& environment, const LmdbOptions& optio
     const int opened = mdb_env_open(environment.env, environment.path.c_str(), flags, 0600);
     environment.reader_table.hide();
     if (opened != MDB_SUCCESS && is_new) {
-        std::filesystem::remove(data, unknown);  // half a file would be a damaged one at the next start
+        std::filesystem::remove(data, unknown);  // A partly created file would look corrupt at the next start.
     }
     if (opened == ENOMEM) {
         return no_address_space(options.path, map_bytes);
@@ -226,7 +227,7 @@ Result<void> LmdbStore::sync() {
 }
 
 Result<std::uint64_t> LmdbStore::give_back_room() {
-    // A synced store wants the blocks behind its last page (write_zeros_ahead).
+    // A synced store keeps the blocks after its last page (see write_zeros_ahead()).
     const GivenBack given = environment_->free_pages.give_back(environment_->env, environment_->lazy);
     if (given.more_with_next_commit) {
         TRY(commit_something());

@@ -22,7 +22,7 @@ ByteView view_of_value(const MDB_val& value) {
 
 using Environment = LmdbStore::Environment;
 
-// Look-ups of both kinds of transaction. Cursors are made on first use, one a table.
+// The lookups that read and write transactions share. Each table gets one cursor, on first use.
 class Lookup {
  public:
     Lookup(const Environment& environment, MDB_txn* txn) : environment_(environment), txn_(txn) {}
@@ -79,8 +79,8 @@ class Lookup {
         return entry(move(table, at, value, MDB_LAST), at, value);
     }
 
-    // The only cursor of that table in the transaction: it goes along with what is written through it, and finds a
-    // neighbour of the last record without a search from the root.
+    // Returns the transaction's only cursor for `table`. The cursor follows the writes made through it, and finds a
+    // neighbor of the last record without a search from the root.
     Result<MDB_cursor*> cursor(TableIndex table) {
         cursors_.resize(environment_.tables.size(), nullptr);
         MDB_cursor*& cursor = cursors_.at(table);
@@ -93,7 +93,7 @@ class Lookup {
         return cursor;
     }
 
-    // Those of a write transaction must not outlive it.
+    // The cursors of a write transaction must be closed before the transaction finishes.
     void drop_cursors() {
         for (MDB_cursor*& cursor : cursors_) {
             if (cursor != nullptr) {
@@ -218,7 +218,7 @@ class LmdbWriteTxn final : public WriteTxn {
     Result<void> commit(Durability durability) override {
         assert_open();
         lookup_.drop_cursors();
-        TRY(environment_.check_free_pages());  // which the transaction may have been the first to read
+        TRY(environment_.check_free_pages());  // This transaction may have been the first to read the free list.
         const CleanPageWrites cleaning(environment_.page_bytes);
         TRY(environment_.commit(std::exchange(txn_, nullptr), "commit"));
         if (environment_.map) {

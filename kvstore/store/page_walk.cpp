@@ -23,8 +23,7 @@ std::uint64_t number_in(ByteView key) {
     return load<std::uint64_t>(key, 0);
 }
 
-// The pages that LMDB loses track of do no harm, so a few of them are not called damage; a number of pages that is far
-// from the truth is.
+// Pages that LMDB has leaked do no harm, so up to this many are tolerated. More than that counts as corruption.
 constexpr std::uint64_t lost_pages_harmless = 1024;
 constexpr std::uint64_t pages_between_progress = 1U << 16U;
 
@@ -43,7 +42,7 @@ class File {
         file_ = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
         return file_ >= 0 ? Result<void>() : refused();
     }
-    // What is beyond its end is zeros.
+    // Bytes beyond the end of the file read as zeros.
     [[nodiscard]] Result<void> read(std::uint64_t at, Bytes& into) const {
         std::size_t have = 0;
         while (have < into.size()) {
@@ -85,14 +84,16 @@ class Walk {
         std::error_code error;
         file_bytes_ = std::filesystem::file_size(options_.file, error);
         if (file_bytes_ == 0 && !error) {
-            return {};  // a first start that went no further
+            return {};  // The first start created the file but wrote nothing.
         }
         TRY(read_metas());
         TRY(walk_snapshot());
-        // The older meta page leads to what came after it. Either the process ended while it wrote that page for the
-        // next commit, the number last: then its main tree is still the one whose root the newest commit has freed,
-        // LMDB takes the other page, and the next commit writes this one anew. Or it is that of the next commit, and
-        // its number is wrong.
+        // If `overtaken_` is set, the older meta page points to data that is newer than its transaction number. There
+        // are two cases:
+        // - The process exited while writing that page for the next commit (the number comes last). The page's main
+        //   root is then still the one that the newest commit freed. LMDB uses the other meta page, and the next commit
+        //   rewrites this one.
+        // - The page describes the whole next commit, and only its number is wrong. That commit is completed here.
         return overtaken_ && !half_written_ ? finish_commit() : Result<void>();
     }
 
@@ -108,10 +109,10 @@ class Walk {
         return wrong(where_ + ": page " + std::to_string(page) + " " + what);
     }
 
-    // Of the commit that the older meta page leads to. How far it used the file is not known any more: as far as it has
-    // pages.
+    // Completes the commit that the older meta page points to. The commit's last page number is lost, so it is taken to
+    // be the highest page that its trees and free list use.
     Result<void> finish_commit() {
-        const std::uint64_t place = overtaken_->transaction % 2;  // of its meta page
+        const std::uint64_t place = overtaken_->transaction % 2;  // The number of the commit's meta page.
         Meta last = *std::exchange(overtaken_, std::nullopt);
         last.transaction = meta_.transaction + 1;
         last.last_page = std::max<std::uint64_t>(file_bytes_ / page_bytes_, 2) - 1;
@@ -191,8 +192,9 @@ class Walk {
         }
         return {};
     }
-    // The latest transaction whose freed pages a snapshot lists: each commit frees some, and the snapshot before the
-    // newest one is still whole. Zero when that cannot be told; nobody needs its pages.
+    // Returns the latest transaction in the free list of `meta`. Every commit frees some pages, and the snapshot before
+    // the newest one is still intact. Returns 0 if the list cannot be read, which is no error, because the pages of the
+    // older snapshot are not needed.
     std::uint64_t last_in_free_list(const Meta& meta) {
         Bytes page(page_bytes_);
         std::vector<Node> nodes;
@@ -388,10 +390,11 @@ class Walk {
             return wrong_page(first, "does not have a valid overflow page header");
         }
         seen_.overflow_pages += header.run();
-        // One that was longer before keeps its pages.
+        // A record that has shrunk keeps all of its overflow pages.
         return header.run() > needed ? claim(first + needed, header.run() - needed) : Result<void>();
     }
-    // By transaction: a count and so many page numbers, descending.
+    // Checks one record of the free list. Its key is a transaction ID, and its content is a count followed by that many
+    // page numbers in descending order.
     Result<void> check_free_pages(const Node& node) {
         Bytes run;
         ByteView content = node.stored;
@@ -450,15 +453,15 @@ class Walk {
     File file_;
     std::uintmax_t file_bytes_ = 0;
     std::size_t page_bytes_ = 0;
-    Meta meta_;                      // the newest
-    std::optional<Meta> overtaken_;  // the older one, if it leads to what came later
+    Meta meta_;                      // The newest meta page.
+    std::optional<Meta> overtaken_;  // The older meta page, if it points to newer data.
     bool last_page_known_ = true;
     bool half_written_ = false;  // True if `overtaken_` turned out to be a partly written meta page.
     std::vector<bool> claimed_;  // by page number
     std::uint64_t claimed_pages_ = 0;
     std::vector<std::pair<std::string, Tree>> found_;  // tables, by name
     std::uint64_t records_ = 0;
-    // Of the tree that is walked.
+    // These fields describe the tree that is being walked.
     Kind kind_ = Kind::free_list;
     std::string where_;
     Tree seen_;

@@ -13,19 +13,20 @@
 
 namespace loyal::kvstore {
 
-// Read by the handler while others change it, so every part is atomic. `end` is set last and cleared first.
+// One registered map. The SIGBUS handler reads it while other threads change it, so the fields that the handler uses
+// are atomic. `end` is set last and cleared first.
 struct ReadableMap::Place {
     static constexpr std::size_t remembered_max = 64;
 
     std::atomic<std::uintptr_t> begin{0}, end{0};
-    std::atomic<std::uintptr_t> page_bytes{0};  // of the machine, which may differ from LMDB's
+    std::atomic<std::uintptr_t> page_bytes{0};  // The system's page size, which may differ from LMDB's.
     std::atomic<int> file{-1};
-    std::atomic<std::size_t> next{0};    // in `pages`
-    std::atomic<bool> replaced{false};   // some page since the last look
-    std::atomic<bool> forgotten{false};  // more of them than are remembered
+    std::atomic<std::size_t> next{0};    // The next slot of `pages`, modulo its size.
+    std::atomic<bool> replaced{false};   // True if a page was replaced since look_again().
+    std::atomic<bool> forgotten{false};  // True if more pages were replaced than `pages` holds.
     std::array<std::atomic<std::uintptr_t>, remembered_max> pages{};
-    bool taken = false;      // under the mutex
-    Place* older = nullptr;  // constant once the place is in the list
+    bool taken = false;      // Guarded by `places_mutex`.
+    Place* older = nullptr;  // Constant once this entry is in the list.
 };
 
 namespace {
@@ -35,7 +36,7 @@ std::atomic<ReadableMap::Place*> newest_place{nullptr};
 std::mutex places_mutex;
 struct sigaction handled_before {};
 
-// Pages are numbers here, because a signal handler shares them by atomics.
+// Page addresses are stored as integers, because they are shared with the signal handler through atomics.
 void* pointer_to(std::uintptr_t page) {
     return reinterpret_cast<void*>(page);  // NOLINT(performance-no-int-to-ptr)
 }
@@ -68,7 +69,7 @@ void on_sigbus(int, siginfo_t* info, void*) {
     if (info->si_code != BUS_ADRERR || !replace_page(reinterpret_cast<std::uintptr_t>(info->si_addr))) {
         ::sigaction(SIGBUS, &handled_before, nullptr);
         if (info->si_code <= 0) {
-            ::raise(SIGBUS);  // somebody sent it: it does not come again by itself
+            ::raise(SIGBUS);  // A signal that was sent explicitly does not recur by itself.
         }
     }
     errno = error;
@@ -107,7 +108,7 @@ ReadableMap::ReadableMap(const void* begin, std::size_t bytes, int file) {
     place_->taken = true;
     place_->replaced = place_->forgotten = false;
     for (std::atomic<std::uintptr_t>& page : place_->pages) {
-        page = 0;  // of the map that was here before
+        page = 0;  // Clears what the entry's previous map left.
     }
     place_->file = file;
     place_->page_bytes = static_cast<std::uintptr_t>(::sysconf(_SC_PAGESIZE));

@@ -11,7 +11,7 @@ namespace loyal::kvstore {
 
 namespace {
 
-// More than LMDB makes it for our number of readers.
+// An upper bound on the size of LMDB's reader table for our number of readers.
 constexpr off_t table_bytes_max = 64 << 10;
 
 }  // namespace
@@ -27,7 +27,7 @@ Result<void> ReaderTable::show(const std::filesystem::path& directory) {
         name_ = name;
         return {};
     }
-    // Without /proc or symbolic links it has to be on the disk, with all of its blocks.
+    // Without /proc or symbolic links, the table must be a file on disk, with all of its blocks allocated.
     memory_ = FileHandle(::open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
     const int error = memory_.valid() ? ::posix_fallocate(memory_.get(), 0, table_bytes_max) : errno;
     return error == 0 ? Result<void>() : fail_errno("cannot create", name, error);

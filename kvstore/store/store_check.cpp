@@ -43,8 +43,8 @@ void write_line(int to, std::string_view line) {
     }
 }
 
-// It must not outlive the parent, leave a core file for a fault that is expected, or chatter: LMDB's assertions and
-// the sanitizers' reports go to standard error.
+// Runs `work` in the child. The child must not outlive the parent or leave a core file for an expected crash. It must
+// also stay silent, although LMDB's assertions and the sanitizers write to standard error.
 [[noreturn]] void be_child(int to, pid_t parent, const std::function<void(const SendLine&)>& work) {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (::getppid() != parent) {
@@ -184,7 +184,7 @@ ByteView bytes_at(const MDB_val& value) {
 struct ReadOnlyEnvironment {
     MDB_env* env = nullptr;
     MDB_txn* txn = nullptr;
-    std::vector<std::optional<MDB_dbi>> tables;  // none: missing
+    std::vector<std::optional<MDB_dbi>> tables;  // Nullopt for a missing table.
 
     ReadOnlyEnvironment() = default;
     ReadOnlyEnvironment(const ReadOnlyEnvironment&) = delete;
@@ -214,7 +214,7 @@ Result<void> open_here(const std::filesystem::path& directory, const std::vector
     }
     opened.tables.resize(names.size());
     if (size == 0) {
-        return {};  // a first start that went no further
+        return {};  // The first start created the file but wrote nothing.
     }
     int rc = mdb_env_create(&opened.env);
     if (rc == MDB_SUCCESS) {

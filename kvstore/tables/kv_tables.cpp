@@ -7,7 +7,8 @@ namespace loyal::kvstore {
 
 namespace {
 
-// Heights whose digests the meta record keeps: more than a header may lag behind, twice over.
+// The most digests that the meta record keeps: more than twice the number of heights by which a header's digest may
+// lag.
 constexpr std::size_t digests_max = 2 * limits::window_max + 2;
 // The flags near the end of the meta record. Their byte is omitted if none is set.
 constexpr unsigned meta_keeps_changes = 1, meta_has_erasure = 2, meta_forces_erasure = 4;

@@ -152,7 +152,7 @@ struct StateMeta {
         return (delivered >= discarded() && !is_foreign(delivered)) ||
                (delivered.next() == restored.first && discarded() <= restored.first);
     }
-    // If knows_after(told) is false, returns the oldest revision that a watch can continue after instead.
+    // If knows_after(delivered) is false, returns the oldest revision that a watch can continue after instead.
     [[nodiscard]] Revision oldest_after(Revision delivered) const {
         return is_foreign(delivered) ? std::max(restored.first, discarded()) : discarded();
     }

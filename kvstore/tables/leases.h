@@ -29,7 +29,7 @@ struct LeaseRecord {
     consensus::ClientId owner;
     std::uint64_t ttl_ms = 0;
     std::uint64_t expires_ms = 0;  // by the cluster's clock
-    std::uint64_t items = 0;       // keys and locks that are attached to it
+    std::uint64_t items = 0;       // The number of attached keys and locks.
     bool has_chosen_id = false;    // True if the owner chose the lease's ID (LeaseGrant::id).
 };
 [[nodiscard]] Bytes lease_key(LeaseId id);
@@ -37,7 +37,8 @@ struct LeaseRecord {
 [[nodiscard]] Bytes encode_lease(const LeaseRecord& lease);
 [[nodiscard]] Result<LeaseRecord> decode_lease(ByteView content);
 
-// No lease has this ID. Its records in `lease_items` are the guest marks and the records of upkeep_records.h.
+// No lease has this ID. Its records in `lease_items` are those of upkeep_records.h and the guest marks, which name the
+// organization that wrote below another organization's prefix.
 inline constexpr LeaseId reserved_lease_id(0);
 
 enum class LeaseItem : std::uint8_t { key = 1, lock = 2 };
@@ -45,11 +46,11 @@ enum class LeaseItem : std::uint8_t { key = 1, lock = 2 };
 struct LeaseItemKey {
     LeaseId id;
     LeaseItem kind = LeaseItem::key;
-    ByteView name;  // into the key
+    ByteView name;  // A view into the record's key.
 };
 [[nodiscard]] Result<LeaseItemKey> parse_lease_item_key(ByteView key);
 
-// Returns how much earlier than after its TTL a lease is stored to expire (limits::lease_margin_cut_ms).
+// Returns the amount by which a lease's stored expiry time precedes the end of its TTL (limits::lease_margin_cut_ms).
 [[nodiscard]] std::uint64_t margin_cut_ms(std::uint64_t ttl_ms, std::uint8_t feature_version);
 
 // Indexes the leases by expiry time and by owner.
@@ -64,7 +65,7 @@ class LeaseDirectory {
     [[nodiscard]] bool is_implicit(LeaseId id) const;
     // Returns the lease's owner, or nullopt if the lease does not exist.
     std::optional<consensus::ClientId> remove(LeaseId id);
-    // The one that ends first; at the same time the one with the lowest ID.
+    // Returns the expiry time and ID of the lease that expires first. Ties go to the lowest ID.
     [[nodiscard]] std::optional<std::pair<std::uint64_t, LeaseId>> next() const;
     [[nodiscard]] const std::set<LeaseId>& owned_by(const consensus::ClientId& owner) const;
     [[nodiscard]] std::size_t count_of(const consensus::ClientId& owner) const { return owned_by(owner).size(); }

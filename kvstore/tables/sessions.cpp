@@ -65,7 +65,7 @@ Result<ExecutedOperation> read_executed(crypto::CanonicalReader& in, const std::
     return executed;
 }
 
-// The first that is not below `seq`, which as a rule is new.
+// Returns the first entry at or above `seq`. Usually `seq` is new, and so above all entries.
 template <class Executed>
 auto first_from(Executed& executed, Seq seq) {
     const auto is_below = [seq](const auto& each) { return each.first < seq.value; };
@@ -93,7 +93,7 @@ void ExecutedWindow::acknowledge(Seq ack_low) {
     low_ = ack_low;
     executed_.erase(executed_.begin(), first_from(executed_, ack_low));
     if (executed_.size() < executed_.capacity() / 4) {
-        executed_.shrink_to_fit();  // what sessions take is counted by their operations
+        executed_.shrink_to_fit();  // The memory of sessions is accounted by their number of operations.
     }
 }
 

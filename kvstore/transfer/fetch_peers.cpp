@@ -12,7 +12,7 @@ using consensus::ReplicaIndex;
 
 namespace {
 
-// At this lateness a peer is paused, and does not count as a source of the checkpoint.
+// After this many consecutive rounds of timeouts, a peer is paused and does not count as a source of the checkpoint.
 constexpr unsigned lateness_paused = 3;
 constexpr unsigned lateness_max = 4;  // Limits how often a timeout is doubled.
 constexpr std::size_t first_requests_per_peer = 16;
@@ -55,7 +55,7 @@ std::uint64_t FetchPeers::round_trip_ms(std::uint64_t own_us) const {
     return (usual_round_trip_us_ == 0 ? own_us : std::min(own_us, most_us)) / 1'000;
 }
 
-// The window covers the bandwidth-delay product with a margin, in which a higher rate can show. The faulty peers
+// The window covers the bandwidth-delay product plus a margin, so that a higher rate can be detected. The faulty peers
 // together can occupy at most half of the total.
 std::size_t FetchPeers::window_bytes(const Peer& peer) const {
     std::uint64_t bytes = window_bytes_min + peer.earned_bytes;

@@ -142,7 +142,7 @@ class TreeBuilder {
     std::size_t batch_opened_ = 0;
     bool has_more_batches_ = false;
     std::deque<Slot> window_;       // The opened versions that have not been appended yet.
-    std::size_t window_bytes_ = 0;  // Of their contents.
+    std::size_t window_bytes_ = 0;  // The total size of the contents in `window_`.
     std::uint64_t versions_done_ = 0;
 
     // What the next transaction will write.

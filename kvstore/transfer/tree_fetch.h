@@ -37,7 +37,7 @@ class TreeFetch final : public StateFetcher {
     [[nodiscard]] bool has_unrequested() const override { return !wanted_.empty(); }
     void move_on();
     [[nodiscard]] std::optional<std::pair<consensus::ReplicaIndex, consensus::StateRequest>> next_request();
-    // Removes a request from the outstanding ones, and wants its missing parts again.
+    // Removes a request from the outstanding ones, and puts its missing parts back into `wanted_`.
     Request retire(Requests::iterator at, PeerChoice avoid);
     void expire();
     // Returns the reason why the response is invalid, or an empty string.

@@ -29,8 +29,9 @@ struct Garbage {
 [[nodiscard]] Result<void> write_garbage(WriteTxn& txn, consensus::Height height, const std::vector<TreeRoot>& kept,
                                          Garbage garbage);
 
-// Makes the lists free that only released roots needed, although an older root is still kept. It does a bounded step
-// from the key `from`, and returns the key at which to continue, or nullopt if it reached the end without a change.
+// Releases for collection the lists that no kept root needs any more, even though an older root is still kept. It does
+// a bounded step from the key `from`, and returns the key at which to continue, or nullopt if it reached the end
+// without a change.
 [[nodiscard]] Result<std::optional<Bytes>> unpin_garbage(Store& store, ByteView from);
 
 struct CollectOptions {

@@ -185,7 +185,7 @@ class TreeMerger final : private NodeSink {
     ProvisionalNodes& provisional_;
     std::optional<std::size_t> shifted_max_;
     std::size_t shifted_ = 0;  // The unchanged nodes that have been rewritten since the last change.
-    bool is_cutting_ = false;  // True if the next node to be stored ends against the rule.
+    bool is_cutting_ = false;  // True if the next node to be stored ends at a non-canonical boundary.
     TreeAssembler tree_;
 };
 

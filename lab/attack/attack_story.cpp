@@ -177,7 +177,7 @@ class AttackNarrator {
         std::vector<Index> events;  // The events that the text describes.
     };
 
-    // The key leaves space for a step just before the event.
+    // Adds a step for the event at `index`. Its key in `drafts_` leaves space for another step just before the event.
     void add(Index index, Weight weight, const std::string& text = {}, std::vector<Index> events = {}) {
         if (events.empty()) {
             events = run_.events[index].kind == Deed::Kind::sent ? run_.copies_of(index) : std::vector{index};
@@ -394,7 +394,8 @@ class AttackNarrator {
         }
     }
 
-    // If a lease has been granted, adds how far the elapsed time that the blocks state since then is from the truth.
+    // If a lease has been granted, adds how far the elapsed time stated by the blocks since then differs from the real
+    // elapsed time.
     void add_false_elapsed_time() {
         const auto commit = latest(Deed::Kind::committed);
         std::optional<BlockRef> grant;

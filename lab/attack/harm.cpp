@@ -140,7 +140,7 @@ bool is_comparable(const Transcript& run, const Deed& event) {
     }
 }
 
-// Returns who did what kind of thing to whom.
+// Returns the sort of an event: its kind, its actor, and the receiver and type of its message, if it has one.
 auto sort_of(const Transcript& run, const Deed& event) {
     const Transcript::Message* message = run.message_of(event);
     return std::tuple(event.kind, event.who, message != nullptr ? message->to : 0,

@@ -39,7 +39,7 @@ Result<Prepared> prepared(const std::string& name, const std::string& original, 
             "{}: the scenario has {} bytes, but the live page accepts at most 64 kB; use `loyal lab run` instead", name,
             original.size()));
     }
-    TRY(parse_scenario(original, name));  // so that lines are those of the file
+    TRY(parse_scenario(original, name));  // Parsed before the edit, so that errors give the file's line numbers.
     std::string text = TRY(edited(original, edit));
     Scenario scenario = TRY(parse_scenario(text, name));
     if (const auto able = check_runner(scenario, runner); !able) {

@@ -14,7 +14,7 @@ RealCluster::~RealCluster() {
 }
 
 void RealCluster::work(const Scenario& scenario, std::uint64_t seed) {
-    constexpr double unwatched_max_s = 90;  // a browser lets a hidden page ask once a minute
+    constexpr double unwatched_max_s = 90;  // A browser lets a hidden page poll only once a minute.
     RunOptions options;
     options.seed = seed;
     options.stop = &stop_;

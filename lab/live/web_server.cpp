@@ -43,7 +43,7 @@ Response refusal(unsigned status, std::string_view why) {
     return response_of(status, "application/json", fmt::format(R"({{"error":"{}"}})", why));
 }
 
-// In a time that does not depend on where they differ.
+// Compares in a time that does not depend on where the two strings differ.
 bool same_secret(std::string_view given, std::string_view secret) {
     unsigned differs = given.size() == secret.size() ? 0 : 1;
     for (std::size_t i = 0; i < std::min(given.size(), secret.size()); ++i) {
@@ -83,7 +83,7 @@ struct Site {
     }
 };
 
-// One request and its answer.
+// One HTTP request and its response.
 class Exchange : public std::enable_shared_from_this<Exchange> {
  public:
     Exchange(tcp::socket socket, std::shared_ptr<const Site> site, asio::any_io_executor handlers)
@@ -159,7 +159,7 @@ class BeastServer final : public WebServer {
                 pause_.expires_after(std::chrono::milliseconds(100));
                 return pause_.async_wait([this](boost::system::error_code) { accept(); });
             }
-            if (site_.use_count() <= connections_max) {  // each exchange holds it
+            if (site_.use_count() <= connections_max) {  // Each open Exchange holds a reference to `site_`.
                 std::make_shared<Exchange>(std::move(socket), site_, handlers_)->begin();
             }
             accept();

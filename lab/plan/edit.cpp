@@ -20,7 +20,8 @@ namespace loyal::lab {
 namespace {
 
 constexpr std::size_t axis_values_max = 200;
-constexpr double aftermath_s = 6;  // of an added step: longer than a person waits for an answer
+// How long a run continues after an added step. It exceeds the time that a scripted client waits for a response.
+constexpr double aftermath_s = 6;
 
 struct Quantity {
     double number = 0;
@@ -88,13 +89,13 @@ void set_field(toml::table& table, const std::string& key, const std::string& va
     }
 }
 
-// False: the step has no such field or word.
+// Returns false if the step has no field or argument called `name`.
 bool set_in_step(toml::table& step, const std::string& name, const std::string& value) {
     if (const toml::node* field = step.get(name); field != nullptr && field->is_number()) {
         set_field(step, name, value);
         return true;
     }
-    if (step[name].is_string() && name != "pause") {  // Of a pause, only the duration is set.
+    if (step[name].is_string() && name != "pause") {  // For a pause, only the duration can be set.
         step.insert_or_assign(name, value);
         return true;
     }

@@ -164,7 +164,7 @@ enum class Property : std::uint8_t { agreement, linearizable, durable, once, liv
 [[nodiscard]] const char* name_of(Property property);
 
 // The names of a run's performance metrics. A scenario can set bounds on them, and a parameter sweep plots them (see
-// judge/measures.h).
+// lab/verdict/measures.h).
 inline constexpr std::array<std::string_view, 10> measure_names{
     "ops_per_s",        "p50_ms",           "p99_ms",          "longest_gap_s",
     "recovery_s",       "view_changes",     "messages_per_op", "messages_per_commit",

@@ -28,7 +28,7 @@ namespace {
 
 constexpr std::size_t file_bytes_max = 256 * 1024;
 constexpr std::size_t steps_max = 200, variants_max = 8, people_max = 4, name_bytes_max = 10;
-constexpr std::uint16_t replicas_max = 31;  // of one machine
+constexpr std::uint16_t replicas_max = 31;  // All replicas run on one machine.
 constexpr std::uint64_t timer_ms_max = 600'000;
 constexpr std::uint64_t cpu_cost_max = 100'000;
 // docs/experiments/measurements.md says how these were measured.
@@ -344,7 +344,7 @@ class ScenarioParser {
         }
         const double at = fields.real("at", 0, scenario.times.total(), 0);
         std::string value;
-        if (key == "heal" || (key == "power-cut" && fields.is_flag(key))) {  // about everybody
+        if (key == "heal" || (key == "power-cut" && fields.is_flag(key))) {  // These apply to all replicas.
             if (!fields.flag(key, true)) {
                 fields.refuse(key, "false has no effect; remove the step");
             }

@@ -30,7 +30,7 @@ Result<Step> parse_pause_holder(const std::string& value) {
     return step;
 }
 
-// Follows who is dead while steps are done one after the other.
+// Tracks which replicas are down as the steps are applied in order.
 class Lives {
  public:
     explicit Lives(std::uint16_t replicas) : everybody_(replicas) {
@@ -40,7 +40,7 @@ class Lives {
     [[nodiscard]] Result<void> take(const Step& step) {
         const faults::Machine* machine = machine_of(step);
         if (machine == nullptr) {
-            // A disk that fails, or a fault that says so, may end a replica, too.
+            // A disk fault or a crash fault may also make a replica exit.
             somebody_unknown_ = somebody_unknown_ || fault_of<faults::Disk>(step) != nullptr ||
                                 fault_of<faults::Crash>(step) != nullptr;
             return {};
@@ -98,8 +98,8 @@ class Lives {
 
     std::vector<std::uint16_t> everybody_;
     std::set<std::uint16_t> dead_, saved_;
-    bool all_saved_ = false;         // somebody was, by role
-    bool somebody_unknown_ = false;  // may be dead: killed by role, or by a fault
+    bool all_saved_ = false;         // True if a step saved a disk by role, so that any disk may have been saved.
+    bool somebody_unknown_ = false;  // True if an unknown replica may be down: it was killed by role, or by a fault.
 };
 
 }  // namespace

@@ -68,8 +68,8 @@ double quiet_before(const Record& record, double at_s) {
     return at_s - last_s;
 }
 
-// The time-out that a correct replica named after the change and had not named before it. Replicas that only followed
-// the others name none.
+// Returns a timeout that a correct replica newly reported around the view change at `at_s`, or "". Replicas that only
+// joined the others' view change report none.
 std::string time_out_at(const Record& record, double at_s) {
     std::map<std::uint16_t, std::string> before;
     for (const Sample& sample : record.samples) {
@@ -92,8 +92,8 @@ Deposition::Cause cause_of(const Record& record, const Deposition& deposition, d
     if (was_down(record, deposition.old_primary, deposition.at_s)) {
         return Deposition::Cause::death;
     }
-    // Proof is noticed by asking, so a little later than the replicas had it; a time-out that they name comes first
-    // then.
+    // The lab polls for evidence, so it sees the evidence a little later than the replicas do. That delay is allowed
+    // for only if no replica reported a timeout.
     const double known_s = deposition.at_s + (deposition.time_out.empty() ? shortly_s : 0.0);
     if (std::any_of(record.evidence.begin(), record.evidence.end(), [&](const EvidenceFound& found) {
             return found.culprit == deposition.old_primary && found.at_s <= known_s;
@@ -127,7 +127,7 @@ std::optional<Deposition> first_deposition(const Record& record, double from_s, 
         }
         Deposition found;
         found.at_s = sample.at_s;
-        for (const Event& event : record.events) {  // noticed between two samples, maybe
+        for (const Event& event : record.events) {  // An event may date the view change between two samples.
             if (event.kind == Event::Kind::view && event.at_s >= from_s && event.at_s < found.at_s) {
                 found.at_s = event.at_s;
                 break;

@@ -10,13 +10,14 @@ namespace loyal::lab {
 
 namespace {
 
-constexpr double step_slack_s = 1.0;  // a step is done a little after its time
+constexpr double step_slack_s = 1.0;  // A step is performed a little after its planned time.
 
 bool contains(const std::vector<std::uint16_t>& ids, std::uint16_t id) {
     return std::find(ids.begin(), ids.end(), id) != ids.end();
 }
 
-// Ids are known; who a role was at that moment is told by the event that the runner recorded for the step.
+// Returns true if the step targets `replica`. A role is resolved through the event that the runner recorded for the
+// step.
 bool is_about(const Record& record, const faults::Who& who, const Step& step, std::uint16_t replica) {
     if (who.role == faults::Who::Role::ids) {
         return contains(who.ids, replica);
@@ -45,7 +46,7 @@ bool ends(const Step& later, const Step& step, const Record& record, std::uint16
     if (links == nullptr) {
         return is_about(record, later.orders.front().who, later, replica);
     }
-    // What is said anew of the same links replaces what was.
+    // A later network fault on the same connections replaces the earlier one.
     const auto* now = std::get_if<faults::Links>(next);
     return now == nullptr || (later.orders.size() == step.orders.size() && now->to == links->to &&
                               later.orders.front().who.ids == step.orders.front().who.ids);
@@ -77,7 +78,7 @@ std::optional<std::string> text_about(const Record& record, const Step& step, st
     return {};
 }
 
-// Faults of the surroundings, from the scenario.
+// Adds the intervals of the faults in the replica's environment, from the scenario's steps.
 void add_steps(const Record& record, const Scenario& scenario, std::uint16_t replica, double end_s,
                std::vector<FaultStrip>& strips) {
     for (std::size_t i = 0; i < scenario.steps.size(); ++i) {
@@ -101,7 +102,7 @@ void add_steps(const Record& record, const Scenario& scenario, std::uint16_t rep
     }
 }
 
-// What the replica said was in force.
+// Adds the intervals of the faults that the replica itself reported in its status samples.
 void add_samples(const Record& record, std::uint16_t replica, double end_s, std::vector<FaultStrip>& strips) {
     const std::vector<double> injections = times_of(record, Event::Kind::inject, replica);
     const std::vector<double> mends = times_of(record, Event::Kind::mend, replica);

@@ -20,10 +20,10 @@ using Json = nlohmann::ordered_json;
 
 namespace {
 
-constexpr std::size_t played_max = 9'000;  // messages; as many facts
+constexpr std::size_t played_max = 9'000;  // The limit on messages, and separately on facts.
 constexpr std::size_t word_bytes_max = 40, prose_bytes_max = 4'000;
 
-// To the microsecond.
+// Converts seconds to milliseconds, rounded to the microsecond.
 double played_ms(double seconds) {
     return std::round(seconds * 1e6) / 1e3;
 }
@@ -40,7 +40,7 @@ Json played_messages(const Run& run) {
             break;
         }
         if (is_background(message.kind)) {
-            continue;  // of a record of release 0.1
+            continue;  // Only records of release 0.1 contain such messages.
         }
         const Claim claim = claim_of(message);
         Json one = {{"t", played_ms(message.sent_s)},

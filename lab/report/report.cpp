@@ -64,7 +64,7 @@ std::string run_html(const Run& run, std::size_t number, bool alone, bool with_p
         number == 0 ? " open" : "", html(run.scenario.variant), badge_html(run.verdict.outcome), number, text);
 }
 
-// A page of its own within the page: it has its own styles, keys and width.
+// Embeds the player as a separate page within the report, so that it has its own styles, keyboard shortcuts and width.
 std::string player_html(const std::vector<Run>& runs) {
     Scenario all = runs.front().scenario;
     Json plays = Json::array();
@@ -81,7 +81,7 @@ std::string player_html(const std::vector<Run>& runs) {
     return text + "'></iframe>\n";
 }
 
-// The worst of all.
+// Returns the worst outcome among the runs.
 Outcome overall(const std::vector<Run>& runs) {
     Outcome worst = Outcome::as_expected;
     for (const Run& run : runs) {

@@ -83,7 +83,7 @@ std::string sentence(std::string text) {
     return text.empty() || text.ends_with('.') ? text : text + ".";
 }
 
-// What the culprit said: as the evidence has it, or else as it was seen on the wire.
+// Returns the culprit's statements from the evidence or, if that has fewer than two, from the recorded messages.
 std::vector<std::string> statements_of(const EvidenceFound& found, const Record& record) {
     if (found.statements.size() >= 2) {
         return found.statements;
@@ -120,7 +120,7 @@ std::string proof_html(const EvidenceFound& found, const std::set<std::uint16_t>
 
 // ---- Findings
 
-// The states of the replicas around the height where they part.
+// Renders the replicas' state digests around the height at which they diverge.
 std::string digests_html(const Record& record, std::uint64_t height) {
     std::vector<std::uint64_t> heights;
     auto at = record.digests.lower_bound(height);
@@ -268,7 +268,8 @@ std::string evidence_html(const Record& record, const Verdict& verdict) {
                      "correct replica would never sign. Silence, slowness and wrong clocks prove nothing, because they "
                      "cannot be distinguished from a bad network.</p>\n";
     }
-    // The first proof of each kind against each culprit; others hold the same.
+    // Shows only the first evidence of each kind against each culprit, together with all replicas that hold such
+    // evidence.
     std::vector<const EvidenceFound*> chosen;
     std::map<std::pair<std::uint16_t, std::string>, std::set<std::uint16_t>> holders;
     for (const EvidenceFound& candidate : found) {

@@ -35,7 +35,7 @@ bool lied(const Record& record, std::uint16_t id) {
     return std::find(record.traitors.begin(), record.traitors.end(), id) != record.traitors.end();
 }
 
-// A sentence as part of another one.
+// Turns a sentence into a clause for use inside another sentence.
 std::string clause(std::string sentence) {
     while (sentence.ends_with('.')) {
         sentence.pop_back();
@@ -46,7 +46,7 @@ std::string clause(std::string sentence) {
     return sentence;
 }
 
-// As a sentence begins: "Four replicas".
+// Formats a count for the start of a sentence, such as "Four replicas".
 std::string counted_first(std::uint64_t count, std::string_view singular) {
     constexpr std::array words = {"No", "One", "Two", "Three", "Four", "Five", "Six", "Seven", "Eight", "Nine", "Ten"};
     const std::string text = counted(count, singular);
@@ -240,7 +240,7 @@ struct Conviction {
     std::set<std::uint16_t> holders;
     std::set<std::string> kinds;
     double first_s = 0;
-    std::string explanation;  // of the first kind
+    std::string explanation;  // Explains the first kind of evidence.
     bool verified = true;
 };
 
@@ -329,7 +329,7 @@ std::string safety(const Record& record, const Verdict& verdict) {
     }
     for (const Violation& violation : verdict.violations) {
         const std::uint64_t count = std::exchange(counts[violation.property], 0);
-        if (count > 0) {  // the first of its property stands for the others
+        if (count > 0) {  // Only the first violation of each property is described.
             append_sentence(text, fmt::format("VIOLATION: {}{}{}", readable(violation.text),
                                               violation.text.ends_with('.') ? "" : ".",
                                               count > 1 ? fmt::format(" The checks found {} of this kind.",

@@ -10,7 +10,7 @@ namespace loyal::lab {
 
 namespace {
 
-// The JSON library decides what is valid UTF-8: dumping a string that is not throws type_error 316.
+// The JSON library decides what is valid UTF-8: dumping an invalid string throws type_error 316.
 bool is_utf8(const std::string& text) {
     if (std::all_of(text.begin(), text.end(), [](char byte) { return static_cast<unsigned char>(byte) < 0x80; })) {
         return true;
@@ -33,7 +33,8 @@ std::string readable(std::string_view bytes, std::size_t bytes_max) {
     const bool cut = bytes.size() > bytes_max;
     std::string kept(bytes.substr(0, bytes_max));
     const bool text = is_utf8(kept) || [&] {
-        // A cut may have split a character of what is UTF-8 otherwise; its at most three bytes are left out.
+        // Truncation may have split a character of otherwise valid UTF-8. Drop that partial character (at most three
+        // bytes).
         for (std::size_t drop = 1; cut && drop <= 3 && drop < kept.size(); ++drop) {
             if (!continues_character(bytes[kept.size() - drop]) && is_utf8(kept.substr(0, kept.size() - drop))) {
                 kept.resize(kept.size() - drop);

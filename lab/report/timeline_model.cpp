@@ -25,20 +25,20 @@ Json value_json(double value) {
     return std::round(value * 1e3) / 1e3;
 }
 
-// ---- Lanes: what a replica was, from one moment to the next.
+// ---- Lanes: each replica's state over time
 
 struct Segment {
     double from_s = 0, to_s = 0;
     std::string state;  // down, or the role
     std::uint64_t view = 0;
-    std::uint64_t executed = 0;  // at the end
+    std::uint64_t executed = 0;  // The executed height at the end of the segment.
 };
 
 bool same_state(const Segment& a, const Segment& b) {
     return a.state == b.state && (a.state == "down" || a.view == b.view);
 }
 
-// Which state a slot shows that held several: the one that must not be overlooked.
+// Ranks the states by severity. A time slot that covers several states shows the most severe one.
 int weight_of(const std::string& state) {
     static const std::map<std::string, int> weights = {{"backup", 0}, {"primary", 1}, {"recovering", 3},
                                                        {"down", 4},   {"halted", 5},  {"diverged", 6}};
@@ -59,7 +59,7 @@ std::vector<Segment> merged(const std::vector<Segment>& segments) {
     return result;
 }
 
-// No more than segments_max: equal slots of time, each with its weightiest state.
+// Reduces a lane to at most segments_max equal time slots, each with its most severe state.
 std::vector<Segment> bounded(const std::vector<Segment>& segments, double end_s) {
     if (segments.size() <= segments_max) {
         return segments;
@@ -88,7 +88,7 @@ std::vector<Segment> bounded(const std::vector<Segment>& segments, double end_s)
 
 std::vector<Segment> segments_of(const Record& record, std::uint16_t replica, double end_s) {
     const std::vector<double> views = times_of(record, Event::Kind::view, std::nullopt);
-    std::vector<Segment> points;  // from_s alone
+    std::vector<Segment> points;  // Of the two times, only `from_s` is set.
     double before_s = 0;
     for (const Sample& sample : record.samples) {
         if (sample.replica == replica) {
@@ -98,7 +98,7 @@ std::vector<Segment> segments_of(const Record& record, std::uint16_t replica, do
             before_s = sample.at_s;
         }
     }
-    // Ends and starts of the process are known more exactly than samples tell.
+    // Events give the times of crashes and restarts more exactly than samples do.
     for (const Event& event : record.events) {
         if (event.replica == replica && event.kind == Event::Kind::crash) {
             points.push_back({event.at_s, 0, "down", 0, 0});
@@ -145,7 +145,7 @@ struct Bucket {
     std::vector<double> latencies_ms;
 };
 
-// 1, 2 or 5 times a power of ten, so that no more than buckets_max of them are in `end_s`.
+// Returns a width of 1, 2 or 5 times a power of ten that divides `end_s` into at most buckets_max buckets.
 double bucket_width(double end_s) {
     const double least = std::max(end_s, 1e-6) / static_cast<double>(buckets_max);
     const double power = std::pow(10.0, std::floor(std::log10(least)));
@@ -161,7 +161,7 @@ std::size_t index_of(double at_s, double width_s, std::size_t count) {
     return static_cast<std::size_t>(std::clamp(at_s / width_s, 0.0, static_cast<double>(count - 1)));
 }
 
-// The smallest that at least this share of all do not exceed.
+// Returns the nearest-rank percentile: the smallest value that at least `share` of the values do not exceed.
 double percentile(std::vector<double>& values, double share) {
     const auto rank = static_cast<std::size_t>(std::ceil(static_cast<double>(values.size()) * share));
     const auto place = values.begin() + static_cast<std::ptrdiff_t>(std::max<std::size_t>(rank, 1) - 1);
@@ -172,7 +172,7 @@ double percentile(std::vector<double>& values, double share) {
 std::vector<Bucket> buckets_of(const Record& record, double width_s, std::size_t count) {
     std::vector<Bucket> buckets(count);
     for (const Operation& operation : record.operations) {
-        // An answer counts when it came; a question that got none when it was asked.
+        // An operation counts at the time of its response, or at the time of its request if it got no response.
         const bool ok = operation.status == Operation::Status::ok;
         const std::uint64_t when = operation.ret_ns == 0 ? operation.call_ns : operation.ret_ns;
         Bucket& bucket = buckets[index_of(seconds_of(record, when), width_s, count)];
@@ -209,7 +209,8 @@ Json series_json(const Record& record, double end_s) {
             {"p50", p50},        {"p99", p99},   {"max", max}};
 }
 
-// The highest suspicion that any other replica had of each, in every bucket; null when nobody suspected anybody much.
+// Returns, for each replica and bucket, the highest suspicion (phi) that any other replica had of it. Returns null if
+// no suspicion was high enough to show.
 Json suspicion_json(const Record& record, double threshold, double end_s) {
     const double worth_showing = threshold / 2;
     const double width_s = std::max(bucket_width(end_s), end_s / 80);  // samples are rarer than operations
@@ -273,7 +274,7 @@ Json marks_json(const Marks& marks) {
     return list;
 }
 
-// Which marks stay when there are too many of them.
+// Ranks the kinds of event, to decide which marks are kept when there are too many.
 int importance_of(Event::Kind kind) {
     switch (kind) {
         case Event::Kind::violation: return 0;
@@ -315,7 +316,7 @@ double seconds_of(const Record& record, std::uint64_t ns) {
 double end_of(const Record& record) {
     double end_s = record.end_s;
     if (end_s > 0 && std::isfinite(end_s)) {
-        return end_s;  // what is read back afterwards is not part of the picture
+        return end_s;  // The chart omits the final read-back of the keys.
     }
     if (!record.samples.empty()) {
         end_s = std::max(end_s, record.samples.back().at_s);

@@ -204,11 +204,13 @@ std::vector<Message> messages_of(std::vector<TraceEntry> entries, std::uint64_t 
         const Identity identity{from, to, entry.kind, entry.view, entry.height, entry.detail};
         if (!entry.sent) {
             auto& waiting = under_way[identity];
-            if (!waiting.empty()) {  // of several, the others were lost more likely than that they took so long
+            // Match the latest of several equal messages: the earlier ones were more likely lost than slow.
+            if (!waiting.empty()) {
                 messages[waiting.back()].received_s = at_s;
                 waiting.pop_back();
             }
-            continue;  // arrived from before the window, or its sender was not asked
+            // An unmatched message was sent before the traced interval, or its sender's trace was not fetched.
+            continue;
         }
         under_way[identity].push_back(messages.size());
         messages.push_back(

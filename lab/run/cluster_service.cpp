@@ -39,7 +39,7 @@ Ending ending_of(const client::WriteResult& result) {
     return ending;
 }
 
-// A read changes nothing: one without an answer failed.
+// A read has no effect, so a read without a response counts as failed rather than unknown.
 Ending ending_of(const client::ReadResult& result) {
     Ending ending;
     ending.status = result.ok ? Operation::Status::ok : Operation::Status::fail;

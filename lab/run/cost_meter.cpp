@@ -17,7 +17,7 @@ bool has_restarted(const ReplicaCounters& before, const ReplicaCounters& now) {
     return now.cpu_us < before.cpu_us || std::ranges::any_of(before.traffic, has_fallen);
 }
 
-// Adds to `sum` what `now` has more than `before`.
+// Adds the increase from `before` to `now` to `sum`.
 void add_growth(TrafficByKind& sum, TrafficByKind before, const TrafficByKind& now) {
     for (const auto& [kind, traffic] : now) {
         if (const Traffic& earlier = before[kind]; traffic.messages > earlier.messages) {

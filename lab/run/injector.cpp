@@ -71,7 +71,7 @@ std::vector<std::uint16_t> Injector::ids_of(const faults::Who& who) const {
 
 void Injector::send_or_queue(std::uint16_t id, const faults::Fault& fault) {
     if (dead_.contains(id)) {
-        return;  // nothing of it survives a restart, either
+        return;  // The fault is dropped, because it would not survive the restart anyway.
     }
     if (geography_ && fault == faults::Fault(faults::Mend{faults::Mend::Part::links})) {
         geography_->heal(id);
@@ -102,7 +102,7 @@ void Injector::send(std::uint16_t id, const faults::Fault& fault) {
         ++shared_->awaited;
     }
     const std::string line = line_of(fault);
-    // A replica that is told to end may end before it answers.
+    // A replica that receives a crash fault may exit before it responds.
     const bool ends = std::holds_alternative<faults::Crash>(fault);
     admin_.control(consensus::ReplicaId(id), line, [shared = shared_, id, line, ends](const auto& answer) {
         const std::lock_guard lock(shared->mutex);
@@ -225,7 +225,7 @@ void Injector::apply(const std::vector<std::uint16_t>& ids, const faults::Fault&
             crash != nullptr && crash->kind == faults::Crash::Kind::recovery) {
             restarting_.insert(id);
         }
-        // Without its disk it must not go on.
+        // A disk fault can make a replica exit too, because it must not continue without its disk.
         if (std::holds_alternative<faults::Crash>(fault) || std::holds_alternative<faults::Disk>(fault)) {
             expected_to_crash_.insert(id);
         }
@@ -309,14 +309,14 @@ void Injector::start(std::uint16_t id) {
         restore_geography(id);
     }
     clear_broken(fmt::format("dead {}", id));
-    // What was injected into the process ended with it.
+    // The faults that were injected into the process disappeared when it exited.
     for (const char* what : {"fault", "clock", "disk"}) {
         clear_broken(fmt::format("{} {}", what, id));
     }
     note(Event::Kind::restart, id, fmt::format("replica {} was restarted", id));
 }
 
-// A replica of a crash-stop cluster must not come back, and must say why.
+// Checks that a replica of a crash-stop cluster refuses to restart and reports the reason.
 void Injector::expect_refusal(std::uint16_t id) {
     if (const auto started = cluster_.start(id); !started) {
         failure(fmt::format("replica {} cannot be started: {}", id, started.error().message));

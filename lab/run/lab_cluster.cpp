@@ -28,8 +28,8 @@ Result<fs::path> make_scratch() {
     return fs::path(pattern);
 }
 
-// init writes the default timers and limits; the scenario's go in before any replica starts. They are no part of the
-// cluster's id.
+// Replaces the default timers and limits that init wrote with the scenario's, before any replica starts. These settings
+// do not affect the cluster ID.
 Result<void> write_settings(config::Cluster& cluster, const ClusterShape& shape) {
     cluster.timers = shape.timers;
     if (shape.checkpoint_interval != 0) {
@@ -90,7 +90,7 @@ Result<std::unique_ptr<client::Client>> LabCluster::open_client(const std::strin
     options.cluster = cluster_;
     options.identity = std::make_shared<crypto::Identity>(std::move(key.identity));
     options.timeout_ms = timeout_ms;
-    options.backoff_max_ms = 200;  // replicas come and go here
+    options.backoff_max_ms = 200;  // Replicas restart often in the lab.
     options.fail_fast = false;
     return client::Client::open(std::move(options));
 }
@@ -195,7 +195,7 @@ std::vector<std::string> LabCluster::last_words(std::uint16_t id, std::size_t li
 void LabCluster::stop() {
     for (auto& [id, process] : processes_) {
         (void)process.signal(SIGTERM);
-        (void)process.signal(SIGCONT);  // one that is paused would not hear it
+        (void)process.signal(SIGCONT);  // A paused process would not handle SIGTERM.
     }
     for (auto& [id, process] : processes_) {
         if (!process.wait_for_end(stop_grace_ms)) {

@@ -10,7 +10,8 @@ namespace loyal::lab {
 namespace {
 
 constexpr std::uint64_t ms_ns = 1'000'000;
-constexpr std::uint64_t refused_pause_ns = 50 * ms_ns;  // a cluster that refuses at once is not asked in a tight loop
+// The pause after a refusal, so that a cluster that refuses immediately is not retried in a tight loop.
+constexpr std::uint64_t refused_pause_ns = 50 * ms_ns;
 
 std::string key_name(std::size_t index) {
     return fmt::format("key-{:03}", index);
@@ -30,7 +31,7 @@ Load::Load(const Workload& workload, std::uint64_t seed, Service& service, Now n
     const std::uint64_t start = now_();
     for (std::size_t i = 0; i < callers_.size(); ++i) {
         callers_[i].client = i;
-        callers_[i].due_ns = start + i * ms_ns;  // not all in the same instant
+        callers_[i].due_ns = start + i * ms_ns;  // Staggers the clients' first requests.
     }
     next_due_ns_ = start;
 }
@@ -55,7 +56,8 @@ void Load::pump() {
             ready.emplace_back(i, caller.operation);
         }
     }
-    for (const auto& [index, operation] : ready) {  // without the mutex: the service may answer at once
+    // The mutex is not held, because the service may respond immediately.
+    for (const auto& [index, operation] : ready) {
         issue(index, operation);
     }
 }

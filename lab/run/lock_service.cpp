@@ -106,13 +106,15 @@ std::uint64_t LockService::acquire(client::Client& client, const Bytes& name, kv
         }
         token = place == report->queue.begin() ? report->token : 0;
         if (token == 0) {
-            (void)client.write_sync(kvstore::LeaseKeepAlive{lease});  // it waits its turn, however long that takes
+            // Keeps the lease alive for as long as the client waits in the lock's queue.
+            (void)client.write_sync(kvstore::LeaseKeepAlive{lease});
         }
     }
     return token;
 }
 
-// What is refused before the put is surely not applied; what a fence refuses neither, whatever the value is meanwhile.
+// Acquires the lock, and then reads, compares and puts. A failure before the put, or a put that the fence rejects, is
+// certainly not applied. It is recorded as failed, which implies nothing about the key's value.
 Ending LockService::hold(client::Client& client, const Section& section, kvstore::LeaseId lease) {
     Bytes name = bytes_of("lock/");
     name.insert(name.end(), section.key.begin(), section.key.end());

@@ -36,7 +36,7 @@ std::optional<double> per(std::uint64_t what, std::uint64_t operations) {
                            : std::optional<double>(static_cast<double>(what) / static_cast<double>(operations));
 }
 
-// Up to the first place where details follow.
+// Returns the first line of `text`, cut to 300 bytes.
 std::string first_line(const std::string& text) {
     return text.substr(0, text.find('\n')).substr(0, 300);
 }

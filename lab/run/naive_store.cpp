@@ -133,8 +133,8 @@ std::string NaiveStore::digest(std::uint16_t replica) const {
 
 namespace {
 
-// Answers take a millisecond or two. A caller always talks to the same replica, as behind a load balancer.
-// Of people, the messages are noted, too.
+// Responses take a millisecond or two. A caller always uses the same replica, as behind a load balancer. The messages
+// of scripted clients are recorded too.
 class NaiveService final : public Service {
  public:
     NaiveService(NaiveStore& store, const Scenario& scenario, const std::uint64_t& now_us, Record& record)
@@ -232,7 +232,7 @@ class NaiveService final : public Service {
         }
         done({Operation::Status::ok, applied, std::nullopt});
     }
-    // The fact "wrote" or "dropped"; only the latter is noted here.
+    // Performs a write and returns its fact, "wrote" or "dropped". Only "dropped" is added to the record here.
     Fact keep_or_drop(std::uint16_t replica, const std::string& key, const std::optional<std::string>& value) {
         Fact fact{{"wrote", replica, {{"key", key}, {"value", value.value_or("")}}},
                   static_cast<double>(at_us_) * 1e-6};
@@ -294,7 +294,8 @@ class NaiveService final : public Service {
     const std::uint64_t& now_us_;
     Record& record_;
     std::map<std::size_t, std::uint64_t> free_us_;  // For each client, when its last operation finishes.
-    std::uint64_t at_us_ = 0;                       // of what runs now: between two steps of the clock
+    // The due time of the running action, which can lie between two clock ticks.
+    std::uint64_t at_us_ = 0;
     std::multimap<std::uint64_t, std::function<void()>> due_;
 };
 

@@ -24,7 +24,8 @@ constexpr std::uint64_t status_timeout_ms = 250;
 constexpr double evidence_every_s = 0.5, verdict_every_s = 0.5;
 constexpr double lately_s = 1.0;
 constexpr std::size_t differences_max = 10'000, recent_max = 4'096, samples_max = 200'000, events_max = 5'000;
-constexpr double arrives_within_s = 0.3;  // so long after a time that is followed, receipts are looked for
+// How long after a traced interval the arrivals of its messages are still fetched.
+constexpr double arrives_within_s = 0.3;
 constexpr std::size_t trace_entries_max = 100'000, watched_evidence_max = 200;
 
 }  // namespace
@@ -55,7 +56,8 @@ struct Observer::Shared {
     std::map<std::uint16_t, Sample> latest;
     std::map<std::uint16_t, Costs> costs;                                   // since the replica's start
     std::map<std::uint64_t, std::map<std::uint16_t, std::string>> digests;  // by height and replica
-    std::map<std::uint64_t, std::map<std::uint16_t, std::string>> recent;   // the newest heights of all
+    // The digests of all replicas at the newest heights.
+    std::map<std::uint64_t, std::map<std::uint16_t, std::string>> recent;
     CostMeter meter;
     std::uint64_t highest_view = 0;
     std::vector<Event> events;

@@ -32,7 +32,8 @@ constexpr double overtime_max_s = 30;     // How long the run waits for its base
 constexpr double violation_every_s = 1;   // Interval between checks for an expected violation.
 constexpr double last_response_s = 0.25;  // A run that must be live does not end after a longer silence than this.
 
-// The parts of one run, in the order in which they must end: clients first, whose threads hold the rest.
+// Holds the components of one run, in the order in which they must shut down. The clients come first, because their
+// threads use the other components.
 class ProcessRun {
  public:
     ProcessRun(const Scenario& scenario, const RunOptions& options, std::unique_ptr<LabCluster> cluster)
@@ -88,7 +89,8 @@ class ProcessRun {
 
 Result<void> ProcessRun::open_clients() {
     std::vector<std::unique_ptr<client::Client>> clients;
-    // Two keys and two links to every replica: what is done to one client must not look like what happens to all.
+    // Two clients with separate keys and connections, so that a fault aimed at one client does not look like a fault
+    // that affects all of them.
     for (const char* name : {"default", "lab"}) {
         auto opened = TRY(cluster_->open_client(name, scenario_.workload.timeout_ms));
         clients.push_back(std::move(opened));
@@ -122,7 +124,7 @@ Result<void> ProcessRun::start_processes() {
     }
     TRY(open_clients());
     observer_ = std::make_unique<Observer>(*admin_, cluster_->cluster().membership(), clock_);
-    // Every replica has a role, and an operation has gone through.
+    // Waits until every replica has a role and one operation has succeeded.
     const auto answered = std::make_shared<std::atomic<bool>>(false);
     kvstore::Range range;
     range.begin = bytes_of("key-000");
@@ -239,8 +241,8 @@ void ProcessRun::perform_due() {
     }
 }
 
-// What the scenario promises is that operations go on within a time; the run does not end before that was seen or the
-// time is over (a machine that stands still for a moment is no broken promise).
+// Returns true if the run must be extended. The scenario expects operations to resume within a time limit, so the run
+// continues until they do or the limit has passed. A brief stall of this machine then does not fail the run.
 bool ProcessRun::waits_for_recovery() const {
     if (!scenario_.expect.live || scenario_.steps.empty() || scenario_.workload.clients == 0) {
         return false;
@@ -344,9 +346,9 @@ void ProcessRun::read_back() {
         record_.read_back[key] = string_of(result.range.items.front().value);
         record_.versions[key] = result.range.items.front().version;
     }
-    // Replicas that are late catch up; then all of them are seen at one height.
+    // Waits for lagging replicas to catch up, so that all correct replicas can be compared at one height.
     const std::vector<std::uint16_t> ids = correct();
-    // Where safety broke they may never meet again.
+    // After a safety violation, the replicas may never reach the same height.
     const double patience = scenario_.expect.violated.empty() ? settle_max_s : settle_broken_max_s;
     (void)await([&] { return observer_->level(ids); }, patience, "comparing states");
     observer_->poll_evidence();
@@ -396,7 +398,7 @@ void ProcessRun::close_clients() {
         people_->close();
     }
     if (locks_ != nullptr) {
-        locks_->close();  // what it waits for has ended with the clients
+        locks_->close();  // Closing the clients has completed the operations that this waits for.
     }
     if (admin_ != nullptr) {
         admin_->close();

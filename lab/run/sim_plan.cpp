@@ -40,7 +40,7 @@ class Translation {
     }
 
  private:
-    using Sub = std::pair<std::size_t, PlannedFault>;  // and the step that it is of
+    using Sub = std::pair<std::size_t, PlannedFault>;  // A fault, with the index of the step that produced it.
 
     [[nodiscard]] tl::unexpected<Error> needs_processes(const std::string& what) const {
         return fail(Errc::invalid_argument,
@@ -111,7 +111,7 @@ class Translation {
             w.pause_us = load.pause_ms * sim::ms;
         }
         w.is_punctual = load.rate_per_s > 0 || load.has_pause;
-        // As they sign in to real processes (runner.cpp).
+        // The clients get the same names as in a run on real processes (runner.cpp).
         const std::vector<std::string> names = client_names_of(load);
         for (std::size_t i = 0; i < names.size(); ++i) {
             if (i >= 2 || i < load.clients) {
@@ -132,7 +132,7 @@ class Translation {
     void add(TimeUs at, std::variant<faults::Order, sim::SimFault> what) {
         events_.emplace_back(step_, PlannedFault{at, std::move(what)});
     }
-    // In a cluster whose replicas may not return after a crash, the simulator sees to it that they do not.
+    // In a crash-stop cluster, the simulator keeps a killed replica from restarting.
     void kill(TimeUs at, const faults::Who& who) {
         const bool for_good = from_.cluster.fault_model == consensus::FaultModel::crash &&
                               from_.cluster.crash_mode == config::CrashMode::stop;
@@ -193,7 +193,8 @@ class Translation {
             }
         }
     }
-    // When something else is said about what a replica does, or everything is healed.
+    // Returns when the behavior given to replica `id` at `at_s` stops: at the next step that replaces it or heals all
+    // faults.
     [[nodiscard]] TimeUs behaves_until(std::uint16_t id, double at_s) const {
         for (const Step& later : from_.steps) {
             const Machine* machine = machine_of(later);
@@ -222,7 +223,7 @@ class Translation {
     SimPlan plan_;
     std::size_t step_ = SimPlan::no_step;
     std::vector<Sub> events_;
-    std::vector<std::string> names_;  // of the clients that there are
+    std::vector<std::string> names_;  // The names of the clients that exist in this run.
 };
 
 }  // namespace

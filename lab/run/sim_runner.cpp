@@ -47,7 +47,7 @@ const char* name_of(sim::RegisterOp::Kind kind) {
     return "?";
 }
 
-// Writes down what happens. The run's clock is virtual time, from 0.
+// Builds the Record of a simulated run. The run's clock is virtual time, starting at 0.
 class Recorder final : public sim::Observer {
  public:
     Recorder(const Scenario& scenario, const SimPlan& plan, const RunOptions& options)
@@ -114,13 +114,13 @@ class Recorder final : public sim::Observer {
         switch (what) {
             case Happening::crash: return note_about(at_s, Event::Kind::crash, who, text);
             case Happening::restart:
-                if (!started_.insert(*who).second) {  // the first time is no news
+                if (!started_.insert(*who).second) {  // A replica's first start is not a restart.
                     note_about(at_s, Event::Kind::restart, who, text);
                 }
                 return;
             case Happening::view: return note(at_s, Event::Kind::view, who, text);
             case Happening::note: return note_about(at_s, Event::Kind::note, who, text);
-            case Happening::not_linearizable: return;  // the judge finds it again, and knows when it happened
+            case Happening::not_linearizable: return;  // evaluate_run() finds this violation too, with its time.
             case Happening::violation:
                 if (++violations_ <= violations_max) {
                     note(at_s, Event::Kind::violation, who, text);
@@ -135,7 +135,7 @@ class Recorder final : public sim::Observer {
         }
         const Step& step = scenario_.steps.at(step_index);
         const bool bad = is_injection(step);
-        // A step is told once, when its first event happens; crashes and restarts tell of themselves.
+        // A step is recorded once, at its first event. Crashes and restarts have events of their own.
         if (!recorded_steps_.insert(step_index).second) {
             return;
         }
@@ -204,7 +204,8 @@ class Recorder final : public sim::Observer {
             record_.facts[heartbeat.mapped()].numbers["received"] = seconds(now);
         }
         const auto found = under_way_.find(id);
-        if (found != under_way_.end() && !record_.messages[found->second].received_s) {  // the first of two copies
+        // Only the first arrival of a duplicated message counts.
+        if (found != under_way_.end() && !record_.messages[found->second].received_s) {
             record_.messages[found->second].received_s = seconds(now);
         }
     }
@@ -236,7 +237,8 @@ class Recorder final : public sim::Observer {
         operation.status = seen.status == sim::OperationSeen::Status::ok     ? Operation::Status::ok
                            : seen.status == sim::OperationSeen::Status::fail ? Operation::Status::fail
                                                                              : Operation::Status::unknown;
-        // An operation with an unknown end is open for ever; the caller goes on as somebody else.
+        // An operation with an unknown outcome stays pending forever, so its caller continues under a new client
+        // number.
         std::uint64_t& renamed = renamed_[seen.client];
         operation.client = seen.client + renamed * plan_.scenario.workload.clients;
         if (operation.status == Operation::Status::unknown) {
@@ -335,11 +337,11 @@ class Recorder final : public sim::Observer {
     TimeUs next_progress_us_ = 0;
     double ops_per_s_ = 0;
     std::vector<std::string> broken_;
-    std::set<std::size_t> recorded_steps_;                       // steps
-    std::set<std::uint16_t> started_;                            // replicas, at least once
-    std::unordered_map<std::uint64_t, std::size_t> under_way_;   // message -> its place in the record
+    std::set<std::size_t> recorded_steps_;                       // The indices of the recorded steps.
+    std::set<std::uint16_t> started_;                            // Replicas that have started before.
+    std::unordered_map<std::uint64_t, std::size_t> under_way_;   // message -> its index in the record
     std::unordered_map<std::uint64_t, std::size_t> heartbeats_;  // message -> the index of its fact
-    std::map<std::size_t, std::uint64_t> renamed_;               // callers, for each unknown end
+    std::map<std::size_t, std::uint64_t> renamed_;               // caller -> its count of unknown outcomes
     std::set<std::pair<std::uint16_t, std::string>> held_;
     std::size_t violations_ = 0;
     std::uint64_t answered_ok_ = 0, answered_shown_ = 0;
@@ -362,7 +364,7 @@ Record record_plan(const Scenario& scenario, const SimPlan& plan, const RunOptio
 Result<Record> run_in_simulator(const Scenario& scenario, const RunOptions& options) {
     crypto::initialize();
     const auto plan = TRY(plan_for_simulator(scenario, options.seed));
-    return record_plan(scenario, plan, options, true);  // the judge decides, of all that happened
+    return record_plan(scenario, plan, options, true);  // evaluate_run() judges the whole run afterwards.
 }
 
 Record record_generated_run(const Scenario& scenario, const SimPlan& plan) {

@@ -46,7 +46,7 @@ text{font-size:13px;fill:#4b5464}.x{text-anchor:middle}.y{text-anchor:end}
 struct Pen {
     const char *colour, *dashes, *shape;
 };
-// Okabe and Ito's colours, which the colour-blind tell apart.
+// Okabe and Ito's palette, which color-blind readers can distinguish.
 constexpr std::array<Pen, 8> pens{{{"#0072b2", "none", "m-4 0a4 4 0 1 0 8 0a4 4 0 1 0-8 0"},
                                    {"#d55e00", "7 4", "m-4-4h8v8h-8z"},
                                    {"#009e73", "2 3", "m0-5l5 9h-10z"},

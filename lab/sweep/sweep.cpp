@@ -140,7 +140,7 @@ std::optional<SweepRun> measured(const std::vector<Scenario>& cases, std::size_t
     return result;
 }
 
-// Seed by seed, so that what is done when it is stopped has every point alike.
+// Runs the cases seed by seed, so that an interrupted sweep has about the same number of runs for every point.
 std::vector<std::optional<SweepRun>> measure_all(const std::vector<Scenario>& cases, const SweepOptions& options) {
     std::vector<std::optional<SweepRun>> all(cases.size() * options.seeds);
     std::atomic<std::size_t> next{0};

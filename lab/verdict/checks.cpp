@@ -14,7 +14,7 @@ namespace loyal::lab {
 namespace {
 
 constexpr std::size_t violations_per_check_max = 20;
-constexpr std::size_t companions_max = 8;  // of a decisive operation
+constexpr std::size_t companions_max = 8;  // The most operations shown as context for the one that exposes a violation.
 
 double moment_of(const Record& record, std::uint64_t ns) {
     return (static_cast<double>(ns) - static_cast<double>(record.start_ns)) * 1e-9;
@@ -61,7 +61,7 @@ std::map<std::string, std::vector<std::size_t>> by_key(const Record& record) {
     return keys;
 }
 
-// It took effect, may have, or surely did not.
+// Whether an operation took effect.
 enum class Effect : std::uint8_t { yes, maybe, no };
 Effect effect_of(const Operation& operation) {
     if (operation.op == "get" || operation.status == Operation::Status::fail) {
@@ -283,8 +283,8 @@ Finding check_durability(const Record& record) {
     find_thrown_away(record, finding);
     std::size_t unread = 0;
     for (const auto& [key, indices] : by_key(record)) {
-        // The acknowledged change that began last: whatever the key holds now was written by it or by one that was not
-        // over before it began.
+        // Finds the acknowledged write that began last. The key's final value must come from that write, or from one
+        // that had not completed when that write began.
         const Operation* newest = nullptr;
         std::size_t newest_index = 0;
         for (const std::size_t i : indices) {

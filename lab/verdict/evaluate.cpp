@@ -140,9 +140,10 @@ void evaluate_liveness(const Scenario& scenario, const Record& record, Verdict& 
     const double last = last_step_s(scenario);
     const std::optional<double> resumed_s = recovery_of(record, last, total);
     const double limit = scenario.expect.recovery_max_s;
-    // After the last step the cluster is what it will be; before it only a stall that is not expected counts.
+    // A long gap after the last step always violates liveness. An earlier gap does so only if no stall is expected.
     const Gap late = longest_gap(record, std::min(last, total), total);
-    // Answers that were under way at the last step are no sign of life: the run's end must not be silent.
+    // Responses that were in flight at the last step do not prove liveness, so operations must also succeed near the
+    // end of the run.
     const double silence = silence_at_end(record, total);
     const double silence_max_s = std::max(silence_min_s, (total - last) / 2);
     const double without_writes_s = total - writes_stopped_at(scenario, record, total).value_or(total);
@@ -319,7 +320,7 @@ void expect_safety(const Scenario& scenario, Verdict& verdict) {
         const bool may = std::find(violated.begin(), violated.end(), each.property) != violated.end();
         const bool broken = each.held.has_value() && !*each.held;
         found = found || (may && broken);
-        if (broken && !may && each.property != Property::live) {  // that one is expect_liveness's
+        if (broken && !may && each.property != Property::live) {  // expect_liveness() checks liveness.
             verdict.reasons.push_back(
                 fmt::format("the property \"{}\" was expected to hold, but was violated", name_of(each.property)));
         }
@@ -337,7 +338,7 @@ void expect_safety(const Scenario& scenario, Verdict& verdict) {
 void expect_liveness(const Scenario& scenario, const Record& record, Verdict& verdict) {
     const Expectation& expect = scenario.expect;
     if (!expect.violated.empty() || expect.live_is_open) {
-        return;  // without agreement, whether it still answers says nothing
+        return;  // Liveness is meaningless once agreement is violated.
     }
     if (expect.live && !verdict.live.value_or(false) && scenario.workload.clients == 0) {
         verdict.reasons.emplace_back("a scripted client got no response");
@@ -362,7 +363,8 @@ void expect_evidence(const Scenario& scenario, const Record& record, Verdict& ve
         const bool traitor =
             std::find(record.traitors.begin(), record.traitors.end(), found.culprit) != record.traitors.end();
         const bool liar = std::find(record.traitors.begin(), record.traitors.end(), found.by) != record.traitors.end();
-        if (!traitor && (found.verified || !liar)) {  // a traitor may hold false proof; only what verifies counts
+        // A Byzantine replica may hold forged evidence, so its evidence counts only if it verifies.
+        if (!traitor && (found.verified || !liar)) {
             verdict.reasons.push_back(fmt::format("replica {} is correct, but replica {} holds evidence {} against it",
                                                   found.culprit, found.by, found.kind));
         }
@@ -380,8 +382,8 @@ void expect_evidence(const Scenario& scenario, const Record& record, Verdict& ve
 }
 
 bool is_undecided(const Scenario& scenario, const Verdict& verdict) {
-    // A property that is expected to hold, and that nobody could look at. Without progress there may be nothing to
-    // read.
+    // A run is undecided if a property is expected to hold but could not be checked. This applies only if progress is
+    // expected, because otherwise there may be nothing to read.
     const bool expects_all = scenario.expect.violated.empty() && scenario.expect.live &&
                              !scenario.expect.live_is_open && scenario.workload.clients > 0;
     return expects_all && (!verdict.agreement || !verdict.linearizable || !verdict.durable);
@@ -446,7 +448,7 @@ Verdict evaluate_run(const Scenario& scenario, const Record& record) {
     expect_liveness(scenario, record, verdict);
     expect_evidence(scenario, record, verdict);
     verdict.outcome = verdict.reasons.empty() ? Outcome::as_expected : Outcome::violated;
-    // Where the end is open, a step may come before anything was measured.
+    // A scenario with no expectation about liveness needs no baseline: a step may come before anything was measured.
     const bool measured =
         verdict.before.ok >= baseline_operations_min || scenario.workload.clients == 0 || scenario.expect.live_is_open;
     if (!record.failures.empty() || !measured || (verdict.reasons.empty() && is_undecided(scenario, verdict))) {

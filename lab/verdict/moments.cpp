@@ -12,7 +12,8 @@ namespace loyal::lab {
 
 namespace {
 
-constexpr std::size_t followable_max = 1'500;  // messages of a run in which only people ask
+// The most messages that a reader can follow in a run with only scripted clients.
+constexpr std::size_t followable_max = 1'500;
 constexpr std::size_t moments_max = 16, views_shown_max = 2, lead_in = 8, window_max = 260;
 
 bool is_block_id(std::string_view word) {
@@ -116,7 +117,8 @@ std::vector<Moment> moments_of(const Record& record, const Verdict& verdict) {
 
 std::vector<bool> windows_of(const Record& record, const Verdict& verdict) {
     const std::size_t count = record.messages.size();
-    const std::size_t window = std::min<std::size_t>(window_max, 24 + 3U * record.n * record.n);  // an entry or two
+    // About the messages of one or two blocks.
+    const std::size_t window = std::min<std::size_t>(window_max, 24 + 3U * record.n * record.n);
     std::vector<bool> kept(count);
     std::size_t capacity_left = moments_max * window;
     for (const Moment& moment : moments_of(record, verdict)) {
@@ -127,7 +129,7 @@ std::vector<bool> windows_of(const Record& record, const Verdict& verdict) {
             kept[i] = true;
         }
     }
-    // The votes that broke agreement, however long ago they were given.
+    // Keeps the proposals and votes that broke agreement, however long before the violation they were sent.
     const Violation* breach = first_breach(verdict);
     for (std::size_t i = 0; breach != nullptr && breach->height && i < count; ++i) {
         const Message& message = record.messages[i];

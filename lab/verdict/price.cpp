@@ -40,7 +40,7 @@ double rate_of(const PriceSide& side) {
     return over(static_cast<double>(side.operations), side.seconds);
 }
 
-// Three digits that matter.
+// Rounds to three significant digits.
 double price_rounded(double value) {
     if (value == 0 || !std::isfinite(value)) {
         return 0;
@@ -71,7 +71,7 @@ Json side_json(const Price& price, const PriceSide& side, double PriceRow::*valu
             {"idle_per_second", idle}};
 }
 
-// "2.8 times the messages"; nothing where there is no ratio.
+// Returns a phrase such as "2.8 times the messages", or "" if the row has no ratio.
 std::string times(const PriceRow& made, const char* what) {
     return made.ratio ? fmt::format("{:.1f} times the {}", *made.ratio, what) : "";
 }

@@ -12,20 +12,20 @@ using Json = nlohmann::ordered_json;
 
 namespace {
 
-// ---- Bytes, and what may be absent
+// ---- Byte strings and optional values
 
 Json bytes_json(const std::string& bytes) {
     try {
         Json text = bytes;
-        (void)text.dump();  // throws type_error 316 for what is no UTF-8
+        (void)text.dump();  // Throws type_error 316 for invalid UTF-8.
         return text;
     } catch (const Json::exception&) {
         return {{"base64", crypto::to_base64(view_of(bytes))}};
     }
 }
 
-// The readers below throw Json::exception for what is missing or of another type; record_from_json turns it into an
-// error.
+// The readers below throw Json::exception if a field is missing or has the wrong type. record_from_json() turns the
+// exception into an error.
 std::string bytes_of_json(const Json& json) {
     if (json.is_string()) {
         return json.get<std::string>();
@@ -284,7 +284,7 @@ Json digests_json(const Record& record) {
 }
 
 Json read_back_json(const Record& record) {
-    Json pairs = Json::array();  // a key that is no UTF-8 cannot be a member's name
+    Json pairs = Json::array();  // An array, because a key that is not valid UTF-8 cannot name a JSON member.
     for (const auto& [key, value] : record.read_back) {
         const auto version = record.versions.find(key);
         pairs.push_back({{"key", bytes_json(key)},

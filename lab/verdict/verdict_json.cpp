@@ -160,7 +160,7 @@ std::string verdict_json(const std::vector<Run>& runs) {
     if (runs.empty()) {
         return "{}\n";
     }
-    // The variant that decides stands for the whole: the first that is not as expected, else the first.
+    // The top-level fields come from the first variant with the worst outcome.
     const Outcome outcome = outcome_of(runs);
     const auto worst =
         std::find_if(runs.begin(), runs.end(), [&](const Run& run) { return run.verdict.outcome == outcome; });

@@ -8,7 +8,8 @@
 namespace loyal::replica {
 namespace {
 
-// An input that comes out after this many later ones were held counts as one withheld and one added message.
+// If the fault model releases a held message only after this many later ones were held, that counts as one withheld and
+// one added message.
 constexpr std::size_t held_inputs_max = 4096;
 constexpr std::size_t open_proposals_max = 256, block_versions_max = 8, false_proposals_max = 3, false_results_max = 3;
 constexpr const char* client_write = "client write";
