@@ -129,7 +129,8 @@ void EpochTransition::poll() {
     const auto now = std::chrono::steady_clock::now();
     if (change != nullptr && now >= change_.next_look) {
         change_.next_look = now + std::chrono::milliseconds(250);
-        // Without a nonce it could not be told from another folder of that key (G8).
+        // The next key is used only if the data directory has a nonce, which distinguishes it from any other directory
+        // with that key (G8).
         const crypto::Identity* next_key = data_.nonce.is_zero() ? nullptr : host_.next_key();
         const consensus::Member* own = change->roster.member(host_.key().public_key());
         own = own == nullptr && next_key != nullptr ? change->roster.member(next_key->public_key()) : own;
@@ -230,7 +231,8 @@ std::optional<ChangeReport> EpochTransition::report() const {
     }
     const consensus::Hlc now = std::max(state.executed_hlc, consensus::Hlc(state.wall_ms, 0));
     const auto& proposals = state.governance->proposals;
-    // The oldest. In an idle cluster no block comes that would remove those that have expired.
+    // Finds the oldest unexpired proposal. Expired ones can remain, because an idle cluster has no block to remove
+    // them.
     const auto waiting = std::find_if(proposals.begin(), proposals.end(),
                                       [now](const consensus::Proposal& each) { return each.roster.expires >= now; });
     if (waiting == proposals.end()) {

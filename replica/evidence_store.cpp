@@ -15,7 +15,7 @@ namespace {
 using Json = nlohmann::ordered_json;
 using consensus::Evidence;
 
-// Room for what is around the proofs.
+// Space reserved for the JSON fields that surround the proofs.
 constexpr std::size_t text_margin_bytes = 4096;
 
 Json json_of(const Evidence& proof, const consensus::Culprit& culprit) {
@@ -85,7 +85,7 @@ std::vector<Evidence> EvidenceStore::proofs_by_index() const {
     return found;
 }
 
-// One of every culprit and kind first, then the rest, oldest first, as far as one answer goes.
+// Lists one proof per culprit and kind first, then the rest, oldest first, until the response reaches its size limit.
 std::string EvidenceStore::json(consensus::MemberNumber own_number) const {
     std::vector<std::size_t> order, rest;
     std::set<std::pair<crypto::PublicKey, consensus::EvidenceKind>> seen;

@@ -82,7 +82,7 @@ Result<void> add_accomplices(const faults::Fault& fault, const Host& host, fault
             const auto id = static_cast<std::size_t>(std::strtoul(std::string(word).c_str(), nullptr, 10));
             const config::ReplicaEntry* accomplice = host.cluster().replica(static_cast<std::uint16_t>(id));
             if (accomplice == nullptr || id == host.entry().id) {
-                continue;  // the behavior itself says what is wrong with it
+                continue;  // make_fault() reports an invalid ID.
             }
             const std::filesystem::path path = host.cluster().replica_key_path(static_cast<std::uint16_t>(id));
             Result<crypto::KeyFile> key = crypto::read_key_file(path);
@@ -347,7 +347,7 @@ Result<std::string> Experiments::obey(const faults::Mend& mend) {
         case faults::Mend::Part::disk: break;
     }
     data_.disk_faults->mend();
-    rotten_bits_ = 0;  // no longer reported; what rotted stays so
+    rotten_bits_ = 0;  // The flips are no longer reported, but they are not undone.
     hooks_.disk_changed();
     spdlog::warn("event=disk_set disk=\"\"");
     return std::string("mended");
@@ -404,9 +404,9 @@ Result<std::string> Experiments::obey(const faults::Disk& fault) {
     return now.empty() ? std::string("mended") : now;
 }
 
-// Half of the bits in the log, half in the state.
+// Flips half of the bits in the log, and the other half in the state.
 Result<std::string> Experiments::rot(std::uint64_t bits) {
-    // Other bits each time, and the same ones in a repetition of the experiment.
+    // The seed selects different bits on each call, but the same ones when the experiment is repeated.
     const std::uint64_t seed = (std::uint64_t{own_id_} << 32U) + rotten_bits_;
     if (!data_.state.store) {
         return fail(Errc::unavailable, "this replica is recovering its state; try again later");

@@ -216,7 +216,7 @@ void change_waits(const Report& report, Reasons& reasons) {
         {"change", Hinders::nothing, text, "check `loyal members`, and withdraw the change if it is not wanted"});
 }
 
-// Hinders nothing: a convicted member keeps its vote until it is replaced, and writes still commit.
+// This is only a warning: a convicted member keeps its vote until it is replaced, and writes still commit.
 void member_convicted(const Report& report, Reasons& reasons) {
     for (const consensus::MemberNumber member : report.convicted) {
         const std::string id = std::to_string(member);

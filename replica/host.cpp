@@ -271,7 +271,8 @@ bool Host::is_long_gone() const {
 }
 
 std::string Host::retire() {
-    (void)replace_file(data_ / "retired", {}, 0600);  // the key's note and the handovers say the same
+    // A failure is harmless: the erased key file and the epoch-change certificates also record the removal.
+    (void)replace_file(data_ / "retired", {}, 0600);
     old_keys_.push_back(key_.public_key());
     std::vector<fs::path> keys{key_path_};
     // The key in use is still in this file if it could not be renamed after a rotation.

@@ -108,7 +108,7 @@ class Page {
                             "1 for each active health problem, by reason and by what it hinders.",
                             MetricType::Gauge,
                             {}};
-        std::set<std::pair<std::string, std::string_view>> exported;  // several peers can give the same
+        std::set<std::pair<std::string, std::string_view>> exported;  // Several peers can cause the same reason.
         for (const Reason& reason : all) {
             if (exported.emplace(reason.name, name_of(reason.hinders)).second) {
                 ClientMetric metric;

@@ -245,7 +245,7 @@ Ending Replica::run() {
     signals_.add(SIGINT);
     signals_.async_wait([this](const boost::system::error_code& error, int signal) {
         if (!error) {
-            ending_.next.reset();  // the next process finds it in the data folder
+            ending_.next.reset();  // The next process reads the new epoch from the data directory.
             begin_stop(signal == SIGINT ? "SIGINT" : "SIGTERM");
         }
     });

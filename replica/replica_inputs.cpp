@@ -23,7 +23,8 @@ constexpr std::size_t check_here_bytes_max = 1024, one_envelope_bytes_max = std:
 constexpr std::size_t decode_here_bytes_max = std::size_t{16} << 10U;
 // A longer result of a read is hashed and sent in a turn of its client.
 constexpr std::size_t short_result_bytes = std::size_t{8} << 10U;
-// So is a reply with more cached outcomes than this, which is estimated per outcome until then.
+// A reply with more cached outcomes than this is also sent in its client's turn. Until then, its cost is estimated per
+// outcome.
 constexpr std::ptrdiff_t short_reply_outcomes = 8;
 constexpr CpuTime cached_outcome_cost{1'000};
 // The core verifies a vote only when it needs it, outside the sender's turn, so every vote is charged this on arrival.
@@ -223,7 +224,8 @@ void Replica::deliver(VerifyResult&& result) {
 void Replica::on_peer_result(consensus::ReplicaIndex from, VerifyResult&& result) {
     if (auto* message = std::get_if<PeerVerified>(&result.outcome)) {
         if (const auto* vote = std::get_if<consensus::Vote>(&**message)) {
-            const std::uint64_t ahead = 2 * membership_.window;  // of what is executed here, at most
+            // Maximum lead of a counted vote over the executed height.
+            const std::uint64_t ahead = 2 * membership_.window;
             slowness_.voted(*vote, node_.executed_height().plus(ahead), std::chrono::steady_clock::now());
         }
         node_.peer_message(from, std::move(*message));
@@ -462,12 +464,12 @@ void Replica::begin_input(bool is_read) {
     node_.clock(clock_.now_ms());
     if (ticker_.is_resting()) {
         batch_.has_only_reads = false;
-        ticker_.run_due();  // what comes now comes after them
+        ticker_.run_due();  // The skipped ticks must precede the new input.
     }
 }
 
-// Inputs that are ready together form one batch (rule N8). Under load something always is, so no link gets more than
-// about two turns.
+// Inputs that are ready together form one batch (rule N8). Under load some input is always ready, so a batch is limited
+// to about two turns per connection.
 bool Replica::run_loop_once() {
     if (loop_.stopped()) {
         return false;

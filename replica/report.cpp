@@ -29,7 +29,8 @@ bool has_majority(const ClockView& clock) {
     return clock.verdict == ClockVerdict::inside || clock.verdict == ClockVerdict::outside;
 }
 
-// Offsets of the peers are against this replica's clock, its own against the majority's.
+// The peers' offsets are relative to this replica's clock, and this replica's offset is relative to the majority's
+// time.
 Json clock_json(const Report& report) {
     const ClockView& clock = report.clock;
     Json json;

@@ -37,12 +37,12 @@ void StageTimes::ordered(const consensus::Block& block) {
     }
     const std::uint64_t height = block.header.height.value;
     if (!at_executor_.empty() && at_executor_.back().first >= height) {
-        at_executor_.clear();  // the state was lost with them, and is executed again
+        at_executor_.clear();  // The state was lost, and these blocks are being executed again.
     }
     at_executor_.emplace_back(height, now);
 }
 
-// Those up to `number` are done; what was given up in between is done, too.
+// Records the durations of all entries up to `number`, including any that were abandoned, and removes them.
 void StageTimes::finish(Begun& begun, std::uint64_t number, Stage stage, Time now) {
     const auto end = std::find_if(begun.begin(), begun.end(), [&](const auto& one) { return one.first > number; });
     for (auto one = begun.begin(); one != end; ++one) {
@@ -53,7 +53,7 @@ void StageTimes::finish(Begun& begun, std::uint64_t number, Stage stage, Time no
 
 void StageTimes::persisting(consensus::PersistId id) {
     if (!at_log_.empty() && at_log_.back().first >= id.value) {
-        at_log_.clear();  // a core that came with a fetched state counts anew
+        at_log_.clear();  // The core restarted after a state transfer, and its IDs start over.
     }
     at_log_.emplace_back(id.value, Clock::now());
 }

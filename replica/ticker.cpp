@@ -8,9 +8,9 @@
 namespace loyal::replica {
 namespace {
 
-// Ticks that are made up for after a pause of the process; the rest of a long pause is dropped.
+// Maximum number of missed ticks that are run after a pause of the process. Any further ones are dropped.
 constexpr int missed_ticks_max = 4;
-// While idle: the ticks of one heartbeat, which wakes the other replicas anyway.
+// Number of ticks per timer wakeup while idle. It is based on the heartbeat, which wakes the other replicas anyway.
 constexpr int primary_ticks_at_rest = 5, backup_ticks_at_rest = 10;
 constexpr std::chrono::seconds rest_after{1};
 

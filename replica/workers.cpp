@@ -5,7 +5,7 @@
 namespace loyal::replica {
 namespace {
 
-// Queue lengths at which the loop stops reading clients, and then peers. It reads on below half of them.
+// Queue lengths at which the event loop stops reading from clients, and then from peers. It resumes below half of them.
 constexpr std::size_t log_queue_clients = 64, log_queue_peers = 512;
 constexpr std::size_t blocks_queue_clients = 8'192, blocks_queue_peers = 16'384;
 

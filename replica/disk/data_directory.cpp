@@ -203,7 +203,7 @@ StartResult<void> reopen_data_directory(const config::Cluster& cluster, OpenedDa
         TRY(open_machine(state_setup(cluster, data.path, data.disk_faults), data.state));
         data.executed_again = TRY(execute_again(*data.state.machine, *data.log, data.witness));
         data.recovered = TRY(recover_with(data.state, *data.log));
-        // That described this process's startup; the voting state records whether it still applies.
+        // `votes_lost` describes this process's startup; the voting state records whether the loss still applies.
         data.recovered.votes_lost.clear();
         return {};
     };

@@ -38,7 +38,8 @@ DiskReserve::DiskReserve(const std::filesystem::path& data)
     (void)keeps_only_blocks();
 }
 
-// Programs that copy files leave out blocks without content, and some file systems only note what is to be set aside.
+// The file can be sparse: copy tools skip empty blocks, and some file systems record a preallocation without allocating
+// the blocks.
 bool DiskReserve::keeps_only_blocks() {
     struct stat status {};
     const bool known = ::fstat(file_.get(), &status) == 0;
@@ -55,7 +56,7 @@ std::uint64_t DiskReserve::part_bytes() const {
     return disk_reserve_of(total_bytes(data_)) / 4 * 3 / shares;
 }
 
-// What is accepted as writes must not depend on it, so the free room that they need is left alone.
+// Growing the file must not make the replica refuse writes, so this leaves the free space that writes require.
 void DiskReserve::fill(Share share) {
     const std::uint64_t part = part_bytes(), most = static_cast<std::uint64_t>(share) * part;
     const std::uint64_t leave = disk_reserve_of(total_bytes(data_)) + 2 * part;

@@ -22,7 +22,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Passes a path that does not exist. Other errors than a denial are left to the operation that meets them.
+// Fails only if access is denied or the file system is read-only. Any other error, such as a missing path, is left to
+// the operation that runs into it.
 StartResult<void> check_access(const fs::path& path, int mode, const std::string& what) {
     if (::faccessat(AT_FDCWD, path.c_str(), mode, AT_EACCESS) == 0 || (errno != EACCES && errno != EROFS)) {
         return {};

@@ -18,7 +18,7 @@
 namespace loyal::replica {
 namespace {
 
-// Records to choose from, of each table: enough for chance, and a bound on the time that the scan takes.
+// Maximum number of candidate records per table: enough for a random choice, while bounding the time of the scan.
 constexpr std::size_t candidates_max = 20'000;
 
 namespace fs = std::filesystem;
@@ -31,7 +31,7 @@ std::optional<std::uint64_t> hex(std::string_view text) {
     return error == std::errc() && end == text.data() + text.size() ? std::optional(value) : std::nullopt;
 }
 
-// Where in which file a mapped address lies (proc(5): "start-end permissions offset device inode path").
+// Returns the file and offset of a mapped address (proc(5): "start-end permissions offset device inode path").
 std::optional<Place> place_of(const std::uint8_t* address) {
     const auto wanted = reinterpret_cast<std::uintptr_t>(address);
     std::ifstream maps("/proc/self/maps");
@@ -111,7 +111,7 @@ Result<std::uint64_t> rot_bits(const kvstore::LogRecords& log_records, std::uint
                     "this replica's log is still in the format of an earlier release; finish the upgrade, free some "
                     "disk space and restart the replica");
     }
-    const auto view = TRY(log->look());  // as long as it is there, the files of its records are not used again
+    const auto view = TRY(log->look());  // While the view exists, the files of its records are not reused.
     std::vector<std::pair<kvstore::LogSequence, std::uint64_t>> records;  // numbers and sizes
     auto record = TRY(view->next(0));
     while (record && records.size() < candidates_max) {
@@ -126,7 +126,7 @@ Result<std::uint64_t> rot_bits(const kvstore::LogRecords& log_records, std::uint
         const auto& [number, size] = records[random() % records.size()];
         const auto place = log->place_of(number, random() % size);
         const auto bit = static_cast<unsigned>(random() % 8);
-        if (place) {  // not forgotten meanwhile
+        if (place) {  // The record may have been truncated from the log meanwhile.
             TRY(flip(place, bit));
         }
     }

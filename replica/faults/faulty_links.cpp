@@ -72,7 +72,7 @@ FaultyLinks::Delay FaultyLinks::pass(Direction& direction, ClientLinkId id, std:
     if (fresh) {
         found->second.set(direction.fault);
     }
-    // `go_on` may close the link, so that is left to the end.
+    // `go_on` may close the connection, so it is called only after the counters are updated.
     const LinkFaultCounters before = found->second.counters();
     const std::uint64_t now = now_us();
     const std::vector<std::uint64_t> moments = found->second.depart(now, bytes);
@@ -114,7 +114,7 @@ void FaultyLinks::arm() {
     timer_.expires_at(std::chrono::steady_clock::time_point(std::chrono::microseconds(armed_us_)));
     timer_.async_wait([this](const boost::system::error_code& error) {
         if (error) {
-            return;  // armed for an earlier moment, or the loop ends
+            return;  // The timer was reset to an earlier time, or the event loop is stopping.
         }
         armed_us_ = 0;
         let_go(false);
@@ -168,7 +168,7 @@ std::string FaultyLinks::in_force() const {
         }
     };
     for (std::size_t id = 0; id < peers_.size(); ++id) {
-        // Links with one fault are told together: "net to=1,2 drop=0.3".
+        // Connections with the same fault are listed together: "net to=1,2 drop=0.3".
         faults::Links alike{{}, false, peers_[id].in_force()};
         for (std::size_t other = 0; other < peers_.size(); ++other) {
             if (peers_[other].in_force() == alike.fault) {

@@ -5,7 +5,8 @@
 namespace loyal::replica {
 namespace {
 
-// splitmix64 (Steele, Lea, Flood, OOPSLA'14): a fixed function, so that a link with a seed repeats everywhere.
+// splitmix64 (Steele, Lea, Flood, OOPSLA'14). The algorithm is fixed, so a seed gives the same faults on every
+// platform.
 std::uint64_t next(std::uint64_t& state) {
     state += 0x9E3779B97F4A7C15ULL;
     std::uint64_t value = state;

@@ -38,7 +38,7 @@ std::string MessageTrace::text_of(const Entry& entry) {
 }
 
 std::string MessageTrace::json(std::uint64_t since_us, std::size_t bytes_max) const {
-    std::size_t bytes = 128;  // around the lists
+    std::size_t bytes = 128;  // The JSON that surrounds the lists.
     std::string messages, clients, executed;
     bool more = false;
     for (std::size_t i = 0; i < ring_.size() && !more; ++i) {
@@ -54,7 +54,7 @@ std::string MessageTrace::json(std::uint64_t since_us, std::size_t bytes_max) co
             list += (list.empty() ? "" : ",") + text;
         }
     }
-    // The lists are arrays of documents that are complete already: only they are put together by hand.
+    // The list elements are already serialized JSON, so the enclosing document is assembled by hand.
     return R"({"replica":)" + std::to_string(self_.value) + R"(,"messages":[)" + messages + R"(],"clients":[)" +
            clients + R"(],"executed":[)" + executed + R"(],"more":)" + (more ? "true" : "false") + "}";
 }

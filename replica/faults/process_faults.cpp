@@ -22,8 +22,8 @@ namespace {
 
 constexpr unsigned every_descriptor = ~0U;
 
-// Only what POSIX calls async-signal-safe, and plain system calls, from here to stand_by: other threads of the process
-// that was copied may have held any lock.
+// The functions from here to leave_and_stand_by() run in a forked child. They may use only async-signal-safe functions
+// and plain system calls, because another thread of the parent may have held any lock at the fork.
 int open_process(pid_t pid) noexcept {
     return static_cast<int>(::syscall(SYS_pidfd_open, pid, 0));
 }
@@ -32,8 +32,8 @@ void signal_process(int process, int number) noexcept {
     (void)::syscall(SYS_pidfd_send_signal, process, number, nullptr, 0);
 }
 
-// Stops the process behind the descriptor for `ms`, or until it is killed. By descriptor, so that no other process that
-// got its number later is ever meant.
+// Stops the process for `ms`, or until it is killed. `process` is a pidfd, so the signals cannot reach another process
+// that reuses the PID.
 [[noreturn]] void stand_by(int process, int ms) noexcept {
     signal_process(process, SIGSTOP);
     timespec begin{};
@@ -55,13 +55,13 @@ void signal_process(int process, int number) noexcept {
 }
 
 [[noreturn]] void leave_and_stand_by(pid_t target, int ms) noexcept {
-    // Sockets, files and their locks are the other process' alone.
+    // The helper must not keep the replica's sockets, files and file locks open.
     (void)::close_range(0, every_descriptor, 0);
     const int process = open_process(target);
     if (process < 0) {
         ::_exit(1);
     }
-    const pid_t keeper = ::_Fork();  // its parent ends at once, so that nobody has to wait for it
+    const pid_t keeper = ::_Fork();  // Double fork: the parent exits at once, so the keeper needs no waitpid().
     if (keeper != 0) {
         ::_exit(keeper < 0 ? 1 : 0);
     }

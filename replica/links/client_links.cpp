@@ -9,7 +9,7 @@
 namespace loyal::replica {
 namespace {
 
-// Apart from the ids of peer links, so that both may share one verify pool.
+// Client connection IDs are disjoint from those of peers, so that both can share one verification pool.
 constexpr std::uint64_t first_link_id = std::uint64_t{1} << 32U;
 
 LinkSetOptions link_options(const config::Cluster& cluster, const crypto::Signer& signer,

@@ -38,7 +38,7 @@ std::optional<std::string_view> bearer_of(std::string_view authorization) {
     return authorization.substr(std::min(authorization.find_first_not_of(' ', scheme.size()), authorization.size()));
 }
 
-// Digests have one length, so the time says nothing of the token's either.
+// Compares digests, which have a fixed length, so that the timing does not reveal the token's length either.
 bool is_token(std::string_view shown, const crypto::Digest& token) {
     return CRYPTO_memcmp(HttpAccess::digest_of_token(shown).bytes.data(), token.bytes.data(), token.bytes.size()) == 0;
 }
@@ -64,7 +64,7 @@ struct HttpServer::State {
     bool stopped = false;
 };
 
-// Lives as long as an operation of it is under way.
+// One HTTP connection. The object stays alive as long as one of its asynchronous operations is pending.
 class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
  public:
     Connection(std::shared_ptr<State> server, tcp::socket socket, const asio::ip::address& from,
@@ -287,7 +287,7 @@ Result<void> HttpServer::listen(const std::string& address, std::uint16_t port, 
             return;
         }
         if (auto slot = state->slots.take(from.to_string())) {
-            socket.set_option(tcp::no_delay(true), gone);  // by TLS head and body are two writes
+            socket.set_option(tcp::no_delay(true), gone);  // With TLS, the header and body are separate writes.
             std::make_shared<Connection>(state, std::move(socket), from, std::move(slot))->start();
         }
     };

@@ -56,7 +56,7 @@ Link::Link(std::uint64_t id, Socket socket, wire::SecureChannel channel, Events 
       stats_(stats),
       scheduler_(scheduler),
       timer_(socket_.get_executor()),
-      // Not cleared: that would be memory that most links never need.
+      // The buffer is not zeroed, because that would touch memory that most connections never need.
       read_buffer_(std::make_unique_for_overwrite<std::uint8_t[]>(read_bytes)),
       rate_timer_(socket_.get_executor()) {
     boost::system::error_code error;
@@ -406,7 +406,7 @@ void Link::flush() {
         return;
     }
     for (std::size_t left = flush_bytes_max(); left > 0 && may_write();) {
-        // An injected rate limit takes one piece at a time, and spares the handshake.
+        // With an injected rate limit, one piece is written at a time. The handshake is exempt from the limit.
         const bool is_limited = bytes_per_s_ != 0 && handshake_out_.empty();
         gather(bytes_per_s_ != 0 ? 1 : std::min(left, write_bytes_max));
         left -= std::min(left, in_write_.size());

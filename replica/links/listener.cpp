@@ -18,7 +18,7 @@ using asio::ip::tcp;
 
 constexpr std::chrono::milliseconds pause_after_error{100};
 
-// "::" is every address of the machine, of both families; of IPv4 alone where the system has no IPv6.
+// "::" means all IPv4 and IPv6 addresses of the machine, or only the IPv4 ones if the system has no IPv6.
 void open_for(tcp::acceptor& acceptor, tcp::endpoint& endpoint, boost::system::error_code& error) {
     const bool all = endpoint.address().is_v6() && endpoint.address().is_unspecified();
     acceptor.open(endpoint.protocol(), error);

@@ -265,7 +265,7 @@ void ClientRequests::crowded_out(const consensus::CrowdedOut& effect) {
     }
 }
 
-// Rule P1; in the crash model the leader alone replies (8e).
+// Sends the results of executed operations to the client (P1). In the crash model, only the primary replies (8e).
 void ClientRequests::reply(const kvstore::Replies& replies) {
     const bool crash_model = state_.membership.fault_model == consensus::FaultModel::crash;
     if (crash_model && !is_primary()) {

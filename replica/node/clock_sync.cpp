@@ -8,7 +8,7 @@
 namespace loyal::replica {
 namespace {
 
-// Times are 48 bits of milliseconds at most (the hlc's); differences of such always fit.
+// A time has at most 48 bits of milliseconds, as in the HLC, so the difference of two times cannot overflow.
 constexpr std::uint64_t time_us_max = (std::uint64_t{1} << 48U) * 1'000;
 // A clock is read in whole microseconds.
 constexpr std::int64_t reading_error_us = 1;
@@ -41,7 +41,8 @@ std::int64_t ClockInterval::gap_to(const ClockInterval& other) const {
 }
 
 std::optional<ClockInterval> agreement(const std::vector<ClockInterval>& intervals, std::size_t need) {
-    // Edges from left to right; where they meet, intervals begin before others end, for they share that point.
+    // Sweeps the endpoints from left to right. At a tie, starts sort before ends, because both intervals contain that
+    // point.
     std::vector<std::pair<std::int64_t, int>> edges;
     for (const ClockInterval& each : intervals) {
         edges.emplace_back(each.low_us, -1);
@@ -77,7 +78,7 @@ const char* name_of(ClockVerdict verdict) {
 }
 
 ClockSync::ClockSync(const ClockSyncOptions& options) : options_(options), peers_(options.replicas) {
-    // Each replica begins with another peer, so that not all ask the same one at once.
+    // Each replica starts with a different peer, so that they do not all probe the same one at once.
     for (std::size_t i = 0; i < peers_.size(); ++i) {
         const std::size_t turn = (i + peers_.size() - options.self.value % peers_.size()) % peers_.size();
         peers_[i].next_probe_ms = first_probe_ms + turn * options.first_interval_ms / peers_.size();
@@ -105,7 +106,7 @@ std::vector<std::pair<consensus::ReplicaIndex, consensus::ClockProbe>> ClockSync
         ++probes_;
         peer.next_probe_ms =
             now_ms_ + (++peer.probes < first_probes ? options_.first_interval_ms : options_.interval_ms);
-        // Two probes of one microsecond could not be told apart.
+        // Two probes that were sent in the same microsecond would be indistinguishable.
         if (peer.under_way.empty() || peer.under_way.back() != own_us) {
             peer.under_way.push_back(own_us);
         }
@@ -170,8 +171,8 @@ std::optional<std::uint64_t> ClockSync::answered(consensus::ReplicaIndex from, c
     return own_us - answer.probe_us;
 }
 
-// The peer read `received` after the probe left and `sent` before the answer arrived: its offset is at most the first
-// difference and at least the second; what lies between is the time on the way.
+// The peer read `received_us` after the probe left, and `sent_us` before the response arrived. Its offset is therefore
+// between `sent_us - own_us` and `received_us - probe_us`. The width of that interval is the time spent in the network.
 std::optional<ClockSync::Sample> ClockSync::sample_of(const consensus::ClockAnswer& answer,
                                                       std::uint64_t own_us) const {
     if (answer.received_us > time_us_max || answer.sent_us > time_us_max || answer.probe_us > time_us_max ||
@@ -189,7 +190,7 @@ std::optional<ClockSync::Sample> ClockSync::sample_of(const consensus::ClockAnsw
     sample.own_us = own_us;
     sample.at_ms = now_ms_;
     if (sample.offset.high_us < sample.offset.low_us) {
-        return std::nullopt;  // it claims to have held the probe for longer than the exchange took
+        return std::nullopt;  // The peer claims to have held the probe for longer than the whole exchange took.
     }
     if (answer.system_us != 0 && answer.system_us <= time_us_max) {
         const std::int64_t lead_us =
@@ -236,8 +237,8 @@ std::vector<ClockInterval> ClockSync::intervals(std::uint64_t own_us) const {
     return result;
 }
 
-// Correct clocks differ a little. The smallest spread at which n - f of them meet is searched for; there is none beyond
-// what the protocol assumes of correct clocks.
+// Correct clocks differ a little, so this searches for the smallest widening at which n - f of the intervals overlap.
+// The search stops at `spread_max_us`, the error that the protocol allows a correct clock.
 ClockView ClockSync::view(std::uint64_t own_us) const {
     ClockView view;
     view.peers.resize(peers_.size());
@@ -275,7 +276,7 @@ ClockView ClockSync::view(std::uint64_t own_us) const {
         view.verdict = ClockVerdict::scattered;
         return view;
     }
-    std::int64_t low_us = 0, high_us = options_.spread_max_us;  // they meet at `high_us`
+    std::int64_t low_us = 0, high_us = options_.spread_max_us;  // The intervals overlap when widened by `high_us`.
     while (low_us < high_us) {
         const std::int64_t middle_us = low_us + (high_us - low_us) / 2;
         if (meet(middle_us)) {
@@ -357,7 +358,7 @@ void ClockSync::observe_own(std::uint64_t own_us) {
 void ClockSync::on_jump(std::size_t index, const ClockInterval& by) {
     if (last_own_jump_ && now_ms_ - last_own_jump_->at_ms < jump_settles_intervals * options_.interval_ms &&
         last_own_jump_->by.gap_to(by) == 0) {
-        return;  // the same one, seen against this peer
+        return;  // This is the local clock's last jump, now seen in this peer's offset.
     }
     if (peers_[index].jump) {
         blame(index);
@@ -366,7 +367,7 @@ void ClockSync::on_jump(std::size_t index, const ClockInterval& by) {
     explain_jumps();
 }
 
-// All correct peers jump alike when it was this replica's clock that jumped, the other way.
+// If the offsets of enough peers jumped by the same amount, concludes that the local clock jumped the opposite way.
 void ClockSync::explain_jumps() {
     std::vector<ClockInterval> jumps;
     for (const Peer& peer : peers_) {

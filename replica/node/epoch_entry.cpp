@@ -90,7 +90,7 @@ bool EpochEntryCheck::answer(consensus::ReplicaIndex from) {
 }
 
 std::optional<consensus::Principal> EpochEntryCheck::hold(const consensus::Input& input) {
-    if (std::holds_alternative<consensus::LogDamaged>(input)) {  // each names all that is damaged
+    if (std::holds_alternative<consensus::LogDamaged>(input)) {  // Each LogDamaged lists all corrupt blocks.
         std::erase_if(held_,
                       [](const auto& each) { return std::holds_alternative<consensus::LogDamaged>(each.second); });
     }

@@ -38,7 +38,7 @@ struct ContentOf {
     }
 };
 
-// The last operation stands for all: its value is the one that stays.
+// Summarizes an envelope by its last operation, whose value is the one that remains.
 Content content_of(const consensus::Envelope& envelope) {
     if (envelope.operations.size() > summarized_bytes_max) {
         return {"large"};

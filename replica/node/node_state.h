@@ -36,8 +36,8 @@ struct NodeOptions {
     // Timer settings that should be equal on all replicas, because the backups' timeouts decide when the primary is
     // replaced. Replicas that differ in one of them keep working together, and report the mismatch.
     std::vector<consensus::Setting> timers = {};
-    // Random ID of this replica's data directory (folder), generated when the directory was created. It distinguishes
-    // two data directories that use the same replica key.
+    // Random ID of this replica's data directory, generated when the directory was created. It distinguishes two data
+    // directories that use the same replica key.
     crypto::Digest directory = {};
 };
 

@@ -58,7 +58,7 @@ Result<consensus::Blocks> read_committed(const kvstore::ConsensusLog& log, const
     const consensus::Height reached = blocks.headers.empty() ? request.from.minus(1) : blocks.headers.back().height;
     const auto continues = [&](const consensus::BlockPtr& block) { return block->header.height == reached.next(); };
     if (reached < request.top && std::ranges::none_of(request.tail.blocks, continues)) {
-        return blocks;  // more committed blocks are to come before the tail is of use
+        return blocks;  // The peer needs more committed blocks before it can use the uncommitted tail.
     }
     blocks.prepare = request.tail.prepare;
     if (blocks.blocks.size() < blocks.headers.size()) {

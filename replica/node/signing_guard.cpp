@@ -13,7 +13,7 @@ namespace {
 
 using consensus::SignDomain;
 
-// Two views of re-sends at the widest window fit many times over.
+// This is many times the number of messages that can be retransmitted in two views with the largest window.
 constexpr std::size_t remembered_max = 1024;
 // More heights than there are receipts for (ReceiptCache).
 constexpr std::size_t receipts_remembered_max = 2 * limits::receipt_heights_max;
@@ -130,7 +130,7 @@ bool SigningHistory::repeats(const consensus::PeerMessage& message) const {
            !std::holds_alternative<consensus::PreVoteGrant>(message);
 }
 
-// Rules N4, N5, V2; I2, I3.
+// Rejects a vote that contradicts this replica's earlier votes or view changes (N4, N5, V2, I2, I3).
 Result<void> SigningHistory::allow(const consensus::Vote& vote) {
     const crypto::Digest key = key_of(SignDomain::vote, consensus::vote_content(vote));
     if (known(key)) {
@@ -170,7 +170,7 @@ Result<void> SigningHistory::allow(const consensus::Vote& vote) {
     return {};
 }
 
-// Rules V2, V3; evidence E3, E4, E7.
+// Rejects a VIEW-CHANGE that contradicts an earlier one, or omits the lock or the last vote (V2, V3, E3, E4, E7).
 Result<void> SigningHistory::allow(const consensus::ViewChange& message) {
     const crypto::Digest key = key_of(SignDomain::view_change, consensus::view_change_content(message));
     if (known(key)) {
@@ -201,10 +201,10 @@ Result<void> SigningHistory::allow(const consensus::ViewChange& message) {
     return {};
 }
 
-// Rules N1, V4, D3: one NEWVIEW a view, ever.
+// Allows at most one NEWVIEW per view, even across restarts (N1, V4, D3).
 Result<void> SigningHistory::allow(const consensus::NewView& message) {
     if (message.leader != self_) {
-        return {};  // handed on for another leader; it carries that leader's signature
+        return {};  // The message is forwarded for another primary, and carries that primary's signature.
     }
     const crypto::Digest key = key_of(SignDomain::new_view, consensus::new_view_content(message));
     if (known(key)) {
@@ -229,7 +229,7 @@ Result<void> SigningHistory::allow(const consensus::NewView& message) {
     return {};
 }
 
-// Rules N1, N3, D3; evidence E1.
+// Rejects a proposal that contradicts this replica's earlier messages (N1, N3, D3, E1).
 Result<void> SigningHistory::allow(const consensus::Propose& message) {
     if (!message.block) {
         return contradiction("a proposal without a block");
@@ -273,8 +273,8 @@ crypto::Signature SigningGuard::sign(ByteView message) const {
     return key_.sign(message);
 }
 
-// A block id says nothing of its view and height, and a NEWVIEW's content has no decoder of its own: these two are
-// held back by `check` instead, before anything leaves.
+// Proposals and NEWVIEWs cannot be checked here: a block ID does not reveal its view and height, and a NEWVIEW's
+// content has no decoder of its own. check() examines both before they are sent.
 Result<void> SigningGuard::check_signed(ByteView message) const {
     crypto::CanonicalReader reader(message);
     const ByteView magic = reader.raw(4);
@@ -286,7 +286,7 @@ Result<void> SigningGuard::check_signed(ByteView message) const {
         return contradiction("data that is not a message of this cluster and epoch");
     }
     const ByteView content = reader.raw(reader.left());
-    // The decoders of the log expect what follows the content there: a signature, and no certificate.
+    // The log's decoders expect a signature after the content, and then possibly a "no certificate" flag.
     static constexpr std::array<std::uint8_t, 65> tail{};
     Bytes padded(content.begin(), content.end());
     switch (domain) {
@@ -348,7 +348,7 @@ bool SigningGuard::holds_back(const consensus::PeerMessage& message) const {
         return false;
     }
     if (const auto* new_view = std::get_if<consensus::NewView>(&message)) {
-        return new_view->leader == self_;  // another's is handed on
+        return new_view->leader == self_;  // Another primary's NEWVIEW is only forwarded.
     }
     return std::holds_alternative<consensus::Vote>(message) || std::holds_alternative<consensus::ViewChange>(message) ||
            std::holds_alternative<consensus::Propose>(message);

@@ -7,7 +7,7 @@
 namespace loyal::replica {
 namespace {
 
-// While it is slewed, a record lasts for about a second.
+// A saved ClockRecord is out of date once it is off by more than this, which takes about a second of slewing.
 constexpr std::int64_t left_after_us = 25'000;
 
 std::int64_t by_boot(const ClockRecord& record, std::int64_t boot_us) {

@@ -756,7 +756,8 @@ void WatchHub::changes_read(std::uint64_t ticket, const Result<kvstore::ChangePa
             newest_ = recent_after_ = wire::end_of(revision);
         }
         scheduler_.charge(links_.at(watch.link).owner, run.cost() * ns_per_cost);
-        // Executions and reads are answered in one order: the state that was read is the newest one here.
+        // Execution and read results arrive in the order of their production, so the page is from the state at
+        // `newest_`.
         send_events(watch, std::move(run.changes), whole ? *newest_ : upto, whole && !is_behind_progress(watch.link));
         if (!watch.live) {
             queue(handle, watch, for_work);

@@ -64,7 +64,7 @@ struct WatchBounds {
     static constexpr std::size_t short_key_bytes = 64;
     // Limit on the remaining bytes of all watches. It lets every watch have a key and a range end of 128 bytes each.
     std::size_t long_key_bytes = limits::watches_max * (256 - short_key_bytes);
-    std::size_t shared_per_party = 32;  // A party's places in the shared index. Each key gets at least one.
+    std::size_t shared_per_party = 32;  // Watches per party in the shared index. Each key gets at least one.
     // The work that the hub may do per millisecond, and in one call. One unit is about 50 ns, and a message costs 40.
     std::size_t work_per_ms = 8'000, work_max = 160'000;
 };

@@ -133,7 +133,7 @@ void WatchIndex::match(const Node* tree, ByteView key, std::vector<Handle>& foun
     }
     match(tree->left.get(), key, found);
     if (key_less(key, tree->begin)) {
-        return;  // and so are all to the right
+        return;  // This range and all ranges in the right subtree begin after `key`.
     }
     if (ends_behind(tree->end, key)) {
         found.push_back(tree->handle);

@@ -66,7 +66,7 @@ bool ends_epoch(const consensus::Governance& governance, consensus::Height heigh
     return governance.decision && governance.last == height;
 }
 
-// As `loyal auth list` and `loyal members` begin them.
+// Returns the start of the key in hex, as `loyal auth list` and `loyal members` show it.
 std::string key_prefix(const crypto::PublicKey& key) {
     return to_hex(ByteView(key.bytes).first(8));
 }

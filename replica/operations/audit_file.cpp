@@ -33,7 +33,7 @@ bool AuditFile::is_low_on_disk_space() const {
            disk.f_bavail * disk.f_frsize < 2 * disk_reserve_of(disk.f_blocks * disk.f_frsize);
 }
 
-// After a power cut, or a disk that was full.
+// Returns true if the file's last line is incomplete, as it can be after a power failure or on a full disk.
 bool AuditFile::ends_within_line() const {
     struct stat file {};
     char last = '\n';

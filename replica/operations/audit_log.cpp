@@ -27,7 +27,7 @@ constexpr std::size_t budgeted_strangers = 16, entries_of_stranger = 10;
 constexpr std::size_t audit_queue_bytes_max = std::size_t{32} << 20U;
 constexpr std::size_t queued_entry_bytes = 2048;
 constexpr std::size_t audit_text_bytes_max = 256;  // Maximum length of a reason or an admin command.
-// Between two writes, so that a load of audited writes makes few syncs beside those of the consensus log.
+// Pause between two writes, so that a load of audited writes adds few syncs to those of the consensus log.
 constexpr std::chrono::milliseconds audit_pause{20};
 // At shutdown, the writer thread is abandoned when it has made no progress for this long.
 constexpr std::chrono::seconds audit_stall{3};
@@ -348,7 +348,7 @@ struct AuditLog::Execution {
     std::atomic<bool> has_prefixes{false};
     // Used only by the thread that executes blocks.
     AuditedBlock::Rules rules;
-    std::optional<consensus::Height> seen;  // the highest, in this process
+    std::optional<consensus::Height> seen;  // The highest height that this process has seen.
 };
 
 AuditLog::AuditLog(std::string replica, std::shared_ptr<const consensus::Configuration> founders)

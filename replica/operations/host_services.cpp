@@ -41,7 +41,7 @@ void choose_map_size(std::size_t setting) {
     }
 }
 
-// From the text, so that no field can be forgotten here.
+// Returns the cluster's settings. They are parsed from the rendered cluster.toml, so that no field can be overlooked.
 std::set<std::pair<std::string, std::string>> values_in(const config::Cluster& cluster) {
     std::set<std::pair<std::string, std::string>> values;
     std::map<std::string, std::size_t> tables;
@@ -106,7 +106,7 @@ StartResult<std::unique_ptr<HostServices>> HostServices::start(LocalOptions opti
     if (!setup.errors.empty()) {
         return tl::unexpected(setup.errors.front());
     }
-    // SIGTERM and SIGINT are for the event loop, which holds them back between two epochs.
+    // The new threads must not receive SIGTERM or SIGINT. The event loop handles them, and blocks them between epochs.
     sigset_t ending, before;
     ::sigemptyset(&ending);
     ::sigaddset(&ending, SIGTERM);

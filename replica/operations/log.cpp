@@ -16,7 +16,7 @@ bool is_same_file(const struct stat& a, const struct stat& b) {
     return a.st_dev == b.st_dev && a.st_ino == b.st_ino;
 }
 
-// Standard error as the process got it.
+// The standard error stream that the process started with.
 struct FirstStream {
     FirstStream() {
         struct stat own {
@@ -47,7 +47,7 @@ struct FirstStream {
     }
 
     FileHandle file{::fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1)};
-    std::filesystem::path name;  // empty: it is no file
+    std::filesystem::path name;  // Empty if the stream is not a regular file with a known path.
     bool is_output_too = false;
 };
 
@@ -83,7 +83,7 @@ Result<void> log_to(const std::filesystem::path& file) {
     return {};
 }
 
-// Without O_NONBLOCK a pipe that nobody reads would keep it waiting.
+// Without O_NONBLOCK, open() would block on a pipe that has no reader.
 Result<FileHandle> open_to_append(const std::filesystem::path& file, int access) {
     FileHandle handle(::open(file.c_str(), access | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY | O_NONBLOCK, 0640));
     if (!handle.valid() || ::fcntl(handle.get(), F_SETFL, O_APPEND) != 0) {

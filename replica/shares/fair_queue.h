@@ -79,7 +79,7 @@ class FairQueue {
     static constexpr std::size_t lane_level = 3, leaf_level = 4;
     // A node keeps this many children even if they are idle, so that a few busy principals cause no allocations.
     static constexpr std::size_t kept_children = 32;
-    // A newcomer starts at most this far ahead of the principals that are being served, however long they were busy.
+    // A newly active principal starts at most this far ahead of those being served, however long they were busy.
     static constexpr std::int64_t head_start_max_ns = 20'000'000;
     using Name = std::pair<std::uint64_t, std::uint64_t>;
 
@@ -115,8 +115,8 @@ class FairQueue {
             clock = std::max(clock, least.charged - head_start_max_ns);
             return least;
         }
-        // The clock advances as if all competing children had been served at once, so that debts expire even if
-        // newcomers take every turn.
+        // The clock advances as if all competing children had been served at once, so that debts expire even if newly
+        // active principals take every turn.
         void charge(Node& served, std::int64_t time) {
             const auto is_rival = [&](const Node& each) { return &each != &served && each.competes(); };
             served.charged += time;

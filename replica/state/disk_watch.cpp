@@ -19,7 +19,7 @@ bool exceeds(std::uint64_t used, std::uint64_t limit, bool already) {
 
 }  // namespace
 
-// A small disk keeps an eighth of itself.
+// On a small disk, the reserve is an eighth of the disk's size.
 std::uint64_t disk_reserve_of(std::uint64_t total_bytes) {
     return std::min(limits::disk_reserve_bytes, total_bytes / 8);
 }

@@ -48,7 +48,7 @@ Result<std::uint64_t> replay_blocks(kvstore::StateMachine& machine, const kvstor
 
 Result<void> open_machine(const StateOptions& options, OpenState& state) {
     auto machine = TRY(kvstore::StateMachine::open(*state.store, options.machine));
-    // In format 3, they also free the garbage.
+    // Format 3 always needs the Checkpoints object, because it also frees the garbage.
     if (options.checkpoints.grid.any() || options.checkpoints.formats.tree_from) {
         auto checkpoints = TRY(kvstore::Checkpoints::open(*state.store, options.checkpoints));
         // This check is possible only as long as the checkpoint at height 0 is kept.
@@ -74,7 +74,7 @@ Result<std::uint64_t> replay_at_startup(kvstore::StateMachine& machine, const kv
 }
 
 Result<consensus::Recovered> recover_without_state(const kvstore::ConsensusLog& log) {
-    // As if all that is committed were executed, so that no more of the log is read than a core needs.
+    // Recovers as if all committed blocks had been executed, so that no more of the log is read than the core needs.
     consensus::BlockRef head;
     if (const auto block = log.committed_block(log.committed()); block && *block) {
         head = (**block)->ref();

@@ -361,7 +361,8 @@ StateRecovery::Delay StateRecovery::wait_for_space() {
     return options_.retry_ms;
 }
 
-// Under a disk quota, writes fail although the file system has free space. All that is left is missing then.
+// Under a disk quota, writes fail although the file system has free space. The whole remaining need is then reported as
+// missing.
 void StateRecovery::note_shortage() {
     const auto needed = static_cast<std::int64_t>(
         std::max<std::uint64_t>(estimate_bytes_left(), options_.tree_limits.transaction_bytes));
@@ -371,7 +372,8 @@ void StateRecovery::note_shortage() {
 
 // ---- The fetched state
 
-// The certificate covers the root, not the header that came with it. The state holds the id of its block, which does.
+// The certificate covers the state root, but not the block header that came with it. The header is therefore checked
+// against the block ID that the fetched state holds.
 void StateRecovery::check_header() {
     if (!next_.machine) {
         if (const auto opened = open_machine(options_.state, next_); !opened) {

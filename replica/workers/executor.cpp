@@ -380,7 +380,7 @@ bool Executor::run_here(ExecutorTask& task) {
     const bool is_to_write = was_written && machine_.overlay_bytes() > 0;
     machine.unlock();
     if (is_to_write) {
-        submit(WrittenTask{});  // the thread slept without a deadline
+        submit(WrittenTask{});  // Wakes the executor thread, which is sleeping without a deadline.
     }
     return true;
 }
@@ -420,7 +420,7 @@ void Executor::handle(ExecuteTask& task) {
         driver_.freeze_if_due();
     }
     if (driver_.is_halted()) {
-        return;  // the log has it
+        return;  // The block stays in the log.
     }
     const auto begin = std::chrono::steady_clock::now();
     const std::size_t bytes_before = machine_.overlay_bytes();
