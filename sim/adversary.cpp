@@ -56,7 +56,7 @@ std::optional<Adversary::Wanted> Adversary::wanted(const PeerMessage& message) c
     if (const auto* view = std::get_if<consensus::NewView>(&message)) {
         return target_in(view->view) == Target::new_views ? std::optional(Wanted{view->view, true}) : std::nullopt;
     }
-    if (const auto* blocks = std::get_if<consensus::Blocks>(&message)) {  // proposals, too
+    if (const auto* blocks = std::get_if<consensus::Blocks>(&message)) {  // Fetched blocks count as proposals.
         View newest;
         for (const consensus::BlockPtr& block : blocks->blocks) {
             newest = std::max(newest, block->header.view);
@@ -67,14 +67,15 @@ std::optional<Adversary::Wanted> Adversary::wanted(const PeerMessage& message) c
     return {};
 }
 
-// A replica that has promised a view takes no NEWVIEW of an earlier one, but counts votes of the view that it entered
-// last until it enters another: a certificate is a certificate.
+// Returns true if the receiver can no longer use the message. A replica ignores a NEWVIEW once it has promised a later
+// view. It counts the votes of its current view until it enters another, because they can still form a valid
+// certificate.
 bool Adversary::too_late(ReplicaIndex to, const Wanted& what) const {
     const Views views = views_of_(to);
     return (what.is_new_view ? views.promised : views.entered) > what.view;
 }
 
-// Half of the time a kind of message flows on a link; otherwise each takes up to some milliseconds or seconds.
+// Returns a random delay. Its limit is redrawn periodically for each link and message kind, and is 0 half of the time.
 TimeUs Adversary::shuffled_delay(ReplicaIndex from, ReplicaIndex to, std::size_t kind) {
     LinkDelay& chosen = delays_[{from.value * n_ + to.value, kind}];
     if (scheduler_.now() >= chosen.until) {

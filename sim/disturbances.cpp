@@ -27,7 +27,8 @@ Disturbances::Disturbances(const Scenario& scenario)
                      (scenario.geography ? scenario.geography->longest_round_trip_ms() * ms : 0)),
       clocks_were_hit_(scenario.wall_off_ms != 0),
       byzantine_(scenario.traitors.begin(), scenario.traitors.end()) {
-    // The other runs have faults that are not in their plan, or timeouts that may expire on a healthy network.
+    // A run counts as disturbed from the start if it may have faults that are not in its plan, or timeouts that expire
+    // on a healthy network.
     set(Cause::unknown,
         !scenario.checks_view_changes || scenario.scheming != Scheming::none || !is_quick(scenario.quality));
     cluster_.lingers = scenario.quality.delay_spread_us + scenario.quality.slow_us;
@@ -66,7 +67,7 @@ void Disturbances::injected(const PlannedFault& fault, const std::vector<std::si
     if (const auto* device = std::get_if<faults::Fault>(&order.what)) {
         injected(*device, hosts, order.who.everybody());
     }
-    // Every other order acts through a crash.
+    // Every other admin command disturbs the run only through the crash that it causes.
 }
 
 void Disturbances::injected(const SimFault& fault, const std::vector<std::size_t>& hosts) {

@@ -20,8 +20,10 @@ constexpr TimeUs share_over = 400 * ms, share_after = 300 * ms;
 constexpr std::uint64_t share_blocks_min = 40;
 constexpr double share_min = 0.1;
 constexpr TimeUs execution_max = 100 * ms;
-constexpr std::uint64_t deposed_max = 3;          // with liars, or after a backup was cut off
-constexpr std::uint64_t time_outs_of_a_view = 5;  // T5 for one that leaves a request out, T6 for the next NEWVIEW
+// Byzantine replicas or a cut-off backup replica can cause this many replacements of correct primaries.
+constexpr std::uint64_t deposed_max = 3;
+// Four timeouts for a primary that ignores a request (T5), and one for the next NEWVIEW (T6).
+constexpr std::uint64_t time_outs_of_a_view = 5;
 
 auto rank_of(const consensus::Vote& vote) {
     return std::tuple(vote.view, vote.prep.height, vote.com.height);
@@ -59,7 +61,7 @@ void Endurance::voted(const consensus::Vote& vote) {
     if (rank_of(vote) > rank_of(seat.last)) {
         const std::uint64_t higher =
             vote.prep.height > seat.last.prep.height ? vote.prep.height.value - seat.last.prep.height.value : 0;
-        seat.votes += std::min(higher, window_);  // one batch may make one vote of several
+        seat.votes += std::min(higher, window_);  // One vote can cover several blocks.
         seat.last = vote;
         seat.silent = 0;
     }
@@ -145,7 +147,7 @@ Finding Endurance::check_share(Seat& seat, ReplicaIndex replica) {
                                                     replica.value, votes, blocks, share_over / ms));
 }
 
-// ---- Leaders
+// ---- Primaries
 
 void Endurance::entered(View view, TimeUs now) {
     const View former = std::exchange(view_, view);
@@ -156,9 +158,9 @@ void Endurance::entered(View view, TimeUs now) {
 }
 
 Finding Endurance::primaries(TimeUs now) {
-    const auto deposed = std::count_if(deposed_.begin(), deposed_.end(), [now](const auto& each) {
-        return now - each.second >= execution_max;
-    });  // of its last block
+    // A replacement counts only once the view's last block, which may mark a planned rotation, has had time to execute.
+    const auto deposed = std::count_if(deposed_.begin(), deposed_.end(),
+                                       [now](const auto& each) { return now - each.second >= execution_max; });
     longest_.deposed = static_cast<std::uint64_t>(deposed);
     if (longest_.deposed <= (greedy_ ? 0 : deposed_max)) {
         return std::nullopt;

@@ -23,7 +23,7 @@ struct Replacement {
 // `mutate` has no script, so it gets a larger share than the others.
 constexpr std::array<Replacement, 2> replacements{{{mutate_name, 8}, {"vote-ahead", 24}}};
 
-// One to n-1 of the others.
+// Returns the IDs of 1 to n-1 random replicas other than `self`.
 std::string some_others(Random& random, std::size_t n, std::uint16_t self) {
     std::vector<std::uint16_t> ids;
     while (ids.empty()) {
@@ -84,7 +84,7 @@ std::string random_word(Random& random, std::string_view word, std::size_t n, st
 std::optional<std::string> random_argument(Random& random, const BehaviourInfo& info, std::size_t n, std::uint16_t self,
                                            const std::vector<std::uint16_t>& traitors) {
     std::string_view form = info.argument;
-    if (form.empty() || form == "[SHARE]") {  // the default is what hurts most
+    if (form.empty() || form == "[SHARE]") {  // The default share does the most harm.
         return "";
     }
     if (form.front() == '[') {

@@ -69,7 +69,7 @@ void shape_cluster(Scenario& s, Random& random, const Mix& mix) {
     s.core.message_delay_ms = random.between(500, 1'200);
     s.core.adaptive = !random.one_in(4);
     s.core.phi_threshold = static_cast<double>(random.between(5, 12));
-    if (random.one_in(4)) {  // L1 within a run
+    if (random.one_in(4)) {  // Short turns make the primary rotate within the run (L1).
         s.core.tenure_ms = random.between(300, 2'000);
         s.core.tenure_blocks = random.between(5, 100);
     }
@@ -77,7 +77,8 @@ void shape_cluster(Scenario& s, Random& random, const Mix& mix) {
         s.window = random.pick(std::array<std::uint64_t, 4>{1, 1, 2, 3});
         s.checkpoint_interval = 4 * s.window * random.pick(std::array<std::uint64_t, 3>{1, 1, 2});
         s.n = s.fault_model == FaultModel::byzantine && random.one_in(4) ? 7 : s.n;
-    } else if (Random(s.seed, checkpoint_stream).one_in(2)) {  // logs are cut, and who fell behind fetches the state
+        // Checkpoints truncate the logs, so a replica that falls behind needs a state transfer.
+    } else if (Random(s.seed, checkpoint_stream).one_in(2)) {
         s.checkpoint_interval = 4 * s.window;
     }
     if (mix.uniform) {
@@ -156,12 +157,13 @@ void shape_workload(Scenario& s, Random& random, const Mix& mix) {
     if (s.timing == Timing::asynchronous) {  // enough for several views to fail
         s.faults_end_us = random.between(2'000, 6'000) * ms;
     }
-    if (mix.disk_faults) {  // enough blocks for several checkpoints, on every path of them
+    // The workload must produce enough blocks for several checkpoints, to exercise all of their code paths.
+    if (mix.disk_faults) {
         w.clients = random.between(2, 4);
         w.operations = random.between(15, 60);
         w.keys = random.between(2, 12);
         s.faults_end_us = random.between(1'500, 3'500) * ms;
-        if (random.one_in(4)) {  // and for logs that no longer reach back to the first ones
+        if (random.one_in(4)) {  // Some runs are long enough that the logs no longer reach the first checkpoints.
             w.operations = random.between(80, 120);
             w.mix.puts = 60;
             w.mix.ranges = 5;
@@ -207,7 +209,7 @@ void shape_endurance(Scenario& s) {
     s.workload.greedy = s.fault_model == FaultModel::byzantine && random.one_in(4);
     if (s.workload.greedy) {
         s.core.pool_bytes_of_client = 4'096;
-        s.core.adaptive = false;  // four progress time-outs (T5) end within the load
+        s.core.adaptive = false;  // Four fixed progress timeouts (T5) fit into the steady load.
         s.core.tenure_ms = consensus::Options().tenure_ms;
         s.core.tenure_blocks = consensus::Options().tenure_blocks;
         s.steady_us = 4 * second;
@@ -217,7 +219,7 @@ void shape_endurance(Scenario& s) {
     }
 }
 
-// The following three have their own random streams too, and come after the plan is written.
+// The next three functions also use separate random streams, and run after the fault plan is written.
 void add_hostile_client(Scenario& s, const Mix& mix) {
     Random random(s.seed, hostile_stream);
     const bool is_the_point = mix.kind == MixKind::hostile_client;
@@ -471,7 +473,7 @@ Scenario make_faulty_scenario(std::uint64_t seed, const Mix& mix) {
         scenario.timing = mix.timing.value_or(timing == Timing::asynchronous ? Timing::partial : timing);
         scenario.failures = scenario.failures == Failures::crash_stop ? Failures::crash_recovery : scenario.failures;
     }
-    if (mix.kind == MixKind::hostile_client) {  // mostly where every view change can be judged
+    if (mix.kind == MixKind::hostile_client) {  // Mostly synchronous, so that every view change can be checked.
         scenario.timing = mix.timing.value_or(shape.one_in(5) ? Timing::partial : Timing::synchronous);
         theme = shape.one_in(2) ? Theme::calm : theme;
     }

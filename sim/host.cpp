@@ -143,7 +143,7 @@ void Host::keep_image() {
     image_ = membership;
 }
 
-// A state that had diverged when its image was made has diverged again.
+// Restoring an image of a diverged state makes the replica's state diverged again.
 void Host::roll_back(DiskPart part) {
     record.signatures.disk_may_lie();
     if (!process.roll_back(part)) {

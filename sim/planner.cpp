@@ -33,7 +33,7 @@ void Planner::write() {
 // of correct replicas.
 void Planner::write_betrayal() {
     s_.ending = Ending::stop;
-    // As many as two quorums must share: f+1, or more where n is not the smallest for its f.
+    // Uses as many Byzantine replicas as two quorums must share: f+1, or more if n is not the smallest for its f.
     const consensus::Quorum quorum = s_.quorum();
     choose_traitors(2 * quorum.q - quorum.n);
     if (std::find(s_.traitors.begin(), s_.traitors.end(), 0) == s_.traitors.end()) {
@@ -117,11 +117,11 @@ void Planner::sort_plan() {
                      [](const PlannedFault& a, const PlannedFault& b) { return a.at < b.at; });
 }
 
-// ---- Traitors
+// ---- Byzantine replicas
 
 void Planner::choose_traitors(std::size_t count) {
     while (s_.traitors.size() < count) {
-        // Replica 0 leads first: a traitor there acts at once.
+        // Replica 0 is often chosen, because it is the first primary and can misbehave at once.
         const auto candidate = s_.traitors.empty() && random_.one_in(2) ? std::uint16_t{0} : any();
         if (std::find(s_.traitors.begin(), s_.traitors.end(), candidate) == s_.traitors.end()) {
             s_.traitors.push_back(candidate);
@@ -143,7 +143,8 @@ void Planner::turn_traitors() {
             order(random_.between(100, 1'500) * ms, traitor, next);
         }
     }
-    if (random_.one_in(4)) {  // restarts at the worst moment, which whoever lies may have chosen
+    // Replicas restart just as they enter a view, a moment that a Byzantine replica can choose.
+    if (random_.one_in(4)) {
         SimFault entering{SimFault::Kind::crash_entering};
         entering.mask = (std::uint32_t{1} << s_.n) - 1;
         entering.arg = static_cast<std::int64_t>(random_.between(1, 100));
@@ -260,7 +261,8 @@ void Planner::crash(TimeUs now) {
     const std::uint16_t victim = random_.one_in(3) ? std::uint16_t{0} : any();
     const auto down = static_cast<std::size_t>(
         std::count_if(down_until_.begin(), down_until_.end(), [now](TimeUs until) { return until > now; }));
-    // Within what the cluster tolerates, but for one time in ten: then it must wait, and lose nothing.
+    // Keeps the crashed and Byzantine replicas at or below f, except one time in ten. The cluster must then wait for a
+    // restart, and lose no data.
     if (down_until_[victim] > now || (down + s_.traitors.size() >= s_.quorum().f && !random_.one_in(10))) {
         return synchronous() ? void() : pause(now);
     }
@@ -317,7 +319,7 @@ void Planner::pause(TimeUs now) {
     order(now, any(), faults::Pause{for_ms});
 }
 
-// One clock at a time: the chain's time must stay near that of the clocks that are right (H2 with q - f of them).
+// Only one clock is faulty at a time, because block timestamps must stay near the time of q - f correct clocks (H2).
 void Planner::clock(TimeUs now) {
     if (now < clock_until_) {
         return;
@@ -482,7 +484,7 @@ void Planner::rot(TimeUs now, std::uint16_t victim) {
         one.arg = static_cast<std::int64_t>(some_part());
         add(now + random_.below(100) * ms, one);
     }
-    if (random_.one_in(3)) {  // noticed at a start at the latest
+    if (random_.one_in(3)) {  // A restart gives the replica another chance to detect the corruption.
         const TimeUs crash = now + random_.between(50, 200) * ms;
         order(crash, victim, faults::Machine{faults::Machine::Kind::kill});
         back_up(crash + random_.between(1, 100) * ms, victim);

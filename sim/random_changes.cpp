@@ -63,7 +63,8 @@ RandomChanges::RandomChanges(World& world)
     later(pause_max_, [this] { step(); });
 }
 
-// Not after the faults have ended: the world repairs everything itself then.
+// Schedules `action` after a random delay. Drops it if it would run after the fault phase, when World repairs
+// everything.
 void RandomChanges::later(TimeUs at_most, Scheduler::Action action) {
     const TimeUs time = world_.now() + random_.between(1, at_most);
     if (time < world_.scenario().faults_end_us) {

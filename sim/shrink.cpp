@@ -54,7 +54,7 @@ Scenario Reduction::apply(std::uint64_t seed) const {
     scenario.workload.clients = clients.value_or(scenario.workload.clients);
     scenario.workload.operations = operations.value_or(scenario.workload.operations);
     scenario.workload.outstanding = outstanding.value_or(scenario.workload.outstanding);
-    // The newcomer needs another client, with another key, to give it its permissions.
+    // The late client needs another client, with another key, to give it its permissions.
     scenario.workload.has_late_client &= scenario.workload.clients > (scenario.workload.shared_key ? 2U : 1U);
     if (calm_network) {
         scenario.quality = scenario.calm;
@@ -148,7 +148,8 @@ class Shrinker {
         }
         return true;
     }
-    // Without halves of the plan, then quarters, ... then single events.
+    // Tries to remove halves of the plan, then quarters, and so on down to single faults. Returns true if it removed
+    // any.
     bool fewer_faults() {
         bool any = false;
         std::vector<std::size_t> kept = best_.reduction.keep.value_or(std::vector<std::size_t>());

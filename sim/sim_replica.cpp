@@ -38,7 +38,7 @@ SimReplica::SimReplica(ReplicaIndex id, const ReplicaContext& context, Cpu& cpu,
 
 SimReplica::~SimReplica() = default;
 
-// ---- Life
+// ---- Process lifecycle
 
 void SimReplica::start() {
     LOYAL_ASSERT(!up(), "the process must not be running when it is started");
@@ -235,7 +235,7 @@ crypto::Digest SimReplica::digest() const {
     return digests.empty() ? crypto::Digest() : digests.back().second;
 }
 
-// Asked at every poll, so what was found is kept until something changed.
+// World calls this at every poll, so the result is cached until the replica's state changes.
 bool SimReplica::holds(const ReferenceModel& model) const {
     if (!state_.machine || state_.machine->revision() != model.revision()) {
         return false;
@@ -274,7 +274,7 @@ consensus::Height SimReplica::executed() const {
     return state_.machine ? state_.machine->executed() : consensus::Height();
 }
 
-// ---- Its clock
+// ---- The replica's clock
 
 void SimReplica::begin_clock() {
     const auto right_us = [this] {
@@ -286,7 +286,7 @@ void SimReplica::begin_clock() {
     clock_kept_ = slewed_->record();
 }
 
-// This machine's own deviation on top of what all have in common.
+// Combines the deviation of this machine's simulated clock with that of the process's slewed clock, if it has one.
 std::uint64_t SimReplica::wall_us() {
     const TimeUs now = context_.scheduler.now();
     const std::uint64_t own_us = clock_.wall_us(now);
@@ -340,7 +340,7 @@ void SimReplica::wake() {
     }
     wake_scheduled_ = false;
     if (paused()) {
-        return;  // the end of the pause wakes it
+        return;  // The event loop is woken when the pause ends.
     }
     handling_ = true;
     node_->clock(wall_us() / ms);
@@ -474,7 +474,7 @@ void SimReplica::send(ReplicaIndex to, const replica::OutgoingFrame& frame) {
 }
 
 void SimReplica::send_each(const std::vector<ReplicaIndex>& to, const replica::OutgoingFrame& frame) {
-    // One call a receiver: a crash may come after some of them.
+    // Each receiver costs one I/O call, so a crash can interrupt the broadcast.
     std::vector<ReplicaIndex> reached;
     for (const ReplicaIndex replica : to) {
         if (alive_for_call()) {
@@ -653,7 +653,7 @@ void SimReplica::execute(consensus::BlockPtr block) {
         context_.trace.event("executed", id_.value, block->header.height.value, brief(result->digest));
         context_.world.on_executed(id_, *block, *result);
         if (wanted == kvstore::Changes::left_out) {
-            result->changes.reset();  // they were listed for the checkers
+            result->changes.reset();  // Only the checkers needed the changes.
         }
         deliver([this, done = std::move(*result)] { node_->executed(done); });
     });
@@ -689,7 +689,7 @@ void SimReplica::read(LinkId link, wire::Read request, consensus::Height lock) {
     submit(requests_, [this, link, request = std::move(request), lock] {
         const auto client = links_.find(link);
         if (client == links_.end()) {
-            return;  // closed meanwhile
+            return;  // The connection has closed in the meantime.
         }
         auto answer = driver_ ? driver_->read(client->second, request) : tl::unexpected(replica::recovering_error());
         if (!answer && answer.error().code != Errc::permission && answer.error().code != Errc::invalid_argument &&

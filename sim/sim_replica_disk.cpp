@@ -26,7 +26,8 @@ bool SimReplica::open_data() {
     directory_gone_ = false;
     if (state_.machine && state_.machine->executed().value > 0) {
         const auto found = log_->recover(state_.machine->executed_block());
-        if (found && found->fresh && !open_log(true)) {  // a state that was executed, and a log that knows of nothing
+        // An empty log next to a state that has executed blocks means that the log was lost.
+        if (found && found->fresh && !open_log(true)) {
             return false;
         }
     }
@@ -378,10 +379,10 @@ void SimReplica::log_unreadable(const Error& error) {
 void SimReplica::end_process() {
     syncing_.clear();
     if (handling_) {
-        dying_ = true;  // the end of the step is its end
+        dying_ = true;  // The process crashes when the current step ends.
     } else if (up()) {
         crash();
-    } else {  // it did not even begin
+    } else {  // The process failed during startup.
         state_.close();
         log_.reset();
         crash_log_disk(random_.one_in(2));

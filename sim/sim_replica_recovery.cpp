@@ -259,7 +259,7 @@ void SimReplica::peer_dropped(const kvstore::DroppedPeer& dropped) {
     context_.world.on_dropped(id_, dropped.peer, dropped.why);
 }
 
-// On a healthy disk the only reason is a complete generation that was left behind.
+// On a healthy disk, a transfer retries only because a complete generation was left behind (Errc::conflict).
 void SimReplica::retrying(const Error& error) {
     log("state transfer: " + error.message);
     if (error.code != Errc::conflict && !is_injected(error)) {
@@ -301,7 +301,7 @@ void SimReplica::rebuilt(replica::StateRebuilt state) {
     install_when_idle();
 }
 
-// Node::restart requires that the log owes the node no result. loyald blocks its event loop until then.
+// Node::restart requires that no log write awaits its completion notice. loyald blocks its event loop until then.
 void SimReplica::install_when_idle() {
     post([this] {
         poll_state();
@@ -344,7 +344,7 @@ void SimReplica::watch_log() {
 void SimReplica::append_nothing() {
     append_scheduled_ = false;
     if (!syncing_.empty() || !to_sync_.empty()) {
-        return;  // goes along with what is written anyway
+        return;  // The pending log write does this work too.
     }
     const auto done = append({}).and_then([this] { return prepare_log(); });
     if (!done && !(done.error().code == Errc::disk_full && disk_may_fail())) {

@@ -80,7 +80,7 @@ class Worker {
         RunResult result;
     };
     [[nodiscard]] int input() const { return input_; }
-    // Reads what has arrived. False at the end of the stream.
+    // Reads the available output of the child. Returns false at the end of the stream.
     bool read_some() {
         char chunk[16 * 1024];
         const ssize_t size = ::read(input_, chunk, sizeof chunk);
@@ -111,7 +111,7 @@ class Worker {
     [[nodiscard]] bool silent_for(std::uint64_t seconds) const {
         return Clock::now() - last_sign_ > std::chrono::seconds(seconds);
     }
-    // Ends the child and says what it wrote last.
+    // Stops the child, and returns its exit status and the end of its standard error as text.
     [[nodiscard]] std::string last_words() {
         const int status = stop();
         std::string text(reason_bytes_max, '\0');
@@ -151,7 +151,7 @@ class Worker {
     int stop() {
         int status = 0;
         if (pid_ > 0) {
-            ::kill(pid_, SIGKILL);  // no effect on one that has ended by itself
+            ::kill(pid_, SIGKILL);  // This has no effect if the child has already exited.
             ::waitpid(pid_, &status, 0);
             pid_ = -1;
         }
@@ -208,7 +208,8 @@ void add(RunNumbers& total, const RunNumbers& one) {
     total.trace_hash ^= one.trace_hash;
 }
 
-// Worker i runs the seeds first+i, first+i+jobs, ...; a new worker takes over behind a seed that ended the old one.
+// Worker i runs the seeds first+i, first+i+jobs, and so on. If a seed kills a worker, a new one continues after that
+// seed.
 class Swarm {
  public:
     using MixOf = std::function<Mix(std::uint64_t seed)>;
@@ -318,7 +319,7 @@ class Swarm {
         if (options_.on_run) {
             RunResult result;
             result.failure = reason;
-            result.numbers.unsafe = 1;  // an assertion, or a run without an end
+            result.numbers.unsafe = 1;  // The run aborted or hung.
             options_.on_run(lane.next, result);
         }
         lane.next += lanes_step();

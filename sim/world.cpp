@@ -32,9 +32,9 @@ enum WorldStream : std::uint64_t {
 constexpr TimeUs poll_us = 10 * ms;
 constexpr TimeUs adversary_tick_us = 5 * ms;
 constexpr consensus::View beyond_views{~std::uint64_t{0}};
-constexpr std::size_t operations_ahead = 20;  // until the next poll
+constexpr std::size_t operations_ahead = 20;  // Enough operations to keep a client busy until the next poll.
 
-// Not an address: simulated keys come from small numbers.
+// Simulated keys are derived from these seeds, which are not network addresses.
 constexpr std::uint64_t replica_key_base = 1'000, client_key_base = 2'000, greedy_key_seed = 3'000;
 
 consensus::Membership make_membership(const Scenario& scenario, const std::vector<SimSigner>& replicas) {
@@ -107,7 +107,7 @@ World::World(Scenario scenario, const RunOptions& options)
       random_(scenario_.seed, world_stream),
       network_(scheduler_, Random(scenario_.seed, network_stream), addresses_ + scenario_.workload.clients),
       adversary_(scenario_.scheming, addresses_, scheduler_, Random(scenario_.seed, adversary_stream),
-                 [this](ReplicaIndex address) {  // what a replica misses while it is down, no schedule can take from it
+                 [this](ReplicaIndex address) {  // The adversary withholds nothing from a replica that is down.
                      return hosts_[address.value].record.views.value_or(Adversary::Views{beyond_views, beyond_views});
                  }),
       founder_keys_(make_keys(replica_key_base, scenario_.n)),
@@ -144,7 +144,8 @@ void World::make_founders() {
         hosts_.emplace_back(*this, Host::Identity{number, number, static_cast<std::uint16_t>(number), key},
                             Random(scenario_.seed, replica_stream + number));
     }
-    for (const std::uint16_t traitor : scenario_.traitors) {  // the keys outlive everybody: no ownership
+    // The pointers to the keys do not own them, because the keys outlive all their users.
+    for (const std::uint16_t traitor : scenario_.traitors) {
         hosts_.at(traitor).is_traitor = true;
         traitors_keys_.emplace(ReplicaIndex(traitor),
                                std::shared_ptr<const crypto::Signer>(std::shared_ptr<void>(), &founder_keys_[traitor]));
@@ -448,7 +449,7 @@ void World::end_faults() {
     }
 }
 
-// From here on the network is good, nobody fails any more, and everything that was asked must complete.
+// Heals the cluster. From here on the network is calm, no process crashes, and all requests must complete.
 void World::recover() {
     adversary_.leave();
     heal_all();
@@ -467,7 +468,7 @@ void World::recover() {
     scheduler_.after(poll_us, [this] { poll(); });
 }
 
-// With membership changes it waits until every correct host has entered the last epoch.
+// Starts the steady load. With membership changes, first waits until every correct host has entered the last epoch.
 void World::begin_steady_load() {
     const auto is_behind = [this](const Host& host) {
         return host.is_correct() && host.up() && host.membership.epoch() < membership_.epoch();
@@ -495,7 +496,7 @@ void World::read_back() {
         }
         host.start();
     }
-    for (const auto& client : clients_) {  // all stop asking
+    for (const auto& client : clients_) {  // An empty list only stops the client's workload.
         client->read_back({});
     }
     scheduler_.after(poll_us, [this] { read_back_when_idle(); });

@@ -75,7 +75,7 @@ struct RunNumbers {
     // Number of times that a replica detected that it had lost the record of its own votes.
     std::uint64_t amnesias = 0;
     std::uint64_t epochs = 0;              // Number of completed membership changes.
-    std::uint64_t executed_proposals = 0;  // Those that start no epoch.
+    std::uint64_t executed_proposals = 0;  // Number of executed proposals that start no epoch.
     std::uint64_t journal_entries = 0;
     std::uint64_t evictions = 0;    // Number of times that a client was evicted from a lock's queue.
     std::uint64_t accusations = 0;  // Number of times that a replica obtained evidence against a Byzantine replica.

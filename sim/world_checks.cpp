@@ -27,7 +27,7 @@ void World::report(const Finding& finding) {
     }
 }
 
-// ---- Life and disk
+// ---- Process lifecycle and disk
 
 void World::on_starting(Host& host) {
     host.record.views.emplace();
@@ -103,7 +103,9 @@ void World::check_provable(const Host& host, const consensus::CommitRecord& comm
 
 void World::on_crashed(Host& host) {
     ++crashes_;
-    host.record.put_back = host.record.put_back || host.record.unaware;  // it forgot what the echo told it
+    // If the replica has not yet recorded its rollback on disk, the crash makes it forget the ECHO that revealed the
+    // rollback.
+    host.record.put_back = host.record.put_back || host.record.unaware;
     host.record.views.reset();
     host.record.recovery.crashed();
     host.record.rogue_links.clear();
@@ -154,7 +156,7 @@ void World::on_executed(Host& host, const consensus::Block& block, const kvstore
     }
 }
 
-// The first execution of a height by a correct replica.
+// Called for the first execution of each height by a correct replica.
 void World::on_committed(const consensus::Block& block, const kvstore::ExecutedBlock& result) {
     const consensus::Epoch epoch = consensus::epoch_of(block.header.view);
     report(epoch == membership_.epoch()
@@ -173,7 +175,7 @@ void World::on_committed(const consensus::Block& block, const kvstore::ExecutedB
     witness_.committed(chain_.model(), client_ids_);
 }
 
-// I16: equal roots at equal checkpoints.
+// Checks that correct replicas compute the same state root at each checkpoint (I16).
 void World::on_root(Host& host, const consensus::StateRoot& root) {
     // A corrupt disk can change the root without changing the data. The core detects that when it compares roots.
     if (!host.is_correct() || host.is_deceived() || host.record.signatures.disk_lies()) {
@@ -220,7 +222,7 @@ void World::on_step(Host& host, const consensus::CoreState& status) {
     }
     Host::Record& record = host.record;
     if (status.amnesiac && host.process.node().waiting_sends() == 0) {
-        record.put_back = false;  // what it had signed before it knew has left
+        record.put_back = false;  // The replica has sent all messages that it signed before it noticed the rollback.
     }
     if (!std::exchange(record.amnesiac, status.amnesiac) && status.amnesiac) {
         ++amnesias_;
@@ -250,7 +252,7 @@ void World::on_step(Host& host, const consensus::CoreState& status) {
     }
 }
 
-// Bounds are checked here also when a rule is off and the core does not look itself.
+// Checks the core's bounds here too, because the core does not check them itself when a rule is disabled.
 void World::check_step(const Host& host, const consensus::CoreState& status) {
     const replica::Node& node = host.process.node();
     if (const char* what = node.core().beyond_bounds()) {
@@ -417,7 +419,7 @@ void World::on_accused(Host& by, const consensus::Accuse& accusation) {
     }
     const auto key = by.key_at(evidence.culprit);
     const Host* culprit = key ? holder_of(*key) : nullptr;
-    // A valid proof convinces everybody, also when a Byzantine replica put it together.
+    // Evidence that verifies counts against the accused replica even if a Byzantine replica assembled it.
     if (culprit != nullptr && culprit->is_correct() && !culprit->record.ever_deceived && (by.is_correct() || proven)) {
         violation(fmt::format("replica {} accuses correct replica {} with evidence {}", by.number, culprit->number,
                               consensus::name_of(evidence.kind)));

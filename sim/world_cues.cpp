@@ -22,12 +22,12 @@ void World::make_twins() {
         const auto party = static_cast<std::uint16_t>(first_twin + id);
         Host& twin = hosts_.emplace_back(*this, Host::Identity{hosts_.size(), id, party, hosts_.at(id).key, {}, true},
                                          Random(scenario_.seed, twin_stream + id));
-        hosts_[id].process.behave(faults::Mend{});  // a traitor, so it may halt
+        hosts_[id].process.behave(faults::Mend{});  // A replica with a twin is Byzantine, so it may halt.
         scheduler_.after(0, [&twin] { twin.start(); });
     }
 }
 
-// A message is of the view that it names; one that names none, of the view that its sender is in.
+// A message belongs to the view that it names, or to its sender's current view if it names none.
 bool World::is_split(const Host& from, const Host& to, const consensus::PeerMessage& message) const {
     if (splits_.empty()) {
         return false;

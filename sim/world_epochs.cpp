@@ -133,8 +133,8 @@ void World::sign_change(const consensus::Configuration& configuration, std::size
                 sign_change(configuration, signer, doubt);
             });
         } else if (result.outcome.status == kvstore::Status::no_client && !configuration.actions.clients.empty()) {
-            consensus::Configuration without_actions =
-                configuration;  // They were drawn without regard to the current clients.
+            // The actions were drawn without regard to the current clients.
+            consensus::Configuration without_actions = configuration;
             without_actions.actions.clients.clear();
             scheduler_.after(ms, [this, without_actions] { propose(without_actions); });
         } else if (result.verdict() != client::Verdict::success) {
@@ -153,7 +153,7 @@ std::optional<consensus::Height> World::end_of(std::uint32_t epoch) const {
 
 // ---- Learning of epochs
 
-// Endurance goes by replica indices, so each epoch has its own.
+// Advances World's membership. Each epoch gets a new Endurance checker, because that checker uses replica indices.
 void World::on_epoch_certificates(ByteView epoch_certificates) {
     const consensus::Epoch known = membership_.epoch();
     if (const auto learnt = membership_.learn(epoch_certificates, signatures_); !learnt) {
@@ -178,7 +178,8 @@ void World::on_epoch_certificates(ByteView epoch_certificates) {
     endurance_ = Endurance(now);
 }
 
-// As in loyald, replicas of different epochs have no connection; they only ask each other for handovers.
+// As in loyald, replicas of different epochs have no connection, and only fetch epoch-change certificates from each
+// other.
 void World::hosts_follow_epochs() {
     for (Host& each : hosts_) {
         if (each.up() && !each.process.paused()) {

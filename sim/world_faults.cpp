@@ -79,8 +79,8 @@ bool damages_disk(const faults::Order& order) {
 
 }  // namespace
 
-// A plan names founders. Once a founder has retired, its faults go to a current member. Damage to disks does not: it
-// must stay with one replica.
+// A plan names only initial members. Once such a member has retired, its faults go to a current member. Disk corruption
+// is not redirected, because it must stay confined to one replica.
 Host& World::planned_host(std::uint16_t id) {
     Host& founder = hosts_.at(id);
     return founder.retired ? member_at(ReplicaIndex(static_cast<std::uint16_t>(id % membership_.replicas.size())))
@@ -178,7 +178,8 @@ void World::apply(const faults::Fault& fault, Host& victim) {
             case faults::Disk::Kind::fail_sync: return process.fail_next_sync(false);
             case faults::Disk::Kind::rot:
                 victim.record.signatures.disk_may_lie();
-                for (std::uint64_t bit = 0; bit < disk->value; ++bit) {  // Divided as in loyald.
+                // As in loyald, the corruptions alternate between the state and the log.
+                for (std::uint64_t bit = 0; bit < disk->value; ++bit) {
                     process.rot(bit % 2 == 0 ? DiskPart::state : DiskPart::log, false);
                 }
         }
@@ -277,7 +278,7 @@ bool World::awaits_clock_step() {
     });
 }
 
-// ---- The worst moment: a view has begun, and nothing is committed in it
+// ---- Crashes at the worst moment: a view has begun, and nothing is committed in it
 
 void World::arm_entering(const SimFault& fault) {
     for (Host& host : hosts_) {
@@ -397,7 +398,7 @@ void World::heal_all() {
     network_.heal();
     splits_.clear();
     network_.set_quality(scenario_.quality);
-    break_peer_links();  // what a storm took from one that stayed up is said again
+    break_peer_links();  // On reconnecting, replicas resend the messages that a storm has dropped.
     for (Host& host : hosts_) {
         host.process.clock().mend();
         host.process.set_wall_error(0);

@@ -19,7 +19,7 @@ namespace {
 constexpr TimeUs reconnect_us = 40 * ms;
 constexpr TimeUs peer_link_tick_us = 10 * ms;
 constexpr TimeUs greedy_tick_us = 1'000;
-constexpr std::size_t signature_bytes = 64;  // none is checked that did not arrive
+constexpr std::size_t signature_bytes = 64;  // Bounds the number of signatures that a frame can hold.
 
 // Changes 1 to 4 bytes.
 void corrupt(Bytes& frame, std::uint64_t entropy) {
@@ -65,7 +65,7 @@ void note_batch(Observer& observer, TimeUs now, std::uint16_t from, const consen
 
 }  // namespace
 
-// ---- What an observer sees of them
+// ---- Reporting messages to the observer
 
 template <class Message>
 std::uint64_t World::observe_sent(std::uint16_t from, std::uint16_t to, const Message& message) {
@@ -248,8 +248,8 @@ void World::deliver_to_peer(const Sent& sent, Host& to, const Arrival& arrival, 
     if (!index) {
         return;
     }
-    // The connection's cipher would refuse what the network damaged. It is decoded and verified all the same, to see
-    // that nothing breaks.
+    // The connection's cipher would reject a corrupt frame. The frame is still decoded and verified, to test that this
+    // is safe, and is then dropped.
     if (arrival.corrupted) {
         Bytes frame = *sent.frame.bytes();
         corrupt(frame, arrival.entropy);
@@ -263,7 +263,7 @@ void World::deliver_to_peer(const Sent& sent, Host& to, const Arrival& arrival, 
         return;
     }
     to.record.recovery.received(sent.frame.message(), to.process.id(), sent.from->is_correct());
-    // Decoding what a correct replica encoded gives the same message: now and then that is tried.
+    // A correct replica's message survives encoding and decoding unchanged, so only a sample goes through the codec.
     if (sent.from->is_correct() && arrival.entropy % 1'000'000 >= scenario_.codec_ppm) {
         return to.process.receive(*index, to.verifier->own(sent.frame.message()));
     }
@@ -450,7 +450,7 @@ void World::drop_link(std::size_t client, std::size_t index) {
     trace_.event("unlink", client, index, link.id);
     close(link);
     link.next_attempt = scheduler_.now() + reconnect_us;
-    // Not from within a step of either end.
+    // Deferred, so that the client is not notified in the middle of its own step or the replica's.
     scheduler_.after(0, [this, client, index, epoch = client_memberships_[client].epoch()] {
         if (epoch == client_memberships_[client].epoch()) {
             clients_[client]->disconnected(ReplicaIndex(static_cast<std::uint16_t>(index)));
@@ -492,7 +492,7 @@ void World::client_request(std::size_t client, ReplicaIndex to, const wire::Clie
         if (!link_ends_.contains(link)) {
             return;
         }
-        if (arrival.corrupted) {  // the link's cipher notices and closes the link
+        if (arrival.corrupted) {  // The cipher detects the corruption, which closes the connection.
             corrupt(*frame, arrival.entropy);
             (void)wire::decode_client(*frame);
             return drop_link(link);
@@ -518,7 +518,7 @@ void World::client_request(std::size_t client, ReplicaIndex to, const wire::Clie
     }
     if (separates(splits_, client, server) ||
         !connections_.send(client_address(client), server.address, deliver, {frame->size()})) {
-        drop_link(link);  // a stream loses nothing without breaking
+        drop_link(link);  // A TCP connection cannot lose a message without breaking.
     }
 }
 

@@ -26,7 +26,8 @@ namespace loyal::wire {
 class SilenceDetector {
  public:
     static constexpr std::uint64_t usual_limit = 10;
-    // The bytes of an incomplete frame are not authenticated yet, so they only make up for past silence, at this rate.
+    // The bytes of an incomplete frame are not authenticated yet, so they do not reset the count of silent checks. They
+    // only offset past silence, at this rate.
     static constexpr std::size_t bytes_per_check = 1'000;
     // A doubled limit returns to its first value after this many checks without a long silence.
     static constexpr std::uint64_t steady_checks = 60;

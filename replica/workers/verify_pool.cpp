@@ -208,7 +208,7 @@ std::optional<VerifyPool::Begun> VerifyPool::begin(VerifyTask task) {
 
 // A sender under a CPU limit gets only one worker, which rests between the parts of its message.
 std::size_t VerifyPool::verify_part(const LaneId& id, Lane& lane, std::size_t most, Lock& lock) {
-    Begun& begun = *lane.begun;  // It stays until its last worker finishes it.
+    Begun& begun = *lane.begun;  // The message stays in the lane until its last worker finishes it.
     const bool is_paced = begun.task.charge && begun.task.charge->payer().account->worker_pace.load() < 1;
     const std::size_t threads = is_paced ? 1 : thread_count_;
     const auto part =

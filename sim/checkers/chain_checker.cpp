@@ -227,8 +227,9 @@ Finding ChainChecker::execute_one(const consensus::Header& header, const consens
     if (outcome.seq.value - low.value >= limits::session_window) {
         return expect(Status::window, outcome);
     }
-    if (outcome.status == Status::no_session) {  // the block is full, which the model does not know
-        if (header.execution_rules >= consensus::feature_version_block_budget) {  // these open the session first
+    if (outcome.status == Status::no_session) {  // The block is full, which the model cannot predict.
+        // From this feature version on, the session is opened even if the block is full.
+        if (header.execution_rules >= consensus::feature_version_block_budget) {
             sessions_.try_emplace({envelope.client, envelope.session}, Session{low, {}});
         }
         return expect(Status::no_session, outcome);

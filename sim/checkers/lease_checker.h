@@ -50,7 +50,8 @@ class LeaseChecker {
     TimeUs checked_at_ = 0, view_changed_at_ = 0;
     consensus::View view_;
     std::optional<consensus::View> faulty_view_;
-    // The last moment of an outage from which the cluster has not recovered yet. The start of the run is one.
+    // The last moment of an outage from which the cluster has not recovered yet. The start of the run counts as an
+    // outage.
     std::optional<TimeUs> outage_at_ = 0;
     std::uint64_t commits_since_outage_ = 0;
     std::uint8_t feature_version_ = consensus::feature_version_newest;

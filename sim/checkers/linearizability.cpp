@@ -21,7 +21,7 @@ struct Entry {
     std::size_t op = 0;
     bool is_call = true;
     std::size_t previous = 0, next = 0;
-    std::size_t match = 0;  // of a call: its return
+    std::size_t match = 0;  // For a call: the index of its return entry.
 };
 
 struct Configuration {
@@ -42,7 +42,7 @@ struct ConfigurationHash {
 
 struct Moment {
     std::uint64_t time = 0;
-    bool is_return = false;  // calls first: operations that only touch are concurrent
+    bool is_return = false;  // Calls sort first, so operations that only touch in time are concurrent.
     std::size_t op = 0;
     friend auto operator<=>(const Moment&, const Moment&) = default;
 };
@@ -54,7 +54,7 @@ class Search {
 
  private:
     [[nodiscard]] ValueId number(const std::optional<std::string>& value);
-    // The state after `op`, if its answer fits.
+    // Returns the state after `op`, or nullopt if its response is impossible in `state`.
     [[nodiscard]] static std::optional<ValueId> apply(const Op& op, ValueId state);
     void lift(std::size_t call);
     void unlift(std::size_t call);

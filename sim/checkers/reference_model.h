@@ -78,7 +78,7 @@ class ReferenceModel {
     struct Author {
         consensus::ClientId client = {};
         std::string name = {}, organization = {};
-        crypto::Signature signature = {};  // That of the request. It is zeros in the crash fault model.
+        crypto::Signature signature = {};  // The request's signature. All zeros in the crash fault model.
         // These are set while a proposal executes.
         std::string proposer = {}, proposer_organization = {};
         std::vector<std::string> approvers = {};
@@ -220,7 +220,7 @@ class ReferenceModel {
     std::map<Bytes, Author> creators_;  // The latest authors of the creator-only keys.
     std::vector<kvstore::ClosedPrefix> closed_;
     std::map<Bytes, Journal> journals_;
-    // For each key and entry number, what a copy that no erasure has reached yet will hold afterwards.
+    // By key and entry number: the content that each copy not yet erased will have after its erasure.
     std::map<Bytes, std::map<std::uint64_t, Bytes>> unerased_;
     std::set<Bytes> written_since_erasure_;  // The journaled keys whose newest entry is not an erasure.
     std::uint64_t journal_entries_ = 0;

@@ -32,7 +32,7 @@ bool HeaderTree::comparable(const BlockRef& a, const BlockRef& b) const {
     for (std::uint64_t height = high.height.value; height > low.height.value; --height) {
         const auto found = parents_.find(at);
         if (found == parents_.end() || found->second.height != height) {
-            return true;  // not known here: no proof
+            return true;  // The ancestry is unknown, so a fork cannot be proved.
         }
         at = found->second.parent;
     }

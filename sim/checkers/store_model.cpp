@@ -23,12 +23,13 @@ bool StoreModel::allows(const consensus::ClientId& client, const kvstore::Operat
     return found != clients_.end() && kvstore::allows(found->second, operation, feature_version_);
 }
 
-// The reference model knows neither authors, pages of leases nor storage usage. World judges membership changes.
+// The reference model omits authors, paging of leases and storage usage. World checks membership changes.
 bool StoreModel::predicts(const kvstore::Operation& operation) const {
     if (const auto* range = std::get_if<kvstore::Range>(&operation)) {
         return !range->authors;
     }
-    if (const auto* approval = std::get_if<kvstore::ApprovalQuery>(&operation)) {  // It forgets ended proposals.
+    // The model keeps no record of proposals that have ended.
+    if (const auto* approval = std::get_if<kvstore::ApprovalQuery>(&operation)) {
         return approval->revision.value == 0 && data_.current(approval->key) != nullptr;
     }
     if (const auto* leases = std::get_if<kvstore::LeaseQuery>(&operation)) {
@@ -241,8 +242,8 @@ StoreModel::Answer StoreModel::query(const kvstore::Query& query, const consensu
                                                              : Answer{Status::ok, kvstore::encode_lease_report(report)};
 }
 
-// `caller` is null unless the cluster is governed. Of another organization's client, it sees the grants that
-// reach into its own prefixes.
+// `caller` is null unless the cluster is governed. For a client of another organization, a caller that is not an
+// auditor sees only the grants that overlap the prefixes that the caller administers.
 StoreModel::Answer StoreModel::list_clients(const kvstore::ClientQuery& listing,
                                             const kvstore::ClientRecord* caller) const {
     const bool sees_all = caller == nullptr || kvstore::may_anything(*caller, kvstore::right_auditor);

@@ -115,7 +115,7 @@ class StoreModel {
     [[nodiscard]] Refusal plan_removal(const Bytes& prefix, Plan& plan) const;
     [[nodiscard]] Refusal plan_deletions(const kvstore::PrefixRule& rule, Plan& plan) const;
     [[nodiscard]] Refusal check_erasure(const kvstore::RecordErasure& erasure, const Plan& plan) const;
-    // Returns true if all of them applied.
+    // Returns true if all client actions of the proposal were applied.
     bool apply_client_actions(const Pending& pending);
     // Deletes and erases as much as one step may. Returns true if nothing is left.
     [[nodiscard]] bool clear(const Plan& plan);

@@ -69,7 +69,7 @@ class ValidityChecker {
     std::map<std::size_t, ReplicaLog> logs_;
     std::map<consensus::Height, crypto::Digest> roots_;  // The first root of each checkpoint, computed or accepted.
     consensus::Header parent_;  // Header of the last committed block, which is the parent of the next block to check.
-    consensus::Height extra_checkpoint_;  // The height of the last one, or 0.
+    consensus::Height extra_checkpoint_;  // The height of the last extra checkpoint, or 0.
     std::uint64_t extra_checkpoints_ = 0;
     bool keeps_regular_ = false;  // True if no extra checkpoint may replace the last regular one.
     // The state digest after each committed block, indexed by height. Entry 0 is unused.

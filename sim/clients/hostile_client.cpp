@@ -227,7 +227,8 @@ kvstore::Operation HostileClient::draw_operation(Episode& episode, OperationSour
         case 1: {
             kvstore::MembersStep step;
             step.kind = static_cast<kvstore::MembersStep::Kind>(random.below(4));
-            if (is_governed && step.kind == kvstore::MembersStep::Kind::propose) {  // Its approval is not valid.
+            // The proposal carries no valid approval.
+            if (is_governed && step.kind == kvstore::MembersStep::Kind::propose) {
                 consensus::Configuration next = outside_.membership.configuration().successor();
                 next.expires = consensus::Hlc(outside_.present().wall_ms + 60'000, 0);
                 next.actions = random_actions(random, outside_.present().revision);

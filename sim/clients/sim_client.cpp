@@ -598,7 +598,7 @@ void SimClient::issue_txn(Call call) {
     compare.key = bytes_of(call.key);
     if (call.op.expect) {
         compare.value = bytes_of(*call.op.expect);
-    } else {  // it must not exist
+    } else {  // The key must not exist.
         compare.target = random_.one_in(2) ? kvstore::CompareTarget::created : kvstore::CompareTarget::version;
     }
     Range look;
@@ -835,7 +835,7 @@ void SimClient::end_scripted(const client::WriteResult& result, const char* succ
 
 void SimClient::end_scripted(const char* outcome, const std::string& result_value) {
     report_fact(script_.front().ended(outcome, result_value, held_.token));
-    context_.scheduler.after(ms, [this] {  // not from within the session
+    context_.scheduler.after(ms, [this] {  // Deferred, to avoid reentering the session.
         script_.pop_front();
         if (!script_.empty() && !reading_back_) {
             begin_scripted();

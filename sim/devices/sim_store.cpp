@@ -69,7 +69,7 @@ class SimStore::Read final : public kvstore::ReadTxn {
     SimStore& store_;
 };
 
-// Changes the tables in place and remembers how to take everything back.
+// A write transaction. It changes the tables in place and records how to undo each change.
 class SimStore::Write final : public kvstore::WriteTxn {
  public:
     explicit Write(SimStore& store) : store_(store), bytes_before_(store.used_bytes_) { store_.writing_ = true; }
@@ -193,7 +193,7 @@ void SimStore::crash_keeping(std::size_t commits) {
         roll_back(unsynced_.back());
         unsynced_.pop_back();
     }
-    unsynced_.clear();  // what survived is what the disk holds
+    unsynced_.clear();  // The commits that survived the crash are now durable.
 }
 
 void SimStore::assert_idle() const {

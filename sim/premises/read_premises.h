@@ -43,7 +43,7 @@ class ReadPremises {
     struct Request {
         TimeUs first_sent = 0;
         Bytes query;
-        std::set<consensus::Epoch> epochs = {};    // Those in which the client has sent it.
+        std::set<consensus::Epoch> epochs = {};    // The epochs in which the client has sent the request.
         std::map<std::size_t, Floor> floors = {};  // By host, as of the request's first arrival there.
         std::vector<Response> responses = {};
     };

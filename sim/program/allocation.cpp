@@ -55,7 +55,8 @@ void operator delete(void* block, std::size_t bytes) noexcept {
     list = {new (block) FreeBlock{list.first}, list.blocks + 1};
 }
 
-// Without this one, a block from mimalloc's version could enter a list whose size it does not have.
+// Without this overload, mimalloc's nothrow version could return a block that is smaller than its size class, and
+// operator delete would cache it in that class.
 void* operator new(std::size_t bytes, const std::nothrow_t& /*tag*/) noexcept {
     return std::malloc(bytes <= cached_bytes_max ? class_of(bytes) * size_step : bytes);
 }

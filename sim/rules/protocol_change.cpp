@@ -50,7 +50,7 @@ Error unknown_rule(std::string_view word) {
                         fmt::join(names, ", "))};
 }
 
-// Nothing is ever flushed, so every crash puts back the empty disk of the first start.
+// Simulates replicas that never sync: every crash restores the empty disk of the first start.
 void lose_unsynced_writes(std::vector<PlannedFault>& plan) {
     using faults::Machine;
     for (PlannedFault& planned : plan) {
