@@ -83,7 +83,10 @@ Sample sample_of_status(const health::ReportedStatus& status, double at_s) {
     Sample sample;
     sample.at_s = at_s;
     sample.replica = status.id;
-    sample.up = status.reachable;
+    if (!status.reachable) {
+        return sample;
+    }
+    sample.up = true;
     sample.role = status.role.value_or("").substr(0, text_bytes_max);
     sample.view = status.view.value_or(0);
     sample.executed = status.executed.value_or(0);

@@ -31,6 +31,7 @@ TEST(LabResponseParser, malformed_status_evidence_and_trace_responses_from_a_rep
         EXPECT_TRUE(trace_of_answer(0, text, {}).entries.empty()) << text;
     }
     EXPECT_FALSE(sample_of_status(test::reported_status(0, "nonsense"), 0).up);
+    EXPECT_EQ(sample_of_status(test::reported_status(0, "", false), 0).fault, "none");
     const Sample odd =
         sample_of_status(test::reported_status(0, R"({"view":"x","suspicion":{"a":1,"99999999999":2,"1":"y"}})"), 0);
     EXPECT_EQ(odd.view, 0U);
