@@ -18,7 +18,7 @@ namespace loyal::health {
 namespace {
 
 // A correct replica stays within these limits. They bound the signatures that a reader verifies and the text it prints.
-constexpr std::size_t certificates_max = 128, throttled_parties_max = 16;
+constexpr std::size_t certificates_max = 128, alarms_max = 256, throttled_parties_max = 16;
 constexpr std::array throttled_kinds{"replica", "organization", "client", "unauthenticated"};
 
 // A part of an untrusted JSON document. Every accessor accepts a value of any type.
@@ -148,12 +148,12 @@ void parse_consensus(Value json, ReportedStatus& status) {
 }
 
 void parse_health(Value json, ReportedStatus& status) {
-    for (const Value alarm : json["alarms"].elements()) {
+    for (const Value alarm : json["alarms"].elements(alarms_max)) {
         status.alarms.push_back(alarm->is_string() ? alarm.text_or_empty() : alarm->dump());
     }
     if (json->contains("reasons")) {
         std::vector<ReportedStatus::Reason>& reasons = status.reasons.emplace();
-        for (const Value reason : json["reasons"].elements()) {
+        for (const Value reason : json["reasons"].elements(alarms_max)) {
             reasons.push_back(
                 {reason["name"].text_or_empty(), reason["hinders"].text_or_empty(), reason["text"].text_or_empty()});
         }
