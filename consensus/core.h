@@ -44,6 +44,8 @@ struct Options : Timers {
     std::size_t pool_bytes_of_client = limits::envelope_pool_bytes_max;
     // Names of protocol rules to disable, so that a test can show that its scenario fails without the rule.
     std::vector<std::string> rules_off;
+
+    friend bool operator==(const Options&, const Options&) = delete;  // That of Timers would ignore the other fields.
 };
 
 // Failure-detector statistics that this replica has collected about one peer. They are estimates and can be wrong
