@@ -21,8 +21,8 @@ class Holdings {
     // Evicts the newest items of the largest holders until the given principal can add an item of this size. Returns
     // false if the new item must be refused instead. `evict(principal, value)` must call remove() for the evicted item.
     template <class Evict>
-    [[nodiscard]] bool make_room(const Principal& learner, std::size_t bytes, const Evict& evict) {
-        return bytes_.make_room(learner, bytes, evict) && items_.make_room(learner, 1, evict);
+    [[nodiscard]] bool make_room(const Principal& requester, std::size_t bytes, const Evict& evict) {
+        return bytes_.make_room(requester, bytes, evict) && items_.make_room(requester, 1, evict);
     }
     // Evicts the newest items of the largest holders until the table is within its limits.
     template <class Evict>
@@ -67,9 +67,9 @@ class Holdings {
             LOYAL_ASSERT(shares.total() < before, "an evicted item must be removed");
         }
         template <class Evict>
-        [[nodiscard]] bool make_room(const Principal& learner, std::size_t amount, const Evict& evict) {
+        [[nodiscard]] bool make_room(const Principal& requester, std::size_t amount, const Evict& evict) {
             while (shares.total() + amount > capacity) {
-                const auto victim = shares.victim_for(learner, amount);
+                const auto victim = shares.victim_for(requester, amount);
                 if (!victim) {
                     return false;
                 }

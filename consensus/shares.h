@@ -62,22 +62,22 @@ class Shares {
         const auto by_total = [](const auto& a, const auto& b) { return a.second.total < b.second.total; };
         return largest_in(std::max_element(parties_.begin(), parties_.end(), by_total)->first);
     }
-    // Returns the principal that must give up a holding so that the requester, `learner`, can get `amount` more, or
+    // Returns the principal that must give up a holding so that the requester, `requester`, can get `amount` more, or
     // nullopt if the request must be refused. The victim, or its party, holds at least twice as much as the requester
     // would. That margin keeps two principals from evicting each other in turn.
-    [[nodiscard]] std::optional<Principal> victim_for(const Principal& learner, std::size_t amount = 1) const {
+    [[nodiscard]] std::optional<Principal> victim_for(const Principal& requester, std::size_t amount = 1) const {
         if (total_ == 0) {
             return std::nullopt;
         }
-        const std::size_t of_party = held(learner.party);
+        const std::size_t of_party = held(requester.party);
         if (const Principal most = largest(); held(most.party) >= 2 * (of_party + amount)) {
             return most;
         }
         if (of_party == 0) {
             return std::nullopt;
         }
-        const Principal most = largest_in(learner.party);
-        return held(most) >= 2 * (held(learner) + amount) ? std::optional(most) : std::nullopt;
+        const Principal most = largest_in(requester.party);
+        return held(most) >= 2 * (held(requester) + amount) ? std::optional(most) : std::nullopt;
     }
 
  private:

@@ -113,9 +113,9 @@ LinkSet::Admission LinkSet::admission_of(const crypto::PublicKey& key) const {
     if (shares_.total() < options_.links_max) {
         return {};
     }
-    const consensus::Principal learner = principal_of(key);
-    const std::optional<consensus::Principal> victim = shares_.victim_for(learner);
-    if (!victim && !(shares_.held(learner) == 0 && is_privileged(key))) {
+    const consensus::Principal requester = principal_of(key);
+    const std::optional<consensus::Principal> victim = shares_.victim_for(requester);
+    if (!victim && !(shares_.held(requester) == 0 && is_privileged(key))) {
         return {false, nullptr};
     }
     const auto newest = std::find_if(holder_of_.rbegin(), holder_of_.rend(), [&](const auto& entry) {
