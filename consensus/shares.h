@@ -62,7 +62,7 @@ class Shares {
         const auto by_total = [](const auto& a, const auto& b) { return a.second.total < b.second.total; };
         return largest_in(std::max_element(parties_.begin(), parties_.end(), by_total)->first);
     }
-    // Returns the principal that must give up a holding so that the requester, `requester`, can get `amount` more, or
+    // Returns the principal that must give up a holding so that `requester` can get `amount` more, or
     // nullopt if the request must be refused. The victim, or its party, holds at least twice as much as the requester
     // would. That margin keeps two principals from evicting each other in turn.
     [[nodiscard]] std::optional<Principal> victim_for(const Principal& requester, std::size_t amount = 1) const {
