@@ -21,10 +21,12 @@ struct DataDirIdentity;
 // lowers it. The update is atomic, and durable when this returns.
 [[nodiscard]] Result<void> raise_directory_feature_version(const std::filesystem::path& data,
                                                            std::uint8_t feature_version);
-// Returns the cluster feature version that a new data directory of `cluster` records. An older loyald cannot see state
-// format 3 in cluster.toml, but it refuses a directory with a newer feature version.
+// Returns the cluster feature version that a new data directory of `cluster` records: consensus::feature_version_newest
+// if the cluster was created in state format 3, and otherwise 0 (none). An older loyald cannot see state format 3 in
+// cluster.toml, but it refuses a directory with a newer feature version.
 [[nodiscard]] std::uint8_t initial_directory_feature_version(const Cluster& cluster);
-// Works like write_birth(), but records `feature_version` from the start.
+// Initializes a missing or empty data directory by writing its identity file, which is named `birth`. Unlike
+// write_birth() (cluster.h), it records `feature_version` from the start.
 [[nodiscard]] Result<void> write_birth_with_feature_version(const std::filesystem::path& data,
                                                             const DataDirIdentity& birth, std::uint8_t feature_version);
 

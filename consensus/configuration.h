@@ -15,6 +15,9 @@
 
 namespace loyal::consensus {
 
+// The fields `number` (replica ID), `starts_tree`, `folder` (data directory ID) and `roster` (configuration) keep the
+// names under which they were released.
+
 struct Address {
     // The replica's host. If it is empty, the address that cluster.toml gives for this replica applies.
     std::string host;
@@ -39,10 +42,11 @@ struct Approver {
     friend bool operator==(const Approver&, const Approver&) = default;
 };
 
-// The prefix of the name under which a configuration encodes its timers, as if they were an approver.
+// Clients of release 0.2.0 verify configurations and reject unknown fields. Timers are therefore encoded in the name of
+// an extra approver whose key is zero (docs/internals/hidden-data.md). This is the prefix of that name.
 inline constexpr std::string_view timers_prefix = "timers.";
 
-// The name under which a configuration encodes the conversion of the state, as if it were an approver.
+// The name of that extra approver if it encodes the conversion to state format 3 (`starts_tree`) instead.
 inline constexpr std::string_view conversion_name = "state_format.3";
 
 // Replaces all timers, from the epoch of the configuration that contains it (protocol rule G18).
@@ -68,9 +72,11 @@ struct Configuration {
     // If nullopt, the timers stay as they are, so a change that release 0.2.0 proposes does not reset them.
     // Membership::agreed_timers returns the timers in force.
     std::optional<TimerChange> timers = {};
-    // If true, the state has format 3 from this epoch on (protocol rule G19). A successor does not inherit it.
+    // If true, the state has format 3 (StateFormat::tree) from this epoch on (protocol rule G19). A successor does not
+    // inherit it.
     bool starts_tree = false;
     std::optional<Policy> policy = {};  // Present if the cluster is governed. Every successor then has one too.
+    // The approved operations that the first block of this epoch executes: changes to clients, and a compaction.
     Actions actions = {};  // Empty unless the previous epoch was governed. A successor does not inherit it.
     friend bool operator==(const Configuration&, const Configuration&) = default;
 
@@ -103,12 +109,12 @@ struct Approval {
 // lost the record, so it must run the recovery protocol before it votes (protocol rule G8).
 struct Learner {
     crypto::PublicKey key;
-    crypto::Digest folder;
+    crypto::Digest folder;  // The ID of the data directory.
 };
 
 // A decided membership change: the next configuration, its approvals, and the replicas that join.
 struct Decision {
-    Configuration roster;
+    Configuration roster;  // The next configuration.
     std::vector<Approval> approvals;
     std::vector<Learner> newcomers;
 

@@ -1,4 +1,5 @@
 // The Dispatcher's startup, input dispatch, end-of-batch processing, status queries and the start of an epoch.
+// A "guest" is a non-voter: a learner or a removed member.
 #include "consensus/core/dispatcher.h"
 
 #include <algorithm>
@@ -113,9 +114,11 @@ void Core::Dispatcher::dispatch(const Input& input) {
                    [&](const StateLost& lost) { lose_state(lost); },
                    [&](const LogDamaged& message) { on_log_damaged(message.blocks); },
                    [&](const EndOfBatch& end) {
+                       // Gives the lease timer a clock reading taken after all inputs of the batch arrived. New blocks
+                       // are timed only until end_reading().
                        lease_timer_.begin_reading(setup_.rules.has("H7-monotonic") ? end.monotonic_ms : wall_ms_);
                        end_batch();
-                       follow_head();
+                       follow_head();  // Times the blocks that this batch added to the accepted chain.
                        lease_timer_.end_reading();
                    },
                },
@@ -143,6 +146,9 @@ void Core::Dispatcher::on_received(ReplicaIndex peer, const PeerMessage& message
                    [&](const Blocks& blocks) { on_blocks(from, blocks); },
                    [&](const PreVote& pre_vote) { on_pre_vote(from, pre_vote); },
                    [&](const PreVoteGrant& grant) { on_pre_vote_grant(from, grant); },
+                   // The node (replica/node/), which drives this core, handles clock and state transfer messages
+                   // itself, so the core rejects them. The exception is a probe padded with filler bytes to measure
+                   // bandwidth: a backup replica responds by sending its own to the other backup replicas (W1).
                    [&](const ClockProbe& probe) {
                        probe.padding_bytes > 0 ? send_padded_probes()
                                                : out_.reject(from, "a clock probe is the node's to answer");
@@ -166,30 +172,30 @@ void Core::Dispatcher::end_batch() {
         return;
     }
     commit_epoch_certificate();
-    take_buffered();
+    take_buffered();  // Uses the fetched blocks that have become usable.
     if (setup_.is_guest()) {
         return end_batch_as_guest();
     }
-    check_exposed();
+    check_exposed();  // Verifies the waiting votes of replicas that have sent an invalid signature before.
     enter_waiting_view();
-    accept_base();
-    mend_head();
-    accept_held();
+    accept_base();  // Accepts the block that the view starts from, once it and its ancestors are here.
+    mend_head();    // Rewrites accepted blocks that the log had lost, once they have been fetched again.
+    accept_held();  // Accepts the waiting proposals that now extend the head (the last accepted block).
     learn_prepared();
     learn_unanimous_commit();
     learn_lock();
     learn_commit();
-    follow_commit();
+    follow_commit();  // Moves a lagging head up to the committed block, so that this replica can vote again.
     hand_over_lead();
     rotate();
     try_new_view();
-    accept_held();
+    accept_held();  // Again, because the steps above may have moved the head or entered a new view.
     propose();
     learn_lock();  // Again, because a deferred lock can share the log write of a block that was just proposed.
     write_batch();
     execute_committed();
     vote();
-    follow_up();
+    follow_up();  // Sends the FETCH requests that need not wait for the next tick.
     LOYAL_ASSERT(!journal_.has_to_write() && journal_.written() == voter_.decided(),
                  "N8: a batch must not end with an unwritten record or voting state");
 }
@@ -303,6 +309,7 @@ const char* Core::Dispatcher::beyond_bounds() const {
     if (tree.top() > chain_.reach(std::max(voter_.head().height, voter_.base().height))) {
         return "a block in memory is too far above the head of the chain";
     }
+    // strangers() counts the blocks whose body is in memory although this replica never accepted them.
     // One unaccepted block is normal: the second block of an equivocating primary. More are expected while the replica
     // fetches a view's base or repairs its own chain, or if it fetched a base that lost to another base of the same
     // view.
@@ -334,6 +341,8 @@ void Core::Dispatcher::commit_epoch_certificate() {
 // the sender may not use.
 void Core::Dispatcher::on_guest_message(ReplicaIndex from, const PeerMessage& message) {
     const bool from_member = from.value < setup_.quorum.n;
+    // Blocks are fetched from members and from the replicas that the last membership change removed (sources()), never
+    // from learners. A removed replica is needed only until this epoch's genesis block is committed locally.
     const bool is_needed = from_member || chain_.committed().height < setup_.genesis.height;
     const bool is_source = from.value < setup_.sources();
     if (const auto* fetch = std::get_if<Fetch>(&message); fetch != nullptr && fetch->what != Fetch::What::new_view) {
@@ -342,6 +351,8 @@ void Core::Dispatcher::on_guest_message(ReplicaIndex from, const PeerMessage& me
         on_blocks(from, *blocks);
     } else if (const auto* beat = std::get_if<Heartbeat>(&message); beat != nullptr && is_source) {
         Heartbeat offer;
+        // The height up to which the sender can supply blocks. A removed replica's claim is capped at the genesis
+        // block, and counts as 0 once that replica is no longer needed.
         offer.committed =
             from_member ? beat->committed : std::min(beat->committed, is_needed ? setup_.genesis.height : Height());
         catch_up_.observe(from, offer);
