@@ -1,3 +1,7 @@
+// A journal (docs/develop/journal.md) is a hash-chained list of the changes below a key prefix. Its entries are
+// numbered from 1. Each entry, except for a rule change, also has a copy: a record that is stored by key and entry
+// number. A "seal" here is a record's kvstore::Seal (flags, organization, client and approvers), not a checksum.
+//
 // Compares a journal with the state, in three scans. The copies and the current keys have the same order, so they are
 // merged. The entries have another order. They are compared with the copies as sets, by the XOR of their hashes under a
 // random key, which the author of the state cannot know.
@@ -57,7 +61,7 @@ class JournalReader::Comparison {
 
     struct KeyCopies {
         JournalChange last;       // Without values, it has only the number and the revision.
-        KeyHistoryCheck history;  // Has the copies from before the comparison.
+        KeyHistoryCheck history;  // Cross-checks the key's copies up to entry `start_`, if values are read.
         bool was_erased_meanwhile = false;
     };
 
@@ -90,6 +94,7 @@ class JournalReader::Comparison {
         return {};
     }
 
+    // XORs the member's hash into `difference_`. An entry and its copy toggle the same member, so they cancel out.
     void toggle(ByteView member) {
         const crypto::Digest hash = crypto::Hasher("journal-set").update(secret_.view()).update(member).finish();
         std::ranges::transform(difference_.bytes, hash.bytes, difference_.bytes.begin(), std::bit_xor<std::uint8_t>());
@@ -220,12 +225,15 @@ class JournalReader::Comparison {
 
     const JournalReader& reader_;
     bool has_values_;
-    bool compares_seals_;  // That takes a read per key, so it is reserved for restored clusters.
+    // Comparing seals takes a read per key, so it is done only in clusters that were restored from another cluster's
+    // data, which are those with a nonzero `genesis_cluster`.
+    bool compares_seals_;
     std::deque<std::pair<kvstore::JournalEntry, std::future<client::ReadResult>>> seals_;
     detail::JournalCursor copies_, current_;
-    JournalPosition start_;                                // The newest entry when the comparison began.
-    JournalPosition chain_;                                // The newest entry that has been verified.
-    std::vector<bool> is_put_{false}, lacks_copy_{false};  // By the entry's number.
+    JournalPosition start_;  // The newest entry when the comparison began.
+    JournalPosition chain_;  // The newest entry that has been verified.
+    // Indexed by entry number. There is no entry 0: that element is a placeholder, read for a key that has no copies.
+    std::vector<bool> is_put_{false}, lacks_copy_{false};
     crypto::Digest secret_, difference_;
 };
 

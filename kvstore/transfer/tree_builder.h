@@ -2,7 +2,10 @@
 // rule S6). It works in two phases:
 //
 // 1. It descends the tree from the root. Each node is identified by the digest in its parent.
-// 2. It appends the versions that the leaves refer to, in the order of their IDs.
+// 2. It appends the versions that the leaves refer to, in the order of their IDs. A version is one change of one key.
+//
+// To "open" a part (a node or a version) is to look for it locally, and to report it as missing if it is not there.
+// open_children() only queues a node's children for that step.
 //
 // A part is not fetched if the destination has it from an earlier target or attempt, or if it can be read from the
 // replica's old state. A transfer can therefore be resumed, and a corrupt record costs the transfer of that record.
@@ -38,6 +41,8 @@ struct TreeBuilderLimits {
 
 struct TreeBuildProgress {
     double fraction = 0;  // An estimate, from 0 to 1.
+    // Fetched parts came from peers. Local parts were read from the old state (in a repair in place, this includes the
+    // intact versions). Kept parts are nodes that the destination store already had.
     std::uint64_t parts_fetched = 0, parts_local = 0, parts_kept = 0;
     std::uint64_t bytes_left = 0;  // An estimate of what the current phase has yet to write.
 };
@@ -136,7 +141,9 @@ class TreeBuilder {
     std::size_t unopened_inner_ = 0;   // If it is 0, all nodes of the target are known.
     std::uint64_t records_done_ = 0;
 
-    ChangeId last_version_;  // All versions up to this one that any later target can need have been appended.
+    // The ID of the last appended version; scans resume after it. retarget() keeps it, because a newer state needs no
+    // version with a lower ID that the previous target did not need too.
+    ChangeId last_version_;
     std::optional<VersionScan> scan_;
     std::vector<VersionRef> batch_;
     std::size_t batch_opened_ = 0;
@@ -148,8 +155,9 @@ class TreeBuilder {
     // What the next transaction will write.
     std::vector<std::pair<std::uint64_t, Bytes>> unwritten_nodes_;
     std::vector<std::uint64_t> outdated_nodes_;
-    VersionBuffer unwritten_versions_;
-    EncodedVersions uninserted_versions_;  // Used instead of `unwritten_versions_` by a repair in place.
+    VersionBuffer unwritten_versions_;  // Appended to the history as new segments.
+    // A repair in place uses this instead: it inserts the fetched versions among those that the store already has.
+    EncodedVersions uninserted_versions_;
     std::size_t unwritten_bytes_ = 0;
     std::uint64_t node_bytes_ = 0, version_bytes_ = 0;  // What has been added for `records_done_` and `versions_done_`.
     TreeBuildProgress counts_;

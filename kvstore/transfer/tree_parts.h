@@ -1,12 +1,16 @@
-// The parts in which a state of format 3 is transferred: nodes and versions (protocol rule S6). A STATE-REQUEST of kind
-// `records` lists their names, and its response has their contents in the same order:
+// The parts in which a state of format 3 is transferred: the nodes of its Merkle tree, and the versions that the leaves
+// refer to (protocol rule S6). A version is one change of one key, including the value. A STATE-REQUEST of kind
+// `records` lists the names of parts, and its response has their contents in the same order:
 //
 //   name of a node      1 u8 | level u8 | number of records before the node u64 | zeros, big-endian
 //   name of a version   2 u8 | revision u64 | part u32 | zeros, big-endian
 //   response            request ID u64 | (content u32+bytes)*
 //
-// The content of a node is its body. The request's `index` is a tag that the response repeats. Tags are reused, for
-// example after a restart, so the response also has the request's ID, which is derived from the requested names.
+// The field `part` is not a part of a transfer: it is ChangeId::part, which numbers the changes within one revision.
+// A node is sent as NodeView::body(), which omits the numbers under which a replica stores the node's children.
+//
+// The requester puts a tag into StateRequest::index, and the response repeats it so that the two can be matched. Tags
+// are reused, for example after a restart, so the response also has the request's ID, a hash of the requested names.
 #pragma once
 
 #include <vector>
@@ -16,6 +20,7 @@
 
 namespace loyal::kvstore {
 
+// Reuses the 16-byte name type of STATE-REQUEST. Despite "Leaf", it names any node or version here.
 using TreePartName = consensus::LeafName;
 
 // The level by which the root is named, because a replica that fetches a tree does not know its height yet.

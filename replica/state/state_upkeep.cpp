@@ -7,8 +7,9 @@
 namespace loyal::replica {
 namespace {
 
-// Returns the height from which blocks are worth keeping for lagging peers. An extra checkpoint can follow few bytes,
-// so the blocks below it stay while the log is small, but no longer than regular checkpoints would keep them.
+// Returns the height from which blocks are worth keeping for lagging peers. An extra checkpoint (protocol rule S8) can
+// become stable while the log is still cheaper to fetch than the state. About `useful_bytes` of log therefore stay, but
+// no longer than regular checkpoints would keep them.
 consensus::Height first_useful_block(const kvstore::ConsensusLog& log, consensus::Height stable,
                                      std::uint64_t useful_bytes) {
     const consensus::CheckpointGrid& grid = log.checkpoints();
@@ -17,10 +18,14 @@ consensus::Height first_useful_block(const kvstore::ConsensusLog& log, consensus
     }
     const consensus::Height regular = grid.before(grid.up_to(stable)), top = log.committed();
     const std::uint64_t bytes = log.used_bytes();
-    if (bytes <= useful_bytes || log.wants_append()) {  // The size is outdated while a truncation is in progress.
+    // Appends do the truncation, so wants_append() is true while one is pending. `bytes` then still counts blocks that
+    // are about to be deleted, and would make this function release too many.
+    if (bytes <= useful_bytes || log.wants_append()) {
         return regular;
     }
-    // This assumes blocks of equal size, and the next call corrects the error. The log adds the last term again.
+    // Keeps the fraction useful_bytes / bytes of the blocks, rounded down to eighths. This assumes blocks of equal
+    // size, and the next call corrects the error. release_below() keeps 2 * window_max + 2 more blocks than it is asked
+    // to, so adding that number here cancels its margin.
     const std::uint64_t blocks = top.minus(log.first_height().value).value;
     return std::max(regular, top.minus(blocks * (8 * useful_bytes / bytes) / 8).plus(2 * limits::window_max + 2));
 }
@@ -65,6 +70,7 @@ std::optional<consensus::CheckpointProof> StateUpkeep::newest_proof(bool may_be_
     const kvstore::ConsensusLog& log = recovery_.log();
     std::vector<consensus::Height> heights = checkpoints->retained();
     for (const kvstore::StateRoot& root : checkpoints->roots()) {
+        // An evicted checkpoint cannot be served: its data was freed for disk space, and only its root hash is left.
         if (!checkpoints->is_evicted(root.height) && (may_be_extra || log.checkpoints().has(root.height))) {
             heights.push_back(root.height);
         }
