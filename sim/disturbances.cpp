@@ -170,7 +170,8 @@ void Disturbances::requested(consensus::View view) {
     }
 }
 
-// A planned rotation takes back its doubling, and each second with commits takes back another.
+// An END block starts a planned rotation, which does not double the timeout. requested() counts a doubling for every
+// view change, so one is subtracted here. Commits also subtract one more, at most once per second.
 void Disturbances::committed(const consensus::Header& header, TimeUs now) {
     if ((header.flags & consensus::flag_end) != 0 && doublings_ > 0) {
         --doublings_;
@@ -184,13 +185,15 @@ void Disturbances::committed(const consensus::Header& header, TimeUs now) {
     }
 }
 
-// The progress timeout waits for the transfer of a relay (T1). It counts here until a block of its size is committed.
+// The progress timeout waits for the transfer of a relay (T1). update() therefore allows time for the largest relayed
+// request, until a block at least that large is committed.
 void Disturbances::relayed(std::size_t bytes) {
     largest_relay_bytes_ = std::max(largest_relay_bytes_, bytes);
 }
 
-// A write takes five one-way delays and two syncs, and may first wait for the previous block: four round trips. A sync
-// may wait for the one before it. The executor may first run a job for every other operation and watch.
+// A write takes five one-way delays and two syncs. It may first wait for the previous block, which is allowed three
+// more delays and one more sync: in all, four round trips and three syncs. Each sync may wait for the one before it,
+// hence six. The executor may first run a job for every other operation and watch.
 TimeUs Disturbances::write_us(std::size_t bytes) const {
     const WorkloadShape& w = scenario_.workload;
     const TimeUs sync_us = scenario_.disk.sync_min_us + scenario_.disk.sync_spread_us + sync_delay_us_;
@@ -216,7 +219,7 @@ bool Disturbances::clocks_disagree(std::uint64_t earliest_ms, std::uint64_t late
 }
 
 // A lapse stays open until the replicas have exchanged heartbeats and caught up, but not beyond its aftermath: one
-// timeout for the view that it has spoiled, and one for a NEW-VIEW that it has lost.
+// timeout to leave the view that the fault stalled, and one more in case the fault also lost the next NEW-VIEW.
 void Disturbances::update(Lapse& lapse, bool is_active, consensus::Height executed, consensus::Height chain,
                           TimeUs now) const {
     if (is_active) {
@@ -248,6 +251,7 @@ bool Disturbances::abstains(const Member& member, const std::vector<Member>& mem
     return std::cmp_less_equal(agree, consensus::Quorum::of(scenario_.fault_model, members.size()).f);
 }
 
+// Updates each member's lapse, then the cluster's. A member counts as faulty if it is Byzantine or its lapse is open.
 void Disturbances::observe(const std::vector<Member>& members, consensus::Height chain, bool is_disturbed, TimeUs now) {
     std::size_t byzantine = 0, faulty = 0;
     consensus::Height executed = chain;
@@ -260,6 +264,7 @@ void Disturbances::observe(const std::vector<Member>& members, consensus::Height
         }
         Replica& replica = replicas_[member.host];
         replica.was_hit = replica.was_hit || !replica.causes.empty() || cluster_.ended;
+        // A fault keeps the member from doing its part now. Being unable or abstaining counts only after a fault.
         const bool is_out = std::exchange(replica.has_lapsed, false) || !replica.causes.empty() ||
                             (replica.was_hit && (!member.is_able || abstains(member, members)));
         update(replica.lapse, is_out, member.executed, chain, now);
@@ -284,9 +289,11 @@ void Disturbances::observe(const std::vector<Member>& members, consensus::Height
         }
     }
     const auto quorum = consensus::Quorum::of(scenario_.fault_model, members.size());
+    // A cluster-wide fault is active. Clients that are cut off do not count.
     const bool has_cause = causes_.size() > causes_.count(Cause::clients) || now < peers_silent_until_;
     const bool is_impaired = is_disturbed || has_cause || faulty > quorum.f || byzantine > quorum.fb;
     has_outage_ = is_impaired || latest_ms - std::min(latest_ms, earliest_ms) > scenario_.core.precision_ms;
+    // Unlike has_outage_, this also covers clocks that agree now but are behind an earlier reading.
     const bool is_active = clocks_disagree(earliest_ms, latest_ms) || is_impaired;
     is_trained_ = is_trained_ || is_active;
     update(cluster_, is_active, executed, chain, now);

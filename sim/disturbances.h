@@ -118,7 +118,9 @@ class Disturbances {
     TimeUs round_trip_us_, sync_delay_us_ = 0;
     std::set<Cause> causes_;
     bool clocks_were_hit_ = false, has_outage_ = false, has_faulty_primary_ = false;
-    bool is_trained_ = false;  // True once a fault may have raised the replicas' estimates (T8, W1).
+    // True once a fault may have raised the latency estimates from which replicas derive their timeouts (T8, W1). It is
+    // never reset: from then on timeout_us() assumes the maximum timeout.
+    bool is_trained_ = false;
     std::uint64_t latest_wall_ms_ = 0;
     std::size_t largest_relay_bytes_ = 0;
     Lapse cluster_;

@@ -15,16 +15,22 @@ class Witness {
  public:
     Witness(const Scheduler& scheduler, Observer* observer) : scheduler_(scheduler), observer_(observer) {}
 
+    // Call after each step of replica `who`. Reports its core state, and any new view, view change request or change of
+    // health (well, recovering, halted).
     void stepped(std::uint16_t who, SimReplica& replica, const consensus::CoreState& core_state);
+    // Reports that replica `who` has executed `block`, with the last key and value that the block changed.
     void executed(std::uint16_t who, const consensus::Block& block, const kvstore::ExecutedBlock& result);
     // Reports the replica's current clock offset and progress timeout to the observer. These values change slowly, so
     // they are only sampled periodically.
     void sampled(SimReplica& replica);
+    // Adds a client lock (not the consensus lock) to those that committed() reports.
     void follow_lock(const std::string& name) { locks_.insert(name); }
+    // Call after each commit. Reports changes in the token, holder and remaining lease time of each followed lock.
     void committed(const ReferenceModel& model, const std::vector<consensus::ClientId>& clients);
 
  private:
     struct Seen {
+        // `promised` is the highest view that the replica has requested with VIEW-CHANGE or entered.
         consensus::View entered, promised;
         const char* state = nullptr;
     };
@@ -33,6 +39,7 @@ class Witness {
     const Scheduler& scheduler_;
     Observer* observer_;
     std::map<std::uint16_t, Seen> seen_;
+    // The key is (Fact::who, Fact::what): the process and the kind of fact.
     std::map<std::pair<std::uint16_t, std::string>, Fact> last_reported_;
     std::set<std::string> locks_;
 };

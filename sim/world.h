@@ -44,7 +44,7 @@ struct RunNumbers {
     // Virtual time that the cluster took to recover: from the end of fault injection to the end of the run.
     TimeUs recovery_us = 0;
     TimeUs slowest_us = 0;     // The longest latency that any client operation had in the run.
-    double latency_share = 0;  // The largest share of its latency bound that an operation used.
+    double latency_share = 0;  // The largest ratio of an operation's latency to LatencyChecker's bound for it.
     TimeUs bounded_us = 0;     // Virtual time in which the assumptions of the stated bound on delay held.
     std::uint64_t events = 0;
     std::uint64_t messages = 0;
@@ -76,8 +76,8 @@ struct RunNumbers {
     std::uint64_t amnesias = 0;
     std::uint64_t epochs = 0;              // Number of completed membership changes.
     std::uint64_t executed_proposals = 0;  // Number of executed proposals that start no epoch.
-    std::uint64_t journal_entries = 0;
-    std::uint64_t evictions = 0;    // Number of times that a client was evicted from a lock's queue.
+    std::uint64_t journal_entries = 0;     // Number of entries appended to the journals of keys.
+    std::uint64_t evictions = 0;           // Number of times that a client was evicted from a lock's queue.
     std::uint64_t accusations = 0;  // Number of times that a replica obtained evidence against a Byzantine replica.
     // Number of keys for which the linearizability check was inconclusive, because it reached its search limit.
     std::uint64_t undecided = 0;
@@ -111,7 +111,8 @@ struct RunOptions {
     bool go_on = false;  // If true, the run continues after a failed check, so that the consequences can be observed.
     // If true, replicas throttle their clients at random during the fault phase, as loyald does under load.
     bool throttles = false;
-    // If true, every premise of the proof fails the run even with a removed rule or too many Byzantine replicas.
+    // If true, violating a premise of the safety proof (sim/premises/) fails the run even if a protocol rule is
+    // disabled or too many replicas are Byzantine. By default such runs ignore most of these violations.
     bool checks_all_premises = false;
 };
 
@@ -139,8 +140,8 @@ class World final : private ClientWorld {
     // An optional test hook that is called for every message between replicas. If it returns true, the message is
     // dropped.
     std::function<bool(const Host& from, const Host& to, const consensus::PeerMessage& message)> drops;
-    // An optional test hook that separates clients from hosts. If it returns true for a pair, the client neither
-    // connects to that host nor learns of membership changes from it.
+    // An optional test hook that parts (separates) clients from hosts. If it returns true for a pair, the client
+    // neither connects to that host nor learns of membership changes from it.
     std::function<bool(std::size_t client, const Host& host)> parts;
     // Optional hooks like `drops`, for the requests of clients and for the responses to them.
     std::function<bool(std::size_t client, const Host& to, const wire::ClientMessage& message)> drops_request;
@@ -164,7 +165,7 @@ class World final : private ClientWorld {
     Host& add_host();
     Host& add_twin(const Host& liar);
     [[nodiscard]] SimSigner new_key();
-    [[nodiscard]] crypto::Digest new_directory();
+    [[nodiscard]] crypto::Digest new_directory();  // Returns a random ID for a new data directory (G8).
 
     // ---- Access to the parts of the simulation, such as its hosts, network and scheduler
     [[nodiscard]] Host& host(std::size_t number) { return hosts_.at(number); }
@@ -206,6 +207,7 @@ class World final : private ClientWorld {
     // Methods of the ClientWorld interface, through which simulated clients reach the network and the checkers.
     void client_request(std::size_t client, consensus::ReplicaIndex to, const wire::ClientMessage& message) override;
     const ChangeLedger& changes() override { return changes_; }
+    // Returns the next value of a counter that orders the events of all clients. It is not a time.
     std::uint64_t moment() override { return ++moments_; }
     void violation(const std::string& what) override;
     Observer* observer() override { return options_.observer; }
@@ -216,6 +218,8 @@ class World final : private ClientWorld {
 
     // Functions that set up the run and drive it through its phases. They are implemented in world.cpp.
     void make_clients();
+    // Creates the HostileClient, registers its named guest keys with the permissions `rights`, and makes the first
+    // client an admin.
     void make_guests(std::uint8_t rights);
     void make_founders();
     void place_processes();
@@ -228,6 +232,7 @@ class World final : private ClientWorld {
     void poll();  // Checks whether the run is complete. It is called periodically once faults have stopped.
     [[nodiscard]] bool is_steady() const { return scheduler_.now() < steady_until_; }
     void keep_load();
+    // Starts the fault-free last phase, in which CalmTail checks that all aftereffects of faults end.
     void begin_calm_tail();
     void poll_calm_tail();
     void adversary_tick();
@@ -236,7 +241,7 @@ class World final : private ClientWorld {
     [[nodiscard]] bool converged() const;
     [[nodiscard]] bool has_converged(const Host& host) const;
     [[nodiscard]] bool awaits_hostile_envelopes() const;
-    [[nodiscard]] bool is_deceived() const;
+    [[nodiscard]] bool is_deceived() const;  // True if a correct replica has a wrong state and has not noticed.
     void check_histories(RunNumbers& numbers);
     void count(RunNumbers& numbers) const;
     [[nodiscard]] std::string lagging() const;
@@ -328,9 +333,11 @@ class World final : private ClientWorld {
     void heal_all();
     void cut_client(const SimFault& fault);
     void silence(ProcessIndex target, const SimFault& fault);
+    // Crashes all replicas, corrects their wall clocks, deletes their saved times, and restarts them after `later`.
     void begin_anew(TimeUs later);
     [[nodiscard]] bool awaits_clock_step();
-    void cut_off_one();
+    void cut_off_one();  // Cuts a random correct backup replica off from its peers for Scenario::cut_off_us.
+    // Makes each host in `fault.mask` crash once it durably enters a new view, and restart `fault.arg` ms later.
     void arm_entering(const SimFault& fault);
     void crash_if_entering(Host& host, const consensus::VotingState& durable);
 
@@ -343,6 +350,8 @@ class World final : private ClientWorld {
     // world_messages.cpp.
     template <class Message>
     [[nodiscard]] std::uint64_t observe_sent(std::uint16_t from, std::uint16_t to, const Message& message);
+    // Reports a message outside the workload: a probe, its response, or a malicious client's request. Returns the ID
+    // for observe_received(), or 0 if no observer wants to know of its arrival.
     template <class Message>
     [[nodiscard]] std::uint64_t observe_aside(std::uint16_t from, std::uint16_t to, const Message& message);
     void observe_received(std::uint64_t id);

@@ -15,18 +15,22 @@ void World::follow(const Cue& cue) {
     clients_.at(scripted.client)->run_scripted(scripted);
 }
 
-// These twins share the address of their original; a Split separates the two.
+// Creates the twins in Scenario::twins. Unlike those of add_twin(), each shares the network address of its original, so
+// only a Split can separate the two.
 void World::make_twins() {
     constexpr std::uint64_t twin_stream = 5'000;
     for (const std::uint16_t id : scenario_.twins) {
+        // `party` is the ID by which a Split and the observer tell the twin from its original.
         const auto party = static_cast<std::uint16_t>(first_twin + id);
         Host& twin = hosts_.emplace_back(*this, Host::Identity{hosts_.size(), id, party, hosts_.at(id).key, {}, true},
                                          Random(scenario_.seed, twin_stream + id));
-        hosts_[id].process.behave(faults::Mend{});  // A replica with a twin is Byzantine, so it may halt.
+        // Mend{} adds no misbehavior, but configuring any fault marks the original as Byzantine, so it may halt.
+        hosts_[id].process.behave(faults::Mend{});
         scheduler_.after(0, [&twin] { twin.start(); });
     }
 }
 
+// Returns true if a Split blocks the message (Split::parts() means "separates").
 // A message belongs to the view that it names, or to its sender's current view if it names none.
 bool World::is_split(const Host& from, const Host& to, const consensus::PeerMessage& message) const {
     if (splits_.empty()) {
