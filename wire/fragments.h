@@ -16,6 +16,9 @@
 
 namespace loyal::wire {
 
+// A send class is a category of frames with its own queue on a connection (replica/links/send_queue.h). `relay` carries
+// forwarded client envelopes; `bulk` carries fetched blocks, state chunks and padded clock probes; `control` carries
+// everything else except proposals.
 // The values are part of the wire format. Control frames are never fragmented, because nothing overtakes them.
 enum class SendClass : std::uint8_t { control = 0, proposal = 1, relay = 2, bulk = 3 };
 inline constexpr std::size_t send_classes = 4;
@@ -29,10 +32,13 @@ using FragmentHeader = std::array<std::uint8_t, fragment_header_bytes>;
 // Returns the bytes that a replica appends to its first control frame on a connection, to state that it accepts
 // fragments. They encode the field PeerFrame.offer, which releases up to 0.2.0 ignore.
 [[nodiscard]] ByteView fragments_offer();
-// Returns the bytes that precede the offer to state the sender's process ID, or no bytes if `id` is 0. They encode the
-// field PeerFrame.process, which releases up to 0.3.0 ignore.
+// Returns the encoded field PeerFrame.process, or no bytes if `id` is 0. Releases up to 0.3.0 ignore it. `id` is not
+// the OS's PID, but a random number that tells apart processes with the same replica key
+// (replica/links/clone_detector.h). The first control frame consists of the message, this field and fragments_offer(),
+// in that order.
 [[nodiscard]] Bytes process_field(std::uint64_t id);
-// Removes that field from the end of `frame`, and returns its ID. Returns 0 if the frame does not end with the field.
+// Removes that field from the end of `frame`, and returns its ID. The caller must have removed the offer first.
+// Returns 0 if the frame does not end with the field.
 [[nodiscard]] std::uint64_t take_process_field(Bytes& frame);
 
 // Rebuilds the frames that one connection receives in fragments. Memory grows with the bytes received, never with the

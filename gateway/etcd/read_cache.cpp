@@ -13,7 +13,7 @@ using client::WatchNews;
 using kvstore::Revision;
 
 constexpr std::size_t prefixes_max = 64;
-constexpr std::uint64_t quick_hit_keys_max = 256;
+constexpr std::uint64_t quick_hit_keys_max = 256;  // A hit that may visit more keys is scheduled as bulk work.
 constexpr Revision unreachable_revision(INT64_MAX);
 // While the large hits that clients have not received yet exceed `unsent_bytes_max`, further ones go to the cluster,
 // whose window paces them. A burst of lists would otherwise exceed the budget of the gateway's buffers.
@@ -63,7 +63,8 @@ struct ReadCache::Prefix {
     std::string text;
     std::optional<CachedRange> content;  // Absent once the prefix is dropped.
     client::WatchId feed{};
-    std::int64_t credit = cache_cost::admission;  // The hits' savings, less the cost of the feed and the probes.
+    // The hits' savings, less the cost of the feed and the probes, in estimated microseconds of CPU time (cache_cost).
+    std::int64_t credit = cache_cost::admission;  // The prefix is dropped when this falls below 0.
     std::uint64_t last_used = 0;                  // The number of all hits and misses at its last read.
     std::vector<Read> batch{};                    // The reads whose probe has not been sent yet.
     std::uint64_t batch_number = 0;               // Tells a deferred task whether its batch has already been sent.
@@ -93,6 +94,7 @@ void ReadCache::read(kvstore::Range range, client::CallOptions options, Done don
     if (prefix) {
         prefix->last_used = counters_.hits + counters_.misses;
     }
+    // A probe is worthwhile only if the cache has the result, or probably will once the feed has caught up.
     if (!prefix || !prefix->content->expects(read.range)) {
         ++counters_.misses;
         return read_from_cluster(std::move(read));
@@ -138,9 +140,9 @@ void ReadCache::read_from_cluster(Read read) {
     port_.read_whole(std::move(read.range), read.options, std::move(take));
 }
 
-// The probe requests values, because an auditor may read the keys alone. It reads at the oldest revision that the batch
-// names, which shows whether that is compacted. If there is none, it names a future revision, so that the replicas
-// check the permission and read nothing.
+// The probe requests values: a keys-only probe would also succeed for the `auditor` role, which may list keys but not
+// read their values. It reads at the oldest revision that the batch names, which shows whether that is compacted. If no
+// read names a revision, the probe names a future one, so that the replicas check the permission and read nothing.
 void ReadCache::send_probe(const PrefixPtr& prefix) {
     std::vector<Read> batch = std::exchange(prefix->batch, {});
     ++prefix->batch_number;
@@ -174,11 +176,13 @@ void ReadCache::on_probe(const PrefixPtr& prefix, std::vector<Read>& batch, cons
     if (probe.denied || probe.rolled_back || (is_permitted && probe.revision < floor)) {
         drop(*prefix, probe.denied);
     }
+    // The reads split the probe's cost evenly. `unpaid` is the part not yet assigned, in microseconds like `credit`.
     std::int64_t unpaid = cache_cost::read(0, probe.result.size());
     std::int64_t reads_left = std::ssize(batch);
     for (Read& read : batch) {
         const bool is_confirmed = is_permitted && (probe.ok || !read.range.revision) && prefix->content &&
                                   prefix->content->position() >= probe.revision;
+        // A large hit takes long to assemble, so the scheduler is told that its task is bulk work.
         const bool is_bulk = is_confirmed && prefix->content->keys_in(read.range) > quick_hit_keys_max;
         const std::int64_t cost = unpaid / reads_left--;
         unpaid -= cost;
@@ -206,7 +210,8 @@ void ReadCache::serve(Prefix& prefix, Read read, bool is_confirmed, std::int64_t
 
 // ---- Feeds
 
-// The feed is not shared with etcd watches, because each of them would have to process its frequent progress.
+// The feed is not shared with etcd watches, because each of them would have to process the frequent
+// progress notifications that the feed requests, which report the revision reached even if no key has changed.
 void ReadCache::open(std::string text, Revision start) {
     const Bytes begin = bytes_of(text);
     const auto prefix = std::make_shared<Prefix>(Prefix{std::move(text), CachedRange(start)});

@@ -1,7 +1,8 @@
 // ReadCache serves one client's linearizable range reads, from memory where it can and otherwise from the cluster. It
 // does no I/O. docs/internals/protocol/watches.md explains why a hit is linearizable.
 //
-// Each cached prefix has a feed. The reads that arrive together share one *probe*: a read of at most one key, which is
+// Each cached prefix has a *feed*: a watch on the prefix that keeps its cached keys up to date.
+// The reads that arrive together share one *probe*: a read of at most one key, which is
 // sent after them, and confirms the store's revision and the client's permission. If the feed has not reached that
 // revision when the probe returns, or anything else is in doubt, they become ordinary reads. No read waits for a feed.
 #pragma once
@@ -44,7 +45,7 @@ class ReadCache {
         kvstore::Range range;
         client::CallOptions options;
         Done done;
-        LanePtr lane;
+        LanePtr lane;  // The scheduler's queue for the caller's tasks. The read resumes there after its probe.
     };
     struct Prefix;
     using PrefixPtr = std::shared_ptr<Prefix>;

@@ -101,8 +101,8 @@ std::vector<std::uint64_t> ReturnRoutes::links(const consensus::ClientId& client
         return true;
     };
     // Link ids grow, so a larger one was opened later. Copies for a known session are rarely needed, and leave half of
-    // the budget to the others.
-    bool has_budget = true;
+    // the party's budget for replies to sessions whose connection is unknown.
+    bool has_budget = true;  // False once add() has refused a copy. The first connection is free.
     for (auto link = to.unused.rbegin(); has_budget && link != to.unused.rend() && *link >= route.value_or(0); ++link) {
         has_budget = add(*link, route ? copies_max / 2 : copies_max);
     }

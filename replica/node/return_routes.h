@@ -5,9 +5,11 @@
 // - Otherwise it replies on the connection that the session used. It also replies on any newer, still unused connection
 //   of the client, because the session may have reconnected.
 //
-// Each party has a budget for the copies of a reply beyond the first, and the newest unused connections go first. A
-// session that misses its reply sends the request to all replicas, which then know its connection. The number of
-// tracked sessions is bounded, and the largest holder loses one for a new one. Single-threaded.
+// A principal is a client key together with its party, the group of keys that is charged as one
+// (consensus/principal.h). Each party has a budget for the copies of a reply beyond the first, and the newest unused
+// connections go first. A session that misses its reply sends the request to all replicas, which then know its
+// connection. The number of tracked sessions is bounded, and at the limit a new session evicts a route of the key that
+// has the most routes within the party that has the most. Single-threaded.
 #pragma once
 
 #include <cstdint>
@@ -73,7 +75,7 @@ class ReturnRoutes {
     std::map<std::uint64_t, Link> links_;
     std::map<consensus::ClientId, Client> clients_;
     std::map<Key, Route> routes_;
-    consensus::Shares shares_;                        // Of the routes.
+    consensus::Shares shares_;                        // Counts each principal's routes.
     std::map<consensus::Party, std::size_t> copies_;  // The spent part of each budget.
     std::uint64_t now_ms_ = 0;
 };
