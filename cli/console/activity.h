@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "cli/terminal/replica_numbers.h"
 #include "consensus/quorum.h"
 #include "health/reported_status.h"
 

@@ -11,6 +11,7 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include "cli/terminal/failure.h"
+#include "cli/terminal/replica_numbers.h"
 #include "consensus/any_epoch.h"
 #include "consensus/verifier.h"
 #include "crypto/digest.h"

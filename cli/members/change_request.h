@@ -8,6 +8,7 @@
 
 #include "cli/members/timer_request.h"
 #include "cli/terminal/failure.h"
+#include "cli/terminal/replica_numbers.h"
 #include "config/cluster.h"
 #include "config/description.h"
 

@@ -4,6 +4,7 @@
 
 #include <set>
 
+#include "cli/terminal/replica_numbers.h"
 #include "config/cluster.h"
 #include "health/cluster_health.h"
 

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "cli/terminal/failure.h"
+#include "cli/terminal/replica_numbers.h"
 #include "config/cluster.h"
 #include "config/description.h"
 
