@@ -65,6 +65,7 @@ TEST(CliConsensusTimerChange, current_timer_values_are_accepted_only_if_enough_r
     cluster.replicas.resize(4);
     const auto reporting = [](const char* json) {
         client::ReplicaStatus answer;
+        answer.reachable = true;
         answer.json = json;
         return member_status_of(answer);
     };
