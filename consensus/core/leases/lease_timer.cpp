@@ -328,12 +328,16 @@ bool LeaseTimer::confirms(std::uint64_t stated_ms, bool is_timed) const {
 // Adds up the time that the primary's blocks have left out, and complains if it is too much. The observed time ignores
 // the peers' reports: a late block lengthens the observed time before it, and shortens the time after it by as much.
 // The reports of peers that got the block sooner would undo only the second effect.
+//
+// A block that is not timed adds nothing to the sum, but may make up for earlier ones. A busy primary states time in
+// steps, and a block whose parent is not executed yet counts as timed even if the state has no lease.
 void LeaseTimer::accepted(std::uint64_t stated_ms, bool is_timed) {
-    if (head() == nullptr || !is_timed) {
+    if (head() == nullptr) {
         return;
     }
     const Ms due = std::min(stopwatch_ - head()->observed_from, std::max(short_statement_max, quorum_time()));
-    withheld_ = std::max(withheld_ + due - static_cast<Ms>(stated_ms), -credit_kept_max);
+    const Ms sum = withheld_ + due - static_cast<Ms>(stated_ms);
+    withheld_ = is_timed ? std::max(sum, -credit_kept_max) : std::min(withheld_, std::max(sum, Ms{0}));
     if (withheld_ > withheld_max) {
         withheld_ = 0;
         complain_until_ = now_ + 2 * withheld_max;  // Long enough to overlap with the others' complaints.

@@ -66,7 +66,7 @@ class SimSlowByzantinePrimaries : public ::testing::TestWithParam<LoadRow> {};
 TEST_P(SimSlowByzantinePrimaries,
        slow_byzantine_primaries_leave_latency_bounded_and_throughput_at_the_recorded_baseline) {
     const LoadRow& row = GetParam();
-    if (row.value_bytes > 1'000 && std::getenv("LOYAL_LONG") == nullptr) {
+    if (row.value_bytes > 4'000 && std::getenv("LOYAL_LONG") == nullptr) {
         GTEST_SKIP() << "slow: runs with LOYAL_LONG=1";
     }
     crypto::initialize();

@@ -1,6 +1,7 @@
 // The elapsed time that blocks state for leases (rule H7).
 #include <gtest/gtest.h>
 
+#include "consensus/core/leases/lease_timer.h"
 #include "consensus/elapsed_time.h"
 #include "tests/unit/consensus/timed_cluster.h"
 
@@ -176,6 +177,42 @@ TEST(ConsensusLeaseTimer, a_primary_that_states_no_time_in_a_busy_cluster_is_rep
     timed.load = {.every_ms = 20, .to = {0}};
     ASSERT_TRUE(timed.run_until([&] { return timed.counted_ms() > 0; }, 6'000));
     EXPECT_EQ(timed.cluster.status(2).last_time_out, "the primary withholds lease time");
+}
+
+// A backup replica's LeaseTimer on its own, which receives a block every 100 ms.
+class BusyBackup {
+ public:
+    BusyBackup() { receive(0, false); }
+
+    // Returns true if the replica complains about the primary after this block.
+    bool receive(std::uint64_t stated_ms, bool is_timed) {
+        timer_.begin_reading(now_ms_ += 100);
+        timer_.accepted(stated_ms, is_timed);
+        head_.height = head_.height.next();
+        timer_.follow(head_, head_);
+        timer_.committed();
+        timer_.tick(false, false);
+        return timer_.is_time_withheld();
+    }
+
+ private:
+    LeaseTimer timer_{{Quorum::of(FaultModel::byzantine, 4), false, 8, 50, {}},
+                      [](const BlockRef&) { return nullptr; }};
+    BlockRef head_;
+    std::uint64_t now_ms_ = 0;
+};
+
+TEST(ConsensusLeaseTimer, a_block_that_is_not_timed_makes_up_for_earlier_blocks_but_not_for_later_ones) {
+    BusyBackup backup;
+    for (int i = 0; i < 200; ++i) {
+        ASSERT_FALSE(backup.receive(0, true));
+        ASSERT_FALSE(backup.receive(300, false));
+    }
+    int blocks = 1;
+    while (!backup.receive(0, true) && blocks < 200) {
+        ++blocks;
+    }
+    EXPECT_EQ(blocks, 51) << "the complaint must follow 5 s of withheld time";
 }
 
 // Replica 3 would otherwise refuse the whole gap, and the others any less.
