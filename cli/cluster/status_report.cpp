@@ -89,7 +89,7 @@ std::string free_space_line(const std::string& name, const ReportedStatus& repli
     if (!size || !used || *size < *used || *size - *used < std::max(*used, worthwhile_bytes)) {
         return "";
     }
-    return name + "the state uses " + size_cell(*used) + " of its " + size_cell(*size) +
+    return name + "the state uses " + size_cell(used) + " of its " + size_cell(size) +
            "; `loyal defragment` returns the rest to the file system\n";
 }
 
