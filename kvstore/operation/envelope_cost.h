@@ -15,13 +15,16 @@ struct EnvelopeCost {
 
     // The comparisons, operations and nested transactions in all branches of the transactions.
     std::size_t steps = 0;
-    // True if an operation reads or deletes a range of keys, or if there are more than `plain_steps_max` steps.
+    // True if an operation reads or deletes a range of keys, or reads a stored proposal, or if there are more than
+    // `plain_steps_max` steps.
     bool scans = false;
 
     void add(const Operation& operation) { std::visit(*this, operation); }
 
     void operator()(const Range& range) { scans = scans || range.end || range.history; }
     void operator()(const Delete& erase) { scans = scans || erase.end; }
+    // Such a step names its proposal in a few bytes, but a replica decodes and hashes all of it.
+    void operator()(const ProposalStep& step) { scans = scans || step.kind != ProposalStep::Kind::propose; }
     void operator()(const Txn& txn) {
         steps += txn.compares.size() + txn.then.size() + txn.otherwise.size();
         scans = scans || steps > plain_steps_max;
@@ -37,7 +40,7 @@ struct EnvelopeCost {
     void operator()(const OneOf<Put, CompareAndSet, LeaseGrant, LeaseRevoke, LeaseKeepAlive, LockAcquire, LockRelease,
                                 Compact, LeaseQuery, LockQuery, ClientAdd, ClientRemove, RightGrant, RightRevoke,
                                 ClientQuery, SnapshotTake, MembersStep, MembersQuery, UsageQuery, RightSuspend,
-                                GuestLimit, ProposalStep, ApprovalQuery, ProposalQuery, ShareQuery> auto&) {}
+                                GuestLimit, ApprovalQuery, ProposalQuery, ShareQuery> auto&) {}
 };
 
 }  // namespace loyal::kvstore

@@ -223,6 +223,7 @@ TEST(StateMachine, the_admission_check_flags_requests_that_contain_a_range_scan)
     EXPECT_FALSE(scans(Txn{{compare}, {Range{bytes_of("k")}}, {del("k")}}));
     EXPECT_TRUE(scans(all));
     EXPECT_TRUE(scans(Delete{bytes_of("a"), Bytes()}));
+    EXPECT_TRUE(scans(ProposalStep{ProposalStep::Kind::reject, bytes_of("k")}));
     compare.end = bytes_of("z");
     EXPECT_TRUE(scans(Txn{{compare}, {del("k")}, {}}));
     EXPECT_TRUE(scans(Txn{{}, {}, {Txn{{}, {all}, {}}}}));
