@@ -25,6 +25,7 @@ ARRIVAL_S = 15  # Within this time, the traffic of idle replicas stays below wha
 RETURNED_MIB = 16  # The wait for memory ends when at most this much of the growth is left. Twice as much still passes.
 RETURN_S = 3
 ALONE_S = 0.25
+LONG_BLOCKS_S = 4  # Replaces ALONE_S for a flood whose blocks take longer than that, and are charged afterwards.
 OWN_WORK_S = 0.02  # Covers a replica's own work within ALONE_S, and the rounding of its CPU time to clock ticks.
 JOURNAL = "rule set d/journal/ creator-only --journal --journal-share 1TiB"
 APPROVED = "rule set d/approved/ approved --approvals 2 --parties admin,flood"
@@ -182,7 +183,7 @@ class Arena:
                 client.kill()
         return json.loads(report) if client.returncode == 0 else None
 
-    def charged_share(self, kind: str) -> float:
+    def charged_share(self, kind: str, seconds: float = ALONE_S) -> float:
         """Returns the fraction of a flood's work that the replicas charge to senders of this kind. Other clients must
         be idle. The work is the replicas' CPU time as the kernel counts it, without their own work and without what
         they charge to other kinds. A busy machine or a stalled flood only reduces it, and no work gives 1."""
@@ -192,7 +193,7 @@ class Arena:
 
         before = [scrape(port) for port in self.ports]
         began_s = cpu_seconds(self.pids)
-        time.sleep(ALONE_S)
+        time.sleep(seconds)
         used_s = cpu_seconds(self.pids) - began_s
         after = [scrape(port) for port in self.ports]
         assert all(before + after), "a replica did not serve its metrics"
@@ -220,7 +221,8 @@ class Arena:
                 outcome.per_second = (self.honest(SATURATING, seconds, outcome, memory) or {}).get("ops_per_s", 0)
             outcome.sender_cores = (cpu_seconds([flood.process.pid]) - cpu_s) / (time.monotonic() - arrived)
             if not with_times:
-                outcome.charged_share = self.charged_share(self.kind)
+                alone_s = LONG_BLOCKS_S if name == "submit.rejections" else ALONE_S
+                outcome.charged_share = self.charged_share(self.kind, alone_s)
             if name.endswith(".invalid"):
                 flood.await_rejection()
             outcome.sent_bytes_per_s = flood.stop()["bytes"] / (time.monotonic() - began)
