@@ -332,8 +332,9 @@ def test_deleting_keys_as_the_runbook_describes_clears_the_disk_full_alert(clust
             other_file.write(bytes(max(min(free + held - 126 * MIB, free), 0)))
         return free + held <= 126 * MIB
 
-    rig.soon(is_just_too_full, "a full disk")
-    cluster.raises("LoyalDiskFull")
+    # The replica frees some space by itself when it truncates its log, so the disk is filled until the alert fires.
+    firing = 'ALERTS{alertname="LoyalDiskFull", alertstate="firing"}'
+    rig.soon(lambda: is_just_too_full() and cluster.monitor.query(firing), "LoyalDiskFull")
     heading = "Delete keys and compact" + (" in a governed cluster" if cluster.governed else "")
     deleted = json.loads(cluster.follow("disk-full.md", heading, only=slice(1), PREFIX="a/logs/"))
     cluster.follow("disk-full.md", heading, only=slice(1, None), REVISION=deleted["revision"])
