@@ -64,10 +64,13 @@ Result<void> check_certified(const consensus::MessageVerifier& verifier, const k
     return {};
 }
 
-// One of f+1 signers is correct, and has computed the root from its own state (S7).
+// Verifies that the state root is authentic, and fills `signers`. The proof has either a checkpoint certificate or
+// individual signatures on the root; a `word` is one such signature. One of f+1 signers is correct, and has computed
+// the root from its own state (S7).
 Result<void> check_word(const consensus::MessageVerifier& verifier, const kvstore::StateProof& proof,
                         std::vector<consensus::ReplicaIndex>& signers) {
     const bool crash = verifier.membership().fault_model == consensus::FaultModel::crash;
+    // A certificate (a quorum's votes) is used only in the Byzantine fault model, and only without root signatures.
     if (!crash && proof.certified && !proof.vouched && proof.cosigned.empty()) {
         return check_certified(verifier, *proof.certified, signers);
     }
@@ -102,6 +105,8 @@ kvstore::Item item_of(ByteView key, const kvstore::KeyView& view, ByteView autho
                          kvstore::seal_in(author)};
 }
 
+// Checks the hashes of a proof in the linked-tables state format, and returns its record. The caller must still verify
+// the root's signatures.
 Result<ProvenRecord> linked_record_of(const kvstore::StateProof& proof, const kvstore::Salt& salt) {
     const auto facts = TRY(kvstore::check_records(salt, proof));
     if (proof.record.table != kvstore::StateTable::keys) {
@@ -198,10 +203,12 @@ Result<consensus::Membership> ProofVerifier::members_of(const Proof& proof) cons
     if (proof.cluster_id != membership_.context.cluster_id) {
         return not_proven(other_cluster_text(proof, membership_.context.cluster_id, origin_));
     }
+    // carried_epoch() verifies the proof's epoch-change certificates, and returns the membership that they lead to.
     return consensus::carried_epoch(membership_, signatures_, proof.handovers);
 }
 
-// Completes `proven`, whose signers are replica indexes of `members`.
+// Converts the signers of `proven` from replica indexes of `members` to permanent IDs, and adds the epoch and cluster
+// size. Fails if the known membership history shows that this epoch ended before `height`.
 Result<Proven> ProofVerifier::in_epoch_of(const consensus::Membership& members, consensus::Height height,
                                           Proven proven) const {
     TRY(consensus::check_within(membership_, members.epoch(), height));
@@ -215,6 +222,7 @@ Result<Proven> ProofVerifier::in_epoch_of(const consensus::Membership& members, 
 
 Result<Proven> ProofVerifier::check(const Proof& proof) const {
     const consensus::Membership members = TRY(members_of(proof));
+    // `then` verifies with the membership at the time of signing, which may differ from the cluster file's.
     const ProofVerifier then(members, salt_, signatures_);
     if (const auto* receipt = std::get_if<SignedReceipt>(&proof.content)) {
         Proven proven = TRY(then.check_receipt(*receipt));

@@ -3,6 +3,9 @@
 // On a LAN it never does: the CPU and the disk are the limit, and waiting makes batches larger. Between distant
 // replicas the round trip is the limit, so the primary spreads its window of blocks evenly over the time that one block
 // takes. It also limits their bytes if its uplink is congested (uplink_window.h).
+//
+// There are two windows: the pipeline window (`setup_.window`) counts blocks, and the uplink window (`uplink_`) counts
+// bytes. A proposed block is unsettled until settled() or executed() reports that a quorum has it.
 #pragma once
 
 #include <algorithm>
@@ -39,7 +42,8 @@ class Pipeline {
     // Returns true if a large block may still be leaving for some peer, even though a quorum has prepared it (W2).
     [[nodiscard]] bool may_be_sending(Instant now) const { return now.tick < sending_until_; }
     // Records a peer's prepare vote for the blocks up to `height`. All copies of a block wait for the same uplink, so
-    // the shortest delay among a quorum's votes counts. One of them is correct, so Byzantine peers cannot raise it.
+    // the shortest delay among a quorum's votes counts. One voter is correct, so Byzantine peers cannot raise that
+    // minimum. A vote's delay is the time from proposal to vote, minus the peer's shortest round trip.
     void voted(ReplicaIndex peer, Height height, Instant now) {
         if (in_flight_.empty() || !limits_bytes()) {
             return;
@@ -91,13 +95,16 @@ class Pipeline {
     // Returns the size of the proposed blocks that a quorum has not prepared yet.
     [[nodiscard]] std::uint64_t unsettled_bytes() const { return unsettled_bytes_; }
 
-    // Returns the size up to which the next block may be filled. With a single block per window, the uplink would
-    // idle during the votes.
+    // Returns the size up to which the next block may be filled. A block gets at most half of the uplink window, unless
+    // the pipeline window is one block: if one block took it all, the uplink would idle during the votes.
     [[nodiscard]] std::uint64_t block_bytes_target() const {
         const std::uint64_t window = limits_bytes() ? uplink_.bytes().value_or(UINT64_MAX) : UINT64_MAX;
         return std::min<std::uint64_t>({free_bytes(), window / (setup_.window > 1 ? 2 : 1), limits::body_bytes_target});
     }
 
+    // Returns true if the primary may propose now although its previous block is unsettled. That needs a wide-area
+    // network and spare uplink capacity, and one of: less than a quarter of the pipeline window is in use, the even gap
+    // between proposals has passed, or a full batch is waiting.
     [[nodiscard]] bool may_run_ahead(const EnvelopePool& pool, Instant now) const {
         if (!distances_.is_wide_area() || in_flight_.empty() || !setup_.rules.has("B3")) {
             return false;

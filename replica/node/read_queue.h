@@ -4,7 +4,8 @@
 // Each read waits for a target block to be executed. The target is the last block that this replica had voted for when
 // the read arrived or, if there is none, the block from which the current view started. A read also waits for the
 // minimum height that the client asked for. After a view change, all targets are recomputed. A read that waits too long
-// is refused as busy. So are the newest reads of the largest holder when the queue is full (consensus::Holdings).
+// is refused as busy. When the queue is full, so are the newest reads of the principal that occupies the most of it, in
+// reads or in bytes (consensus::Holdings).
 //
 // Single-threaded. The queue inspects the consensus core through the ReadView interface.
 #pragma once
@@ -42,24 +43,26 @@ class ReadQueue {
         consensus::ReadTarget target;
         std::uint64_t since_tick = 0;
         consensus::Principal owner = {};
-        // If not 0, the read was answerable on arrival, and waits for this height only to get a newer result.
+        // The height of the extra block that submit() waits for with `wants_block`, or 0. Such a read was answerable on
+        // arrival, and waits only to get a newer result.
         consensus::Height wanted = {};
     };
-    // Callback for a read that is ready to be executed. Its parameter `lock` is the height of the block that the read
-    // had to wait for, which the reply reports to the client.
+    // Callback for a read that is ready to be executed. Its parameter `lock` is the height of the read's target block
+    // (see above; not a mutex), which the reply reports to the client.
     using Ready = std::function<void(std::uint64_t link, wire::Read&& request, consensus::Height lock)>;
     // Callback for a read that is refused because it waited too long or the queue is full. `why` is the error message.
     using Busy = std::function<void(std::uint64_t link, const wire::Read& request, const std::string& why)>;
     // Callback for a principal whose read was refused or evicted because the queue is full.
     using Throttle = std::function<void(const consensus::Principal& principal)>;
-    // Limit on the total size of the waiting queries that are not small.
+    // Limit on the total size of the waiting queries. Queries of up to 1 KiB count only toward `reads_max`.
     static constexpr std::size_t query_bytes_max = 8U << 20U;
 
     ReadQueue(std::size_t reads_max, std::uint64_t wait_ticks_max, Ready ready, Busy busy, Throttle throttle);
 
     // Submits a read, and returns true if it could not run immediately because the state is not recent enough. Such a
     // read is queued, or refused as busy if the queue is full.
-    // With `wants_block`, the read also waits for one more block, but runs without it when the wait times out (H7).
+    // With `wants_block`, a linearizable read that could run now waits for one more block, but runs without it on
+    // timeout. Lease queries use this to get a newer block timestamp (H7).
     bool submit(std::uint64_t link, wire::Read request, const ReadView& view, bool wants_block = false);
     // Releases the reads that have become answerable. Call it after a block was executed or committed.
     void progress(const ReadView& view);

@@ -7,7 +7,8 @@
 namespace loyal::replica {
 namespace {
 
-// A saved ClockRecord is out of date once it is off by more than this, which takes about a second of slewing.
+// The tolerance of has_left(): a saved ClockRecord is out of date once a clock resumed from it would differ from this
+// clock by more than this. That takes about a second of slewing.
 constexpr std::int64_t left_after_us = 25'000;
 
 std::int64_t by_boot(const ClockRecord& record, std::int64_t boot_us) {
@@ -27,6 +28,7 @@ SlewedClock::SlewedClock(ClockSource source, const std::optional<ClockRecord>& b
       last_wall_us_(source_.wall_us()),
       time_us_(last_wall_us_) {
     if (before) {
+        // `same_run` means the same system boot, not the same process: the two boot clock readings are comparable.
         const bool same_run = !before->boot.empty() && before->boot == source_.boot && before->boot_us <= last_boot_us_;
         time_us_ = same_run ? by_boot(*before, last_boot_us_) : by_wall(*before, last_wall_us_);
         slew(same_run ? last_boot_us_ - before->boot_us : std::max<std::int64_t>(0, last_wall_us_ - before->wall_us));
@@ -50,7 +52,8 @@ std::uint64_t SlewedClock::now_us() {
     return static_cast<std::uint64_t>(time_us_);
 }
 
-// The boot clock is read last, so that a pause between the two readings cannot put this clock ahead of the wall clock.
+// The wall clock is read before now_us() reads the boot clock, so a pause between the two leaves this clock behind the
+// wall clock. In the opposite order, the pause would be counted twice and put this clock ahead.
 std::int64_t SlewedClock::step() {
     const std::int64_t wall_us = source_.wall_us();
     const std::int64_t moved_us = std::max<std::int64_t>(0, wall_us) - static_cast<std::int64_t>(now_us());
@@ -59,6 +62,8 @@ std::int64_t SlewedClock::step() {
     return moved_us;
 }
 
+// A record is out of date if it is from another boot, or if resuming from it by either system clock would be too far
+// off.
 bool SlewedClock::has_left(const ClockRecord& record) const {
     return record.boot != source_.boot || std::abs(by_boot(record, last_boot_us_) - time_us_) > left_after_us ||
            std::abs(by_wall(record, last_wall_us_) - time_us_) > left_after_us;

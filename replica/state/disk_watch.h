@@ -61,8 +61,8 @@ struct DiskLimits {
 // Returns true if disk space is so low that the replica should return the unused pages of its state database file to
 // the file system.
 [[nodiscard]] bool should_release_disk_space(const DiskUse& use);
-// Returns how many bytes evicting the checkpoints must free to be worth their loss, or nullopt if the replica has
-// enough space to accept writes.
+// Returns how many bytes evicting the checkpoints must free to be worth their loss, or nullopt if neither the disk nor
+// the state quota is nearly full, so nothing should be evicted.
 [[nodiscard]] std::optional<std::uint64_t> worth_evicting(const DiskUse& use);
 // Returns true if the disk could fill up within a second.
 [[nodiscard]] bool may_fill_soon(const DiskUse& use);
