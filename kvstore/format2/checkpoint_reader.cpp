@@ -27,6 +27,7 @@ Result<std::optional<PreRecord>> CheckpointReader::before(const LeafName& name) 
 
 Result<std::optional<ByteView>> CheckpointReader::content(const LeafName& name, StateTable table, ByteView key) const {
     const auto changed = TRY(before(name));
+    // `spared` holds the leaf's digest in place of the old content, if there was no disk space to save the content.
     if (changed && changed->spared) {
         return fail(Errc::not_found,
                     "the checkpoint is missing a record, which was not saved because the disk was full");
@@ -63,6 +64,7 @@ Result<BucketLeaves> CheckpointReader::leaves(Bucket bucket) const {
         return stored;
     }
     std::map<LeafName, std::optional<LeafRecord>> overriding;
+    // Newest first, so that the oldest pre-image overwrites the others: it is the record at the requested checkpoint.
     for (auto checkpoint = checkpoints_.rbegin(); checkpoint != checkpoints_.rend(); ++checkpoint) {
         PreCursor cursor(txn_, *checkpoint);
         TRY(cursor.start(bucket));
@@ -78,6 +80,8 @@ Result<BucketLeaves> CheckpointReader::leaves(Bucket bucket) const {
             TRY(cursor.advance());
         }
     }
+    // For a snapshot, the stored leaves may predate it, so recompute those of the records that changed since. A record
+    // that the loop above did not find is unchanged since the snapshot, so the live table has its content.
     for (const Height checkpoint : below_) {
         PreCursor cursor(txn_, checkpoint);
         for (TRY(cursor.start(bucket)); cursor.record() && bucket_of(cursor.record()->name) == bucket;) {

@@ -22,7 +22,8 @@ namespace loyal::kvstore {
 
 class CheckpointReader {
  public:
-    // `complete`: the height of the store's meta record.
+    // Reads the state at `checkpoint`. `complete` is the height in the store's meta record; pre-images are looked up
+    // under every checkpoint from `checkpoint` up to that height.
     CheckpointReader(const ReadTxn& txn, consensus::Height checkpoint, consensus::Height complete,
                      const consensus::CheckpointGrid& grid);
     // Reads a snapshot. `below` lists the checkpoint heights from the newest computed one up to the snapshot's height.

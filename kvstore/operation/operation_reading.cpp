@@ -39,6 +39,7 @@ std::optional<Fence> read_fence(CanonicalReader& in, std::uint8_t flags) {
         return std::nullopt;
     }
     Fence fence;
+    // The second argument of read_key() is `may_be_empty`.
     fence.lock = read_key(in, false);
     fence.token = read_positive(in);
     return fence;
@@ -58,6 +59,7 @@ Put read_put(CanonicalReader& in, std::uint8_t flags) {
     put.keep_value = (flags & put_keeps_value) != 0;
     put.keep_lease = (flags & put_keeps_lease) != 0;
     const unsigned leases = flags & unsigned{put_has_lease | put_has_ttl | put_keeps_lease};
+    // At most one of the three lease flags may be set: x & (x - 1) clears the lowest set bit of x.
     if ((leases & (leases - 1)) != 0 || (put.keep_value && !put.value.empty())) {
         in.reject();
     }
@@ -121,12 +123,16 @@ Range read_range(CanonicalReader& in, std::uint8_t flags) {
     if ((flags & range_has_time) != 0) {
         range.at = consensus::Hlc(in.number<std::uint64_t>());
     }
+    // This flag has two meanings. In a history query it requests the authors, and the count_only bit then requests the
+    // seals instead of a count. In any other range it means that a Selection (sort order and revision filters) follows.
     if ((flags & range_selection_or_authors) != 0) {
         range.authors = range.history;
         range.seals = range.history && range.count_only;
         range.count_only = range.count_only && !range.history;
         range.selection = range.history ? std::nullopt : std::optional(read_selection(in));
     }
+    // True for an invalid history query: history is for a single key, and cannot be reversed, counted or read at a
+    // time.
     const bool odd_history = range.history && (range.end || range.reverse || range.count_only || range.at);
     if ((range.revision && range.at) || odd_history) {
         in.reject();
@@ -320,6 +326,7 @@ MembersStep read_members_step(CanonicalReader& in, std::uint8_t flags) {
         step.change = in.digest();
     }
     if (step.kind == MembersStep::Kind::ready) {
+        // The random ID of the replica's data directory.
         step.folder = in.digest();
     } else if (step.kind != MembersStep::Kind::withdraw) {
         step.approval = in.signature();

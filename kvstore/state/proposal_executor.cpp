@@ -10,13 +10,15 @@
 namespace loyal::kvstore {
 namespace {
 
-// The cluster's proposals are charged to no quota, so that an organization with a full one can still take part. Each
-// counts toward its author's limit for 10 minutes per 4 KiB, which bounds how fast they fill the history.
+// Returns the minimum lease TTL of a proposal that is not a key change. Such a proposal is charged to no quota, so that
+// an organization whose quota is used up can still take part. Instead, while pending it counts toward its author's
+// proposal limit for at least 10 minutes, plus 10 per 4 KiB, which bounds how fast it fills the history.
 std::uint64_t cluster_proposal_ttl_ms_min(std::size_t bytes) {
     return 600'000 * (1 + bytes / 4'096);
 }
 
-// How long a key change that has lost all its approvals, or is rejected, keeps its share of the quota and shows that.
+// The longest time for which a key change stays stored after it is rejected or loses all its approvals. Until then, it
+// is still charged to the quota, and clients can see its votes.
 constexpr std::uint64_t withdrawn_change_ttl_ms = 3'600'000;
 
 template <class Kind>
@@ -53,6 +55,8 @@ Result<Status> ProposalExecutor::make_plan() {
 // Proposing what is already pending approves it.
 Result<Status> ProposalExecutor::load() {
     const bool proposes = step_.kind == ProposalStep::Kind::propose;
+    // A seal is metadata of a key's version (flags, author's client and organization), not a checksum. is_system() is
+    // true if the key exists and has the flag seal_system, which here means that the proposal is already stored.
     const SealedVersion stored = TRY(writer_.sealed_version(step_.key));
     if (!stored.is_system() && !proposes) {
         return Status::not_found;
@@ -148,6 +152,7 @@ std::string ProposalExecutor::party_of(const consensus::ClientId& id) const {
 
 bool ProposalExecutor::is_rejected() const {
     const auto rejections = static_cast<std::size_t>(std::ranges::count(approvals_, true, &Approval::is_rejection));
+    // `refusals` counts withdrawals and rejections together, because a rejection also sets is_withdrawn.
     const auto refusals = static_cast<std::size_t>(std::ranges::count(approvals_, true, &Approval::is_withdrawn));
     return are_proposals_final() &&
            kvstore::is_rejected(rejections, refusals - rejections,
@@ -279,7 +284,8 @@ Result<Status> ProposalExecutor::plan_actions() {
     if (std::ranges::any_of(client_actions_, adds) && !sponsor_.empty() && policy->named(sponsor_) == nullptr) {
         return Status::no_client;
     }
-    // As in a membership change, one organization must not be able to block these by changing its clients later.
+    // Client actions are checked against the existing clients only when the proposal is new. Otherwise one organization
+    // could block a pending proposal by changing its own clients. Membership changes work the same way.
     writer_.meter().add(client_actions_.size() * limits::grants_per_client_max);
     const bool applies =
         lease_.value != 0 || client_actions_.empty() || actions_apply(writer_.clients(), client_actions_, *policy);
@@ -296,7 +302,9 @@ Result<Status> ProposalExecutor::plan_key_change(const KeyChange& change) {
     if (change.revision != (current.exists() ? current.now.id.revision : Revision())) {
         return Status::mismatch;
     }
-    // Only the key's tombstone shows a write from before feature version 9, until that is compacted.
+    // A write of the key or a change of its rule ends a pending proposal. end_of() knows these only from feature
+    // version 9 on, so the key's revision is checked too: its tombstone reveals an earlier write, until it is
+    // compacted.
     if (lease_.value != 0 && are_proposals_final() &&
         (writer_.proposals().end_of(lease_) != ProposalEnd::none ||
          current.now.id.revision > std::max(proposed_at_, writer_.meta().discarded()))) {
@@ -317,6 +325,7 @@ Result<Status> ProposalExecutor::plan_key_change(const KeyChange& change) {
 // ---- Applying a step
 
 std::uint64_t ProposalExecutor::work_units() const {
+    // The first 2 is for writing the proposal's key and this step's vote. The second is for deleting both on execution.
     const std::size_t keys = 2 + (executes_ ? 2 + approvals_.size() + proposal_.actions.size() : 0);
     return writer_.meter().used() + keys * price::key_change + (executes_ ? action_units_ : 0) +
            (proposal_bytes_ + replaced_bytes_) / price::bytes_per_unit;
@@ -368,6 +377,7 @@ Result<std::optional<Compact>> ProposalExecutor::apply() {
     return compaction_;
 }
 
+// Ends the other pending proposals to change a key that this proposal writes or erases (from feature version 9 on).
 void ProposalExecutor::end_rivals() {
     for (const Action& action : proposal_.actions) {
         if (const auto* erasure = std::get_if<RecordErasure>(&action)) {

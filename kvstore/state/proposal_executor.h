@@ -70,6 +70,8 @@ class ProposalExecutor {
     [[nodiscard]] std::string party_of(const consensus::ClientId& id) const;
     [[nodiscard]] std::size_t approvals_needed() const;
     [[nodiscard]] consensus::ClientId lease_owner() const { return proposal_lease_owner(party_, rule_.has_value()); }
+    // Returns true from feature version 9 on, where a proposal can end before it expires: by rejection, by the removal
+    // of its organization or, for a key change, by a write of the key or a change of its rule.
     [[nodiscard]] bool are_proposals_final() const {
         return writer_.feature_version() >= feature_version_final_proposals;
     }

@@ -1,5 +1,8 @@
-// Frees the nodes and versions that no kept version of the state's tree needs. All of this is local to a replica.
+// Frees the tree nodes and versions that no kept root needs. All of this is local to a replica. A version here is one
+// stored change of a key, and a segment is a record of `tree_versions` that holds a run of versions (segments.h). A
+// kept root (tree_roots.h) retains the whole tree as of an earlier height, such as a checkpoint or snapshot.
 //
+// The two tables, as key -> value. A long list is split into numbered chunks, and each (revision, part) is a version.
 //   tree_garbage  free from height u64 | first height u64 | chunk u32, all big-endian
 //                 ->  nodes u32, each u64 | (revision u64 | part u32)* | checksum
 //   tree_dead     a segment's key  ->  one bit for each of its versions, set if the version is dead | checksum
@@ -8,9 +11,11 @@
 // "free from" height: its nodes are erased, and its versions are marked in `tree_dead`. A segment is rewritten without
 // its dead versions when they make up half of it. The functions fail with Errc::corrupted or with the store's errors.
 //
-// A list that no kept root needs has "free from" 0, and the commit's height as its first height. Any other list is free
-// from the commit's height, and its first height is that of the oldest kept root that needs it, or the commit's again
-// if all do.
+// "First height" lets unpin_garbage() tell which kept roots need a list: those from that height up to, but excluding,
+// the commit's. The two heights in the key of a list are:
+//   no kept root needs it          free from 0, first height = the commit's
+//   the oldest kept root needs it  both are the commit's height, so unpin_garbage() skips the list
+//   otherwise                      free from the commit's height, first height = that of the oldest root that needs it
 #pragma once
 
 #include <vector>
@@ -30,8 +35,8 @@ struct Garbage {
                                          Garbage garbage);
 
 // Releases for collection the lists that no kept root needs any more, even though an older root is still kept. It does
-// a bounded step from the key `from`, and returns the key at which to continue, or nullopt if it reached the end
-// without a change.
+// a bounded step from the key `from` (empty to start), and returns the key at which to continue. It returns nullopt
+// only if the step reached the end and released nothing, so a step that releases the last list still returns a key.
 [[nodiscard]] Result<std::optional<Bytes>> unpin_garbage(Store& store, ByteView from);
 
 struct CollectOptions {

@@ -32,6 +32,8 @@ CanonicalWriter with_length(ByteView bytes) {
     return out;
 }
 
+// A copy is a system key below !loyal/kept/ that repeats journal entry `number` under the key that the entry is about.
+// The copy of a put also holds the salt and the value, until an erasure removes them.
 Bytes key_of_copy(const Bytes& key, std::uint64_t number) {
     return bytes_of(fmt::format("!loyal/kept/{}{}{:020}", string_of(key), '\0', number));
 }
@@ -40,6 +42,8 @@ std::pair<std::string, std::string> party_named(const std::string& client, const
     return {organization, organization.empty() ? client : ""};
 }
 
+// Returns the bytes that a put uses of its party's journal share: the value, plus an overhead of 4 bytes per key byte
+// and 768 bytes, which is doubled if the put creates the key. An erasure refunds only the value.
 std::uint64_t share_of_put(const Bytes& key, std::size_t value_bytes, bool creates) {
     return value_bytes + (creates ? 8 * key.size() + 1'536 : 4 * key.size() + 768);
 }
@@ -118,10 +122,12 @@ Bytes ReferenceModel::add_entry(const Bytes& prefix, std::uint8_t kind, ByteView
     return entry;
 }
 
+// `tail` follows the entry in the copy only: the salt and value of a put, and empty for other entries.
 void ReferenceModel::add_entry_and_copy(const Bytes& key, std::uint8_t kind, ByteView fields, ByteView tail) {
     const Bytes& prefix = *journal_of(key);
     const Bytes entry = add_entry(prefix, kind, with_length(key).raw(fields).view());
     const std::uint64_t number = journals_.at(prefix).entries;
+    // Remember what an erasure will leave of this copy: the entry without the tail.
     unerased_[key][number] = with_length(entry).take();
     if (kind == erasure_entry) {
         written_since_erasure_.erase(key);
@@ -168,6 +174,7 @@ void ReferenceModel::journal_rule(const kvstore::PrefixRule& rule, ByteView nonc
     if (!journals_.contains(rule.prefix)) {
         return;
     }
+    // A share of 0 means no limit. Usage is counted from the first nonzero share on, even if the share returns to 0.
     if (auto& share = journals_.at(rule.prefix).share; rule.journal_share && (share || *rule.journal_share != 0)) {
         share = rule.journal_share;
     }
@@ -186,6 +193,8 @@ bool ReferenceModel::erase_copies(const Bytes& key, std::size_t& budget) {
     }
     remove(key, false);
     std::map<std::uint64_t, Bytes>& copies = unerased_.at(key);
+    // The erasure entry records that the key's copies are erased up to and including entry number `through`. If no copy
+    // is left to erase, that is the number of the erasure entry itself.
     std::uint64_t through = 0;
     for (; budget > 0 && !copies.empty(); --budget) {
         const auto oldest = copies.extract(copies.begin());
