@@ -23,8 +23,8 @@ struct EnvelopeCost {
 
     void operator()(const Range& range) { scans = scans || range.end || range.history; }
     void operator()(const Delete& erase) { scans = scans || erase.end; }
-    // Such a step names its proposal in a few bytes, but a replica decodes and hashes all of it.
-    void operator()(const ProposalStep& step) { scans = scans || step.kind != ProposalStep::Kind::propose; }
+    // These can name a stored proposal in a few bytes, and a replica then decodes all of it.
+    void operator()(const OneOf<ProposalStep, ApprovalQuery> auto&) { scans = true; }
     void operator()(const Txn& txn) {
         steps += txn.compares.size() + txn.then.size() + txn.otherwise.size();
         scans = scans || steps > plain_steps_max;
@@ -37,10 +37,11 @@ struct EnvelopeCost {
             }
         }
     }
-    void operator()(const OneOf<Put, CompareAndSet, LeaseGrant, LeaseRevoke, LeaseKeepAlive, LockAcquire, LockRelease,
-                                Compact, LeaseQuery, LockQuery, ClientAdd, ClientRemove, RightGrant, RightRevoke,
-                                ClientQuery, SnapshotTake, MembersStep, MembersQuery, UsageQuery, RightSuspend,
-                                GuestLimit, ApprovalQuery, ProposalQuery, ShareQuery> auto&) {}
+    void operator()(
+        const OneOf<Put, CompareAndSet, LeaseGrant, LeaseRevoke, LeaseKeepAlive, LockAcquire, LockRelease, Compact,
+                    LeaseQuery, LockQuery, ClientAdd, ClientRemove, RightGrant, RightRevoke, ClientQuery, SnapshotTake,
+                    MembersStep, MembersQuery, UsageQuery, RightSuspend, GuestLimit, ProposalQuery, ShareQuery> auto&) {
+    }
 };
 
 }  // namespace loyal::kvstore

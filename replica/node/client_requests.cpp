@@ -48,7 +48,8 @@ const char* refusal_text_of(kvstore::Admission verdict) {
             return "this client's key is not registered; an admin can add it with `loyal auth add-client`";
         case kvstore::Admission::unavailable: return recovering_now;
         case kvstore::Admission::busy:
-            return "this client or its organization has too many range operations pending; try again later";
+            return "this client or its organization has too many range operations or proposal steps pending; try again "
+                   "later";
         default: return "the request is malformed or exceeds a limit";
     }
 }

@@ -224,6 +224,8 @@ TEST(StateMachine, the_admission_check_flags_requests_that_contain_a_range_scan)
     EXPECT_TRUE(scans(all));
     EXPECT_TRUE(scans(Delete{bytes_of("a"), Bytes()}));
     EXPECT_TRUE(scans(ProposalStep{ProposalStep::Kind::reject, bytes_of("k")}));
+    EXPECT_TRUE(scans(ProposalStep{ProposalStep::Kind::propose, bytes_of("k"), bytes_of("x")}));
+    EXPECT_TRUE(scans(ApprovalQuery{bytes_of("k")}));
     compare.end = bytes_of("z");
     EXPECT_TRUE(scans(Txn{{compare}, {del("k")}, {}}));
     EXPECT_TRUE(scans(Txn{{}, {}, {Txn{{}, {all}, {}}}}));
