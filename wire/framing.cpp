@@ -38,11 +38,23 @@ void FrameReader::feed(ByteView bytes) {
         buffer_.erase(buffer_.begin(), buffer_.begin() + static_cast<std::ptrdiff_t>(taken_));
         taken_ = 0;
     }
-    // The buffer grows with the bytes actually received, never with the length that a prefix announces.
     if (buffer_.size() + bytes.size() > buffer_.capacity()) {
-        buffer_.reserve(std::min(growth * (buffer_.size() + bytes.size()), frame_bytes_max_ + bytes.size()));
+        buffer_.reserve(capacity_for(bytes.size()));
     }
     buffer_.insert(buffer_.end(), bytes.begin(), bytes.end());
+}
+
+// The capacity is at most `growth` times the bytes actually received, whatever length a prefix announces. The steps are
+// chosen so that the last one just holds the incomplete frame and one more chunk of this size. The consumed bytes count
+// twice, so that a series of tiny frames cannot cause a reallocation for each.
+std::size_t FrameReader::capacity_for(std::size_t chunk_bytes) const {
+    const bool has_prefix = buffered_bytes() >= frame_prefix_bytes;
+    const std::size_t length = has_prefix ? length_at(ByteView(buffer_).subspan(taken_)) : frame_bytes_max_;
+    std::size_t capacity = 2 * taken_ + frame_prefix_bytes + std::min(length, frame_bytes_max_) + chunk_bytes;
+    while (capacity > growth * (buffer_.size() + chunk_bytes)) {
+        capacity /= growth;
+    }
+    return capacity;
 }
 
 void FrameReader::shrink() {

@@ -31,8 +31,12 @@ class FrameReader {
     // Frees the memory that frames which were already returned have needed. It invalidates the views of those frames.
     void shrink();
     [[nodiscard]] std::size_t buffered_bytes() const { return buffer_.size() - taken_; }
+    [[nodiscard]] std::size_t allocated_bytes() const { return buffer_.capacity(); }
 
  private:
+    // Returns the capacity that the buffer grows to when a chunk does not fit.
+    [[nodiscard]] std::size_t capacity_for(std::size_t chunk_bytes) const;
+
     std::size_t frame_bytes_max_;
     Bytes buffer_;
     std::size_t taken_ = 0;  // Number of bytes at the start of buffer_ that were already returned.

@@ -106,5 +106,35 @@ TEST(WireFraming, a_long_stream_of_unaligned_reads_yields_every_frame) {
     EXPECT_EQ(frames, 2'000U * 500 / 904);
 }
 
+TEST(WireFraming, tiny_frames_that_arrive_after_their_prefix_cause_few_reallocations) {
+    const Bytes frame = with_prefix(Bytes(17, 3));
+    Bytes rest_and_next_prefix(17, 3);
+    append_prefix(rest_and_next_prefix, 17);
+    FrameReader reader(1'000'000);
+    reader.feed(ByteView(frame).first(frame_prefix_bytes));
+    int reallocations = 0;
+    for (int i = 0; i < 3'000; ++i) {
+        const std::size_t before = reader.allocated_bytes();
+        reader.feed(rest_and_next_prefix);
+        reallocations += reader.allocated_bytes() != before ? 1 : 0;
+        ASSERT_EQ(all_frames(reader).size(), 1U);
+    }
+    EXPECT_LT(reallocations, 20);
+}
+
+RC_GTEST_PROP(WireFraming, the_buffer_is_bounded_by_the_bytes_received_and_by_the_size_of_the_frame, ()) {
+    const auto chunk_bytes = *rc::gen::inRange<std::size_t>(1, 5'000);
+    const Bytes stream = with_prefix(Bytes(*rc::gen::inRange<std::size_t>(20'000, 100'000), 3));
+    FrameReader reader(1'000'000);
+    for (std::size_t fed = 0; fed < stream.size();) {
+        RC_ASSERT(all_frames(reader).empty());
+        const ByteView chunk = ByteView(stream).subspan(fed, std::min(chunk_bytes, stream.size() - fed));
+        reader.feed(chunk);
+        fed += chunk.size();
+        RC_ASSERT(reader.allocated_bytes() <= std::min(4 * fed, stream.size() + chunk_bytes));
+    }
+    RC_ASSERT(all_frames(reader).size() == 1U);
+}
+
 }  // namespace
 }  // namespace loyal::wire
