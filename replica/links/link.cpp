@@ -16,7 +16,7 @@ namespace {
 
 namespace asio = boost::asio;
 
-constexpr std::size_t read_bytes = std::size_t{64} << 10U;
+constexpr std::size_t large_read_bytes = std::size_t{64} << 10U, small_read_bytes = std::size_t{8} << 10U;
 // A client's bytes are decrypted in parts of this size, because a read can hold thousands of frames.
 constexpr std::size_t decrypted_bytes_max = std::size_t{4} << 10U;
 // The costs of a response, most of which arise outside the turns of the connection's principal.
@@ -56,8 +56,6 @@ Link::Link(std::uint64_t id, Socket socket, wire::SecureChannel channel, Events 
       stats_(stats),
       scheduler_(scheduler),
       timer_(socket_.get_executor()),
-      // The buffer is not zeroed, because that would touch memory that most connections never need.
-      read_buffer_(std::make_unique_for_overwrite<std::uint8_t[]>(read_bytes)),
       rate_timer_(socket_.get_executor()) {
     boost::system::error_code error;
     const auto endpoint = socket_.remote_endpoint(error);
@@ -160,6 +158,11 @@ void Link::deliver(Bytes&& frame) {
     }
 }
 
+std::size_t Link::read_bytes() const {
+    const bool has_many = buffers_ && buffers_->connections > PartyBuffers::large_readers_max;
+    return !up_ || (has_many && !receives_large_) ? small_read_bytes : large_read_bytes;
+}
+
 void Link::read() {
     if (reading_) {
         return;
@@ -171,8 +174,12 @@ void Link::read() {
     if (receives_large_) {
         reading_since_ = std::chrono::steady_clock::now();
     }
+    if (const std::size_t wanted = read_bytes(); std::exchange(read_buffer_bytes_, wanted) != wanted) {
+        // The buffer is not zeroed, because that would touch memory that most connections never need.
+        read_buffer_ = std::make_unique_for_overwrite<std::uint8_t[]>(wanted);
+    }
     socket_.async_read_some(
-        asio::buffer(read_buffer_.get(), read_bytes),
+        asio::buffer(read_buffer_.get(), read_buffer_bytes_),
         [self = shared_from_this()](const boost::system::error_code& error, std::size_t bytes) {
             self->reading_ = false;
             if (self->closed_) {

@@ -152,6 +152,7 @@ class Link : public std::enable_shared_from_this<Link> {
     [[nodiscard]] bool other_side_is_gone();
     void keep_alive();
     void deliver(Bytes&& frame);
+    [[nodiscard]] std::size_t read_bytes() const;  // Returns the size of the buffer for the next read.
     void read();
     void on_read(std::size_t bytes);
     [[nodiscard]] bool has_input() const { return !unread_.empty() || next_frame_ < frames_.size(); }
@@ -194,6 +195,7 @@ class Link : public std::enable_shared_from_this<Link> {
     wire::ReplicaKeepalive keepalive_;
     std::string remote_;
     std::unique_ptr<std::uint8_t[]> read_buffer_;
+    std::size_t read_buffer_bytes_ = 0;
     Bytes handshake_out_;
     SendQueue queue_;
     UnsentLimit unsent_limit_;

@@ -137,6 +137,7 @@ void LinkSet::reassign(Link& link) {
         if (principal.party.kind == consensus::Party::Kind::client) {
             std::shared_ptr<PartyBuffers>& of_party = buffers_[principal.party];
             buffers = of_party = of_party ? of_party : std::make_shared<PartyBuffers>();
+            ++buffers->connections;
         }
     }
     link.assign(scheduler_.payer(principal), std::move(buffers));
@@ -145,8 +146,9 @@ void LinkSet::reassign(Link& link) {
 void LinkSet::release(const Link& link) {
     if (const auto held = holder_of_.extract(link.id())) {
         shares_.remove(held.mapped());
-        if (shares_.held(held.mapped().party) == 0) {
-            buffers_.erase(held.mapped().party);
+        if (const auto found = buffers_.find(held.mapped().party);
+            found != buffers_.end() && --found->second->connections == 0) {
+            buffers_.erase(found);
         }
     }
 }

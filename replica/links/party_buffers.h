@@ -19,7 +19,11 @@ struct PartyBuffers {
     static constexpr std::size_t unsent_bytes_closing = std::size_t{64} << 20U;
     // Only `receivers_max` connections at a time may buffer more than `small_frame_bytes` of an incomplete frame.
     static constexpr std::size_t small_frame_bytes = std::size_t{16} << 10U, receivers_max = 12;
+    // While the party has more connections than this, only a connection that is receiving a large frame begins a read
+    // with a large buffer. A connection keeps its buffer until it has processed those bytes.
+    static constexpr std::size_t large_readers_max = 16;
 
+    std::size_t connections = 0;
     std::size_t unsent_bytes = 0;
     std::size_t receivers = 0;
     std::list<Link*> waiting_receivers;  // The connections that wait to become one of those, oldest first.

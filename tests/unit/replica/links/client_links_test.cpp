@@ -195,6 +195,33 @@ TEST_F(ReplicaClientConnectionsTest, concurrent_large_incoming_frames_are_limite
     EXPECT_TRUE(until([&] { return got_.size() == senders; }));
 }
 
+TEST_F(ReplicaClientConnectionsTest, an_organization_with_many_connections_gets_small_read_buffers) {
+    start_clients();
+    govern();
+    // A paused connection finishes one read, which shows the size of its buffer.
+    const auto bytes_of_first_read = [&](std::uint8_t key) {
+        Caller& caller = join(key);
+        Link& link = *clients_->find(up_.back().first);
+        const std::size_t read_before = clients_->stats().bytes_in, frames_before = got_.size();
+        link.pause(true);
+        caller.write(caller.seal(std::string(12'000, 'a')));
+        EXPECT_TRUE(until([&] { return clients_->stats().bytes_in > read_before; }));
+        const std::size_t bytes = clients_->stats().bytes_in - read_before;
+        link.pause(false);
+        EXPECT_TRUE(until([&] { return got_.size() > frames_before; }));
+        return bytes;
+    };
+    for (std::size_t i = 0; i < PartyBuffers::large_readers_max; ++i) {
+        EXPECT_GT(bytes_of_first_read(static_cast<std::uint8_t>(10 + i)), 12'000U);
+    }
+    EXPECT_EQ(bytes_of_first_read(10), 8'192U);
+    EXPECT_GT(bytes_of_first_read(30), 12'000U) << "another organization";
+    callers_[0]->hang_up();
+    callers_[1]->hang_up();
+    ASSERT_TRUE(until([&] { return down_.size() == 2; }));
+    EXPECT_GT(bytes_of_first_read(10), 12'000U);
+}
+
 TEST_F(ReplicaClientConnectionsTest, a_large_response_closes_its_connection_if_the_client_has_too_many_unread_bytes) {
     start_clients();
     govern();
