@@ -332,15 +332,16 @@ void Replica::on_executor_result(ExecutorResult&& result) {
                                        on_read_done(std::move(done));
                                    }
                                });
-    } else if (const auto* changes = std::get_if<ChangesDone>(&result)) {
-        if (workers_.executor) {
-            workers_.executor->answer_taken(changes->bytes);
-        }
+    } else if (auto* changes = std::get_if<ChangesDone>(&result)) {
         if (changes->denied) {
             services_.audit().denied(caller_of(clients_, 0, changes->denied->client), "watch",
                                      range_of(changes->denied->query));
         }
         node_.changes_read(changes->ticket, changes->page, changes->revision);
+        changes->page = {};  // Frees the page before the executor may read more; the batch of results lives longer.
+        if (workers_.executor) {
+            workers_.executor->answer_taken(changes->bytes);
+        }
     } else if (const auto* failed = std::get_if<StateFailed>(&result)) {
         storage_.state_damaged(failed->error.message);
     }
