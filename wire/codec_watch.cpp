@@ -36,6 +36,7 @@ Bytes encode_change(const Change& change) {
     kvstore::append_author(author, change.author,
                            {.organization = change.organization.substr(0, limits::client_name_bytes_max)});
     view.author = author;
+    content.reserve(content.size() + kvstore::change_bytes_max(view));  // Growing would double a large buffer.
     kvstore::append_change(content, view);
     return content;
 }

@@ -304,7 +304,7 @@ void WatchHub::send_events(Watch& watch, std::vector<Change> changes, const Chan
     watch.sent_upto = events.upto;
     set_live(watch, live);
     link.sent_since_progress = true;
-    port_.send_on_link(watch.link, events);
+    port_.send_on_link(watch.link, std::move(events));
 }
 
 void WatchHub::end(Handle handle, wire::WatchEndReason reason, kvstore::Revision oldest) {
