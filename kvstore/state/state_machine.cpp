@@ -506,6 +506,15 @@ bool StateMachine::freeze_due() const {
            ((frozen_height_ != live_.meta.height && ends_generation(live_.meta)) || is_conversion_due(live_.meta));
 }
 
+std::size_t StateMachine::bulk_bytes() const {
+    constexpr std::size_t large_per_other_byte = 4;
+    const Generation& active = overlay_.active();
+    const std::size_t large = active.versions.large_bytes();
+    // Without provisional nodes, one insertion can make a flush rewrite any number of leaves.
+    const bool is_cost_bounded = last_feature_version_ >= consensus::feature_version_provisional_nodes;
+    return is_cost_bounded && active.bytes <= large + large / large_per_other_byte ? large : 0;
+}
+
 bool StateMachine::freeze() {
     if (failed_ || overlay_.frozen() != nullptr ||
         (frozen_height_ == live_.meta.height && !is_conversion_due(live_.meta))) {

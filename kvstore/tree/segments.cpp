@@ -195,6 +195,7 @@ SegmentBuilder& VersionBuffer::segment_for(const ChangeId& id, std::size_t versi
         segments_.emplace_back();
         first_ids_.push_back(id);
     }
+    large_bytes_ += version_bytes > segment_bytes_max ? version_bytes : 0;
     return segments_.back();
 }
 
@@ -209,6 +210,7 @@ void VersionBuffer::add_encoded(const ChangeId& id, ByteView encoded) {
 void VersionBuffer::append(VersionBuffer&& newer) {
     std::move(newer.segments_.begin(), newer.segments_.end(), std::back_inserter(segments_));
     first_ids_.insert(first_ids_.end(), newer.first_ids_.begin(), newer.first_ids_.end());
+    large_bytes_ += newer.large_bytes_;
 }
 
 std::optional<ByteView> VersionBuffer::find(const ChangeId& id) const {

@@ -86,12 +86,15 @@ class VersionBuffer {
     // Returns an encoded version, which stays valid as long as the buffer, or nullopt if the buffer does not hold it.
     [[nodiscard]] std::optional<ByteView> find(const ChangeId& id) const;
     [[nodiscard]] const std::vector<SegmentBuilder>& segments() const { return segments_; }
+    // Returns the total size of the versions that are larger than a regular segment.
+    [[nodiscard]] std::size_t large_bytes() const { return large_bytes_; }
 
  private:
     SegmentBuilder& segment_for(const ChangeId& id, std::size_t version_bytes);
 
     std::vector<SegmentBuilder> segments_;
     std::vector<ChangeId> first_ids_;  // One per segment, so that a search touches only the segment that it finds.
+    std::size_t large_bytes_ = 0;
 };
 
 }  // namespace loyal::kvstore

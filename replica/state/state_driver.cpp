@@ -98,6 +98,7 @@ bool StateDriver::is_freeze_due() const {
     const std::size_t bytes = machine_.overlay_bytes();
     const bool is_tree = machine_.format() == kvstore::StateFormat::tree;
     return machine_.freeze_due() || bytes >= (is_tree ? limits_.tree_freeze_bytes : limits_.freeze_bytes) ||
+           machine_.bulk_bytes() >= limits_.bulk_freeze_bytes ||
            (bytes > 0 && port_.monotonic_us() >= freeze_deadline_us());
 }
 

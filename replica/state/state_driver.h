@@ -20,6 +20,8 @@ struct FlushLimits {
     // uses these two limits instead, which also bound the replay after a crash.
     std::size_t tree_freeze_bytes = 48U << 20U;
     std::uint64_t tree_freeze_ms = 30'000;
+    // A batch of mostly large values gains little from growing further (StateMachine::bulk_bytes()).
+    std::size_t bulk_freeze_bytes = 4U << 20U;
     // Maximum size of the unflushed changes in memory; 0 selects a default that suits the state format.
     std::size_t overlay_bytes_max = 0;
     // An unsynced flush can be lost in a power failure. Syncing every Nth flush bounds the replay at startup.

@@ -58,18 +58,23 @@ class TestDisk final : public kvstore::Store {
     std::unique_ptr<kvstore::LmdbStore> store_ = kvstore::test::open_kv(directory_.path());
 };
 
-// Each puts a kilobyte, and its client has acknowledged all before, so that they take the same room.
-std::vector<consensus::BlockPtr> blocks(std::size_t count) {
+// Each block puts one value, and its client has acknowledged all earlier ones, so that only the values' sizes differ.
+std::vector<consensus::BlockPtr> blocks_with_values(const std::vector<std::size_t>& sizes,
+                                                    std::uint8_t feature_version) {
     std::vector<consensus::BlockPtr> chain;
-    for (std::uint64_t height = 1; height <= count; ++height) {
+    for (std::uint64_t height = 1; height <= sizes.size(); ++height) {
         kvstore::test::Submission submission;
         submission.seq0 = submission.ack_low = height;
-        submission.operations = {kvstore::test::put("key", std::string(1'000, 'v'))};
+        submission.operations = {kvstore::test::put("key", std::string(sizes[height - 1], 'v'))};
         chain.push_back(kvstore::test::block_on(chain.empty() ? nullptr : chain.back(),
                                                 {kvstore::test::envelope_of(submission)},
-                                                kvstore::test::start_ms + height));
+                                                kvstore::test::start_ms + height, consensus::View(0), feature_version));
     }
     return chain;
+}
+
+std::vector<consensus::BlockPtr> blocks(std::size_t count) {
+    return blocks_with_values(std::vector<std::size_t>(count, 1'000), consensus::feature_version_newest);
 }
 
 // A test sets only `freeze_bytes` and `freeze_ms`. Format 3 has two limits of its own, which follow them.
@@ -562,6 +567,32 @@ TEST(BlockExecutorTest, buffered_state_changes_are_flushed_in_the_background_whe
     EXPECT_GE(rig.disk.writes, 1);
     rig.executor.stop();
     EXPECT_EQ(rig.stored_height(), 100U);
+}
+
+TEST(BlockExecutorTest, format_3_flushes_early_if_the_buffered_changes_are_mostly_large_values) {
+    const auto is_flushed_early = [](std::size_t small_values, std::size_t large_values, std::uint8_t version = 7) {
+        TestDisk disk;
+        const auto machine =
+            must(kvstore::StateMachine::open(disk, kvstore::test::in_format(kvstore::StateFormat::tree)));
+        Waiter waiter;
+        Inbox<ExecutorResult> results{waiter.wake_signal};
+        DiskSpace space;
+        const FlushLimits flush{.freeze_ms = 1'000'000, .tree_freeze_ms = 1'000'000, .bulk_freeze_bytes = 500'000};
+        Executor executor(*machine, disk, results, space, {.flush = flush});
+        const int writes_before = disk.writes;
+        std::vector<std::size_t> sizes(small_values, 50'000);
+        sizes.insert(sizes.end(), large_values, 100'000);
+        for (const consensus::BlockPtr& block : blocks_with_values(sizes, version)) {
+            executor.submit(ExecuteTask{block});
+        }
+        (void)waiter.collect(results, sizes.size());
+        executor.stop();  // This flushes the rest, in one write.
+        return disk.writes - writes_before > 1;
+    };
+    EXPECT_TRUE(is_flushed_early(0, 8));
+    EXPECT_FALSE(is_flushed_early(0, 4));
+    EXPECT_FALSE(is_flushed_early(5, 8));
+    EXPECT_FALSE(is_flushed_early(0, 8, 6));
 }
 
 TEST(BlockExecutorTest, buffered_state_changes_below_the_size_threshold_are_flushed_after_the_flush_interval) {
