@@ -17,7 +17,9 @@ void keep_memory_for_a_while() {
     constexpr long memory_kept_ms = 2'000;
 #if MI_MALLOC_VERSION < 210
     mi_option_set_default(mi_option_decommit_delay, memory_kept_ms);
-    mi_option_set_default(mi_option_segment_decommit_delay, memory_kept_ms);
+    // An empty segment (32 MiB) is returned at once. mimalloc 2.0 checks only a few random slots of its segment
+    // cache for expiry, so a busy replica would keep one far beyond any delay.
+    mi_option_set_default(mi_option_segment_decommit_delay, 0);
 #else
     mi_option_set_default(mi_option_purge_delay, memory_kept_ms);
 #endif
