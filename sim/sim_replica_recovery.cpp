@@ -27,6 +27,7 @@ replica::FlushLimits flush_limits_of(const DiskShape& disk) {
     if (disk.write_back_bytes != 0) {
         limits.freeze_bytes = disk.write_back_bytes;
         limits.tree_freeze_bytes = 2 * disk.write_back_bytes;
+        limits.bulk_freeze_bytes = (disk.write_back_bytes + 3) / 4;
         limits.overlay_bytes_max = 4 * disk.write_back_bytes;
     }
     return limits;
