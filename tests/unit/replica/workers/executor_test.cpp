@@ -572,8 +572,7 @@ TEST(BlockExecutorTest, buffered_state_changes_are_flushed_in_the_background_whe
 TEST(BlockExecutorTest, format_3_flushes_early_if_the_buffered_changes_are_mostly_large_values) {
     const auto is_flushed_early = [](std::size_t small_values, std::size_t large_values, std::uint8_t version = 7) {
         TestDisk disk;
-        const auto machine =
-            must(kvstore::StateMachine::open(disk, kvstore::test::in_format(kvstore::StateFormat::tree)));
+        const auto machine = must(kvstore::StateMachine::open(disk, kvstore::test::two_clients()));
         Waiter waiter;
         Inbox<ExecutorResult> results{waiter.wake_signal};
         DiskSpace space;
@@ -589,7 +588,7 @@ TEST(BlockExecutorTest, format_3_flushes_early_if_the_buffered_changes_are_mostl
         executor.stop();  // This flushes the rest, in one write.
         return disk.writes - writes_before > 1;
     };
-    EXPECT_TRUE(is_flushed_early(0, 8));
+    EXPECT_EQ(is_flushed_early(0, 8), !tests_format_2());
     EXPECT_FALSE(is_flushed_early(0, 4));
     EXPECT_FALSE(is_flushed_early(5, 8));
     EXPECT_FALSE(is_flushed_early(0, 8, 6));
