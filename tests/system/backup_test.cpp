@@ -26,7 +26,10 @@ std::string numbered(int count) {
 // A second cluster, which ends with the test.
 class OtherCluster {
  public:
-    explicit OtherCluster(std::string directory) : directory_(std::move(directory)) {}
+    // `words` are the arguments of the `loyal` command that creates it in `directory`.
+    OtherCluster(std::string directory, const std::vector<std::string>& words) : directory_(std::move(directory)) {
+        create_on_reserved_ports(directory_, words, ports_);
+    }
     ~OtherCluster() { (void)loyal({"cluster", "down", "--timeout", "5s"}); }
     OtherCluster(const OtherCluster&) = delete;
     OtherCluster& operator=(const OtherCluster&) = delete;
@@ -41,6 +44,7 @@ class OtherCluster {
 
  private:
     std::string directory_;
+    ReservedPorts ports_;
 };
 
 TEST(BackupAndRestore, backup_and_export_can_stream_to_stdout_and_fail_on_a_broken_pipe) {
@@ -92,10 +96,7 @@ TEST(BackupAndRestore, a_backup_under_load_restores_all_data_into_a_new_cluster)
     EXPECT_EQ(cluster.loyal({"backup", file}).exit, 2) << "it exists";
 
     const std::string directory = cluster.path("restored");
-    const Ran made = run(
-        {(program_directory() / "loyal").string(), "restore", file, "--replicas", "4", directory, "--base-port", "0"});
-    ASSERT_EQ(made.exit, 0) << made.error;
-    const OtherCluster restored(directory);
+    const OtherCluster restored(directory, {"restore", file, "--replicas", "4", directory, "--base-port", "0"});
     const Ran up = restored.loyal({"cluster", "up"});
     ASSERT_EQ(up.exit, 0) << up.out << up.error << restored.log_of(0);
     EXPECT_EQ(restored.loyal({"export", "--prefix", "user/"}).out, before);
@@ -130,9 +131,7 @@ TEST(BackupAndRestore, a_restored_cluster_has_the_backed_up_writes_and_reuses_no
     ASSERT_EQ(cluster.loyal({"lock", "job", "--", "true"}).out, "2\n");
 
     const std::string directory = cluster.path("restored");
-    const Ran made = run({(program_directory() / "loyal").string(), "restore", file, directory, "--base-port", "0"});
-    ASSERT_EQ(made.exit, 0) << made.error;
-    const OtherCluster restored(directory);
+    const OtherCluster restored(directory, {"restore", file, directory, "--base-port", "0"});
     const Ran up = restored.loyal({"cluster", "up"});
     ASSERT_EQ(up.exit, 0) << up.out << up.error << restored.log_of(0);
     EXPECT_EQ(restored.loyal({"get", "important"}).out, "yes");

@@ -24,22 +24,28 @@ void write_text(const fs::path& path, const std::string& text) {
     std::ofstream(path, std::ios::binary) << text;
 }
 
+void create_on_reserved_ports(const fs::path& directory, std::vector<std::string> words, ReservedPorts& ports) {
+    words.insert(words.begin(), (program_directory() / "loyal").string());
+    for (int attempt = 0;; ++attempt) {
+        fs::remove_all(directory);
+        const Ran ran = run(words);
+        if (ran.exit != 0 || attempt == 5) {
+            throw std::runtime_error("cannot create a cluster: " +
+                                     (ran.exit != 0 ? ran.error : "its ports are always taken"));
+        }
+        if (ports.reserve(read_text(directory / "cluster.toml"))) {
+            return;
+        }
+    }
+}
+
 ClusterOfProcesses::ClusterOfProcesses(const std::vector<std::string>& init) {
     std::string pattern = (scratch_directory() / "cluster-XXXXXX").string();
     scratch_ = ::mkdtemp(pattern.data());
     directory_ = scratch_ / "cluster";
     std::vector<std::string> words = {"cluster", "init", directory_.string(), "--base-port", "0"};
     words.insert(words.end(), init.begin(), init.end());
-    for (int attempt = 0;; ++attempt) {
-        fs::remove_all(directory_);
-        const Ran ran = loyal(words);
-        if (ran.exit != 0 || attempt == 5) {
-            throw std::runtime_error("cluster init: " + (ran.exit != 0 ? ran.error : "its ports are always taken"));
-        }
-        if (reserved_ports_.reserve(read_text(directory_ / "cluster.toml"))) {
-            return;
-        }
-    }
+    create_on_reserved_ports(directory_, words, reserved_ports_);
 }
 
 ClusterOfProcesses::~ClusterOfProcesses() {

@@ -14,6 +14,11 @@
 
 namespace loyal::system_test {
 
+// Runs `loyal` with `words`, which create a cluster in `directory`, and reserves the cluster's ports. It repeats the
+// command if a concurrent test has picked one of them, and throws if the command fails.
+void create_on_reserved_ports(const std::filesystem::path& directory, std::vector<std::string> words,
+                              ReservedPorts& ports);
+
 class ClusterOfProcesses {
  public:
     // `init` holds extra options for `loyal cluster init`. The cluster uses free ports.
