@@ -511,8 +511,8 @@ std::size_t StateMachine::bulk_bytes() const {
     const Generation& active = overlay_.active();
     const std::size_t large = active.versions.large_bytes();
     // Without provisional nodes, one insertion can make a flush rewrite any number of leaves.
-    const bool is_cost_bounded = last_feature_version_ >= consensus::feature_version_provisional_nodes;
-    return is_cost_bounded && active.bytes <= large + large / large_per_other_byte ? large : 0;
+    const bool has_provisional_nodes = last_feature_version_ >= consensus::feature_version_provisional_nodes;
+    return has_provisional_nodes && active.bytes <= large + large / large_per_other_byte ? large : 0;
 }
 
 bool StateMachine::freeze() {

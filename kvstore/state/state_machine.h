@@ -178,8 +178,8 @@ class StateMachine {
 
     // ---- Methods for flushing the in-memory write buffer (overlay) to the store in the background
     [[nodiscard]] std::size_t overlay_bytes() const { return overlay_.bytes(); }
-    // Returns the size of the large values (about 64 KiB or more) that the next flush would write, if it would write
-    // little else and therefore change few leaves of the tree. Otherwise it returns 0.
+    // Returns the size of the large values (about 64 KiB or more) that the next flush would write, if they make up at
+    // least four fifths of it. Returns 0 otherwise, and always in format 2 or before feature version 7.
     [[nodiscard]] std::size_t bulk_bytes() const;
     // Returns true if freeze() must be called before the next block, because the last executed block is at a checkpoint
     // or requested a snapshot. If the state must be converted to format 3 before the next block, it returns true until
