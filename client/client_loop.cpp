@@ -136,9 +136,7 @@ void Client::State::shut_down() {
     while (!pending_requests.empty()) {
         answer(pending_requests.begin()->first, fail(Errc::unavailable, "the client was closed"));
     }
-    for (const auto& waiting : std::exchange(after_next_scout, {})) {
-        waiting();
-    }
+    finish_status_calls();
     // Another thread destroys this object while the loop may keep running, so nothing in the loop may refer to it.
     guard.revoke();
     tick_timer.cancel();
@@ -660,10 +658,24 @@ void Client::State::status(OnStatus done, Timeout timeout) {
                 gathering->finish();
                 settle();
             }));
-            after_next_scout.emplace_back([gathering] { gathering->finish(); });
+            waiting_status_calls.emplace_back([this, gathering] {
+                // One failed fetch does not end the wait, because another replica may still send the proof.
+                if (closing || !later_epoch_reported()) {
+                    gathering->finish();
+                }
+                return !gathering->done;
+            });
         };
         request_as<wire::StatusReply>(from_public_id(gathering->replicas[index].replica), wire::StatusRequest{},
                                       timeout, take);
+    }
+}
+
+void Client::State::finish_status_calls() {
+    for (auto& try_finish : std::exchange(waiting_status_calls, {})) {
+        if (!try_finish()) {
+            waiting_status_calls.push_back(std::move(try_finish));
+        }
     }
 }
 
@@ -786,9 +798,7 @@ void Client::State::scout(ReplicaIndex replica, std::function<void(const Result<
         } else {
             stays(answer);
         }
-        for (const auto& waiting : std::exchange(after_next_scout, {})) {
-            waiting();
-        }
+        finish_status_calls();
         settle();
     };
     far_ends[replica.value].scout.fetch(io, where.host, where.port, {cluster.cluster_id, membership.epoch()},

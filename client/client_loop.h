@@ -163,6 +163,7 @@ struct Client::State final : LinkObserver {
     void fail_requests(consensus::ReplicaIndex replica, bool sent_only, Errc code, const std::string& why);
     [[nodiscard]] bool take_control_message(consensus::ReplicaIndex from, const wire::ReplicaMessage& message);
     void status(OnStatus done, Timeout timeout);
+    void finish_status_calls();
     void shut_down();
 
     // The clock starts at 1 s, so that subtracting a short interval cannot underflow.
@@ -204,7 +205,9 @@ struct Client::State final : LinkObserver {
     Session session;
     std::vector<std::unique_ptr<ReplicaLink>> links;
     std::vector<FarEnd> far_ends;
-    std::vector<std::function<void()>> after_next_scout;
+    // Status calls that wait for the proof of a later epoch. Each function finishes its call if no proof can arrive any
+    // more, and returns whether the call has finished.
+    std::vector<std::function<bool()>> waiting_status_calls;
     // True if the client's cached membership is too old to trust. The client then accepts no responses until a quorum
     // confirms that this membership is still current (protocol rule G13).
     bool in_doubt;

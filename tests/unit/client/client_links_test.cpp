@@ -7,6 +7,7 @@
 #include <atomic>
 #include <chrono>
 #include <filesystem>
+#include <future>
 #include <thread>
 
 #include "client/recipes/lease_keeper.h"
@@ -94,6 +95,31 @@ TEST(ClientOverSockets, a_status_call_does_not_hang_if_a_replica_announces_an_ep
     ASSERT_TRUE(client->control_sync(consensus::ReplicaId(3), "none"));
     EXPECT_EQ(client->status_sync(50).size(), 4U);
     EXPECT_EQ(client->poll_status_sync(50).size(), 4U);
+}
+
+// A replica that has just been removed announces the new epoch and exits, while the others can still prove it.
+TEST(ClientOverSockets, a_status_call_waits_for_the_proof_of_a_later_epoch_until_every_replica_has_failed_to_send_it) {
+    LoopbackCluster cluster;
+    cluster.announce_false_epoch(2);
+    cluster.announce_false_epoch(3);
+    ClientOptions options = cluster.options();
+    options.connect_timeout_ms = hour_ms;
+    std::promise<void> finished;
+    const std::future<void> status = finished.get_future();
+    const auto client = open(std::move(options));
+    // Afterward, the client has handled everything that these replicas sent earlier.
+    const auto exchange_messages_with = [&](std::initializer_list<std::uint16_t> replicas) {
+        for (const std::uint16_t replica : replicas) {
+            EXPECT_TRUE(client->control_sync(consensus::ReplicaId(replica), "none"));
+        }
+    };
+    client->status([&](const std::vector<ReplicaStatus>&) { finished.set_value(); }, hour_ms);
+    exchange_messages_with({0, 1, 2, 3});
+    cluster.stop(2);
+    exchange_messages_with({0, 1, 3});
+    EXPECT_EQ(status.wait_for(std::chrono::seconds(0)), std::future_status::timeout);
+    cluster.stop(3);
+    EXPECT_EQ(status.wait_for(std::chrono::seconds(30)), std::future_status::ready);
 }
 
 TEST(ClientOverSockets, a_lease_is_renewed_a_third_of_its_ttl_after_the_grant_was_sent) {
