@@ -1,5 +1,6 @@
 // Implements etcd's member list, status, alarm, defragment, authenticate and health methods.
 #include <algorithm>
+#include <set>
 
 #include <spdlog/spdlog.h>
 #include <nlohmann/json.hpp>
@@ -46,39 +47,57 @@ class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
     }
 
  private:
+    enum class Outcome : std::uint8_t { pending, finished, refused, failed };
+
     void take(consensus::ReplicaId replica, const Result<std::string>& reply) {
-        if (finished_ >= quorum_.q || has_failed() || call_->gone.stop_requested()) {
+        if (outcome() != Outcome::pending || call_->gone.stop_requested()) {
             return;
         }
+        responded_.insert(replica);
         if (!reply) {
             ++failed_;
             const Errc code = reply.error().code;
             refused_ += code == Errc::permission || code == Errc::invalid_argument ? 1U : 0U;
-            if (has_failed() && refused_ >= quorum_.w) {
+            last_failure_ = reply.error().message;
+        } else if (const auto json = parse_untrusted_json<nlohmann::json>(*reply);
+                   json.contains("done") && json["done"] == true) {
+            ++finished_;
+        } else if (outcome() == Outcome::pending) {
+            send_request(replica);
+        }
+        switch (outcome()) {
+            case Outcome::pending: return;
+            case Outcome::finished: return succeed();
+            case Outcome::refused:
                 // Programs written for release 0.2.0 expect success, with any key and from replicas of that release.
                 spdlog::warn("event=defragment_skipped why=\"it needs an admin key and replicas of release 0.3.0\"");
-                succeed();
-            } else if (has_failed()) {
-                backend_.fail(*call_, Ending{Code::unavailable,
-                                             "too few replicas can defragment their state: " + reply.error().message});
-            }
-            return;
-        }
-        const auto parsed_reply = parse_untrusted_json<nlohmann::json>(*reply);
-        if (!parsed_reply.contains("done") || parsed_reply["done"] != true) {
-            send_request(replica);
-        } else if (++finished_ == quorum_.q) {
-            succeed();
+                return succeed();
+            case Outcome::failed:
+                return backend_.fail(
+                    *call_, Ending{Code::unavailable, "too few replicas can defragment their state: " + last_failure_});
         }
     }
+
+    [[nodiscard]] Outcome outcome() const {
+        if (failed_ <= quorum_.n - quorum_.q) {
+            return finished_ >= quorum_.q ? Outcome::finished : Outcome::pending;
+        }
+        if (refused_ >= quorum_.w) {
+            return Outcome::refused;
+        }
+        // A replica that is down often fails before the others have responded, and they may still refuse.
+        return refused_ + (quorum_.n - responded_.size()) >= quorum_.w ? Outcome::pending : Outcome::failed;
+    }
+
     void succeed() { backend_.finish(*call_, backend_.response_at<etcd::HeaderResponse>(backend_.newest())); }
-    [[nodiscard]] bool has_failed() const { return failed_ > quorum_.n - quorum_.q; }
 
     Backend& backend_;
     CallPtr call_;
     consensus::Quorum quorum_;
     std::string command_ = "defragment " + std::to_string(crypto::random_u64());
-    std::size_t finished_ = 0, failed_ = 0, refused_ = 0;
+    std::set<consensus::ReplicaId> responded_;             // A request that failed counts as a response.
+    std::size_t finished_ = 0, failed_ = 0, refused_ = 0;  // `failed_` includes the refusals.
+    std::string last_failure_;
 };
 
 void send_alarms(Backend& backend, Call& call, const std::set<std::uint64_t>& members) {

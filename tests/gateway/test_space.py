@@ -60,6 +60,16 @@ def test_delete_and_compact_free_disk_space(tmp_path: Path, at_end: contextlib.E
     assert gateway.post("kv/range", key=b64("other"))["kvs"][0]["version"] == "101"
 
 
+def test_defragment_tolerates_one_replica_that_is_down(cluster: Cluster) -> None:
+    admin, unprivileged = cluster.gateway("--as=admin"), cluster.gateway()
+    cluster.loyal("cluster down --only 3")
+    for _ in range(20):  # The failure of replica 3 and the responses of the others arrive in any order.
+        assert "header" in unprivileged.post("maintenance/defragment")
+    assert "header" in admin.post("maintenance/defragment")
+    cluster.loyal("cluster down --only 2")
+    assert "too few replicas can defragment" in admin.post("maintenance/defragment")["message"]
+
+
 def test_erasure_removes_a_deleted_value_from_all_replica_files(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
     cluster = start(tmp_path, at_end, 3)
     cluster.loyal(f"put kept {'x' * 5_000}")
