@@ -147,12 +147,12 @@ void EpochTransition::poll() {
                                   clock.probes < probes_per_member * clock.peers.size() &&
                                   node_.status().feature_version.in_force >= consensus::feature_version_backward_steps;
         const bool awaits_clock = node_.state().is_guest() && (is_measuring || has_wrong_clock(clock, cluster_.timers));
-        node_.prepare({next_key, silent_address() == nullptr && !awaits_clock});
+        node_.prepare({next_key, silent_address() == nullptr && !awaits_clock ? change_.id : crypto::Digest()});
     }
 }
 
 void EpochTransition::prepare_links(const consensus::Proposal* change) {
-    node_.prepare({nullptr, false});
+    node_.prepare({});
     peers_.stop_listening_elsewhere();
     close_other_ports();
     std::vector<config::ReplicaEntry> learners;

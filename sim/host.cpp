@@ -83,7 +83,8 @@ void Host::start() {
 }
 
 void Host::follow_epochs(const Host* other, std::size_t epoch_certificates_max) {
-    process.prepare({next_key ? &*next_key : nullptr, true});
+    const consensus::Proposal* change = process.node().state().change();
+    process.prepare({next_key ? &*next_key : nullptr, change != nullptr ? change->roster.id() : crypto::Digest()});
     if (process.node().may_retire()) {
         retired = true;
         process.crash();

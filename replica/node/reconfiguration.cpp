@@ -36,7 +36,7 @@ std::optional<consensus::Envelope> Reconfiguration::tick(std::uint64_t now_ms, b
         goal_.reset();
         return std::nullopt;
     }
-    if (!keeps_up(now_ms) || !serving || !preparations_.are_complete || now_ms < next_ready_ms_) {
+    if (!keeps_up(now_ms) || !serving || preparations_.complete_for != change->roster.id() || now_ms < next_ready_ms_) {
         return std::nullopt;
     }
     auto ready_envelope = make_ready_envelope(*change);

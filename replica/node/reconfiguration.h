@@ -24,7 +24,9 @@ class Reconfiguration {
         // The key that will replace this replica's current one in a key rotation, or null. The pointer must stay valid
         // while it is stored here.
         const crypto::Signer* next_key = nullptr;
-        bool are_complete = true;  // False while a new address does not respond, or a learner's clock is wrong.
+        // The ID of the change for which all checks have passed. It is zero while a new address does not respond, or a
+        // learner's clock is wrong. A change can be approved between two checks, so a flag would not be enough.
+        crypto::Digest complete_for = {};
     };
     void set(const Preparations& preparations) { preparations_ = preparations; }
 
