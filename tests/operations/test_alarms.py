@@ -504,7 +504,9 @@ def test_a_stuck_membership_change_raises_an_alert_that_the_runbook_clears(clust
 @long
 def test_a_missing_peer_raises_an_alert_until_it_is_replaced(cluster):
     cluster.discard(cluster.members[2])
-    assert "2" in [labels["peer"] for labels in cluster.raises("LoyalPeerMissing")]
+    missing = [labels["peer"] for labels in cluster.raises("LoyalPeerMissing")]
+    samples = cluster.monitor.query("loyal_peer_working[30s]")
+    assert "2" in missing, f"{samples}\n{cluster.own.log.read_text()[-5000:]}"
     assert "3 of 4 replicas take part" in cluster.follow("peer-missing.md", "Diagnose")
     cluster.replaces(2)
     cluster.is_well()
