@@ -119,8 +119,9 @@ class Link : public std::enable_shared_from_this<Link> {
     // Returns false if this connection, or its party, has too many responses that it has not read.
     [[nodiscard]] bool can_queue_large_frame() const;
     [[nodiscard]] bool is_outgoing() const { return channel_.initiates(); }
-    // Returns the remote side's authenticated key. Valid only after the handshake.
-    [[nodiscard]] const crypto::PublicKey& peer_key() const { return channel_.peer().key; }
+    // Returns the remote side's authenticated role and key. Valid only after the handshake.
+    [[nodiscard]] const crypto::LinkPeer& peer() const { return channel_.peer(); }
+    [[nodiscard]] const crypto::PublicKey& peer_key() const { return peer().key; }
     [[nodiscard]] std::uint64_t peer_process_id() const { return receiver_.process_id(); }
     [[nodiscard]] const crypto::HandshakeRefusal& handshake_refusal() const { return channel_.handshake_refusal(); }
     [[nodiscard]] std::size_t outbound_bytes() const { return queue_.bytes(); }

@@ -173,6 +173,10 @@ std::uint64_t LinkSet::begin(Link::Socket socket, wire::SecureChannel channel, c
 
 void LinkSet::on_up(Link& link) {
     if (const auto slot = slot_of_.find(link.id()); slot != slot_of_.end()) {
+        // A removal closes only established connections, so it misses a handshake that is in progress.
+        if (!admits(link.peer())) {
+            return link.close("the key was removed during the handshake");
+        }
         // Only now is the key authenticated. The port may also have filled up during the handshake.
         const Admission admission = admission_of(link.peer_key());
         if (!admission.is_admitted) {

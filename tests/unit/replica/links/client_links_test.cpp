@@ -67,6 +67,21 @@ TEST_F(ReplicaClientConnectionsTest, a_known_client_connects_and_gets_a_response
     clients_->flush();
 }
 
+TEST_F(ReplicaClientConnectionsTest, a_client_that_is_removed_during_its_handshake_is_disconnected) {
+    start_clients();
+    const Caller& established = join(101);
+    const auto late = client(101);
+    ASSERT_TRUE(until([&] { return late->up; }));
+    ASSERT_EQ(up_.size(), 1U) << "the replica must not have read the last message of the handshake yet";
+    late->write(late->seal("ask"));
+    govern();  // The new list of clients lacks key 101.
+    ASSERT_TRUE(until([&] { return established.closed && (late->closed || !got_.empty()); }));
+    EXPECT_TRUE(late->closed);
+    EXPECT_EQ(up_.size(), 1U);
+    EXPECT_TRUE(got_.empty());
+    EXPECT_TRUE(join(30).up);
+}
+
 TEST_F(ReplicaClientConnectionsTest, the_idle_timeout_disconnects_only_clients_that_have_previously_sent_a_keepalive) {
     start_clients({.silence_max = 120ms});
     const Caller& older = join(101);
