@@ -13,13 +13,13 @@
 #include "base/connection_estimate.h"
 #include "client/replica_set.h"
 #include "consensus/quorum.h"
+#include "wire/probe.h"
 
 namespace loyal::client {
 
 class ReplicaDistances {
  public:
-    // The nonce of a probe is this number plus the time of sending. Reads use lower nonces.
-    static constexpr std::uint64_t first_probe_nonce = std::uint64_t{1} << 62U;
+    static constexpr std::uint64_t first_probe_nonce = wire::first_probe_nonce;
 
     // `quorum` must outlive this object. With `probe_every_ms` = 0, no probe is ever due.
     ReplicaDistances(const consensus::Quorum& quorum, std::uint64_t probe_every_ms)

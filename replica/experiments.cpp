@@ -16,6 +16,7 @@
 #include "replica/faults/lasting_fault.h"
 #include "replica/faults/process_faults.h"
 #include "wire/codec.h"
+#include "wire/probe.h"
 
 namespace loyal::replica {
 namespace {
@@ -209,7 +210,7 @@ void Experiments::send(LinkId to, const wire::ReplicaMessage& message) {
         if (auto result = result_in(*client, message, summary)) {
             observations_.answered(std::move(*result));
         }
-        trace_.answered(*client, std::move(summary), monotonic_us(), delay);
+        trace_.answered(*client, wire::is_probe(message) ? probe_summary() : std::move(summary), monotonic_us(), delay);
     }
 }
 
@@ -223,6 +224,9 @@ void Experiments::receive(VerifyResult result) {
         return sockets_.receive(std::move(result));
     }
     traffic_[summary->kind].add({1, result.frame_bytes});
+    if (const auto* request = std::get_if<wire::ClientMessage>(&result.outcome); request && wire::is_probe(*request)) {
+        summary = probe_summary();
+    }
     const consensus::ClientId client = std::get<ClientFrame>(result.author).client;
     if (!links_.spoils_requests()) {
         trace_.requested(client, std::move(*summary), monotonic_us(), 0);

@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "client/replica_distances.h"
 #include "replica/node/refused_frames.h"
 #include "sim/world.h"
 #include "wire/codec.h"
+#include "wire/probe.h"
 
 namespace loyal::sim {
 
@@ -35,17 +35,6 @@ void corrupt(Bytes& frame, std::uint64_t entropy) {
 bool separates(const std::vector<Split>& splits, std::size_t client, const Host& host) {
     const auto party = static_cast<std::uint16_t>(first_client + client);
     return std::ranges::any_of(splits, [&](const Split& split) { return split.parts(party, host.party, 0, ""); });
-}
-
-// A client measures its distance to each replica with a read that the replica must reject. Neither message belongs to
-// an operation (see Observer::sent_aside).
-bool is_probe(const wire::ClientMessage& message) {
-    const auto* read = std::get_if<wire::Read>(&message);
-    return read != nullptr && read->nonce >= client::ReplicaDistances::first_probe_nonce;
-}
-bool is_probe(const wire::ReplicaMessage& message) {
-    const auto* refusal = std::get_if<wire::Refusal>(&message);
-    return refusal != nullptr && refusal->is_read && refusal->nonce >= client::ReplicaDistances::first_probe_nonce;
 }
 
 // Reports the requests in a proposal. The message's summary names only the last one.
@@ -98,7 +87,7 @@ std::uint64_t World::observe_aside(std::uint16_t from, std::uint16_t to, const M
         return 0;
     }
     const MessageSeen seen{messages_seen_ + 1, from, to,
-                           is_probe(message) ? replica::MessageSummary{"PROBE"} : replica::summarize(message)};
+                           wire::is_probe(message) ? replica::probe_summary() : replica::summarize(message)};
     return options_.observer->sent_aside(scheduler_.now(), seen) ? ++messages_seen_ : 0;
 }
 
@@ -478,7 +467,7 @@ void World::client_request(std::size_t client, ReplicaIndex to, const wire::Clie
         return;
     }
     Host& server = *links_[client][to.value].server;
-    if (const auto* read = std::get_if<wire::Read>(&message); read != nullptr && !is_probe(message)) {
+    if (const auto* read = std::get_if<wire::Read>(&message); read != nullptr && !wire::is_probe(message)) {
         read_premises_.requested(client, *read, now());
     }
     if (drops_request && drops_request(client, server, message)) {
@@ -486,8 +475,8 @@ void World::client_request(std::size_t client, ReplicaIndex to, const wire::Clie
     }
     auto frame = std::make_shared<Bytes>(wire::encode(message));
     const auto party = static_cast<std::uint16_t>(first_client + client);
-    const std::uint64_t id =
-        is_probe(message) ? observe_aside(party, server.party, message) : observe_sent(party, server.party, message);
+    const std::uint64_t id = wire::is_probe(message) ? observe_aside(party, server.party, message)
+                                                     : observe_sent(party, server.party, message);
     const auto deliver = [this, client, &server, link, frame, id](const Arrival& arrival) {
         if (!link_ends_.contains(link)) {
             return;
@@ -540,7 +529,7 @@ void World::client_send(Host& from, replica::LinkId link, const wire::ReplicaMes
     auto frame = std::make_shared<Bytes>(wire::encode(message));
     const auto party = static_cast<std::uint16_t>(first_client + client);
     const std::uint64_t id =
-        is_probe(message) ? observe_aside(from.party, party, message) : observe_sent(from.party, party, message);
+        wire::is_probe(message) ? observe_aside(from.party, party, message) : observe_sent(from.party, party, message);
     if (options_.observer != nullptr) {
         observe_cost(from, frame->size());
         if (!std::holds_alternative<wire::Welcome>(message)) {

@@ -163,7 +163,8 @@ void thin_facts(Record& record, const std::vector<std::pair<double, double>>& ga
 }  // namespace
 
 bool is_background(std::string_view kind) {
-    return kind == "HEARTBEAT" || kind.starts_with("CLOCK-") || kind == "WELCOME" || kind == "ECHO" || kind == "OTHER";
+    return kind == "HEARTBEAT" || kind.starts_with("CLOCK-") || kind == "PROBE" || kind == "WELCOME" ||
+           kind == "ECHO" || kind == "OTHER";
 }
 
 Claim claim_of(const Message& message) {

@@ -11,7 +11,8 @@
 
 namespace loyal::lab {
 
-// Returns true for routine message types that are never recorded: heartbeats, clock readings and connection greetings.
+// Returns true for routine message types that are never recorded: heartbeats, clock readings, clients' probes and
+// connection greetings.
 [[nodiscard]] bool is_background(std::string_view kind);
 
 // The blocks that one network message refers to, as parsed from the message's summary text.

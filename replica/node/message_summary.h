@@ -26,6 +26,10 @@ struct MessageSummary {
 [[nodiscard]] MessageSummary summarize(const consensus::Envelope& submitted);
 [[nodiscard]] MessageSummary summarize(const wire::ClientMessage& message);
 [[nodiscard]] MessageSummary summarize(const wire::ReplicaMessage& message);
+// Returns what a trace shows for a client's probe and for its rejection (wire/probe.h), instead of a failed read.
+[[nodiscard]] inline MessageSummary probe_summary() {
+    return {"PROBE"};
+}
 
 [[nodiscard]] std::string short_id(const crypto::Digest& id);
 // Returns the first 32 bytes of a value, without the trailing dots that test workloads use as padding.

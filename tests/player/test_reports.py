@@ -51,6 +51,17 @@ def test_the_html_report_of_a_run_on_real_processes_shows_delivered_and_lost_cli
     assert (tmp_path / "report.html").read_text() == before
 
 
+def test_the_report_of_a_run_on_real_processes_does_not_show_a_round_trip_probe_as_a_rejected_read(page, tmp_path):
+    """A client probes the replicas once their responses show that they are distant."""
+    (tmp_path / "s.toml").write_text(
+        "title = 't'\nparagraph = 'p'\ncluster.geography = 'world'\nworkload = {clients = 0, people = ['Ada']}\n"
+        "step = [{at = 0.1, ask = 'ada put k v'}, {at = 0.2, ask = 'ada put k w'}]")
+    loyal("lab", "run", tmp_path / "s.toml", "--out", tmp_path)
+    open_report(page, tmp_path)
+    kinds = page.js("return lab.playback.show.flights.filter((f) => f.from >= 1000 || f.to >= 1000).map((f) => f.kind)")
+    assert set(kinds) == {"SUBMIT", "REPLY"}
+
+
 def started(tmp_path, *words):
     (tmp_path / "temporary").mkdir()
     return subprocess.Popen([LOYAL, "lab", "run", *words, "--out", tmp_path / "out"], stdout=subprocess.PIPE, text=True,
