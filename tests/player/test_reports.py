@@ -62,6 +62,22 @@ def test_the_report_of_a_run_on_real_processes_does_not_show_a_round_trip_probe_
     assert set(kinds) == {"SUBMIT", "REPLY"}
 
 
+def test_on_real_processes_only_a_repeated_request_to_the_same_replica_is_shown_as_a_retry(page, tmp_path):
+    """A real run knows only when a replica read a request, and a paused replica reads it late."""
+    (tmp_path / "s.toml").write_text(
+        QUICK + "workload = {clients = 0, people = ['Ada']}\nstep = [{at = 0.5, ask = 'ada get k'}]")
+    loyal("lab", "run", tmp_path / "s.toml", "--sim", "--out", tmp_path)
+    record = json.loads((tmp_path / "record.json").read_text())
+    read = next(message for message in record["messages"] if message["kind"] == "READ")
+    record["simulated"] = False
+    record["messages"] = [{**read, "to": to, "sent": at, "received": at} for to, at in ((0, 0.6), (1, 0.7), (0, 0.8))]
+    (tmp_path / "record.json").write_text(json.dumps(record))
+    loyal("lab", "report", tmp_path)
+    open_report(page, tmp_path)
+    assert page.js("return lab.playback.show.flights.filter((f) => f.from === 1000).map((f) => f.plain)") == [
+        "read", "read", "again"]
+
+
 def started(tmp_path, *words):
     (tmp_path / "temporary").mkdir()
     return subprocess.Popen([LOYAL, "lab", "run", *words, "--out", tmp_path / "out"], stdout=subprocess.PIPE, text=True,

@@ -59,7 +59,7 @@ function animatedHeartbeats(run: Run): Message[] {
 
 function flightsOf(run: Run): Flight[] {
   const party = (id: Party): Party => (id >= FIRST_CLIENT && id < FIRST_CLIENT + run.callers ? CLIENTS : id);
-  const asked = new Map<Party, number>();
+  const asked = new Map<string, number>();
   const errands = run.facts.filter((fact) => fact.what === 'asks');
   // Without the second round, replicas still send commit votes, but no commit waits for them.
   const skipsRound = run.without === 'second-round';
@@ -71,8 +71,10 @@ function flightsOf(run: Run): Flight[] {
     if (plain === 'vote' && message.sure?.height === message.height) plain = 'sure';
     if ((plain === 'ask' || plain === 'read') && party(message.from) !== CLIENTS) {
       const since = errands.filter((fact) => fact.who === message.from && fact.t <= message.t).pop()?.t ?? 0;
-      const first = asked.get(message.from) ?? -1;
-      if (first < since) asked.set(message.from, message.t);
+      // A real run knows only when each replica read a request, so times at different replicas cannot show a retry.
+      const route = run.simulated ? String(message.from) : `${String(message.from)}>${String(message.to)}`;
+      const first = asked.get(route) ?? -1;
+      if (first < since) asked.set(route, message.t);
       else if (message.t > first + 5 && !['lease', 'lock'].includes(message.says)) plain = 'again';
     }
     return { ...message, from: party(message.from), to: party(message.to), plain, leaves: -1, lands: -1 };
