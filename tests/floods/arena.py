@@ -183,10 +183,10 @@ class Arena:
                 client.kill()
         return json.loads(report) if client.returncode == 0 else None
 
-    def charged_share(self, kind: str, seconds: float = ALONE_S) -> float:
-        """Returns the fraction of a flood's work that the replicas charge to senders of this kind. Other clients must
-        be idle. The work is the replicas' CPU time as the kernel counts it, without their own work and without what
-        they charge to other kinds. A busy machine or a stalled flood only reduces it, and no work gives 1."""
+    def charged_share(self, *kinds: str, seconds: float = ALONE_S) -> float:
+        """Returns the fraction of a flood's work that the replicas charge to senders of these kinds. Other clients
+        must be idle. The work is the replicas' CPU time as the kernel counts it, without their own work and without
+        what they charge to other kinds. A busy machine or a stalled flood only reduces it, and no work gives 1."""
         def charged(labels: str) -> float:
             name = "loyal_charged_cpu_seconds_total" + labels
             return sum(total(new, name) - total(old, name) for new, old in zip(after, before))
@@ -197,9 +197,9 @@ class Arena:
         used_s = cpu_seconds(self.pids) - began_s
         after = [scrape(port) for port in self.ports]
         assert all(before + after), "a replica did not serve its metrics"
-        to_kind_s = charged(f'{{kind="{kind}"}}')
-        work_s = used_s - OWN_WORK_S * len(self.pids) - (charged("") - to_kind_s)
-        return to_kind_s / work_s if work_s > to_kind_s else 1
+        to_kinds_s = sum(charged(f'{{kind="{kind}"}}') for kind in kinds)
+        work_s = used_s - OWN_WORK_S * len(self.pids) - (charged("") - to_kinds_s)
+        return to_kinds_s / work_s if work_s > to_kinds_s else 1
 
     def measure(self, name: str, mode: str, seconds: float, with_times: bool) -> Outcome:
         """`with_times` adds the throughput at saturation, waits for the memory to return, and omits `charged_share`."""
@@ -222,7 +222,9 @@ class Arena:
             outcome.sender_cores = (cpu_seconds([flood.process.pid]) - cpu_s) / (time.monotonic() - arrived)
             if not with_times:
                 alone_s = LONG_BLOCKS_S if name == "submit.rejections" else ALONE_S
-                outcome.charged_share = self.charged_share(self.kind, alone_s)
+                # Invalid frames get the key banned, and a banned caller's handshakes are charged to its address.
+                kinds = [self.kind, "unauthenticated"] if name.endswith(".invalid") else [self.kind]
+                outcome.charged_share = self.charged_share(*kinds, seconds=alone_s)
             if name.endswith(".invalid"):
                 flood.await_rejection()
             outcome.sent_bytes_per_s = flood.stop()["bytes"] / (time.monotonic() - began)
