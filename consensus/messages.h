@@ -82,8 +82,10 @@ enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, f
 // - 9: Blocks state the elapsed time that counts for leases (H7). A client at its limit of leases loses the unused ones
 //   of earlier puts. A session outlives the envelopes that its client may still sign again (C4). A write of its key
 //   or a change of its rule ends a proposal, and parties can reject one (G24). A journal's rule can limit each party's
-//   share (G25).
-inline constexpr std::uint8_t feature_version_newest = 9;
+//   share (G25). This is the version of release 0.6.0.
+// - 10: The cluster records which prefixes are encrypted, and refuses plaintext values under them (G26). A replaced
+//   approver or organization loses its permissions with the membership change.
+inline constexpr std::uint8_t feature_version_newest = 10;
 inline constexpr std::uint8_t feature_version_fast_commits = 2;
 inline constexpr std::uint8_t feature_version_lean_results = 3;
 inline constexpr std::uint8_t feature_version_etcd = 4;
@@ -109,6 +111,8 @@ inline constexpr std::uint8_t feature_version_lease_time = 8;
 inline constexpr std::uint8_t feature_version_elapsed_time = 9;
 inline constexpr std::uint8_t feature_version_spare_leases = 9;
 inline constexpr std::uint8_t feature_version_lasting_sessions = 9;
+inline constexpr std::uint8_t feature_version_encrypted_prefixes = 10;
+inline constexpr std::uint8_t feature_version_replaced_approvers = 10;
 
 // The names that releases up to 0.3.0 gave these constants.
 inline constexpr std::uint8_t execution_rules_newest = feature_version_newest;
