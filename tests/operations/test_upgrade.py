@@ -215,8 +215,9 @@ def test_a_rolling_upgrade_with_downgrades_and_a_byzantine_replica_loses_no_writ
     assert history.errors(begin, end) == 0
 
 
-def test_a_rolling_upgrade_shortens_no_running_lease(tmp_path, at_end):
-    machines = Machines(tmp_path / "cluster", at_end, programs_of(PREVIOUS))
+@pytest.mark.parametrize("old_version", ["0.5.0", PREVIOUS])  # 0.5.0 measures the time of leases differently.
+def test_a_rolling_upgrade_shortens_no_running_lease(tmp_path, at_end, old_version):
+    machines = Machines(tmp_path / "cluster", at_end, programs_of(old_version))
     for number in range(4):
         machines.start(number, machines.old)
     machines.await_health()

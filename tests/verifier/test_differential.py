@@ -26,7 +26,7 @@ BATCH = 2500
 def corpus(tmp_path_factory):
     """Maps the text of each cluster.toml to that cluster's proofs."""
     unpacked = tmp_path_factory.mktemp("released")
-    archives = sorted((HERE.parent / "released").rglob("*.tar.zst"))
+    archives = sorted(each for each in (HERE.parent / "released").rglob("*.tar.zst") if each.parent.name != "killed")
     assert len(archives) >= 4
     for archive in archives:
         target = unpacked / f"{archive.parent.name}-{archive.name}"
