@@ -24,6 +24,7 @@ struct AssembleArguments {
     std::string directory;
     std::vector<std::string> files, clients;
     PolicyArguments policy;
+    bool ungoverned = false;
     std::optional<unsigned> approvals;
     config::InitOptions options;
     const CLI::Option* state_format = nullptr;
@@ -94,6 +95,11 @@ Answer<Exit> assemble(const Globals& globals, const AssembleArguments& arguments
             "the first argument must be the output directory, not a .toml file: loyal cluster assemble DIR FILE...");
     }
     const config::Parties parties = TRY(parties_in(arguments));
+    if (!arguments.policy.governed && !arguments.ungoverned) {
+        return refuse_input(
+            "choose who controls the data: --governed limits each organization to its own prefixes and clients, and "
+            "--ungoverned lets any one admin key read or delete all data, discard its history and remove any client");
+    }
     const auto there = config::load_cluster(file);
     config::InitOptions options = arguments.options;
     if (there && arguments.state_format->count() == 0) {
@@ -113,11 +119,6 @@ Answer<Exit> assemble(const Globals& globals, const AssembleArguments& arguments
         print_error(
             "warning: membership changes need the approval of every admin key; if one key is lost, the membership can "
             "never be changed\n");
-    }
-    if (!cluster.policy) {
-        print_error(
-            "note: without --governed, any one admin key can read or delete all data, discard its history and "
-            "remove other organizations' clients\n");
     }
     print_charter(globals, cluster, {{"file", file.string()}}, "wrote " + file.string());
     return Exit::done;
@@ -295,6 +296,11 @@ void add_assemble_commands(CLI::App& cluster, CommandContext& context) {
                      "such as 3 of 4)")
         ->check(CLI::Range(std::size_t{1}, limits::approvers_max));
     add_policy_options(command, parts->policy);
+    command
+        ->add_flag("--ungoverned", parts->ungoverned,
+                   "Let any one admin key read or delete all data, discard its history and remove any client. Either "
+                   "this option or --governed is required")
+        ->excludes("--governed");
     (void)add_rule_options(command, parts->options);
     parts->state_format = command->get_option("--state-format");
     when_chosen(command, context, [&context, parts] { return assemble(context.globals, *parts); });

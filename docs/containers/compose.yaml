@@ -3,6 +3,7 @@ x-replica: &replica
   image: loyalkv
   environment:
     FOUNDERS: org-a org-b org-c org-d
+    GOVERNANCE: --governed
     SHARED: /shared
   init: true
   read_only: true

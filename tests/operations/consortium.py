@@ -99,6 +99,7 @@ class Consortium:
         shutil.copy(self.app.description, shared.folder)
         files = " ".join(machine.description.name for machine in self.members.values())
         usual = "--client app.toml=auditor" if self.governed else "--client app.toml=read,write --experiments"
+        usual += "" if self.governed else " --ungoverned"
         shared.run(f"loyal cluster assemble cluster {files} {usual} {options}", programs=programs)
 
     def _init(self, shared: Site, options: str, release: Path) -> None:

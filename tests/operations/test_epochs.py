@@ -165,7 +165,7 @@ def test_a_learner_with_a_corrupt_data_directory_joins_with_a_new_one(tmp_path, 
 def test_a_founding_member_cannot_reinitialize_itself_with_join(tmp_path):
     for name in "abcd":
         run(f"loyal key new {name} --host 127.0.0.1 --base-port 0", cwd=tmp_path)
-    run("loyal cluster assemble . a.toml b.toml c.toml d.toml", cwd=tmp_path)
+    run("loyal cluster assemble . a.toml b.toml c.toml d.toml --ungoverned", cwd=tmp_path)
     run("loyal key new e --host 127.0.0.1 --base-port 0", cwd=tmp_path)
     run("loyal key new alice --client", cwd=tmp_path)
     for words, code, says in (("--join a.toml --key a.key", 2, "--init"), ("--join a.toml --key e.key", 5, "describes"),

@@ -41,7 +41,7 @@ class Compose:
     """Simulates `docker compose`, with network namespaces for containers and directories for volumes."""
 
     def __init__(self, folder, at_end):
-        self.folder, self.at_end, self.running = folder, at_end, {}
+        self.folder, self.at_end, self.running, self.change = folder, at_end, {}, None
         self.services = yaml.safe_load((CONTAINERS / "compose.yaml").read_text())["services"]
         switch = network.Network(at_end)
         self.hosts = {name: switch.add() for name in self.services}
@@ -79,7 +79,11 @@ class Compose:
             case ["rm", "--stop", "--force", name]:
                 assert self.running[name].stop() == 0
             case ["exec", name, *command]:
-                return rig.run(self.line(name, command + ["--timeout", "120s"]), 4 if "--no-wait" in command else 0)
+                command = [self.change if word == "ID" else word for word in command]
+                shown = rig.run(self.line(name, command + ["--timeout", "120s"]), 4 if "--no-wait" in command else 0)
+                if "replace" in command:
+                    self.change = re.search("[0-9a-f]{64}", shown)[0]
+                return shown
             case _:
                 raise AssertionError(f"unsupported docker compose command: {words}")
 
@@ -91,7 +95,8 @@ def test_the_commands_on_the_containers_page_work(tmp_path, at_end):
              if line.startswith("docker compose ")]
     assert "hello" in [compose.type(words) for words in lines]
     # The new approver gets its permissions even though no client writes after the change.
-    rig.soon(lambda: rig.run(compose.line("org-e", "loyal get greeting --as org-e-admin".split()), None) == "hello")
+    count = compose.line("org-e", "loyal get --prefix e/ --count --as org-e-admin".split())
+    rig.soon(lambda: rig.run(count, None) == "0")
 
     # With org-c gone and org-d stopped, org-a and org-e must both restart to form a quorum with org-b.
     for name in ("org-a", "org-e", "org-d"):
@@ -99,7 +104,7 @@ def test_the_commands_on_the_containers_page_work(tmp_path, at_end):
     compose.start("org-a")
     compose.start("org-e")
     compose.status_says("writes commit, and no further fault")
-    compose.type("exec org-a loyal put greeting again --as org-a-admin".split())
+    compose.type("exec org-a loyal put a/greeting again --as org-a-admin".split())
 
     # A container that lost its volume must refuse to start as a new replica.
     shutil.rmtree(tmp_path / "org-d")

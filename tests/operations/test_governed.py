@@ -118,7 +118,10 @@ def check_restores(tmp_path, parties, backup, at_end):
 def test_cluster_assemble_validates_the_governance_policy_and_binds_it_to_the_cluster_id(tmp_path, parties):
     def notes(folder, *options):
         return notes_of("cluster", "assemble", folder, *(each.description for each in parties), *options)
-    assert "any one admin key can read or delete all data" in notes(tmp_path / "plain")
+    plain = f"loyal cluster assemble {tmp_path}/plain {' '.join(str(each.description) for each in parties)}"
+    assert "--ungoverned" in run(plain, 2) and "excludes" in run(f"{plain} --governed --ungoverned", 2)
+    assert not (tmp_path / "plain").exists()
+    assert notes(tmp_path / "plain", "--ungoverned") == ""
     for options, says in (("--set prefixes.org-a=b/x", "overlaps"), ("--approvals 1", "at least 2 approvals"),
                           ("--set quota=1GB", "not a valid quota"), ("--set quota.org-x=1GiB", "no organization org-x"),
                           ("--set admin.org-a=nobody", "not an approver"), ("--experiments", "fault injection")):

@@ -58,6 +58,7 @@ def parties(tmp_path, at_end):
 
 
 def assemble(folder, parties, options="", code=0):
+    options += "" if "--governed" in options else " --ungoverned"
     return run(f"loyal cluster assemble {folder} {' '.join(str(each.description) for each in parties)} {options}", code)
 
 

@@ -45,7 +45,7 @@ def test_the_systemd_unit_command_starts_a_replica_configured_by_id_by_name_or_a
     own.mkdir(0o700)
     for name in "abcde":
         run(f"loyal key new {name} --host 127.0.0.1 --base-port 0", cwd=own)
-    run("loyal cluster assemble . a.toml b.toml c.toml d.toml", cwd=own)
+    run("loyal cluster assemble . a.toml b.toml c.toml d.toml --ungoverned", cwd=own)
     run("bash setup --new own a", cwd=tmp_path)
     for _ in range(2):
         run("bash setup --join own e", cwd=tmp_path)

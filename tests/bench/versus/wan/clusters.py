@@ -128,7 +128,8 @@ class Loyal(Cluster):
         self.gateways: set[int] = set()
         for site in MEMBERS:
             self.create_keys(site)
-        net.run(0, self.loyal, "cluster", "assemble", ".", *(f"org{site}.toml" for site in MEMBERS), *options)
+        descriptions = [f"org{site}.toml" for site in MEMBERS]
+        net.run(0, self.loyal, "cluster", "assemble", ".", *descriptions, "--ungoverned", *options)
         file = net.directory / "cluster.toml"
         text = with_settings(file.read_text(encoding="utf-8"), timers)
         file.write_text(text, encoding="utf-8")
