@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <span>
 
 #include "kvstore/tree/read_result.h"
 
@@ -19,7 +20,8 @@ class Transcriber final : public sim::Observer {
     // The simulator numbers its messages from 1.
     void sent(TimeUs now, const sim::MessageSeen& seen) override {
         run_.events.push_back({Kind::sent, now, seen.from, run_.messages.size()});
-        Transcript::Message& message = run_.messages.emplace_back(seen.from, seen.to, seen.summary);
+        Transcript::Message& message =
+            run_.messages.emplace_back(Transcript::Message{seen.from, seen.to, seen.summary, {}, {}});
         if (const auto* reply = std::get_if<wire::ReadReply>(seen.response)) {
             message.read_reply = *reply;
             if (lacks("R6") && reply->result && kvstore::read_digest(*reply->result) != reply->digest) {
@@ -181,7 +183,8 @@ std::vector<Transcript::Index> Transcript::copies_of(Index index) const {
     };
     const Event& sent = events[index];
     std::vector<Index> copies;
-    for (const Event& event : std::ranges::equal_range(events, sent.at, {}, &Event::at)) {
+    const auto first = std::ranges::lower_bound(events, sent.at, {}, &Event::at);
+    for (const Event& event : std::span(first, std::ranges::upper_bound(events, sent.at, {}, &Event::at))) {
         if (event.kind == Event::Kind::sent && content(event) == content(sent)) {
             copies.push_back(static_cast<Index>(&event - events.data()));
         }
