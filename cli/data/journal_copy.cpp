@@ -17,6 +17,7 @@
 #include "client/proof/saved_position.h"
 #include "crypto/encrypted_value.h"
 #include "crypto/identity.h"
+#include "kvstore/operation/prefix_rules.h"
 
 namespace loyal::cli {
 namespace {
