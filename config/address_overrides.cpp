@@ -4,20 +4,14 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 #include <optional>
 
+#include "base/decimal.h"
 #include "config/validate.h"
 #include "net/ports.h"
 
 namespace loyal::config {
 namespace {
-
-std::optional<std::uint16_t> whole_u16(std::string_view text) {
-    std::uint16_t number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
-}
 
 std::string_view without_blanks(std::string_view text) {
     text.remove_prefix(std::min(text.find_first_not_of(" \t\r\n"), text.size()));
@@ -30,7 +24,7 @@ Result<HostPort> parse_host_port(std::string_view text) {
     const std::size_t colon = text.rfind(':');
     if (colon != std::string_view::npos && colon > 0 && (colon == text.find(':') || text[colon - 1] == ']')) {
         host = text.substr(0, colon);
-        port = whole_u16(text.substr(colon + 1)).value_or(0);
+        port = parse_decimal<std::uint16_t>(text.substr(colon + 1)).value_or(0);
         if (port == 0) {
             return invalid("a port must be a number from 1 to 65535");
         }
@@ -46,7 +40,7 @@ Result<HostPort> parse_host_port(std::string_view text) {
 
 Result<AddressOverride> parse_override(std::string_view text) {
     const std::size_t at = text.find('@'), equals = text.find('=');
-    const auto replica = whole_u16(text.substr(0, at));
+    const auto replica = parse_decimal<std::uint16_t>(text.substr(0, at));
     if (!replica || equals == std::string_view::npos || at > equals) {
         return invalid(
             "expected ID@ADVERTISED_HOST[:PORT]=HOST[:PORT], for example 2@10.0.0.3=10.0.1.3; `loyal members` lists "

@@ -1,9 +1,9 @@
 // Parses the text form of faults. The syntax is described in fault.h.
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <optional>
 
+#include "base/decimal.h"
 #include "base/duration.h"
 #include "base/edit_distance.h"
 #include "faults/fault.h"
@@ -21,13 +21,6 @@ constexpr std::uint64_t rot_bits_max = 100'000;
 
 tl::unexpected<Error> refuse(std::string message) {
     return fail(Errc::invalid_argument, std::move(message));
-}
-
-template <class T>
-std::optional<T> number_of(std::string_view text) {
-    T number{};
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    return error == std::errc() && end == text.data() + text.size() ? std::optional<T>(number) : std::nullopt;
 }
 
 struct Setting {
@@ -259,7 +252,7 @@ Result<std::int64_t> parse_drift(std::string_view text) {
     if (digits.starts_with('+')) {
         digits.remove_prefix(1);
     }
-    const auto ppm = number_of<std::int64_t>(digits);
+    const auto ppm = parse_decimal<std::int64_t>(digits);
     if (!ppm || *ppm < -drift_ppm_max || *ppm > drift_ppm_max) {
         return refuse(quoted(text) +
                       " is not a valid drift; give microseconds per second, such as 200ppm or -200ppm, up to " +
@@ -325,7 +318,8 @@ Result<Fault> parse_disk(const Words& words) {
                                              " has no effect; to clear a disk fault, use `disk mend`"));
     }
     if (setting.name == "rot") {
-        const auto bits = setting.value ? number_of<std::uint64_t>(*setting.value) : std::optional<std::uint64_t>(1);
+        const auto bits =
+            setting.value ? parse_decimal<std::uint64_t>(*setting.value) : std::optional<std::uint64_t>(1);
         if (!bits || *bits == 0 || *bits > rot_bits_max) {
             return refuse(quoted(words.front()) + ": the number of bits must be from 1 to " +
                           std::to_string(rot_bits_max));
@@ -377,7 +371,7 @@ Result<std::vector<std::uint16_t>> parse_ids(std::string_view text, std::size_t 
     while (true) {
         const std::size_t comma = std::min(text.find(','), text.size());
         const std::string_view word = text.substr(0, comma);
-        const auto id = number_of<std::uint16_t>(word);
+        const auto id = parse_decimal<std::uint16_t>(word);
         if (!id) {
             return refuse(quoted(word) + " is not a replica ID; " + std::string(expected));
         }

@@ -1,7 +1,6 @@
 #include "cli/experiment/operator.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <future>
 #include <set>
@@ -10,6 +9,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/decimal.h"
 #include "cli/terminal/shell_quote.h"
 #include "faults/control.h"
 #include "faults/traitor_file.h"
@@ -100,15 +100,14 @@ Answer<std::vector<MemberNumber>> parse_replicas(const std::string& text, const 
     for (std::size_t begin = 0; begin <= text.size();) {
         const std::size_t end = std::min(text.find(',', begin), text.size());
         const std::string word = text.substr(begin, end - begin);
-        std::uint16_t id = 0;
-        const auto parsed = std::from_chars(word.data(), word.data() + word.size(), id);
-        if (word.empty() || parsed.ec != std::errc() || parsed.ptr != word.data() + word.size()) {
+        const auto id = parse_decimal<std::uint16_t>(word);
+        if (!id) {
             return refuse_input(fmt::format("\"{}\" is not a replica ID; give IDs such as 0 or 0,2, or all", word));
         }
-        if (std::find(ids.begin(), ids.end(), id) != ids.end()) {
-            return refuse_input(fmt::format("replica {} is listed twice", id));
+        if (std::find(ids.begin(), ids.end(), *id) != ids.end()) {
+            return refuse_input(fmt::format("replica {} is listed twice", *id));
         }
-        ids.push_back(MemberNumber{id});
+        ids.push_back(MemberNumber{*id});
         begin = end + 1;
     }
     if (ids.size() > replicas.size()) {

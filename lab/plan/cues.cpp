@@ -1,13 +1,13 @@
 #include "lab/plan/cues.h"
 
 #include <algorithm>
-#include <charconv>
 #include <set>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <boost/algorithm/string/split.hpp>
 
+#include "base/decimal.h"
 #include "base/limits.h"
 #include "faults/notation.h"
 
@@ -71,12 +71,6 @@ std::vector<std::string> pieces_of(std::string_view text, char between) {
     return boost::split(pieces, text, [between](char c) { return c == between; });
 }
 
-std::optional<std::uint64_t> whole_number(std::string_view text) {
-    std::uint64_t number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
-}
-
 Result<void> read_groups(const std::string& text, const ClusterShape& cluster, const Workload& workload,
                          sim::Split& split) {
     std::set<std::uint16_t> named;
@@ -90,7 +84,8 @@ Result<void> read_groups(const std::string& text, const ClusterShape& cluster, c
                 continue;
             }
             const bool twin = name.ends_with('\'');
-            const auto id = whole_number(std::string_view(name).substr(0, name.size() - (twin ? 1 : 0)));
+            const auto id =
+                parse_decimal<std::uint64_t>(std::string_view(name).substr(0, name.size() - (twin ? 1 : 0)));
             if (!id || *id >= cluster.replicas) {
                 return fail(Errc::invalid_argument,
                             fmt::format("\"{}\" is not a replica ID from 0 to {} or a name from [workload] people; "
@@ -134,8 +129,8 @@ Result<void> add_other_clients(const Workload& workload, sim::Split& split) {
 
 Result<void> read_views(std::string_view text, sim::Split& split) {
     const std::size_t dots = text.find("..");
-    const auto first = whole_number(text.substr(0, dots));
-    const auto last = dots == std::string_view::npos ? first : whole_number(text.substr(dots + 2));
+    const auto first = parse_decimal<std::uint64_t>(text.substr(0, dots));
+    const auto last = dots == std::string_view::npos ? first : parse_decimal<std::uint64_t>(text.substr(dots + 2));
     if (!first || !last || *first > *last) {
         return fail(Errc::invalid_argument,
                     fmt::format("invalid \"views={}\"; use a view or a range, such as views=2 or views=0..3", text));

@@ -1,12 +1,12 @@
 #include "lab/plan/traitors.h"
 
 #include <algorithm>
-#include <charconv>
 #include <numeric>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/decimal.h"
 #include "faults/fault.h"
 #include "faults/trigger.h"
 
@@ -22,14 +22,13 @@ constexpr double straggler_kill_share = 0.02, straggler_restart_share = 0.1;
 Result<std::size_t> traitor_count(std::string_view text, const ClusterShape& cluster) {
     const bool relative = text == "f" || text.starts_with("f+") || text.starts_with("f-");
     const std::string_view digits = text == "f" ? "0" : text.substr(relative ? 2 : 0);
-    std::uint16_t number = 0;
-    const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
-    if (error != std::errc() || end != digits.data() + digits.size()) {
+    const auto number = parse_decimal<std::uint16_t>(digits);
+    if (!number) {
         return fail(Errc::invalid_argument,
                     fmt::format("invalid number of traitors \"{}\"; use a number, f or f+1", text));
     }
     const int count =
-        (relative ? static_cast<int>(cluster.quorum().f) : 0) + (text.starts_with("f-") ? -1 : 1) * number;
+        (relative ? static_cast<int>(cluster.quorum().f) : 0) + (text.starts_with("f-") ? -1 : 1) * *number;
     if (count < 0 || count >= cluster.replicas) {
         return fail(Errc::invalid_argument, fmt::format("a cluster of {} cannot have {} traitors; use 0 to {}",
                                                         cluster.replicas, count, cluster.replicas - 1));

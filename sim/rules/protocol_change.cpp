@@ -5,8 +5,8 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 
+#include "base/decimal.h"
 #include "base/limits.h"
 #include "consensus/rules.h"
 #include "sim/scenario.h"
@@ -23,10 +23,8 @@ void add_once(std::vector<std::string>& names, std::string_view name) {
 }
 
 Result<std::size_t> parse_quorum_size(std::string_view digits) {
-    std::size_t size = 0;
-    const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), size);
-    if (error != std::errc() || end != digits.data() + digits.size() || size < quorum_size_min ||
-        size > limits::replicas_max) {
+    const std::size_t size = parse_decimal<std::size_t>(digits).value_or(0);
+    if (size < quorum_size_min || size > limits::replicas_max) {
         return fail(Errc::invalid_argument,
                     fmt::format("invalid quorum size \"{}\"; use a number from {} to the number of replicas", digits,
                                 quorum_size_min));
