@@ -135,10 +135,11 @@ void add_attack_command(CLI::App& group, CommandContext& context) {
     CLI::Option* seed = attack->add_option("--seed", search.first_seed, "Random seed of the first run")
                             ->check(CLI::Range(std::uint64_t{0}, std::uint64_t{INT64_MAX}).description(""))
                             ->capture_default_str();
-    attack->add_option("--jobs", search.jobs, "Number of parallel processes (default: 0, one per CPU core)")
-        ->check(CLI::Range(0, 256));
+    CLI::Option* jobs =
+        attack->add_option("--jobs", search.jobs, "Number of parallel processes (default: 0, one per CPU core)")
+            ->check(CLI::Range(0, 256));
     attack->add_option("--replay", arguments->replay, "Repeat the attack in this attack.json, instead of searching")
-        ->excludes(change, traitor, replicas, time, seed);
+        ->excludes(change, traitor, replicas, time, seed, jobs);
     attack->add_option("--out", arguments->out,
                        "Output directory for story.txt, player.html, attack.json and trace.txt (default: "
                        "./loyal-lab/attack-CHANGE)");

@@ -114,7 +114,11 @@ Result<std::string> text_to_run(const LabRunArguments& arguments) {
             return fail(Errc::invalid_argument,
                         fmt::format("--set {}: expected SETTING=VALUE, such as cluster.replicas=7", setting));
         }
-        edit.settings.push_back({setting.substr(0, equals), setting.substr(equals + 1)});
+        const std::string path = setting.substr(0, equals);
+        if (std::ranges::count(edit.settings, path, &lab::Setting::path) > 0) {
+            return fail(Errc::invalid_argument, fmt::format("--set: {} is set twice", path));
+        }
+        edit.settings.push_back({path, setting.substr(equals + 1)});
     }
     text = TRY(lab::edited(text, edit));
     return lab::with_traitor_files(text);
@@ -177,6 +181,9 @@ Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& argumen
         const lab::Runner runner = TRY(runner_for(variant, arguments.simulate));
         runners.push_back(runner);
         TRY(check_export(arguments, variant, runner));
+    }
+    if (arguments.keep && std::ranges::count(runners, lab::Runner::processes) == 0) {
+        return refuse_input("a simulated run has no cluster directory; omit --keep");
     }
     const fs::path directory = arguments.out.empty() ? fs::path("loyal-lab") / scenario.name : fs::path(arguments.out);
     TRY(make_out_directory(directory));

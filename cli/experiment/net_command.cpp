@@ -176,7 +176,7 @@ Answer<Exit> heal_all(const Globals& globals) {
 
 Answer<Exit> heal(const Globals& globals, const NetOptions& options) {
     if (options.a.empty()) {
-        return heal_all(globals);
+        return options.one_way ? refuse_input("--one-way needs both ends of a connection") : heal_all(globals);
     }
     if (options.b.empty()) {
         return refuse_input(

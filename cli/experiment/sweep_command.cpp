@@ -170,17 +170,8 @@ Answer<void> check_writable(const char* option, const std::string& path) {
     return {};
 }
 
-// Writes SVG if the file name ends in .svg. Any other file gets HTML.
-Answer<void> write_plot(const lab::Sweep& sweep, const SweepArguments& arguments) {
-    const std::string extension = std::filesystem::path(arguments.plot).extension().string();
-    const auto is = [&extension](const char* wanted) { return ::strcasecmp(extension.c_str(), wanted) == 0; };
-    const lab::PlotSource source{command_of(arguments), LOYAL_VERSION};
-    TRY(write_text(arguments.plot, is(".svg") ? lab::sweep_svg(sweep, source) : lab::sweep_html(sweep, source)));
-    if (!is(".svg") && !is(".html") && !is(".htm") && !is("")) {
-        print_error(fmt::format("note: {} contains an HTML page; for an image, use a file name that ends in .svg\n",
-                                arguments.plot));
-    }
-    return {};
+bool plot_ends_in(const SweepArguments& arguments, const char* extension) {
+    return ::strcasecmp(std::filesystem::path(arguments.plot).extension().c_str(), extension) == 0;
 }
 
 Answer<void> write_sweep_files(const lab::Sweep& sweep, const SweepArguments& arguments) {
@@ -192,7 +183,9 @@ Answer<void> write_sweep_files(const lab::Sweep& sweep, const SweepArguments& ar
         TRY(write_text(arguments.csv, lab::sweep_csv(sweep)));
     }
     if (!arguments.plot.empty()) {
-        TRY(write_plot(sweep, arguments));
+        const lab::PlotSource source{command_of(arguments), LOYAL_VERSION};
+        TRY(write_text(arguments.plot, plot_ends_in(arguments, ".svg") ? lab::sweep_svg(sweep, source)
+                                                                       : lab::sweep_html(sweep, source)));
     }
     return {};
 }
@@ -203,6 +196,10 @@ Answer<Exit> sweep_scenario(const Globals& globals, SweepArguments arguments) {
     const std::string text = TRY(lab::scenario_text(arguments.scenario).map_error(as_input));
     TRY(check_writable("--csv", arguments.csv));
     TRY(check_writable("--runs-csv", arguments.runs_csv));
+    if (std::ranges::none_of(std::array{".svg", ".html", ".htm", ""},
+                             [&](const char* each) { return plot_ends_in(arguments, each); })) {
+        return refuse_input("--plot writes only SVG and HTML; give a file name that ends in .svg or .html");
+    }
     TRY(check_writable("--plot", arguments.plot));
     const bool json = globals.format == OutputFormat::json;
     const lab::Sweep sweep = TRY(sweep_with_progress(text, arguments, json).map_error(as_input));
@@ -284,7 +281,7 @@ void add_sweep_command(CLI::App& group, CommandContext& context) {
     sweep->add_option("--runs-csv", arguments->runs_csv,
                       "Write one row per run, with its result, seed, version and replay command, to this CSV file");
     sweep->add_option("--plot", arguments->plot,
-                      "Write charts to this file: an SVG image if its name ends in .svg, and otherwise an HTML page");
+                      "Write charts to this file: an image if its name ends in .svg, or a page for .html");
     when_chosen(sweep, context, [&context, arguments] { return sweep_scenario(context.globals, *arguments); });
 }
 

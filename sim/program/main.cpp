@@ -14,12 +14,14 @@
 
 #include "base/arguments/empty_arguments.h"
 #include "base/arguments/help_format.h"
+#include "base/decimal.h"
 #include "base/limits.h"
 #include "base/signals.h"
 #include "consensus/rules.h"
 #include "crypto/identity.h"
 #include "faults/traitor_file.h"
 #include "sim/export/message_log.h"
+#include "sim/generator.h"
 #include "sim/rules/rule_search.h"
 #include "sim/shrink.h"
 #include "sim/swarm.h"
@@ -301,7 +303,7 @@ void add_geography_options(CLI::App& app, Mix& mix) {
 
 void add_load_options(CLI::App& app, LoadShape& load) {
     const auto add = [&app](const char* name, auto& value, const char* what, std::uint64_t least, std::uint64_t most) {
-        app.add_option(name, value, fmt::format("With --mix load: {} (default: {})", what, value))
+        return app.add_option(name, value, fmt::format("With --mix load: {} (default: {})", what, value))
             ->check(CLI::Range(least, most));
     };
     add("--replicas", load.replicas, "number of replicas", 3, 31);
@@ -311,11 +313,14 @@ void add_load_options(CLI::App& app, LoadShape& load) {
     add("--value-bytes", load.value_bytes, "size of each value", 0, limits::value_bytes_max);
     add("--reads", load.reads_percent, "percentage of the operations that are reads", 0, 100);
     add("--pause", load.pause_ms, "the client's pause after a response, in ms", 0, 60'000);
-    app.add_option("--fault", load.fault,
-                   "With --mix load: Byzantine behaviors of a replica, such as slow-primary, or off if it is down");
-    add("--faulty", load.faulty, "the replica that gets the fault", 0, 30);
-    add("--faulty-count", load.faulty_count, "number of replicas that get the fault, from --faulty upwards", 1, 31);
-    add("--fault-seconds", load.fault_seconds, "the time at which the fault is cleared; 0 means never", 0, 3'600);
+    CLI::Option* fault =
+        app.add_option("--fault", load.fault,
+                       "With --mix load: Byzantine behaviors of a replica, such as slow-primary, or off if it is down");
+    add("--faulty", load.faulty, "the replica that gets the fault", 0, 30)->needs(fault);
+    add("--faulty-count", load.faulty_count, "number of replicas that get the fault, from --faulty upwards", 1, 31)
+        ->needs(fault);
+    add("--fault-seconds", load.fault_seconds, "the time at which the fault is cleared; 0 means never", 0, 3'600)
+        ->needs(fault);
 }
 
 void add_mix(CLI::App& app, Arguments& arguments) {
@@ -397,14 +402,40 @@ std::optional<std::vector<std::size_t>> parse_keep(const std::string& text) {
         return indices;
     }
     for (const std::string& part : CLI::detail::split(text, ',')) {
-        std::size_t index = 0;
-        if (!CLI::detail::lexical_cast(part, index)) {
+        const auto index = parse_decimal<std::size_t>(part);
+        if (!index) {
             throw CLI::ValidationError(
                 "--keep", "\"" + part + "\" is not a number; use comma-separated fault indices such as 1,4,7, or none");
         }
-        indices.push_back(index);
+        indices.push_back(*index);
     }
     return indices;
+}
+
+// Fills in the defaults that depend on other options. Throws CLI::ValidationError if an option would have no effect.
+void complete_arguments(Arguments& arguments) {
+    Mix& mix = arguments.reduction.mix;
+    const auto fault = faults::load_traitor_files(mix.load.fault);
+    if (!fault) {
+        throw CLI::ValidationError("--fault", fault.error().message);
+    }
+    mix.load.fault = *fault;
+    if (const auto checked = check_mix(mix); !checked) {
+        throw CLI::ValidationError(checked.error().message);
+    }
+    if (!arguments.swarm.guided && mix.kind != MixKind::rounds) {
+        throw CLI::ValidationError("--unguided needs --mix rounds");
+    }
+    mix.geography = mix.geography.value_or(Mix::geography_some);
+    if (mix.kind == MixKind::ordinary && !mix.members_every && !mix.timing && !mix.failures && !mix.uniform &&
+        !mix.too_many_traitors && !mix.disk_faults) {
+        mix.members_every = Mix::members_every_default;
+    }
+    arguments.reduction.keep = parse_keep(arguments.keep);
+    const auto& keep = arguments.reduction.keep;
+    if (keep && !keep->empty() && std::ranges::max(*keep) >= make_scenario(arguments.seed, mix).plan.size()) {
+        throw CLI::ValidationError("--keep", fmt::format("this seed's plan has no fault {}", std::ranges::max(*keep)));
+    }
 }
 
 int main_of(int argc, char** argv) {
@@ -461,26 +492,12 @@ int main_of(int argc, char** argv) {
     crypto::initialize();
     try {
         parse_arguments(app, argc, argv);
-        arguments.reduction.keep = parse_keep(arguments.keep);
-        const auto fault = faults::load_traitor_files(arguments.reduction.mix.load.fault);
-        if (!fault) {
-            throw CLI::ValidationError("--fault", fault.error().message);
-        }
-        arguments.reduction.mix.load.fault = *fault;
-        if (const auto checked = check_mix(arguments.reduction.mix); !checked) {
-            throw CLI::ValidationError(checked.error().message);
-        }
+        complete_arguments(arguments);
     } catch (const CLI::ParseError& error) {
         return app.exit(error) == 0 ? 0 : 2;
     }
     if (rules_command->parsed()) {
         return search_rules(rules_arguments);
-    }
-    Mix& mix = arguments.reduction.mix;
-    mix.geography = mix.geography.value_or(Mix::geography_some);
-    if (mix.kind == MixKind::ordinary && !mix.members_every && !mix.timing && !mix.failures && !mix.uniform &&
-        !mix.too_many_traitors && !mix.disk_faults) {
-        mix.members_every = Mix::members_every_default;
     }
     if (run_command->parsed()) {
         return run(arguments);

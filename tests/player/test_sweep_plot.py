@@ -47,11 +47,10 @@ def test_the_svg_plot_lists_the_experiment_parameters_and_marks_points_with_too_
                    ) == [0, 0, 0, 0], "nothing is drawn outside the image"
 
 
-def test_a_plot_is_written_as_html_unless_its_file_name_ends_in_svg(tmp_path):
-    done = sweep(tmp_path, "--set", "cluster.replicas=4,7", "--seeds", 1, "--plot", tmp_path / "figure.png",
+def test_a_plot_is_written_as_a_page_if_its_file_name_ends_in_html(tmp_path):
+    done = sweep(tmp_path, "--set", "cluster.replicas=4,7", "--seeds", 1, "--plot", tmp_path / "figure.html",
                  "-w", "json")
-    text = (tmp_path / "figure.png").read_text()
+    text = (tmp_path / "figure.html").read_text()
     assert text.startswith("<!DOCTYPE html>") and "n = 4 to 7, f = 1 to 2" in text and "thin sample" not in text
-    assert "use a file name that ends in .svg" in done.stderr
     for point in json.loads(done.stdout)["points"]:
         assert point["thin"] == [] and point["operations"]["median"] >= 100
