@@ -58,6 +58,10 @@ struct Watcher::Inbox {
 };
 
 Answer<Watcher> Watcher::open(Client& client, WatchOptions watched, const CallOptions& call) {
+    if (watched.end && !watched.end->empty() && text_of(*watched.end) <= text_of(watched.begin)) {
+        return tl::unexpected(Failure{Verdict::refused, kvstore::Status::invalid,
+                                      "the range is empty; its end key must sort after its start key"});
+    }
     const ReadResult now = client.read_sync(kvstore::Range{watched.begin, watched.end, 1, false, true},
                                             {.timeout_ms = call.timeout_ms, .stop = call.stop, .exact_revision = true});
     // The read only checks the permission and gets the revision, so it does not matter if a long run of deleted keys

@@ -98,6 +98,15 @@ TEST_P(ClientTombstoneBisection, a_watch_on_a_range_with_many_deleted_keys_start
     EXPECT_EQ(watcher->revision(), machine->revision());
 }
 
+TEST_P(ClientTombstoneBisection, a_watch_on_an_empty_range_is_refused) {
+    WatchOptions watched;
+    watched.begin = bytes_of("job/5");
+    watched.end = bytes_of("job/20");
+    const Answer<Watcher> watcher = Watcher::open(*client, watched);
+    ASSERT_FALSE(watcher);
+    EXPECT_EQ(watcher.error().status, kvstore::Status::invalid);
+}
+
 INSTANTIATE_TEST_SUITE_P(Versions, ClientTombstoneBisection,
                          testing::Values(consensus::feature_version_tree, consensus::feature_version_live_scans));
 
