@@ -167,9 +167,6 @@ Answer<kvstore::Range> range_of(const GetOptions& options) {
     range.reverse = options.reverse;
     TRY(take_past(range, options));
     KeyRange keys = TRY(options.keys.read(options.form));
-    if (options.keys.is_range()) {
-        TRY(check_range(keys.begin, *keys.end));
-    }
     range.begin = std::move(keys.begin);
     range.end = std::move(keys.end);
     return range;
@@ -264,8 +261,9 @@ void add_get_command(CLI::App& app, CommandContext& context) {
         ->type_name("TIME");
     command->add_option("--limit", options->limit, "Maximum number of keys to return (default: 0, no limit)");
     command->add_flag("--keys-only", options->keys_only, "Print only the keys, without their values");
-    command->add_flag("--count", options->count, "Print only the number of matching keys");
     command->add_flag("--reverse", options->reverse, "Return the keys in descending order");
+    command->add_flag("--count", options->count, "Print only the number of matching keys")
+        ->excludes("--limit", "--keys-only", "--reverse");
     command
         ->add_option("--consistency", options->consistency,
                      "Read consistency: linearizable (default) is confirmed by a quorum; stale trusts a single "

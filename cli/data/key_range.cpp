@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "cli/terminal/bytes_argument.h"
+#include "cli/terminal/connection.h"
 #include "kvstore/operation/long_keys.h"
 #include "kvstore/operation/operation.h"
 
@@ -47,8 +48,21 @@ Answer<KeyRange> KeyRangeArguments::read(TextForm form) const {
         range.end = kvstore::end_of_prefix(range.begin);
     } else if (is_range()) {
         range.end = TRY(key_argument(to_, form));
+        TRY(check_range(range.begin, *range.end));
     }
     return range;
+}
+
+Answer<void> check_delete_all(bool is_empty_prefix, bool names_keys, bool all) {
+    if (all && names_keys) {
+        return refuse_input("--all deletes every key, so it cannot be combined with a key, a range or a prefix");
+    }
+    if (is_empty_prefix && !all) {
+        return refuse_input(
+            "an empty prefix would delete every key, and may come from an unset variable; to delete every key, use "
+            "`del --all`");
+    }
+    return {};
 }
 
 }  // namespace loyal::cli

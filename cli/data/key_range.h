@@ -42,4 +42,7 @@ class KeyRangeArguments {
     const CLI::Option* to_given_ = nullptr;
 };
 
+// Checks that a `del` selects every key if, and only if, it has --all. An empty prefix does not count for `names_keys`.
+[[nodiscard]] Answer<void> check_delete_all(bool is_empty_prefix, bool names_keys, bool all);
+
 }  // namespace loyal::cli

@@ -22,10 +22,6 @@ std::string seconds_text(std::uint64_t ms) {
     return ms % 1'000 == 0 ? fmt::format("{}s", ms / 1'000) : fmt::format("{:.3f}s", static_cast<double>(ms) / 1e3);
 }
 
-Answer<kvstore::LeaseId> lease_argument(const std::string& text) {
-    return number_argument(text, "a lease").map([](std::uint64_t id) { return kvstore::LeaseId(id); });
-}
-
 // Connects to the cluster, submits one write and converts an unsuccessful result into a Failure.
 Answer<client::WriteResult> write_once(const Globals& globals, kvstore::Operation operation) {
     Connection connection = TRY(connect(globals, {.shared = true}));

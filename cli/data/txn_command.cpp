@@ -20,9 +20,8 @@
 #include "cli/data/txn_script.h"
 #include "cli/data/undecryptable_values.h"
 #include "cli/formats/line_reader.h"
-#include "cli/terminal/shell_quote.h"
+#include "cli/terminal/bytes_argument.h"
 #include "client/recipes/whole_txn.h"
-#include "crypto/token_key.h"
 #include "kvstore/operation/branches.h"
 
 namespace loyal::cli {
@@ -81,6 +80,10 @@ Answer<kvstore::Txn> read_script(int descriptor, bool interactive, TextForm form
 
 Answer<kvstore::Txn> read_txn(const TxnOptions& options) {
     if (options.file.empty() || options.file == "-") {
+        TRY(check_standard_input());
+        if (!input_is_terminal()) {
+            take_standard_input();
+        }
         return read_script(STDIN_FILENO, input_is_terminal(), options.form);
     }
     const int descriptor = ::open(options.file.c_str(), O_RDONLY | O_CLOEXEC);
@@ -182,40 +185,6 @@ bool is_refused_by_replicas(const client::WriteResult& written) {
            written.outcome.status == kvstore::Status::invalid;
 }
 
-// Returns the options that select this command's cluster and client. A PKCS#11 URI is left out, as it may hold a PIN.
-std::string connection_options_of(const Globals& globals) {
-    std::string text = globals.cluster == Globals().cluster ? "" : " --cluster " + shell_quoted(globals.cluster);
-    text += globals.as.empty() ? "" : " --as " + shell_quoted(globals.as);
-    return text +
-           (globals.key.empty() || crypto::is_token_uri(globals.key) ? "" : " --key " + shell_quoted(globals.key));
-}
-
-// `del --prefix ""` is valid in etcdctl's syntax, but usually comes from an empty shell variable.
-void warn_if_all_keys_were_deleted(const Globals& globals, const kvstore::Txn& txn, const kvstore::TxnResult& result,
-                                   kvstore::Revision revision) {
-    const auto& branch = result.succeeded ? txn.then : txn.otherwise;
-    const auto all = std::ranges::find_if(branch, [](const kvstore::TxnOperation& request) {
-        const auto* erase = std::get_if<kvstore::Delete>(&request);
-        return erase != nullptr && erase->key.empty();
-    });
-    if (all == branch.end() || (result.path && !result.path->changed)) {
-        return;
-    }
-    std::uint64_t deleted = 0;
-    for (std::size_t i = 0; result.parts && i < result.parts->size(); ++i) {
-        const auto* done = std::get_if<kvstore::DeleteDone>(&(*result.parts)[i]);
-        deleted += done != nullptr ? done->keys : 0;
-    }
-    if (result.parts && deleted == 0) {
-        return;
-    }
-    print_error(fmt::format(
-        "warning: `del --prefix \"\"` deleted every key{0}. Until the history is compacted, this command gets the keys "
-        "back, without their leases:\n"
-        "  loyal export --rev {1} --raw-values --format jsonl{2} | loyal import --raw-values --format jsonl{2} -\n",
-        result.parts ? fmt::format(" ({} in all)", deleted) : "", revision.value - 1, connection_options_of(globals)));
-}
-
 Answer<Exit> run_txn(const Globals& globals, const TxnOptions& options) {
     kvstore::Txn txn = TRY(read_txn(options));
     Connection connection = TRY(connect(globals, {.shared = true}));
@@ -234,7 +203,6 @@ Answer<Exit> run_txn(const Globals& globals, const TxnOptions& options) {
     if (!result) {
         return refuse_malformed_answer();
     }
-    warn_if_all_keys_were_deleted(globals, txn, *result, written.outcome.revision);
     result = TRY(complete_results(*connection.client, txn, std::move(*result), written.outcome.revision));
     UndecryptableValues undecryptable(globals);
     for (std::size_t i = 0; result->parts && i < result->parts->size(); ++i) {
@@ -281,9 +249,10 @@ void add_txn_command(CLI::App& app, CommandContext& context) {
         "Comparisons, with =, !=, < or >:\n  value(K), version(K), create(K), mod(K), lease(K)\n"
         "Requests:\n  put K V [--lease ID] [--ttl D] [--fence NAME=TOKEN]\n"
         "  get K [END] [--prefix] [--to B] [--limit N] [--rev R]\n        [--keys-only] [--count] [--reverse]\n"
-        "  del K [END] [--prefix] [--to B]\n\n"
-        "Words may be quoted: \"...\" with \\n, \\t, \\\", \\\\, \\xHH, or '...'.\n"
-        "An unquoted value @FILE, or --value-file FILE, stands for the contents of that file.");
+        "  del K [END] [--prefix] [--to B]\n  del --all\n\n"
+        "Words may be quoted: \"...\" with the escapes of Go strings, such as \\n, \\xHH and \\uHHHH, or '...'.\n"
+        "In a put or a comparison, --value-file FILE stands for the contents of that file. A value that is - or starts "
+        "with @ needs quotes or --literal.");
     command->add_option("--file", options->file, "Read the transaction script from this file (default: standard input)")
         ->type_name("FILE")
         ->check(standard_stream());

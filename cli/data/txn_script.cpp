@@ -2,18 +2,23 @@
 
 #include <algorithm>
 #include <charconv>
+#include <iterator>
 #include <map>
 #include <memory>
 
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
+#include <boost/locale/utf.hpp>
 
 #include "base/arguments/empty_arguments.h"
+#include "base/decimal.h"
 #include "base/limits.h"
+#include "cli/data/key_range.h"
 #include "cli/formats/encoding.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/connection.h"
 #include "cli/terminal/model_arguments.h"
+#include "cli/terminal/value_argument.h"
 
 namespace loyal::cli {
 
@@ -82,71 +87,94 @@ class Cursor {
                 text.push_back(c);
                 continue;
             }
-            const char escaped = TRY(escape());
-            text.push_back(escaped);
+            if (!append_escaped(text)) {
+                return refuse_input(
+                    R"(invalid escape sequence; use \a, \b, \f, \n, \r, \t, \v, \", \', \\, \OOO or \xHH for a byte, )"
+                    R"(and \uHHHH or \UHHHHHHHH for a character)");
+            }
         }
         return close('"', std::move(text));
     }
-    // Consumes the escape sequence after a backslash and returns the character that it stands for.
-    [[nodiscard]] Answer<char> escape() {
-        const char c = rest_.empty() ? ' ' : rest_.front();
-        rest_.remove_prefix(rest_.empty() ? 0 : 1);
-        switch (c) {
-            case 'n': return '\n';
-            case 'r': return '\r';
-            case 't': return '\t';
-            case '"':
-            case '\'':
-            case '\\': return c;
-            case 'x': {
-                unsigned value = 0;
-                const std::string_view digits = rest_.substr(0, 2);
-                const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), value, 16);
-                if (digits.size() == 2 && error == std::errc() && end == digits.data() + 2) {
-                    rest_.remove_prefix(2);
-                    return static_cast<char>(static_cast<unsigned char>(value));
-                }
-                break;
-            }
-            default: break;
+    // Consumes `prefix` and a number of exactly `digits` digits, if both are there.
+    [[nodiscard]] std::optional<std::uint32_t> take_number(std::string_view prefix, std::size_t digits, int base) {
+        const std::size_t size = prefix.size() + digits;
+        std::uint32_t number = 0;
+        if (!rest_.starts_with(prefix) || rest_.size() < size ||
+            std::from_chars(rest_.data() + prefix.size(), rest_.data() + size, number, base).ptr !=
+                rest_.data() + size) {
+            return std::nullopt;
         }
-        return refuse_input(R"(invalid escape sequence; use \n, \r, \t, \", \', \\ or \xHH)");
+        rest_.remove_prefix(size);
+        return number;
+    }
+    // Consumes the escape sequence after a backslash, and appends what it stands for. Returns false if it is invalid.
+    [[nodiscard]] bool append_escaped(std::string& text) {
+        namespace utf = boost::locale::utf;
+        constexpr std::string_view letters = R"(abfnrtv"'\)", meanings = "\a\b\f\n\r\t\v\"'\\";
+        if (!rest_.empty() && letters.find(rest_.front()) != std::string_view::npos) {
+            text.push_back(meanings[letters.find(rest_.front())]);
+            rest_.remove_prefix(1);
+            return true;
+        }
+        if (const auto byte = rest_.starts_with('x') ? take_number("x", 2, 16) : take_number("", 3, 8)) {
+            text.push_back(static_cast<char>(*byte));
+            return *byte <= UINT8_MAX;
+        }
+        auto point = rest_.starts_with('u') ? take_number("u", 4, 16) : take_number("U", 8, 16);
+        if (point && *point >= 0xD800 && *point <= 0xDBFF) {  // JSON encoders write surrogate pairs.
+            const std::uint32_t low = take_number("\\u", 4, 16).value_or(0);
+            if (low >= 0xDC00 && low <= 0xDFFF) {
+                point = 0x10000 + ((*point - 0xD800) << 10U) + (low - 0xDC00);
+            }
+        }
+        if (!point || !utf::is_valid_codepoint(*point)) {
+            return false;
+        }
+        utf::utf_traits<char>::encode(*point, std::back_inserter(text));
+        return true;
     }
 
     std::string_view rest_;
 };
 
-Answer<Bytes> script_value(const std::string& word, bool literal, TextForm form) {
-    return literal ? value_text(word, form) : text_or_file(word, form, "put it in quotes");
+// Returns the operand that the words after a comparison's operator give, or nullopt if they are malformed.
+std::optional<ValueArgument> operand_of(RequestWords words, bool is_value) {
+    const auto is_option = [&](const std::string& word, std::string_view name) {
+        return is_value && word == name && !words.quoted.contains(word);
+    };
+    if (words.all.size() == 2 && is_option(words.all[0], "--value-file") && !words.all[1].empty()) {
+        return ValueArgument{std::nullopt, words.all[1]};
+    }
+    const bool literal = std::erase_if(words.all, [&](const auto& word) { return is_option(word, "--literal"); }) > 0;
+    if (words.all.size() != 1 || is_option(words.all[0], "--value-file")) {
+        return std::nullopt;
+    }
+    return ValueArgument{words.all[0], "", literal || words.quoted.contains(words.all[0])};
 }
 
-Answer<void> read_operand(kvstore::Compare& compare, const std::string& operand, bool quoted, TextForm form) {
-    if (compare.target == kvstore::CompareTarget::value) {
-        compare.value = TRY(script_value(operand, quoted, form));
-        return {};
+Answer<std::uint64_t> compared_number(const std::string& text, kvstore::CompareTarget target) {
+    const std::optional<std::uint64_t> number = parse_decimal<std::uint64_t>(text);
+    if (target == kvstore::CompareTarget::lease && number != std::uint64_t{0}) {
+        TRY(refuse_etcdctl_lease(text));
     }
-    const auto [end, error] = std::from_chars(operand.data(), operand.data() + operand.size(), compare.number);
-    if (error != std::errc() || end != operand.data() + operand.size()) {
+    if (!number) {
         return refuse_input(fmt::format(
-            "\"{}\" is not a non-negative integer; version, create, mod and lease are compared with integers",
-            operand));
+            "\"{}\" is not a non-negative integer; version, create, mod and lease are compared with integers", text));
     }
-    return {};
+    return *number;
 }
 
 // The options of one request. CLI11 parses the request line like a command line.
 struct Request {
     std::string key;
-    std::string value;
-    std::string value_file;
-    std::string end;
-    std::string to;
+    ValueArgument value;
+    std::optional<std::string> end;
     std::string revision;
     std::string lease;
     std::string ttl;
     std::string fence;
     std::uint32_t limit = 0;
-    bool literal = false;
+    bool all = false;
     bool prefix = false;
     bool keys_only = false;
     bool count = false;
@@ -159,24 +187,25 @@ struct RequestParser {
         app.set_help_flag();
         for (CLI::App* command : {put, get, del}) {
             command->set_help_flag();
-            command->add_option("key", request.key)->required();
+            command->add_option("key", request.key)->required(command != del);
         }
-        put->add_option("--value-file", request.value_file)->excludes(put->add_option("value", request.value));
-        put->add_flag("--literal", request.literal);
+        request.value.add_to(put, "");
         put->add_option("--lease", request.lease)->excludes(put->add_option("--ttl", request.ttl));
         for (CLI::App* command : {put, del}) {
             command->add_option("--fence", request.fence);
         }
         for (CLI::App* command : {get, del}) {
-            CLI::Option* end = command->add_option("end", request.end);
-            command->add_option("--to", request.to)->excludes(end);
+            const auto set_end = [this](const std::string& text) { request.end = text; };
+            CLI::Option* end = command->add_option_function<std::string>("end", set_end);
+            command->add_option_function<std::string>("--to", set_end)->excludes(end);
             command->add_flag("--prefix", request.prefix)->excludes("--to")->excludes(end);
         }
+        del->add_flag("--all", request.all);
         get->add_option("--rev", request.revision);
         get->add_option("--limit", request.limit);
         get->add_flag("--keys-only", request.keys_only);
-        get->add_flag("--count,--count-only", request.count);
         get->add_flag("--reverse", request.reverse);
+        get->add_flag("--count,--count-only", request.count)->excludes("--limit", "--keys-only", "--reverse");
     }
 
     Request request;
@@ -191,11 +220,10 @@ Answer<std::optional<Bytes>> end_of(const Request& request, const Bytes& key, Te
     if (request.prefix) {
         return std::optional(kvstore::end_of_prefix(key));
     }
-    const std::string& text = request.end.empty() ? request.to : request.end;
-    if (text.empty()) {
+    if (!request.end) {
         return std::optional<Bytes>();
     }
-    Bytes end = TRY(key_argument(text, form));
+    Bytes end = TRY(key_argument(*request.end, form));
     TRY(check_range(key, end));
     return std::optional(std::move(end));
 }
@@ -203,12 +231,10 @@ Answer<std::optional<Bytes>> end_of(const Request& request, const Bytes& key, Te
 Answer<kvstore::TxnOperation> put_of_request(const Request& request, TextForm form) {
     kvstore::Put put;
     put.key = TRY(key_argument(request.key, form));
-    put.value = TRY(request.value_file.empty() ? script_value(request.value, request.literal, form)
-                                               : value_file(request.value_file));
+    put.value = TRY(request.value.read(form));
     put.fence = TRY(optional_fence(request.fence));
     if (!request.lease.empty()) {
-        const std::uint64_t lease = TRY(number_argument(request.lease, "--lease: a lease"));
-        put.lease = kvstore::LeaseId(lease);
+        put.lease = TRY(lease_argument(request.lease));
     }
     if (!request.ttl.empty()) {
         put.ttl_ms = TRY(ttl_argument(request.ttl));
@@ -218,6 +244,9 @@ Answer<kvstore::TxnOperation> put_of_request(const Request& request, TextForm fo
 
 Answer<kvstore::TxnOperation> range_or_delete_of(const Request& request, bool deletes, TextForm form) {
     Bytes key = TRY(request.prefix ? decode_text(request.key, form, "prefix") : key_argument(request.key, form));
+    if (deletes) {
+        TRY(check_delete_all(key.empty(), !key.empty() || request.end, request.all));
+    }
     std::optional<Bytes> end = TRY(end_of(request, key, form));
     std::optional<kvstore::Fence> fence = TRY(optional_fence(request.fence));
     if (deletes) {
@@ -300,15 +329,17 @@ Answer<kvstore::Compare> parse_compare(std::string_view line, TextForm form) {
     } else {
         return refuse_input(fmt::format("expected an operator (=, !=, < or >) at \"{}\"", cursor.rest()));
     }
-    const bool has_operand = !cursor.at_end();
-    const bool quoted = cursor.at_quote();
-    const std::string operand = TRY(cursor.word(" \t"));
-    cursor.skip_spaces();
-    if (!has_operand || !cursor.at_end()) {
+    const bool is_value = compare.target == CompareTarget::value;
+    const std::optional<ValueArgument> operand = operand_of(TRY(words_of_request(cursor.rest())), is_value);
+    if (!operand) {
         return refuse_input(std::string(form_text));
     }
     compare.key = TRY(key_argument(key, form));
-    TRY(read_operand(compare, operand, quoted, form));
+    if (is_value) {
+        compare.value = TRY(operand->read(form));
+    } else {
+        compare.number = TRY(compared_number(operand->text.value_or(""), compare.target));
+    }
     return compare;
 }
 
@@ -325,12 +356,10 @@ Answer<kvstore::TxnOperation> parse_request(std::string_view line, TextForm form
     }
     Request& request = parser->request;
     if (!parser->put->parsed()) {
+        request.prefix = request.prefix || request.all;
         return range_or_delete_of(request, parser->del->parsed(), form);
     }
-    if (parser->put->count("value") == 0 && request.value_file.empty()) {
-        return refuse_input("put requires a value or --value-file");
-    }
-    request.literal = request.literal || quoted.contains(request.value);
+    request.value.literal = request.value.literal || quoted.contains(request.value.text.value_or(""));
     return put_of_request(request, form);
 }
 

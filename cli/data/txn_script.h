@@ -9,9 +9,8 @@
 //
 //     get user/1
 // A comparison has the form TARGET("key") OP "operand". TARGET is value, version, create, mod or lease, and OP is =,
-// !=, < or >. Double-quoted words may use the escapes \n, \r, \t, \", \\ and \xHH. Single-quoted words are literal.
-// An unquoted value @FILE stands for the contents of that file. A quoted value is always literal text, so that quoted
-// text from an untrusted source cannot read local files.
+// !=, < or >. Double-quoted words may use the escapes of Go strings. Single-quoted words are literal.
+// Values are given as on the command line (cli/terminal/value_argument.h), and quotes imply --literal.
 #pragma once
 
 #include <set>

@@ -216,6 +216,9 @@ class WatchPrinter {
 
 Answer<Exit> watch(const Globals& globals, const WatchArguments& arguments) {
     const client::WatchOptions options = TRY(watched(arguments));
+    if (arguments.previous && arguments.keys_only && globals.format != OutputFormat::json) {
+        return refuse_input("--keys-only omits the value that --prev prints; omit one of them, or use -w json");
+    }
     Connection connection = TRY(connect(globals));
     const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
     WatchPrinter printer(arguments, globals);

@@ -11,11 +11,13 @@
 #include "base/limits.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
+#include "cli/data/key_range.h"
 #include "cli/data/part_size.h"
 #include "cli/data/proof_commands.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/model_arguments.h"
+#include "cli/terminal/value_argument.h"
 #include "client/recipes/delete_check.h"
 #include "client/recipes/page_read.h"
 
@@ -61,20 +63,9 @@ void add_fence(CLI::App* command, std::string& fence) {
         ->type_name("NAME=TOKEN");
 }
 
-CLI::Option* add_literal(CLI::App* command, bool& literal) {
-    return command->add_flag("--literal", literal,
-                             "Take values literally: do not treat - as standard input or @FILE as a file");
-}
-
-Answer<Bytes> given_value(const std::string& text, bool literal, TextForm form) {
-    return literal ? value_text(text, form) : value_argument(text, form);
-}
-
 struct PutOptions {
     std::string key;
-    std::string value;
-    std::string value_file;
-    bool literal = false;
+    ValueArgument value;
     std::string ttl;
     std::string lease;
     std::string fence;
@@ -88,14 +79,11 @@ Answer<kvstore::Put> put_of(const PutOptions& options) {
         put.ttl_ms = TRY(ttl_argument(options.ttl));
     }
     if (!options.lease.empty()) {
-        const std::uint64_t lease = TRY(number_argument(options.lease, "--lease: a lease"));
-        put.lease = kvstore::LeaseId(lease);
+        put.lease = TRY(lease_argument(options.lease));
     }
     put.fence = TRY(optional_fence(options.fence));
     put.key = TRY(key_argument(options.key, options.form));
-    put.value = TRY(options.value_file == "-"    ? value_argument("-", options.form)
-                    : options.value_file.empty() ? given_value(options.value, options.literal, options.form)
-                                                 : value_file(options.value_file));
+    put.value = TRY(options.value.read(options.form));
     return put;
 }
 
@@ -222,26 +210,27 @@ struct DelOptions {
     std::string fence;
     bool by_prefix = false;
     bool by_range = false;
+    bool all = false;
     std::string proof;
     TextForm form = TextForm::plain;
 };
 
 Answer<kvstore::Delete> delete_of(const DelOptions& options) {
-    if (options.by_prefix == !options.key.empty() || (options.by_prefix && options.by_range)) {
+    const bool by_prefix = options.by_prefix || options.all;
+    kvstore::Delete erase;
+    erase.key = TRY(decode_text(options.prefix, options.form, "prefix"));
+    TRY(check_delete_all(by_prefix && erase.key.empty(), !erase.key.empty() || !options.key.empty() || options.by_range,
+                         options.all));
+    if (by_prefix == !options.key.empty() || (by_prefix && options.by_range)) {
         return refuse_input("del requires exactly one of KEY, --prefix PREFIX, or KEY --to END");
     }
-    kvstore::Delete erase;
     erase.fence = TRY(optional_fence(options.fence));
-    erase.key = TRY(options.by_prefix ? decode_text(options.prefix, options.form, "prefix")
-                                      : key_argument(options.key, options.form));
-    if (options.by_prefix) {
-        if (erase.key.empty()) {
-            return refuse_input(
-                "an empty prefix is not allowed because it would delete every key; to delete a whole cluster, use "
-                "`loyal cluster wipe`");
-        }
+    if (by_prefix) {
         erase.end = kvstore::end_of_prefix(erase.key);
-    } else if (options.by_range) {
+        return erase;
+    }
+    erase.key = TRY(key_argument(options.key, options.form));
+    if (options.by_range) {
         erase.end = TRY(key_argument(options.to, options.form));
         TRY(check_range(erase.key, *erase.end));
     }
@@ -252,7 +241,8 @@ Answer<Exit> del(const Globals& globals, const DelOptions& options) {
     kvstore::Delete erase = TRY(delete_of(options));
     if (erase.end && !options.proof.empty()) {
         return refuse_input(
-            "--proof cannot be combined with --prefix or --to, because deleting a range may take several operations, "
+            "--proof cannot be combined with --prefix, --to or --all, because deleting a range may take several "
+            "operations, "
             "each with its own receipt");
     }
     return erase.end ? delete_range(globals, std::move(erase))
@@ -261,7 +251,9 @@ Answer<Exit> del(const Globals& globals, const DelOptions& options) {
 
 struct CasOptions {
     std::string key;
-    std::vector<std::string> values;  // OLD and NEW, or whichever of them was given
+    std::vector<std::string> values;  // OLD and NEW, or whichever of them no option replaces
+    std::string old_file;
+    std::string new_file;
     std::string fence;
     bool absent = false;
     bool remove = false;
@@ -271,34 +263,28 @@ struct CasOptions {
 };
 
 Answer<Exit> cas(const Globals& globals, const CasOptions& options) {
-    const std::size_t wanted = (options.absent ? 0U : 1U) + (options.remove ? 0U : 1U);
-    if (wanted == 0) {
+    if (options.absent && options.remove) {
         return refuse_input("--absent and --delete cannot be combined, because deleting an absent key has no effect");
     }
+    const bool needs_old = !options.absent && options.old_file.empty();
+    const bool needs_new = !options.remove && options.new_file.empty();
+    const std::size_t wanted = (needs_old ? 1U : 0U) + (needs_new ? 1U : 0U);
     if (options.values.size() != wanted) {
         return refuse_input(
-            fmt::format("expected {} value{} after the key, but got {}; cas takes OLD and NEW, where --absent replaces "
-                        "OLD and --delete replaces NEW",
+            fmt::format("expected {} value{} after the key, but got {}; cas takes OLD and NEW, where --absent or "
+                        "--old-value-file replaces OLD, and --delete or --value-file replaces NEW",
                         wanted, wanted == 1 ? "" : "s", options.values.size()));
     }
-    if (wanted == 2 && !options.literal && options.values[0] == "-" && options.values[1] == "-") {
-        return refuse_input("only one of OLD and NEW can come from standard input");
-    }
-    Bytes key = TRY(key_argument(options.key, options.form));
-    std::vector<Bytes> values;
-    for (const std::string& text : options.values) {
-        Bytes value = TRY(given_value(text, options.literal, options.form));
-        values.push_back(std::move(value));
-    }
-    std::optional<kvstore::Fence> fence = TRY(optional_fence(options.fence));
     kvstore::CompareAndSet operation;
-    operation.fence = std::move(fence);
-    operation.key = std::move(key);
-    if (!options.remove) {
-        operation.value = std::move(values.back());
-    }
+    operation.key = TRY(key_argument(options.key, options.form));
+    operation.fence = TRY(optional_fence(options.fence));
     if (!options.absent) {
-        operation.expect = std::move(values.front());
+        const ValueArgument old{needs_old ? options.values.front() : "", options.old_file, options.literal};
+        operation.expect = TRY(old.read(options.form, "--old-value-file"));
+    }
+    if (!options.remove) {
+        const ValueArgument value{needs_new ? options.values.back() : "", options.new_file, options.literal};
+        operation.value = TRY(value.read(options.form));
     }
     return write_one(globals, std::move(operation), "OK\n", options.proof);
 }
@@ -309,20 +295,12 @@ void add_write_commands(CLI::App& app, CommandContext& context) {
     auto put_options = std::make_shared<PutOptions>();
     CLI::App* put_command =
         add_command(app, "put", "Store a value under a key",
-                    "loyal put greeting hello\n  loyal put photo @photo.jpg\n  date | loyal put now -\n"
+                    "loyal put greeting hello\n  loyal put photo --value-file photo.jpg\n"
+                    "  date | loyal put now --value-file -\n"
                     "  loyal put --hex 00ff 01\n  loyal put -- -key- -value-\n  loyal put session me --ttl 30s\n"
                     "  loyal put --literal handle @anna\n  loyal put job done --fence worker=7");
     put_command->add_option("key", put_options->key, "Key to write, 1 to 4096 bytes")->required();
-    CLI::Option* value = put_command->add_option(
-        "value", put_options->value,
-        "Value to store, at most 1.5 MiB; - reads it from standard input, and @FILE from a file");
-    put_command
-        ->add_option("--value-file", put_options->value_file,
-                     "Read the value from this file instead of the value argument")
-        ->type_name("FILE")
-        ->excludes(value)
-        ->excludes(add_literal(put_command, put_options->literal))
-        ->check(standard_stream());
+    put_options->value.add_to(put_command, "Value to store, at most 1.5 MiB");
     auto* ttl =
         put_command
             ->add_option(
@@ -337,12 +315,7 @@ void add_write_commands(CLI::App& app, CommandContext& context) {
     add_fence(put_command, put_options->fence);
     add_proof_option(put_command, put_options->proof);
     add_text_form(put_command, put_options->form);
-    when_chosen(put_command, context, [&context, put_options, value]() -> Answer<Exit> {
-        if (value->count() == 0 && put_options->value_file.empty()) {
-            return refuse(Exit::usage, "bad_usage", "put requires a value or --value-file; see `loyal put --help`");
-        }
-        return put(context.globals, *put_options);
-    });
+    when_chosen(put_command, context, [&context, put_options] { return put(context.globals, *put_options); });
 
     auto del_options = std::make_shared<DelOptions>();
     CLI::App* del_command = add_command(
@@ -356,9 +329,10 @@ void add_write_commands(CLI::App& app, CommandContext& context) {
     del_command->add_option("key", del_options->key,
                             "Key to delete (exit code 1 if it does not exist) or, with --to, the first key of a range");
     CLI::Option* prefix = del_command->add_option("--prefix", del_options->prefix,
-                                                  "Delete all keys with this prefix, which must not be empty");
+                                                  "Delete all keys with this prefix. An empty prefix needs --all");
     CLI::Option* to = del_command->add_option(
         "--to", del_options->to, "Delete the range from the key argument up to, but not including, this key");
+    del_command->add_flag("--all", del_options->all, "Delete every key");
     add_fence(del_command, del_options->fence);
     add_proof_option(del_command, del_options->proof);
     add_text_form(del_command, del_options->form);
@@ -378,13 +352,26 @@ void add_write_commands(CLI::App& app, CommandContext& context) {
     // Use two strings rather than a list, because the parser would split a value such as [a,b].
     auto given = std::make_shared<std::array<std::string, 2>>();
     const std::array<CLI::Option*, 2> options = {
-        cas_command->add_option("old", (*given)[0],
-                                "Expected current value; - reads it from standard input, and @FILE from a file"),
-        cas_command->add_option("new", (*given)[1],
-                                "New value, at most 1.5 MiB; - reads it from standard input, and @FILE from a file")};
-    cas_command->add_flag("--absent", cas_options->absent, "Succeed only if the key does not exist; omit OLD");
-    cas_command->add_flag("--delete", cas_options->remove, "Delete the key if its value is OLD; omit NEW");
-    add_literal(cas_command, cas_options->literal);
+        cas_command->add_option("old", (*given)[0], "Expected current value"),
+        cas_command->add_option("new", (*given)[1], "New value, at most 1.5 MiB")};
+    CLI::Option* absent =
+        cas_command->add_flag("--absent", cas_options->absent, "Succeed only if the key does not exist; omit OLD");
+    CLI::Option* remove =
+        cas_command->add_flag("--delete", cas_options->remove, "Delete the key if its value is OLD; omit NEW");
+    cas_command->add_flag("--literal", cas_options->literal,
+                          "Accept a value that is - or starts with @, as the text itself");
+    cas_command
+        ->add_option("--old-value-file", cas_options->old_file,
+                     "Read the expected value from this file, or from standard input (-); omit OLD")
+        ->type_name("FILE")
+        ->excludes(absent)
+        ->check(standard_stream());
+    cas_command
+        ->add_option("--value-file", cas_options->new_file,
+                     "Read the new value from this file, or from standard input (-); omit NEW")
+        ->type_name("FILE")
+        ->excludes(remove)
+        ->check(standard_stream());
     add_fence(cas_command, cas_options->fence);
     add_proof_option(cas_command, cas_options->proof);
     add_text_form(cas_command, cas_options->form);

@@ -16,6 +16,7 @@
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/model_arguments.h"
+#include "cli/terminal/value_argument.h"
 #include "client/recipes/lock.h"
 
 namespace loyal::cli {
@@ -304,12 +305,15 @@ Answer<Exit> who_leads(const Globals& globals, const LockOptions& options) {
     }
 }
 
-Answer<Exit> elect(const Globals& globals, const LockOptions& options) {
+Answer<Exit> elect(const Globals& globals, LockOptions options, const ValueArgument& value) {
     if (!options.observe && !options.query) {
-        return options.value.empty() ? refuse_input("elect requires NAME and VALUE, or NAME with --query or --observe")
-                                     : hold_lock(globals, options, "election");
+        options.value = value.is_given() ? string_of(TRY(value.read(TextForm::plain))) : "";
+        return options.value.empty()
+                   ? refuse_input(
+                         "elect requires NAME and a VALUE that is not empty, or NAME with --query or --observe")
+                   : hold_lock(globals, options, "election");
     }
-    if (!options.value.empty() || !options.command.empty()) {
+    if (value.is_given() || !options.command.empty()) {
         return refuse_input("--query and --observe are read-only and cannot be combined with a value or a command");
     }
     return who_leads(globals, options);
@@ -354,7 +358,7 @@ void add_lock_commands(CLI::App& app, CommandContext& context) {
             "--evict", lock_options->evict,
             "In a governed cluster, do not acquire the lock, but release it for every holder and waiter that was "
             "removed or may no longer write it")
-        ->excludes("--ttl", "--wait");
+        ->excludes("--ttl", "--wait", "--conflict-exit-code", "--quiet");
     takes_program(lock, context);
     when_chosen(lock, context, [&context, lock_options] {
         lock_options->command = context.program;
@@ -374,23 +378,25 @@ void add_lock_commands(CLI::App& app, CommandContext& context) {
     elect_command->add_option("name", elect_options->name, "Name of the election, 1 to 4096 bytes")
         ->required()
         ->type_name("NAME");
-    elect_command
-        ->add_option("value", elect_options->value,
-                     "Value that observers see while this process is the leader, at most 1 KiB; required unless "
-                     "--query or --observe is given")
-        ->type_name("VALUE");
+    auto value = std::make_shared<ValueArgument>();
+    value->add_to(elect_command,
+                  "Value that observers see while this process is the leader, at most 1 KiB; required unless --query "
+                  "or --observe is given");
     add_shared(elect_command, elect_options);
     takes_program(elect_command, context);
     CLI::Option* query =
         elect_command->add_flag("--query", elect_options->query,
                                 "Print the current leader's value and exit; exit code 1 if there is no leader");
-    elect_command
-        ->add_flag("--observe,--listen", elect_options->observe,
-                   "Print the fencing token and value of each new leader until Ctrl-C")
-        ->excludes(query);
-    when_chosen(elect_command, context, [&context, elect_options] {
+    CLI::Option* observe = elect_command
+                               ->add_flag("--observe,--listen", elect_options->observe,
+                                          "Print the fencing token and value of each new leader until Ctrl-C")
+                               ->excludes(query);
+    for (CLI::Option* read_only : {query, observe}) {
+        read_only->excludes("--ttl", "--wait", "--conflict-exit-code", "--quiet", "--literal");
+    }
+    when_chosen(elect_command, context, [&context, elect_options, value] {
         elect_options->command = context.program;
-        return elect(context.globals, *elect_options);
+        return elect(context.globals, *elect_options, *value);
     });
 }
 

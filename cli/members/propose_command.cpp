@@ -10,6 +10,7 @@
 #include "cli/members/rule_arguments.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/model_arguments.h"
+#include "cli/terminal/value_argument.h"
 #include "cli/terminal/words.h"
 
 namespace loyal::cli {
@@ -21,9 +22,10 @@ using ActionKind = consensus::ClientAction::Kind;
 struct TypedAction {
     std::string subject;  // The client's name, its description file, a revision, a key or a duration.
     std::optional<std::string> organization;
-    std::string rights, prefix, value;
+    std::string rights, prefix;
+    ValueArgument value;
     std::uint64_t revision = present_revision;
-    bool erase = false, literal = false, once = false, any_revision = false;
+    bool erase = false, once = false, any_revision = false;
     TextForm form = TextForm::plain;
     RuleArguments rule;
 };
@@ -101,8 +103,7 @@ Answer<void> read_key_change(const TypedAction& typed, ProposedOperations& opera
     const Bytes key = TRY(key_argument(typed.subject, typed.form));
     kvstore::KeyChange change{key, kvstore::Revision(typed.revision)};
     if (puts) {
-        change.value =
-            TRY(typed.literal ? value_text(typed.value, typed.form) : value_argument(typed.value, typed.form));
+        change.value = TRY(typed.value.read(typed.form));
     }
     operations.on_records.emplace_back(std::move(change));
     operations.once = typed.once;
@@ -232,11 +233,7 @@ std::vector<ActionParser> add_key_operations(CLI::App& group) {
                                return read_key_change(typed, operations, true);
                            });
     put.offer_key();
-    put.command
-        ->add_option("value", put.typed->value, "The value, @FILE for a file's contents, or - for standard input")
-        ->required();
-    put.command->add_flag("--literal", put.typed->literal,
-                          "Take the value literally, even if it is - or starts with @");
+    put.typed->value.add_to(put.command, "The value");
 
     const ActionParser del(group, "del", "Delete a key under the rule `approved`",
                            "loyal propose del shared/payments/17 --as a-app",
@@ -259,17 +256,12 @@ Answer<void> append_batched(const std::string& line, ProposedOperations& operati
     parser.require_subcommand(1);
     std::vector<ActionParser> known = add_epoch_operations(parser);
     std::ranges::move(add_rule_operations(parser), std::back_inserter(known));
+    if (typed_words(line).comment) {
+        return refuse_input(fmt::format("\"{}\": put quotes around a word that starts with #", line));
+    }
+    const std::vector<std::string> words = TRY(split_words(line));
     try {
-        // CLI11 would drop an empty word when it splits the line, and take the next word in its place.
-        const std::vector<std::string> words = split_words(line).value_or(std::vector<std::string>());
-        const auto is_empty = [](const std::string& word) {
-            return word.empty() || (word.starts_with("--") && word.find('=') + 1 == word.size());
-        };
-        if (std::ranges::any_of(words, is_empty)) {
-            parse_arguments(parser, words);
-        } else {
-            parser.parse(line);
-        }
+        parse_arguments(parser, words);
     } catch (const CLI::Error& error) {
         return refuse_input(
             fmt::format("\"{}\": {}; each operation of a batch is add-client, remove-client, grant, "

@@ -1,13 +1,7 @@
 #include "cli/terminal/bytes_argument.h"
 
-#include <cerrno>
-#include <cstdio>
-#include <cstring>
-#include <memory>
-
 #include <fmt/format.h>
 
-#include "base/limits.h"
 #include "cli/terminal/connection.h"
 #include "crypto/identity.h"
 
@@ -35,26 +29,6 @@ Answer<Bytes> from_hex(const std::string& text, std::string_view what) {
     return bytes;
 }
 
-Answer<Bytes> read_all(std::FILE* file, const std::string& name) {
-    Bytes bytes;
-    std::uint8_t buffer[16384];
-    while (bytes.size() <= limits::value_bytes_max) {
-        const std::size_t got = std::fread(buffer, 1, sizeof buffer, file);
-        bytes.insert(bytes.end(), buffer, buffer + got);
-        if (got < sizeof buffer) {  // stop at the first EOF; on a terminal, another read would wait for a second Ctrl-D
-            break;
-        }
-    }
-    if (std::ferror(file) != 0) {
-        return refuse_input(fmt::format("cannot read {}: {}", name, std::strerror(errno)));
-    }
-    if (bytes.size() > limits::value_bytes_max) {
-        return refuse_input(fmt::format("{} is larger than the maximum value size of {} bytes (1.5 MiB)", name,
-                                        limits::value_bytes_max));
-    }
-    return bytes;
-}
-
 }  // namespace
 
 Answer<Bytes> decode_text(const std::string& text, TextForm form, std::string_view what) {
@@ -77,46 +51,10 @@ Answer<Bytes> key_argument(const std::string& text, TextForm form) {
     return key;
 }
 
-Answer<Bytes> value_text(const std::string& text, TextForm form) {
-    Bytes value = TRY(decode_text(text, form, "value"));
-    TRY(check_value(value));
-    return value;
-}
-
-Answer<Bytes> value_file(const std::string& path) {
-    if (path == "-") {
-        return refuse_input("cannot read standard input (-) here; give a path, or ./- if that is the name");
-    }
-    const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rbe"), std::fclose);
-    if (file == nullptr) {
-        return refuse_input(fmt::format("cannot open {}: {}", path, std::strerror(errno)));
-    }
-    return read_all(file.get(), path);
-}
-
-Answer<Bytes> text_or_file(const std::string& text, TextForm form, std::string_view literally) {
-    if (!text.starts_with('@')) {
-        return value_text(text, form);
-    }
-    return value_file(text.substr(1)).map_error([&](Failure failure) {
-        failure.message += fmt::format(
-            "; a value that starts with @ is read from a file. To pass the text {} itself, {}", text, literally);
-        return failure;
-    });
-}
-
-Answer<Bytes> value_argument(const std::string& text, TextForm form) {
-    if (text == "-") {
-        TRY(check_standard_input());
-        return read_all(stdin, "standard input");
-    }
-    return text_or_file(text, form, "use --literal");
-}
-
 Answer<void> check_standard_input() {
     if (standard_input_taken) {
         return refuse_input(
-            "cannot read from standard input because the shell is reading its script from it; use a file instead of -");
+            "cannot read from standard input because it already supplies a script or a value; use a file instead of -");
     }
     return {};
 }

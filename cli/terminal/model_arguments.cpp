@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <toml++/toml.h>
 
+#include "base/decimal.h"
 #include "base/duration.h"
 #include "base/limits.h"
 #include "kvstore/operation/long_keys.h"
@@ -15,20 +16,13 @@ namespace loyal::cli {
 
 namespace {
 
-template <class Number>
-std::optional<Number> whole_number(std::string_view text) {
-    Number number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
-}
-
 std::optional<consensus::Hlc> hlc_of(std::string_view text) {
     const std::size_t dot = text.find('.');
     if (dot == std::string_view::npos) {
         return std::nullopt;
     }
-    const auto wall_ms = whole_number<std::uint64_t>(text.substr(0, dot));
-    const auto counter = whole_number<std::uint16_t>(text.substr(dot + 1));
+    const auto wall_ms = parse_decimal<std::uint64_t>(text.substr(0, dot));
+    const auto counter = parse_decimal<std::uint16_t>(text.substr(dot + 1));
     constexpr std::uint64_t wall_ms_max = (std::uint64_t{1} << 48U) - 1;
     if (!wall_ms || !counter || *wall_ms > wall_ms_max) {
         return std::nullopt;
@@ -97,11 +91,30 @@ Answer<consensus::Hlc> time_argument(const std::string& text) {
 }
 
 Answer<std::uint64_t> number_argument(const std::string& text, std::string_view what) {
-    const auto number = whole_number<std::uint64_t>(text);
+    const auto number = parse_decimal<std::uint64_t>(text);
     if (!number || *number == 0) {
         return refuse_input(fmt::format("{} must be a positive integer, not \"{}\"", what, text));
     }
     return *number;
+}
+
+Answer<void> refuse_etcdctl_lease(const std::string& text) {
+    constexpr std::size_t etcdctl_digits = 16;
+    std::uint64_t id = 0;
+    const char* const end = text.data() + text.size();
+    const bool is_hexadecimal = text.size() == etcdctl_digits && std::from_chars(text.data(), end, id, 16).ptr == end;
+    // `loyal` prints neither leading zeros nor letters.
+    if (is_hexadecimal && (text.starts_with('0') || !parse_decimal<std::uint64_t>(text))) {
+        return refuse_input(fmt::format(
+            "{} looks like a hexadecimal lease ID from etcdctl, but `loyal` takes decimal IDs; for that lease, use {}",
+            text, id));
+    }
+    return {};
+}
+
+Answer<kvstore::LeaseId> lease_argument(const std::string& text) {
+    TRY(refuse_etcdctl_lease(text));
+    return number_argument(text, "a lease ID").map([](std::uint64_t id) { return kvstore::LeaseId(id); });
 }
 
 Answer<kvstore::Fence> fence_argument(const std::string& text) {

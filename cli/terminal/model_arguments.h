@@ -23,6 +23,9 @@ namespace loyal::cli {
 [[nodiscard]] Answer<consensus::Hlc> time_argument(const std::string& text);
 // Parses a positive integer. `what` names the argument in error messages, for example "a revision".
 [[nodiscard]] Answer<std::uint64_t> number_argument(const std::string& text, std::string_view what);
+// Fails if `text` is a lease ID as etcdctl prints it, in hexadecimal. Its digits could name another lease in decimal.
+[[nodiscard]] Answer<void> refuse_etcdctl_lease(const std::string& text);
+[[nodiscard]] Answer<kvstore::LeaseId> lease_argument(const std::string& text);
 // Parses the value of --fence, NAME=TOKEN: a lock name and a fencing token. The name may contain equals signs.
 [[nodiscard]] Answer<kvstore::Fence> fence_argument(const std::string& text);
 // Like fence_argument(), but returns nullopt if `text` is empty, which means that --fence was not given.

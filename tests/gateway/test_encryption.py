@@ -179,7 +179,7 @@ def test_reads_fail_without_the_encryption_key_and_for_plaintext_or_moved_cipher
     assert "sorted by value" in gateway.etcdctl("get --prefix secret/ --sort-by=VALUE", code=1)
     refusal = gateway.post("kv/txn", compare=[{**prefix("secret/"), "target": "VALUE", "value": b64("v")}])
     assert "cannot be compared" in refusal["message"]
-    assert "limit for an encrypted value" in owner("put secret/large -", stdin="x" * (3 << 19), code=2)
+    assert "limit for an encrypted value" in owner("put secret/large --value-file -", stdin="x" * (3 << 19), code=2)
 
     # A keyring that cannot be loaded must not turn off encryption.
     key = active_key(owner)

@@ -321,7 +321,7 @@ def test_deleting_keys_as_the_runbook_describes_clears_the_disk_full_alert(clust
     disk = cluster.own.data.parent
     (cluster.app.folder / "value").write_bytes(random.Random(rig.SEED).randbytes(MIB // 2))
     for number in range(64):
-        cluster.app.loyal(f"--timeout 60s put a/logs/{number} @value")
+        cluster.app.loyal(f"--timeout 60s put a/logs/{number} --value-file value")
     rig.soon(lambda: cluster.monitor.query(f"loyal_db_bytes > {32 * MIB}"), "a state on disk")
     rig.run(f"mount -o remount,size=1G {disk}")
 

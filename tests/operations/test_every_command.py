@@ -1,7 +1,8 @@
-"""Runs every command of every program as a careless script would: with empty values, signals and closed pipes.
+"""Runs every command of every program as a careless script would: with odd arguments, signals and closed pipes.
 
 The tests walk the tree of commands in --help, so they fail for a new command until it behaves or is listed here.
 """
+import functools
 import json
 import os
 import re
@@ -17,17 +18,27 @@ from rig import PATIENCE_S, PROGRAMS, ROOT, environment, run, soon
 REFERENCE = runpy.run_path(str(ROOT / "script/reference"))
 
 
+@functools.cache
+def all_commands(program):
+    return dict(REFERENCE["help_texts"](PROGRAMS, [program]))
+
+
 def leaf_commands(program):
     """Returns the help text of each command that can run."""
-    return {command: text for command, text in REFERENCE["help_texts"](PROGRAMS, [program])
+    return {command: text for command, text in all_commands(program).items()
             if not re.search(r"^Usage: .* SUBCOMMAND$", text, re.M)}
+
+
+def attempt(directory, command, words):
+    return subprocess.run([*command.split(), *words], cwd=directory, env=environment(), text=True, capture_output=True,
+                          stdin=subprocess.DEVNULL, timeout=PATIENCE_S)
 
 
 # ---- Empty values
 
 # The arguments of `loyal` whose empty value reaches the command, and why.
 MAY_BE_EMPTY = {
-    "--prefix": "An empty prefix selects all keys. `loyal del` refuses it by itself.",
+    "--prefix": "An empty prefix selects all keys. A command that deletes or grants refuses it by itself.",
     "prefix": "The same.",
     "key": "An empty key starts a range at the first key. Elsewhere the command refuses it, and names the limits.",
     "--to": "It is a key too, except in `loyal keyring share`.",
@@ -70,8 +81,7 @@ def test_an_empty_value_is_refused_by_name_for_every_argument_and_option(tmp_pat
     tried = set()
     for command, text in commands.items():
         for name, words in lines_with_an_empty_value(text):
-            done = subprocess.run([*command.split(), *words], cwd=tmp_path, env=environment(), text=True,
-                                  capture_output=True, stdin=subprocess.DEVNULL, timeout=PATIENCE_S)
+            done = attempt(tmp_path, command, words)
             is_refused = done.returncode == 2 and re.match(rf"(loyal: )?{name}: ", done.stderr) is not None
             is_exempt = program == "loyal" and name in MAY_BE_EMPTY and command != "loyal keyring share"
             assert is_refused != is_exempt, f"{command} {words}: exit {done.returncode}: {done.stderr}"
@@ -101,6 +111,162 @@ def test_empty_values_prefixes_and_environment_variables_keep_their_meaning(shar
     assert shared_cluster.loyal("get --prefix= --keys-only") == shared_cluster.loyal("get --prefix '' --keys-only")
     assert shared_cluster.loyal("get --prefix --rev= --count") == "0\n"
     assert run(f"env LOYAL_KEY= LOYAL_KEYRING= LOYAL_CLUSTER= {shared_cluster.command} get blank") == ""
+
+
+# ---- Surplus arguments
+
+def refusal(directory, command, words):
+    done = attempt(directory, command, words)
+    assert done.returncode == 2, f"{command} {words}: exit {done.returncode}: {done.stderr}"
+    return done.stderr
+
+
+def fullest_line(text):
+    """Returns a line with every positional and every required option."""
+    required = [name for name, rest in arguments_in(text, "Options").items() if "REQUIRED" in rest]
+    return [word for name in required for word in (name, "1")] + ["1"] * len(arguments_in(text, "Positionals"))
+
+
+@pytest.mark.parametrize("program", REFERENCE["PROGRAMS"])
+def test_a_surplus_argument_is_refused_by_every_command(tmp_path, program):
+    for command, text in leaf_commands(program).items():
+        if not any("..." in rest for rest in arguments_in(text, "Positionals").values()):
+            assert "one-more" in refusal(tmp_path, command, [*fullest_line(text), "one-more"]), command
+    assert not list(tmp_path.iterdir())
+
+
+def test_a_subcommand_refuses_the_options_of_its_parent(tmp_path):
+    commands, tried = leaf_commands("loyal"), 0
+    for command, text in commands.items():
+        for name, rest in arguments_in(commands.get(command.rpartition(" ")[0], ""), "Options").items():
+            if name not in arguments_in(text, "Options") and (not rest or rest.startswith(" Excludes:")):
+                assert f"no option {name}" in refusal(tmp_path, command, [*fullest_line(text), name]), command
+                tried += 1
+    assert tried > 4
+
+
+@pytest.mark.parametrize("line, cause", [
+    ("loyal del k ++", "++"), ("loyal cluster down --only 1,,2", "is empty"), ("loyal get k --rev 1 --rev 2", "--rev"),
+    ("loyal import f --header --no-header", "--header"), ("loyal elect e --query --ttl 5s", "--ttl"),
+    ("loyal lock l --evict -E 3", "--conflict-exit-code"), ("loyal watch job/5 --to job/20", "the range is empty"),
+    ("loyal propose batch 'grant a rw #b --prefix c'", "starts with #"),
+    ("loyal watch k --prev --keys-only", "--prev"), ("loyal net heal --one-way", "--one-way"),
+    ("loyal lab run crash-f --sim --keep", "--keep"), ("loyal lab attack --replay a --jobs 2", "--jobs"),
+    ("loyal lab run crash-f --sim --set cluster.replicas=4 --set cluster.replicas=7", "set twice"),
+    ("loyal lab sweep crash-f --seeds 1 --plot a.png", ".svg"), ("loyal-sim run --seed 1 --keep 0,999", "no fault 999"),
+    ("loyal-sim run --seed 1 --keep 0x1", "0x1"), ("loyal-sim swarm --seeds 1 --unguided", "--mix rounds"),
+    ("loyal-sim run --seed 1 --mix load --faulty 1", "--fault"), ("loyal get --prefix p --count --limit 3", "--count")])
+def test_an_argument_that_would_have_no_effect_is_refused(tmp_path, line, cause):
+    assert cause in run(line, 2, tmp_path)
+
+
+# ---- Numbers
+
+@pytest.mark.parametrize("program", REFERENCE["PROGRAMS"])
+def test_every_number_is_decimal_and_not_negative(tmp_path, program):
+    """The parser converts the numbers before it refuses the unknown option -Z, so no command runs."""
+    options = {(name, rest.split()[0]): command for command, text in leaf_commands(program).items()
+               for name, rest in arguments_in(text, "Options").items() if re.match(r" [A-Z]+\b", rest)}
+    tried = 0
+    for (name, kind), command in options.items():
+        def error(number):
+            return refusal(tmp_path, command, [name, number, "-Z"])
+
+        if kind.startswith("TEXT"):
+            continue
+        if not re.match("U?INT|FLOAT", kind) and not re.search("convert|a decimal", error("x")):
+            continue  # It is no number, or the command parses it by itself.
+        assert error("010") == error("10") and error("08") == error("8"), f"{command} {name}"
+        for number in "-1", "0x10":
+            assert f"{name}: expected a decimal" in error(number), f"{command} {name} {number}"
+        tried += 1
+    assert tried >= (20 if program in ("loyal", "loyal-sim") else 1)
+
+
+@pytest.mark.parametrize("line, script", [
+    ("get k --rev {}", ""), ("history k --rev {}", ""), ("export --rev {}", ""), ("compact {}", ""),
+    ("lease grant {}", ""), ("lease ttl {}", ""), ("put k v --lease {}", ""), ("put k v --fence l={}", ""),
+    ("txn", "mod(k) = {}\n\nget k"), ("txn", "\nget k --limit {}"), ("shell", "watch k --rev {}")])
+def test_commands_and_scripts_that_parse_a_number_refuse_other_notations(shared_cluster, line, script):
+    for number in "-1", "0x10":
+        assert number in shared_cluster.loyal(line.format(number), 2, script.format(number))
+
+
+def test_a_padded_number_is_decimal_unless_it_is_a_lease_id_from_etcdctl(shared_cluster):
+    shared_cluster.loyal("txn", stdin="\n" + "".join(f"put ten/{number} v\n" for number in range(12)))
+    assert shared_cluster.loyal("get --prefix ten/ --limit 010").count("ten/") == 10
+    assert shared_cluster.loyal("txn", stdin="\nget --prefix ten/ --limit 010").count("ten/") == 10
+    lease = shared_cluster.loyal("lease grant 010").strip()
+    assert f"lease {lease} granted with TTL(10s)" in shared_cluster.loyal(f"lease ttl 0{lease}")
+    for line, script in [("lease revoke {}", ""), ("lease keep-alive {}", ""), ("lease ttl {}", ""),
+                         ("put k v --lease {}", ""), ("txn", "\nput k v --lease={}"),
+                         ("txn", "lease(k) = {}\n\nget k")]:
+        for number in 0x11, 0x694d81417acd4754:
+            assert f"use {number}" in shared_cluster.loyal(line.format(f"{number:016x}"), 2,
+                                                           script.format(f"{number:016x}"))
+
+
+# ---- Values
+
+def test_every_value_is_refused_if_it_could_name_a_file(tmp_path):
+    (tmp_path / "x").write_text("secret")
+    tried = set()
+    for command, text in leaf_commands("loyal").items():
+        for index, name in enumerate(arguments_in(text, "Positionals")):
+            if name in ("value", "old", "new"):
+                option = "--old-value-file" if name == "old" else "--value-file"
+                assert {"--literal", option} <= arguments_in(text, "Options").keys(), command
+                for value, remedy in ("@x", "--literal"), ("-", "--literal"), (f"{option}=x", "put -- before it"):
+                    words = fullest_line(text)
+                    words[index] = value
+                    error = refusal(tmp_path, command, words)
+                    assert option in error and remedy in error, f"{command} {words}"
+                tried.add(command)
+    assert tried >= {"loyal put", "loyal cas", "loyal elect", "loyal propose put"}
+
+
+@pytest.mark.parametrize("value", ["@x", "-"])
+@pytest.mark.parametrize("command, script", [
+    ("txn", "\nput k {}"), ("txn", "value(k) = {}\n\nget k"), ("shell", "put k {}"), ("shell", "put k '{}'")])
+def test_such_a_value_is_refused_in_scripts_too(shared_cluster, command, script, value):
+    error = shared_cluster.loyal(command, 2, script.format(value))
+    assert "--literal" in error and "--value-file" in error
+
+
+def test_options_and_quotes_say_what_such_a_value_means(shared_cluster):
+    loyal = shared_cluster.loyal
+    (shared_cluster.folder.parent / "x").write_text("file")
+    loyal("put v --literal @x")
+    loyal("cas v --literal @x -")
+    loyal("cas v --literal - --value-file x")
+    loyal("cas v --old-value-file x --value-file -", stdin="piped")
+    loyal("cas v --old-value-file - last", stdin="piped")
+    assert "already supplies" in loyal("cas v --old-value-file - --value-file -", 2, "last")
+    assert "already supplies" in loyal("txn", 2, "\nput v --value-file -")
+    loyal("txn", stdin="\nput v/1 --value-file x\nput v/2 '@x'\nput v/3 --literal -")
+    (shared_cluster.folder.parent / "script").write_text(
+        "value(v/1) = --value-file x\nvalue(v/2) = --literal @x\nvalue(v/3) = '-'\n\nput v --value-file -")
+    loyal("txn --file script", stdin="piped")
+    assert loyal("get v") == "piped"
+    assert loyal(f"elect v --value-file x -- {shared_cluster.command} elect v --query").endswith("file\n")
+
+
+def test_a_transaction_takes_the_escapes_of_go_and_the_surrogate_pairs_of_json(shared_cluster):
+    shared_cluster.loyal("txn", stdin="\n" + r'put go "\a\b\f\v\101\xff\377\u00e9\U0001F600\ud83d\ude00"')
+    assert shared_cluster.loyal("get --hex 676f").strip() == (b"\a\b\f\vA\xff\xff" + "é😀😀".encode()).hex()
+    for escape in r"\400", r"\18", r"\u00e", r"\ud83d", r"\ude00", r"\ud83d\u0041", r"\U00110000", r"\x-1":
+        assert "invalid escape" in shared_cluster.loyal("txn", 2, f'\nput go "{escape}"')
+
+
+def test_only_the_option_all_deletes_every_key(cluster):
+    cluster.loyal("put k v")
+    for words in "--prefix ''", "--all k", "--all --prefix k", "--all --to z":
+        assert "--all" in cluster.loyal(f"del {words}", 2) and "--all" in cluster.loyal("txn", 2, f"\ndel {words}")
+    for words in "", "''", "'' z", "k ''", "k --to ''":
+        assert "the key is empty" in cluster.loyal("txn", 2, f"\ndel {words}")
+    assert cluster.loyal("del --all") == "1\n"
+    cluster.loyal("put k v")
+    assert cluster.loyal("txn", stdin="\ndel --prefix '' --all") == "SUCCESS\n\n1\n"
 
 
 # ---- Signals and closed pipes

@@ -1,11 +1,11 @@
-"""A command that is interrupted, or that deletes more than intended, says what it has done."""
+"""A command that is interrupted says what it has done."""
 import os
 import re
 import signal
 import subprocess
 
 from jobs import Jobs, has_signal
-from rig import PATIENCE_S, run, soon
+from rig import PATIENCE_S, soon
 
 
 def interrupt_when(jobs, line, is_under_way, **options):
@@ -66,27 +66,6 @@ def test_a_finished_line_of_a_script_leaves_no_signal_handler_behind(jobs):
     assert shell.stdout.readline() == b"OK\n"
     shell.terminate()
     assert shell.wait(PATIENCE_S) == -signal.SIGTERM
-
-
-def test_a_transaction_that_deletes_every_key_prints_the_command_that_gets_them_back(cluster, tmp_path):
-    fill(cluster, "k", 2_500)
-    cluster.loyal("put --hex 00ff 0a09ff")
-    cluster.loyal("--keyring ring keyring new secret/")
-    cluster.loyal("--keyring ring put secret/a hidden")
-    before = cluster.loyal("export --raw-values --format jsonl")
-
-    def warning(script, code=0):
-        return run(f"sh -c '{cluster.command} txn 2>&1 > /dev/null'", code, stdin=script)
-
-    assert warning('version("absent") = "1"\n\ndel --prefix ""\n\nget k', 1) == warning("\ndel --prefix none/") == ""
-    text, command = warning('\ndel --prefix ""').splitlines()
-    assert "deleted every key (2502 in all)" in text and cluster.loyal("get --prefix '' --count") == "0\n"
-    assert warning('\ndel --prefix ""') == ""
-    cluster.loyal("put later v")
-    run(f"bash -o pipefail -c '{command}'")
-    cluster.loyal("del later")
-    assert cluster.loyal("export --raw-values --format jsonl") == before
-    assert cluster.loyal("--keyring ring get secret/a") == "hidden"
 
 
 def test_an_export_of_an_unreadable_revision_creates_no_file(jobs):

@@ -173,7 +173,7 @@ def test_the_sqlite_example_copies_an_auditors_entries_without_values(journaled,
 def test_partial_erasures_are_not_reported_as_complete(journaled, tmp_path):
     (tmp_path / "value").write_text("x" * 1_400_000)
     for _ in range(7):
-        journaled.loyal("put j/1 @value")
+        journaled.loyal("put j/1 --value-file value")
     sqlite_copy(tmp_path)
     journaled.loyal("propose erase j/1")
     through = [each["erased_through"] for each in entries(journaled)[8:]]

@@ -42,7 +42,7 @@ def test_a_replica_that_runs_out_of_memory_says_so_and_can_restart(cluster, tmp_
     (tmp_path / "value").write_bytes(bytes(MIB))
     for number in range(200):
         if replica.process.poll() is None:
-            cluster.loyal(f"put --timeout 60s large/{number} @value")
+            cluster.loyal(f"put --timeout 60s large/{number} --value-file value")
     assert_out_of_memory(replica, code)
     assert restarts_after(REPLICA_UNIT, code) == bool(option)
     cluster.loyal("cluster up")

@@ -10,7 +10,7 @@ def test_a_write_once_rule_proposal_without_the_delete_option_fails_if_keys_appe
     deleting = propose(a, "propose batch 'rule shared/r/ write-once --delete-keys new --journal'")
     (c.folder / "large").write_bytes(b"v" * 1_100_000)  # Three of these take two steps.
     for number in range(3):
-        as_client(c, "c-app", f"put shared/r/{number} @large")
+        as_client(c, "c-app", f"put shared/r/{number} --value-file large")
     b.loyal(f"members approve {plain} --yes --no-wait", 4)
     assert "the key shared/r/0 exists" in c.loyal(f"members approve {plain} --yes", 1)
     assert "the key shared/r/0 exists" in c.loyal("rule set shared/r/ write-once --no-wait", 1)

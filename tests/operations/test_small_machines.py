@@ -51,7 +51,7 @@ def test_a_small_map_refuses_writes_in_time_and_deletes_make_space_again(tmp_pat
     revision = cluster.json("del marker --timeout 60s")["revision"]
     cluster.loyal(f"compact {revision} --timeout 60s")
     soon(lambda: not any("state_quota" in reasons(cluster, number) for number in range(4)), "the end of the alarm")
-    cluster.loyal("put large/again @value --timeout 60s")
+    cluster.loyal("put large/again --value-file value --timeout 60s")
 
 
 def test_a_map_that_does_not_fit_names_the_setting(tmp_path, at_end):

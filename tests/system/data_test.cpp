@@ -72,18 +72,18 @@ TEST(CliEndToEnd, binary_keys_and_values_round_trip_and_their_size_limits_are_en
     EXPECT_EQ(cluster.loyal({"get", "--hex", "00ff0a"}).out, "ff00\n");
     EXPECT_EQ(cluster.loyal({"get", "--base64", "AP8K"}).out, "/wA=\n");
     const std::string value("a\0b\n\xFF", 5);
-    EXPECT_EQ(cluster.loyal({"put", "piped", "-"}, value).exit, 0);
+    EXPECT_EQ(cluster.loyal({"put", "piped", "--value-file", "-"}, value).exit, 0);
     EXPECT_EQ(cluster.get("piped"), value);
     write_text(cluster.path("file"), value);
-    EXPECT_EQ(cluster.loyal({"put", "filed", "@" + cluster.path("file")}).exit, 0);
+    EXPECT_EQ(cluster.loyal({"put", "filed", "--value-file", cluster.path("file")}).exit, 0);
     EXPECT_EQ(cluster.get("filed"), value);
     EXPECT_EQ(json::parse(cluster.loyal({"get", "piped", "-w", "json"}).out)["value"]["base64"], "YQBiCv8=");
     EXPECT_EQ(cluster.loyal({"put", "empty", ""}).exit, 0);
     EXPECT_EQ(cluster.get("empty"), "");
     const std::string largest(3U << 19U, 'x');
-    EXPECT_EQ(cluster.loyal({"put", "largest", "-"}, largest).exit, 0);
+    EXPECT_EQ(cluster.loyal({"put", "largest", "--value-file", "-"}, largest).exit, 0);
     EXPECT_EQ(cluster.get("largest"), largest);
-    EXPECT_EQ(cluster.loyal({"put", "too-large", "-"}, largest + "x").exit, 2);
+    EXPECT_EQ(cluster.loyal({"put", "too-large", "--value-file", "-"}, largest + "x").exit, 2);
     EXPECT_EQ(cluster.loyal({"put", std::string(4096, 'k'), "v"}).exit, 0);
     EXPECT_EQ(cluster.loyal({"put", std::string(4097, 'k'), "v"}).exit, 2);
 }

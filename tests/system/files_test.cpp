@@ -84,20 +84,6 @@ TEST_F(CliImportExportTest, import_batches_repeated_writes_to_one_key_and_preser
     }
 }
 
-TEST_F(CliImportExportTest, values_can_be_given_as_literals_or_read_from_files) {
-    const std::string path = file("value", "bytes");
-    EXPECT_THAT(cluster_.loyal({"put", "a", "@anna"}).error, HasSubstr("--literal"));
-    ASSERT_EQ(cluster_.loyal({"put", "a", "--literal", "@anna"}).exit, 0);
-    ASSERT_EQ(cluster_.loyal({"cas", "a", "--literal", "@anna", "-"}).exit, 0);
-    ASSERT_EQ(cluster_.loyal({"put", "b", "--value-file", path}).exit, 0);
-    EXPECT_THAT(cluster_.loyal({"txn"}, "\nput c @anna\n").error, HasSubstr("put it in quotes"));
-    const Ran ran =
-        cluster_.loyal({"txn"}, "\xEF\xBB\xBFvalue(b) = @" + path + "\r\n\r\nput c @" + path + "\r\nput d '@" + path +
-                                    "'\nput e --value-file '" + path + "'\nput f --literal @x\n");
-    ASSERT_EQ(ran.exit, 0) << ran.error;
-    EXPECT_EQ(cluster_.loyal({"export"}).out, "a\t-\nb\tbytes\nc\tbytes\nd\t@" + path + "\ne\tbytes\nf\t@x\n");
-}
-
 TEST_F(CliImportExportTest, commands_piped_into_the_shell_print_one_line_per_response) {
     EXPECT_EQ(cluster_.loyal({"shell"}, "\xEF\xBB\xBFput a one\r\nput b two\r\nget a\r\nget b\r\n").out,
               "OK\nOK\none\ntwo\n");

@@ -148,7 +148,7 @@ TEST_F(NetworkFaultInjection, a_bandwidth_limit_delays_transfers) {
     const std::string big(60'000, 'x');
     net({"rate", "all", "all", "300kB/s"});
     const auto begin = std::chrono::steady_clock::now();
-    const Ran put = cluster_.loyal({"put", "big", "-", "--timeout", "60s"}, big, 90s);
+    const Ran put = cluster_.loyal({"put", "big", "--value-file", "-", "--timeout", "60s"}, big, 90s);
     EXPECT_EQ(put.exit, 0) << put.error;
     EXPECT_GE(std::chrono::steady_clock::now() - begin, 190ms) << "60 kB at 300 kB/s, once at least";
     EXPECT_GT(sum_of("delayed"), 3U);

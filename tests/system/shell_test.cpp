@@ -117,7 +117,7 @@ TEST_F(CliShellTest, stored_control_characters_are_escaped_on_a_terminal) {
     const std::string hostile =
         "a\x1b[2J\x1b]0;owned\x07\xff\xe2\x80\xae"
         "b";
-    ASSERT_EQ(cluster_.loyal({"put", "k\x1b[31m", "-"}, hostile).exit, 0);
+    ASSERT_EQ(cluster_.loyal({"put", "k\x1b[31m", "--value-file", "-"}, hostile).exit, 0);
     EXPECT_EQ(cluster_.loyal({"get", "k\x1b[31m"}).out, hostile) << "byte for byte where it is no terminal";
     for (const std::vector<std::string>& words : {std::vector<std::string>{"get", "k\x1b[31m"},
                                                   {"get", "--prefix", "k"},

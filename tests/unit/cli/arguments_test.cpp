@@ -268,7 +268,6 @@ TEST_F(CliArgumentsTest, a_dash_is_refused_as_a_path_where_stdin_or_stdout_is_no
                                                          {"get", "k", "--key", "-"},
                                                          {"get", "k", "--keyring=-"},
                                                          {"put", "k", "v", "--proof", "-"},
-                                                         {"put", "k", "@-"},
                                                          {"import", "-", "--resume", "-"},
                                                          {"bench", "--history", "-"},
                                                          {"cluster", "init", "-"},
@@ -291,7 +290,7 @@ TEST_F(CliArgumentsTest, values_over_the_limits_are_refused_before_anything_is_s
     const std::string path = cluster();
     const fs::path big = directory_ / "big";
     std::ofstream(big) << std::string((3U << 19U) + 1, 'x');
-    const Ran value = loyal({"--cluster", path, "put", "k", "@" + big.string()});
+    const Ran value = loyal({"--cluster", path, "put", "k", "--value-file", big.string()});
     EXPECT_EQ(value.exit, 2);
     EXPECT_THAT(value.error, HasSubstr("1.5 MiB"));
     const Ran key = loyal({"--cluster", path, "get", std::string(4097, 'k')});

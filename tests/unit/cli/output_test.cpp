@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/terminal/bytes_argument.h"
+#include "cli/terminal/value_argument.h"
 #include "crypto/identity.h"
 #include "kvstore/operation/operation.h"
 
@@ -61,9 +62,11 @@ TEST_F(CliOutputTest, a_malformed_key_or_value_argument_is_rejected_with_the_cau
     EXPECT_FALSE(decode_text("***", TextForm::base64, "key").has_value());
     EXPECT_THAT(key_argument("", TextForm::plain).error().message, HasSubstr("empty"));
     EXPECT_THAT(key_argument(std::string(4097, 'k'), TextForm::plain).error().message, HasSubstr("4096"));
-    EXPECT_THAT(value_argument(std::string((3U << 19U) + 1, 'v'), TextForm::plain).error().message,
-                HasSubstr("1.5 MiB"));
-    EXPECT_THAT(value_argument("@/does/not/exist", TextForm::plain).error().message, HasSubstr("/does/not/exist"));
+    ValueArgument value;
+    value.text = std::string((3U << 19U) + 1, 'v');
+    EXPECT_THAT(value.read(TextForm::plain).error().message, HasSubstr("1.5 MiB"));
+    value.file = "/does/not/exist";
+    EXPECT_THAT(value.read(TextForm::plain).error().message, HasSubstr("/does/not/exist"));
 }
 
 RC_GTEST_FIXTURE_PROP(CliOutputTest, a_prefix_range_holds_exactly_the_keys_with_that_prefix, ()) {

@@ -1,0 +1,82 @@
+#include "cli/terminal/value_argument.h"
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <memory>
+
+#include <fmt/format.h>
+#include <CLI/CLI.hpp>
+
+#include "base/arguments/path_arguments.h"
+#include "base/limits.h"
+#include "cli/terminal/bytes_argument.h"
+#include "cli/terminal/connection.h"
+
+namespace loyal::cli {
+
+namespace {
+
+// Stops at the first EOF, because another read from a terminal would wait for a second Ctrl-D.
+Answer<Bytes> read_value_from(std::FILE* file, const std::string& name) {
+    Bytes bytes(limits::value_bytes_max + 1);
+    std::clearerr(file);
+    bytes.resize(std::fread(bytes.data(), 1, bytes.size(), file));
+    if (std::ferror(file) != 0) {
+        return refuse_input(fmt::format("cannot read {}: {}", name, std::strerror(errno)));
+    }
+    if (bytes.size() > limits::value_bytes_max) {
+        return refuse_input(fmt::format("{} is larger than the maximum value size of {} bytes (1.5 MiB)", name,
+                                        limits::value_bytes_max));
+    }
+    bytes.shrink_to_fit();
+    return bytes;
+}
+
+Answer<Bytes> read_value_file(const std::string& path) {
+    if (path == "-") {
+        TRY(check_standard_input());
+        if (!input_is_terminal()) {
+            take_standard_input();
+        }
+        return read_value_from(stdin, "standard input");
+    }
+    const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rbe"), std::fclose);
+    if (file == nullptr) {
+        return refuse_input(fmt::format("cannot open {}: {}", path, std::strerror(errno)));
+    }
+    return read_value_from(file.get(), path);
+}
+
+}  // namespace
+
+void ValueArgument::add_to(CLI::App* command, const std::string& description) {
+    CLI::Option* value = command->add_option_function<std::string>(
+        "value", [this](const std::string& given) { text = given; }, description);
+    CLI::Option* as_text =
+        command->add_flag("--literal", literal, "Accept a value that is - or starts with @, as the text itself");
+    command->add_option("--value-file", file, "Read the value from this file, or from standard input (-)")
+        ->type_name("FILE")
+        ->excludes(value, as_text)
+        ->check(standard_stream());
+}
+
+Answer<Bytes> ValueArgument::read(TextForm form, const std::string& file_option) const {
+    if (!file.empty()) {
+        return read_value_file(file);
+    }
+    if (!text) {
+        return refuse(Exit::usage, "bad_usage", fmt::format("the value is missing; give it, or {} FILE", file_option));
+    }
+    if (!literal && (*text == "-" || text->starts_with('@'))) {
+        return refuse_input(
+            fmt::format("a value that is - or starts with @ is ambiguous; add --literal for the text itself, or use "
+                        "`{0} FILE` for a file and `{0} -` for standard input",
+                        file_option));
+    }
+    Bytes value = TRY(decode_text(*text, form, "value"));
+    TRY(check_value(value));
+    return value;
+}
+
+}  // namespace loyal::cli
