@@ -6,7 +6,7 @@
 #include <cctype>
 #include <optional>
 
-#include "base/decimal.h"
+#include "base/arguments/decimal.h"
 #include "config/validate.h"
 #include "net/ports.h"
 

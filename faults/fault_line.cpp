@@ -3,7 +3,7 @@
 #include <array>
 #include <optional>
 
-#include "base/decimal.h"
+#include "base/arguments/decimal.h"
 #include "base/duration.h"
 #include "base/edit_distance.h"
 #include "faults/fault.h"

@@ -1,5 +1,5 @@
 #include "base/arguments/empty_arguments.h"
-#include "base/decimal.h"
+#include "base/arguments/decimal.h"
 
 #include <algorithm>
 #include <cstdint>

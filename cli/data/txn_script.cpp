@@ -10,8 +10,8 @@
 #include <CLI/CLI.hpp>
 #include <boost/locale/utf.hpp>
 
+#include "base/arguments/decimal.h"
 #include "base/arguments/empty_arguments.h"
-#include "base/decimal.h"
 #include "base/limits.h"
 #include "cli/data/key_range.h"
 #include "cli/formats/encoding.h"

@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/decimal.h"
+#include "base/arguments/decimal.h"
 #include "cli/terminal/shell_quote.h"
 #include "faults/control.h"
 #include "faults/traitor_file.h"

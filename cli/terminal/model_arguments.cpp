@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <toml++/toml.h>
 
-#include "base/decimal.h"
+#include "base/arguments/decimal.h"
 #include "base/duration.h"
 #include "base/limits.h"
 #include "kvstore/operation/long_keys.h"

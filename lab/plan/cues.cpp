@@ -7,7 +7,7 @@
 #include <fmt/ranges.h>
 #include <boost/algorithm/string/split.hpp>
 
-#include "base/decimal.h"
+#include "base/arguments/decimal.h"
 #include "base/limits.h"
 #include "faults/notation.h"
 

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/decimal.h"
+#include "base/arguments/decimal.h"
 #include "faults/fault.h"
 #include "faults/trigger.h"
 

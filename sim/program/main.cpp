@@ -12,9 +12,9 @@
 #include <random>
 #include <thread>
 
+#include "base/arguments/decimal.h"
 #include "base/arguments/empty_arguments.h"
 #include "base/arguments/help_format.h"
-#include "base/decimal.h"
 #include "base/limits.h"
 #include "base/signals.h"
 #include "consensus/rules.h"

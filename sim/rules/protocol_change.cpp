@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <cctype>
 
-#include "base/decimal.h"
+#include "base/arguments/decimal.h"
 #include "base/limits.h"
 #include "consensus/rules.h"
 #include "sim/scenario.h"
