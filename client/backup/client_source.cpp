@@ -26,7 +26,9 @@ Result<consensus::Height> ClientSource::keep_state() {
         result = client_.write_sync(kvstore::SnapshotTake{}, {.stop = stop_});
     }
     if (result.malformed) {
-        return consensus::Height(0);
+        return fail(
+            Errc::unavailable,
+            fmt::format("the cluster's feature version has no snapshots of the current state; {}", take_checkpoint));
     }
     if (result.certainty == client::Certainty::done && result.outcome.status == kvstore::Status::ok) {
         return result.outcome.height;
