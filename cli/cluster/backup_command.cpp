@@ -7,6 +7,7 @@
 #include <memory>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
@@ -14,6 +15,7 @@
 #include "base/files.h"
 #include "cli/cluster/backup_keys.h"
 #include "cli/cluster/backup_metrics.h"
+#include "cli/cluster/backup_origin.h"
 #include "cli/command.h"
 #include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/progress.h"
@@ -36,11 +38,17 @@ struct BackupArguments {
     bool force = false;
     bool checkpoint = false;
     std::vector<std::string> encrypt_to;
-    std::string decrypt_with;
     std::string directory, metrics_file;
+    std::size_t keep = 0;  // 0 keeps all backups.
+};
+
+struct BackupVerifyArguments {
+    std::vector<std::string> files;
+    std::string decrypt_with;
+    BackupOrigin origin;
     std::string restored;
     std::uint64_t skipped = 0;
-    std::size_t keep = 0;  // 0 keeps all backups.
+    bool ungoverned = false;
 };
 
 std::string size_text(std::uint64_t bytes) {
@@ -130,14 +138,7 @@ Answer<backup::TakeReport> take_into_file(const Connection& connection, const Ba
     Result<backup::TakeReport> taken = backup::take_backup(options, source);
     connection.client->close();
     progress.clear();
-    backup::TakeReport report = TRY(std::move(taken).map_error(backup_failure));
-    if (!report.is_current && !arguments.checkpoint) {
-        print_error(
-            fmt::format("note: the replicas run a release that cannot take a snapshot of the current state; writes "
-                        "after {} are not in {}\n",
-                        rfc3339(report.time.wall_ms()), backup_name(options)));
-    }
-    return report;
+    return std::move(taken).map_error(backup_failure);
 }
 
 void print_taken(const Globals& globals, const config::Cluster& cluster, const backup::TakeOptions& options,
@@ -217,8 +218,9 @@ Answer<Exit> run_backup(const Globals& globals, const BackupArguments& arguments
     return Exit::done;
 }
 
-Json document_of(const backup::BackupFacts& facts) {
-    return Json{{"verified", true},
+Json document_of(const std::string& file, const backup::BackupFacts& facts) {
+    return Json{{"file", file},
+                {"verified", true},
                 {"proved_by_signatures", facts.proved_by_signatures()},
                 {"cluster_id", facts.cluster.cluster_id.hex()},
                 {"fault_model", facts.proved_by_signatures() ? "byzantine" : "crash"},
@@ -261,15 +263,16 @@ void print_facts(const std::string& file, const backup::BackupFacts& facts) {
     }
 }
 
-Answer<Exit> verify_restored(const Globals& globals, const BackupArguments& arguments, const backup::BackupFacts& facts,
-                             const backup::Decryption& decryption) {
+Answer<void> verify_restored(const Globals& globals, const BackupVerifyArguments& arguments, const std::string& file,
+                             const backup::BackupFacts& facts, const backup::Decryption& decryption) {
     const config::Cluster restored = TRY(load_cluster_of(arguments.restored));
     const backup::RestoreCheck check =
-        TRY(backup::check_restored(arguments.file, decryption, facts, restored, arguments.skipped)
-                .map_error(input_failure_of));
+        TRY(backup::check_restored(file, decryption, facts, restored, arguments.skipped).map_error(input_failure_of));
     const bool is_governed = restored.founded().policy.has_value();
-    if (!is_governed && facts.cluster.membership().configuration().policy) {
-        print_error("warning: the old cluster was governed, but the restored one is not\n");
+    if (!is_governed && !arguments.ungoverned && facts.cluster.membership().configuration().policy) {
+        return refuse(Exit::negative, "changes_not_accepted",
+                      "the old cluster was governed, but the restored one is not; do not start it, or if you agree to "
+                      "that, pass --ungoverned");
     }
     Json new_clients = Json::array();
     std::string text = fmt::format("cluster {} starts with the state of this backup\n", restored.cluster_id.hex());
@@ -279,49 +282,66 @@ Answer<Exit> verify_restored(const Globals& globals, const BackupArguments& argu
         text += fmt::format("  new or changed client {}, with key {}\n", client.name, key);
     }
     if (globals.format == OutputFormat::json) {
-        Json document = document_of(facts);
+        Json document = document_of(file, facts);
         document["restored"] =
             Json{{"cluster_id", restored.cluster_id.hex()}, {"governed", is_governed}, {"new_clients", new_clients}};
         print_json(document);
     } else {
-        print_facts(arguments.file, facts);
+        print_facts(file, facts);
         print(text);
         print_error(
             "note: the new cluster's settings and data directories are not checked; use `loyal cluster check-restore` "
             "for that\n");
     }
-    return Exit::done;
+    return {};
 }
 
-Answer<Exit> verify_file(const Globals& globals, const BackupArguments& arguments, bool cluster_given) {
-    std::optional<config::Cluster> expected;
-    if (cluster_given) {
-        expected = TRY(load_cluster_of(globals.cluster));
-    }
-    const backup::Decryption decryption = TRY(decryption_of(arguments.decrypt_with));
+Answer<void> verify_file(const Globals& globals, const BackupVerifyArguments& arguments, const std::string& file,
+                         const backup::Decryption& decryption) {
     ProgressLine progress;
     const auto show = [&progress](double fraction) {
         if (progress.due()) {
             progress.show(ProgressLine::bar(fraction));
         }
     };
-    Result<backup::BackupFacts> verified = backup::verify_backup(arguments.file, {}, show, {}, decryption);
+    Result<backup::BackupFacts> verified = backup::verify_backup(file, {}, show, {}, decryption);
     progress.clear();
     const backup::BackupFacts facts = TRY(std::move(verified).map_error(input_failure_of));
-    if (const auto is_of = expected ? backup::check_is_of(facts, *expected) : Result<void>(); !is_of) {
-        return refuse(Exit::integrity, "another_cluster",
-                      fmt::format("{} does not belong to the cluster given with --cluster: {}", arguments.file,
-                                  is_of.error().message));
-    }
+    TRY(check_backup_origin(globals, arguments.origin, file, facts).map_error(origin_failure_of));
     if (arguments.skipped != 0) {
-        return verify_restored(globals, arguments, facts, decryption);
+        return verify_restored(globals, arguments, file, facts, decryption);
     }
     if (globals.format == OutputFormat::json) {
-        print_json(document_of(facts));
+        print_json(document_of(file, facts));
     } else {
-        print_facts(arguments.file, facts);
+        print_facts(file, facts);
     }
-    return Exit::done;
+    return {};
+}
+
+// Continues after a failure, so that the output shows which backups are usable. The first failure sets the exit code.
+Answer<Exit> verify_files(const Globals& globals, const BackupVerifyArguments& arguments) {
+    const backup::Decryption decryption = TRY(decryption_of(arguments.decrypt_with));
+    std::optional<Failure> first;
+    std::vector<std::string> failed;
+    for (const std::string& file : arguments.files) {
+        const Answer<void> verified = verify_file(globals, arguments, file, decryption);
+        if (verified) {
+            continue;
+        }
+        if (arguments.files.size() == 1) {
+            return tl::unexpected(verified.error());
+        }
+        print_error(describe(verified.error(), globals.format == OutputFormat::json));
+        first = first.value_or(verified.error());
+        failed.push_back(file);
+    }
+    if (!first) {
+        return Exit::done;
+    }
+    return refuse(first->exit, first->code,
+                  fmt::format("{} of {} files failed verification: {}", failed.size(), arguments.files.size(),
+                              fmt::join(failed, ", ")));
 }
 
 }  // namespace
@@ -364,16 +384,17 @@ void add_backup_command(CLI::App& app, CommandContext& context) {
         ->type_name("FILE");
     when_chosen(command, context, [&context, arguments] { return run_backup(context.globals, *arguments); });
 
-    auto verify_arguments = std::make_shared<BackupArguments>();
+    auto verify_arguments = std::make_shared<BackupVerifyArguments>();
     CLI::App* verify_command = add_command(
         *command, "verify",
-        "Verify a backup file offline\n"
-        "It shows the cluster, height and revision of the backup. With --cluster, it also checks that the backup "
-        "belongs to that cluster. It exits with 0 if the backup is intact and with 6 if verification fails",
-        "loyal backup verify monday.lkv\n  loyal backup verify monday.lkv --cluster ./loyal-cluster");
+        "Verify backup files offline\n"
+        "It shows the cluster, height and revision of each backup. If a cluster is selected, each must belong to it. "
+        "It exits with 0 if all backups are intact and with 6 if verification fails",
+        "loyal backup verify monday.lkv\n  loyal backup verify monday.lkv tuesday.lkv --cluster ./loyal-cluster");
     verify_command
-        ->add_option("file", verify_arguments->file, "Backup file from `loyal backup`, or a gateway's snapshot")
+        ->add_option("file", verify_arguments->files, "Backup files from `loyal backup`, or a gateway's snapshots")
         ->required();
+    add_origin_option(app, verify_command, verify_arguments->origin);
     add_decrypt_option(verify_command, verify_arguments->decrypt_with);
     CLI::Option* restored =
         verify_command
@@ -386,10 +407,12 @@ void add_backup_command(CLI::App& app, CommandContext& context) {
                         ->type_name("N")
                         ->check(CLI::PositiveNumber)
                         ->needs(restored));
-    const CLI::Option* cluster = app.get_option("--cluster");
-    when_chosen(verify_command, context, [&context, verify_arguments, cluster] {
-        return verify_file(context.globals, *verify_arguments, cluster->count() > 0);
-    });
+    verify_command
+        ->add_flag("--ungoverned", verify_arguments->ungoverned,
+                   "Accept that the restored cluster is not governed, although the old one was")
+        ->needs(restored);
+    when_chosen(verify_command, context,
+                [&context, verify_arguments] { return verify_files(context.globals, *verify_arguments); });
 }
 
 }  // namespace loyal::cli

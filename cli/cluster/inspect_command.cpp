@@ -1,7 +1,5 @@
 // `loyal inspect`: checks a stopped replica's data directory for corruption without modifying it. The log and the state
 // are each read in a separate child process, because corrupt data can crash the reader (kvstore/store/store_check.h).
-#include "cli/cluster/inspect_command.h"
-
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
@@ -11,6 +9,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "cli/cluster/backup_origin.h"
 #include "cli/command.h"
 #include "client/backup/stopped_replica.h"
 #include "config/epochs.h"
@@ -356,28 +355,6 @@ Answer<Exit> inspect(const Globals& globals, const fs::path& data) {
 }
 
 }  // namespace
-
-Answer<config::Cluster> cluster_of_data(const Globals& globals, const fs::path& data) {
-    auto named = load_cluster_of(globals.cluster);
-    const auto birth = config::read_birth(data);
-    const auto is_its = [&](const auto& cluster) {
-        return cluster && (!birth || cluster->cluster_id == birth->cluster_id);
-    };
-    const bool was_named = named && globals.cluster != Globals().cluster;
-    for (fs::path above = fs::absolute(data).parent_path(); !was_named && !is_its(named) && above.has_relative_path();
-         above = above.parent_path()) {
-        if (auto near = config::load_cluster(above); is_its(near)) {
-            return std::move(*near);
-        }
-    }
-    std::error_code error;
-    if (!fs::exists(globals.cluster, error)) {
-        return refuse_input(
-            fmt::format("there is no cluster at {}; use --cluster to specify the cluster.toml that {} belongs to",
-                        globals.cluster, data.string()));
-    }
-    return named;
-}
 
 void add_inspect_command(CLI::App& app, CommandContext& context) {
     auto data = std::make_shared<std::string>();

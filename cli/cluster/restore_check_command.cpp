@@ -300,7 +300,12 @@ class RestoreChecker {
         backup::RestoreOptions options;
         options.file = arguments_.file;
         options.decryption = TRY(decryption_of(arguments_.decrypt_with));
-        options.expected = findings_.old;
+        options.check_origin = [this](const backup::BackupFacts& facts) {
+            return backup::check_is_of(facts, *findings_.old).map_error([this](const Error& error) {
+                return Error{Errc::unauthentic,
+                             arguments_.file + " does not belong to the cluster that you named: " + error.message};
+            });
+        };
         options.directory = scratch_;
         options.on_progress = [this](double fraction) { show(ProgressLine::bar(fraction)); };
         const backup::RestoreReport report =

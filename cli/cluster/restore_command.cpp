@@ -13,8 +13,8 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/cluster/backup_keys.h"
+#include "cli/cluster/backup_origin.h"
 #include "cli/cluster/init_options.h"
-#include "cli/cluster/inspect_command.h"
 #include "cli/cluster/restore_from_etcd.h"
 #include "cli/command.h"
 #include "cli/terminal/progress.h"
@@ -35,7 +35,8 @@ struct RestoreArguments {
     std::string decrypt_with;
     std::vector<std::string> data, members;
     bool keep_clients = false, new_clients = false, may_lose_writes = false, trust_directories = false;
-    bool cluster_flag = false, cluster_variable = false;  // Whether --cluster or LOYAL_CLUSTER named the cluster.
+    bool keep_permissions = false, ungoverned = false;
+    BackupOrigin origin;
     InitArguments init;
     EtcdArguments etcd;
 };
@@ -79,15 +80,9 @@ struct Restored {
     std::uint64_t skipped;
 };
 
-void warn_of_lost_governance(const config::Cluster& old, const config::Cluster& made) {
+void warn_of_lost_admins(const config::Cluster& old, const config::Cluster& made) {
     const std::optional<consensus::Policy> before = old.membership().configuration().policy;
-    if (!before) {
-        return;
-    }
-    if (!made.policy) {
-        print_error(
-            "warning: the old cluster was governed, but the new one is not, so any one admin key can read or delete "
-            "all data; to keep the organizations, restore again with --keep-clients\n");
+    if (!before || !made.policy) {
         return;
     }
     for (const consensus::Organization& each : before->organizations) {
@@ -139,7 +134,7 @@ void warn_of_reused_keys(const config::Cluster& old, const config::Cluster& made
 void warn_of(const Restored& restored) {
     warn_of_long_revisions(restored.meta.revision.value + restored.skipped + 1);
     warn_of_reused_keys(restored.old, restored.made.cluster);
-    warn_of_lost_governance(restored.old, restored.made.cluster);
+    warn_of_lost_admins(restored.old, restored.made.cluster);
     warn_of_members_without_organization(restored.old, restored.made.cluster);
     for (const std::string& warning : restored.made.warnings) {
         print_error("warning: " + warning + "\n");
@@ -197,28 +192,17 @@ void print_restored(const RestoreArguments& arguments, const Restored& restored)
 
 // ---- From a backup
 
-// LOYAL_CLUSTER is not meant for this command in particular, so another cluster there only causes a warning.
-void warn_of_backup_origin(const Globals& globals, const backup::BackupFacts& from) {
-    const auto named = config::load_cluster(globals.cluster);
-    if (!named) {
-        print_error("warning: LOYAL_CLUSTER names no readable cluster, so the backup's origin is not checked\n");
-    } else if (const Result<void> is_of = backup::check_is_of(from, *named); !is_of) {
-        print_error(
-            fmt::format("warning: the backup does not belong to the cluster in LOYAL_CLUSTER: {}; pass --cluster to "
-                        "refuse such a backup\n",
-                        is_of.error().message));
-    }
-}
-
 Answer<Exit> restore_file(const Globals& globals, const RestoreArguments& arguments) {
     ProgressLine progress;
     backup::RestoreOptions options;
     options.file = arguments.file;
     options.decryption = TRY(decryption_of(arguments.decrypt_with));
-    if (arguments.cluster_flag) {
-        options.expected = TRY(load_cluster_of(globals.cluster));
-    }
+    options.check_origin = [&](const backup::BackupFacts& from) {
+        return check_backup_origin(globals, arguments.origin, arguments.file, from);
+    };
     options.keep_clients = arguments.keep_clients;
+    options.ungoverned = arguments.ungoverned;
+    options.drops_approvers = !arguments.keep_permissions;
     options.directory = arguments.directory;
     options.init = arguments.init.options;
     options.members = TRY(described_members(arguments));
@@ -235,9 +219,6 @@ Answer<Exit> restore_file(const Globals& globals, const RestoreArguments& argume
     progress.clear();
     const backup::RestoreReport report = TRY(std::move(done).map_error(input_failure_of));
     const backup::BackupFacts& from = report.from;
-    if (arguments.cluster_variable) {
-        warn_of_backup_origin(globals, from);
-    }
     const Restored restored{from.cluster,  from.meta, from.keys, report.made, from.proved_by_signatures(),
                             report.skipped};
     warn_of(restored);
@@ -251,10 +232,10 @@ Answer<Exit> restore_file(const Globals& globals, const RestoreArguments& argume
             print(fmt::format("{} clients keep their keys and permissions, and need the new cluster.toml\n",
                               report.clients_kept));
         }
-        print(
-            fmt::format("to check only the root hash: loyal backup verify {} --cluster OLD_CLUSTER "
-                        "--restored {} --skipped {}\n",
-                        arguments.file, arguments.directory, report.skipped));
+        print(fmt::format(
+            "to check only the root hash: loyal backup verify {} --cluster OLD_CLUSTER "
+            "--restored {} --skipped {}{}\n",
+            arguments.file, arguments.directory, report.skipped, options.ungoverned ? " --ungoverned" : ""));
         print_restored(arguments, restored);
     }
     return Exit::done;
@@ -269,17 +250,16 @@ Answer<Exit> restore_etcd_file(const Globals& globals, const RestoreArguments& a
         return refuse_input(
             "restore: --keep-clients, --decrypt-with and --state-format 2 do not apply to an etcd snapshot; omit them");
     }
-    if (arguments.cluster_flag && config::load_cluster(globals.cluster)) {
-        return refuse(Exit::integrity, "another_cluster",
-                      fmt::format("{} is an etcd snapshot, and not a backup of the cluster {}; to restore it, omit "
-                                  "--cluster",
-                                  arguments.file, globals.cluster));
-    }
-    if (arguments.cluster_variable && config::load_cluster(globals.cluster)) {
-        print_error("warning: this is an etcd snapshot, and not a backup of the cluster in LOYAL_CLUSTER\n");
-    }
+    TRY(check_etcd_origin(globals, arguments.origin, arguments.file).map_error(origin_failure_of));
     const auto members = TRY(described_members(arguments));
-    TRY(restore_from_etcd(globals, file, arguments.directory, arguments.init.options, members, arguments.etcd));
+    const auto has_admin = [](const config::Description& member) { return member.admin_key.has_value(); };
+    if (std::ranges::count_if(members, has_admin) > 1 && !arguments.etcd.policy.governed && !arguments.ungoverned) {
+        return refuse_input(
+            "restore: choose who controls the data: --governed limits each organization to its own prefixes and "
+            "clients, and --ungoverned lets any one admin key read or delete all data");
+    }
+    TRY(restore_from_etcd(globals, file, arguments.directory, arguments.init.options, members, arguments.etcd,
+                          arguments.may_lose_writes));
     if (globals.format != OutputFormat::json) {
         print_how_to_start(arguments, "--from-file SNAPSHOT");
     }
@@ -384,6 +364,8 @@ Answer<Exit> restore_directories(const Globals& globals, const RestoreArguments&
         settle_as(old, arguments.init, init);
     };
     options.new_clients = arguments.new_clients;
+    options.ungoverned = arguments.ungoverned;
+    options.drops_approvers = !arguments.keep_permissions;
     options.may_lose_writes = arguments.may_lose_writes;
     options.trust_directories = arguments.trust_directories;
     options.on_note = [&progress](const std::string& note) {
@@ -426,6 +408,16 @@ Answer<Exit> restore_cluster(const Globals& globals, RestoreArguments& arguments
             "restore: expected a backup file or an etcd snapshot, and a directory for the new cluster, for example: "
             "loyal restore monday.lkv ./new. To restore from data directories, use --from-data");
     }
+    const bool keeps_clients = arguments.data.empty() ? arguments.keep_clients : !arguments.new_clients;
+    if (keeps_clients && arguments.ungoverned) {
+        return refuse_input(fmt::format("restore: --ungoverned needs new clients; {}, or omit --ungoverned",
+                                        arguments.data.empty() ? "omit --keep-clients" : "add --new-clients"));
+    }
+    if (!keeps_clients && arguments.keep_permissions) {
+        return refuse_input(
+            "restore: --keep-permissions applies only if the clients are kept; omit it, or keep them with "
+            "--keep-clients");
+    }
     if (const auto file = arguments.data.empty() ? etcd_database_at(arguments.file) : std::nullopt) {
         return restore_etcd_file(globals, arguments, *file);
     }
@@ -444,6 +436,10 @@ Answer<Exit> restore_cluster(const Globals& globals, RestoreArguments& arguments
         TRY(backup::check_not_packed(arguments.file).map_error(input_failure_of));
         return refuse_input("restore: --above-revision, --governed and --lease-owner need an etcd snapshot, and " +
                             arguments.file + " is not one; to keep the policy of a backup, use --keep-clients");
+    }
+    if (arguments.data.empty() && arguments.may_lose_writes) {
+        return refuse_input(
+            "restore: --may-lose-writes needs --from-data or an etcd member's data; omit it for a backup");
     }
     if (arguments.data.empty()) {
         return restore_file(globals, arguments);
@@ -466,8 +462,8 @@ void add_restore_command(CLI::App& app, CommandContext& context) {
         "Create a new cluster from a backup or from surviving data\n"
         "The source is a backup file, an etcd snapshot, or the data directories of surviving replicas. --replicas, "
         "--fault-model, --history-revisions and --checkpoint-interval default to the old cluster's values. A state of "
-        "format 2 is converted to format 3, unless you give --state-format 2. With --cluster, a backup must belong to "
-        "that cluster",
+        "format 2 is converted to format 3, unless you give --state-format 2. If a cluster is selected, the source "
+        "must belong to it",
         "loyal restore monday.lkv --replicas 4 ./new\n  loyal restore --from-data DATA-0 --from-data DATA-3 --cluster "
         "cluster.toml --replicas 4 ./new\n  loyal restore etcd-snapshot.db ./new\n  loyal cluster up ./new");
     command->add_option("file", arguments->file,
@@ -481,10 +477,9 @@ void add_restore_command(CLI::App& app, CommandContext& context) {
                          "each surviving replica. --cluster selects the old cluster's file")
             ->type_name("DATA")
             ->allow_extra_args(false);
-    command
-        ->add_flag("--may-lose-writes", arguments->may_lose_writes,
-                   "Proceed even if the given data directories may be missing acknowledged writes")
-        ->needs(data);
+    command->add_flag(
+        "--may-lose-writes", arguments->may_lose_writes,
+        "Proceed even if the data directories, or an etcd member's database, may lack acknowledged writes");
     command
         ->add_flag("--trust-folders", arguments->trust_directories,
                    "Accept the state in a data directory even if neither a certificate nor the other data directories "
@@ -503,12 +498,20 @@ void add_restore_command(CLI::App& app, CommandContext& context) {
                    "except with --from-data)")
         ->excludes(new_clients);
     add_decrypt_option(command, arguments->decrypt_with)->excludes(data);
+    add_origin_option(app, command, arguments->origin)->excludes(data);
+    CLI::Option* member =
+        command
+            ->add_option(
+                "--member", arguments->members,
+                "Public description file, from `loyal key new`, of a replica in the new cluster; repeat for each "
+                "replica (default: generate the replicas' keys here)")
+            ->type_name("FILE")
+            ->allow_extra_args(false);
     command
-        ->add_option("--member", arguments->members,
-                     "Public description file, from `loyal key new`, of a replica in the new cluster; repeat for each "
-                     "replica (default: generate the replicas' keys here)")
-        ->type_name("FILE")
-        ->allow_extra_args(false);
+        ->add_flag("--keep-permissions", arguments->keep_permissions,
+                   "Keep the former approvers as clients, unless a member's new admin has their name (default: the new "
+                   "admins take the place of all approvers)")
+        ->needs(member);
     command
         ->add_option("--lease-owner", arguments->etcd.lease_owner,
                      "Client that owns the leases of an etcd snapshot, and whose key the gateways must use: a client's "
@@ -521,15 +524,13 @@ void add_restore_command(CLI::App& app, CommandContext& context) {
         ->type_name("N")
         ->check(CLI::Range(std::uint64_t{1}, backup::above_revision_max));
     add_policy_options(command, arguments->etcd.policy);
+    command
+        ->add_flag("--ungoverned", arguments->ungoverned,
+                   "Let any one admin key read or delete all data. Required to give a governed cluster new clients, or "
+                   "to restore etcd's data for several organizations without --governed")
+        ->excludes("--governed");
     add_init_options(command, arguments->init);
-    const CLI::Option* cluster = app.get_option("--cluster");
-    when_chosen(command, context, [&app, &context, arguments, cluster] {
-        // count() includes the environment, while parse_order() has only the options on the command line.
-        const std::vector<CLI::Option*>& given = app.parse_order();
-        arguments->cluster_flag = std::find(given.begin(), given.end(), cluster) != given.end();
-        arguments->cluster_variable = !arguments->cluster_flag && cluster->count() > 0;
-        return restore_cluster(context.globals, *arguments);
-    });
+    when_chosen(command, context, [&context, arguments] { return restore_cluster(context.globals, *arguments); });
 }
 
 }  // namespace loyal::cli

@@ -112,6 +112,15 @@ class RestoreChanges {
         }
         if (!parameters_.keeps_clients) {
             changes_.push_back({"clients_dropped", "the old clients and their permissions are not kept"});
+        } else if (!parameters_.drops_approvers && !parameters_.member_admins.empty()) {
+            const consensus::Membership membership = old.membership();
+            for (const consensus::Approver& each : membership.configuration().approvers) {
+                if (std::ranges::count(parameters_.member_admins, each.name) == 0) {
+                    changes_.push_back({"approver_kept",
+                                        fmt::format("the former approver {} may keep its permissions", each.name),
+                                        each.name});
+                }
+            }
         }
     }
 
@@ -154,7 +163,7 @@ std::string restored_state_text(const config::Cluster& made, const backup::Resto
     text += fmt::format("restored at {} by the restorer's clock, so revisions and fencing tokens skip {}\n",
                         rfc3339(parameters.time_ms), findings.skipped);
     if (parameters.keeps_clients) {
-        text += "the old clients keep their keys and permissions, unless a member's new admin replaces them\n";
+        text += "the old clients keep their keys and permissions, unless the members' new admins replace them\n";
     }
     if (parameters.lease_owner) {
         const auto owner = std::ranges::find(made.clients, *parameters.lease_owner, &config::ClientEntry::public_key);

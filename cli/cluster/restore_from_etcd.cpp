@@ -9,6 +9,7 @@
 #include "cli/terminal/progress.h"
 #include "cli/terminal/shell_quote.h"
 #include "cli/terminal/terminal_text.h"
+#include "client/backup/etcd/etcd_member.h"
 #include "client/backup/etcd/etcd_restore.h"
 #include "crypto/identity.h"
 
@@ -144,7 +145,7 @@ std::function<void(ByteView, const std::string&)> etcd_obstacle_printer(Progress
 
 Answer<void> restore_from_etcd(const Globals& globals, const std::filesystem::path& file, const std::string& directory,
                                const config::InitOptions& init, const std::vector<config::Description>& members,
-                               const EtcdArguments& arguments) {
+                               const EtcdArguments& arguments, bool may_lose_writes) {
     if (arguments.policy.governed && members.empty()) {
         return refuse_input("restore: --governed needs the organizations' description files; give each with --member");
     }
@@ -166,6 +167,13 @@ Answer<void> restore_from_etcd(const Globals& globals, const std::filesystem::pa
     } else if (!arguments.lease_owner.empty()) {
         options.lease_owner = arguments.lease_owner;
     }
+    const std::optional<std::string> loss = TRY(backup::why_etcd_may_lack_writes(file).map_error(input_failure_of));
+    if (loss && !may_lose_writes) {
+        return refuse(Exit::negative, "may_lose_writes",
+                      "acknowledged writes may be missing: " + *loss +
+                          ". Start etcd again and restore the file of `etcdctl snapshot save`, or use "
+                          "--may-lose-writes to continue without them");
+    }
     ProgressLine progress;
     options.on_progress =
         [&progress, &interrupted = catch_interrupt(SecondInterrupt::ends_program)](double fraction) -> Result<void> {
@@ -181,11 +189,8 @@ Answer<void> restore_from_etcd(const Globals& globals, const std::filesystem::pa
     Result<backup::EtcdRestoreReport> done = backup::restore_etcd(options);
     progress.clear();
     const backup::EtcdRestoreReport report = TRY(std::move(done).map_error(input_failure_of));
-    if (!report.has_checksum) {
-        print_error(
-            "warning: a member's database has no checksum, and lacks any writes that are only in etcd's write-ahead "
-            "log "
-            "or on other members; if etcd can still run, use `etcdctl snapshot save` instead\n");
+    if (loss) {
+        print_error("warning: acknowledged writes may be missing: " + *loss + "\n");
     }
     for (const std::string& warning : report.made.warnings) {
         print_error("warning: " + warning + "\n");

@@ -23,6 +23,6 @@ void warn_of_long_revisions(std::uint64_t etcd_revision);
 [[nodiscard]] Answer<void> restore_from_etcd(const Globals& globals, const std::filesystem::path& file,
                                              const std::string& directory, const config::InitOptions& init,
                                              const std::vector<config::Description>& members,
-                                             const EtcdArguments& arguments);
+                                             const EtcdArguments& arguments, bool may_lose_writes);
 
 }  // namespace loyal::cli

@@ -4,6 +4,8 @@
 #include <map>
 #include <set>
 
+#include <fmt/format.h>
+
 #include "consensus/governance.h"
 #include "kvstore/operation/governed_clients.h"
 
@@ -55,8 +57,17 @@ kvstore::StateRecord state_record_of(const kvstore::ClientRecord& client) {
 Result<std::vector<kvstore::ClientRecord>> keep_clients(const kvstore::ClientDirectory& clients,
                                                         const consensus::Configuration& configuration,
                                                         const std::vector<config::ClientRequest>& made,
-                                                        config::Founders& founders) {
+                                                        config::Founders& founders, bool drops_approvers) {
+    const auto was_approver = [&](const kvstore::ClientRecord& client) {
+        return configuration.approvals == 0 ? kvstore::is_operator(client)
+                                            : configuration.approver(client.key) != nullptr;
+    };
     kvstore::ClientDirectory kept = clients;
+    for (const auto& [id, client] : clients.all()) {
+        if (drops_approvers && !founders.clients.empty() && was_approver(client)) {
+            kept.remove(id);
+        }
+    }
     for (const config::ClientEntry& approver : founders.clients) {
         kept.remove(consensus::client_id_of(approver.public_key));
         while (const auto namesake = kept.find_name(approver.name)) {
@@ -74,8 +85,7 @@ Result<std::vector<kvstore::ClientRecord>> keep_clients(const kvstore::ClientDir
     }
     const bool keeps_approvers = founders.clients.empty();
     const auto approves = [&](const kvstore::ClientRecord& client) {
-        return keeps_approvers && kvstore::is_operator(client) &&
-               (configuration.approvals == 0 || configuration.approver(client.key) != nullptr);
+        return keeps_approvers && kvstore::is_operator(client) && was_approver(client);
     };
     std::vector<kvstore::ClientRecord> all;
     for (const auto& [name, id] : kept.names()) {
@@ -98,6 +108,17 @@ Result<std::vector<kvstore::ClientRecord>> keep_clients(const kvstore::ClientDir
         }
     }
     return for_the_state;
+}
+
+Result<void> check_not_governed(const consensus::Configuration& configuration, const std::string& remedy) {
+    if (!configuration.policy) {
+        return {};
+    }
+    return fail(
+        Errc::invalid_argument,
+        fmt::format("the old cluster is governed, but one with new clients is not, so any one admin key could "
+                    "read or delete all data; {} to keep the organizations, or pass --ungoverned to give them up",
+                    remedy));
 }
 
 std::size_t count_kept(const kvstore::ClientDirectory& clients, const config::Founders& founders,

@@ -2,6 +2,7 @@
 // stay removed, and exactly those clients that could approve a membership change still can. This code does no I/O.
 #pragma once
 
+#include <string>
 #include <vector>
 
 #include "client/backup/founding.h"
@@ -18,7 +19,7 @@ namespace loyal::backup {
 // - `configuration` is the old cluster's configuration. It lists the approvers, the clients that may approve membership
 //   changes.
 // - Any clients that `founders` already lists become the approvers instead. Each also replaces an old client that has
-//   the same name or key.
+//   the same name or key. With `drops_approvers`, the other former approvers are removed too.
 // - `made` lists additional clients to create with new keys. The function fails with Errc::invalid_argument if one of
 //   their names is taken.
 //
@@ -26,7 +27,11 @@ namespace loyal::backup {
 [[nodiscard]] Result<std::vector<kvstore::ClientRecord>> keep_clients(const kvstore::ClientDirectory& clients,
                                                                       const consensus::Configuration& configuration,
                                                                       const std::vector<config::ClientRequest>& made,
-                                                                      config::Founders& founders);
+                                                                      config::Founders& founders,
+                                                                      bool drops_approvers = false);
+// Fails with Errc::invalid_argument if the old cluster is governed, because a cluster with new clients is not. `remedy`
+// says how to keep the clients.
+[[nodiscard]] Result<void> check_not_governed(const consensus::Configuration& configuration, const std::string& remedy);
 
 // Returns how many of the old `clients` can still use their key, given the results of keep_clients().
 [[nodiscard]] std::size_t count_kept(const kvstore::ClientDirectory& clients, const config::Founders& founders,

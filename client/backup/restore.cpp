@@ -81,9 +81,8 @@ Result<BackupFacts> Restoring::verify() {
     };
     BackupFacts facts = TRY(verify_backup(
         options_.file, add, [this](double fraction) { show(0, fraction); }, {}, options_.decryption));
-    if (const auto is_of = options_.expected ? check_is_of(facts, *options_.expected) : Result<void>(); !is_of) {
-        return fail(Errc::unauthentic, options_.file.string() +
-                                           " does not belong to the cluster that you named: " + is_of.error().message);
+    if (options_.check_origin) {
+        TRY(options_.check_origin(facts));
     }
     if (facts.format == StateFormat::tree) {
         const kvstore::NodeRef root = TRY(tree.finish());
@@ -113,17 +112,21 @@ Result<config::InitReport> Restoring::found(const BackupFacts& from, const confi
     const StateFormat format = TRY(restored_format(from.format, options_.state_format, init.state_format));
     config::Founders founders =
         TRY(reproduction != nullptr ? reproduction->founders() : founders_of(options_.members, init.fault_model));
+    const bool drops_approvers = options_.drops_approvers && old_clients_ && !founders.clients.empty();
     std::vector<kvstore::ClientRecord> clients;
     if (old_clients_) {
         const kvstore::ClientDirectory old = old_clients_->clients();
-        clients = TRY(keep_clients(old, old_clients_->configuration(), init.clients, founders));
+        clients = TRY(keep_clients(old, old_clients_->configuration(), init.clients, founders, drops_approvers));
         clients_kept_ = count_kept(old, founders, clients);
+    } else if (!options_.ungoverned) {
+        TRY(check_not_governed(from.cluster.membership().configuration(), "pass --keep-clients"));
     }
     const Genesis state = TRY(genesis(from, format, clients));
     if (reproduction != nullptr) {
         return reproduction->confirm(founders, state);
     }
     RestoreParameters parameters{RestoreSource::backup, now_ms_, from.cluster.cluster_id, last, options_.keep_clients};
+    parameters.drops_approvers = drops_approvers;
     parameters.name_clients(options_.members, init);
     return found_cluster(options_.directory, init, founders, &from.cluster, state, parameters);
 }
@@ -187,16 +190,18 @@ Result<std::optional<RestoreCheck>> Restoring::compare_with(const config::Cluste
         const Genesis state = TRY(genesis(from, format, {}));
         return state.root == made.genesis_state ? std::optional(RestoreCheck{made.clients}) : std::nullopt;
     }
-    // cluster.toml does not record whether the approvers are those of the backup or came with the new members.
+    // cluster.toml does not record whether the approvers are those of the backup or came with the new members, and
+    // whether the former ones were dropped.
     const kvstore::ClientDirectory old = old_clients_->clients();
     config::Founders with_old_approvers;
     TRY(keep_clients(old, old_clients_->configuration(), {}, with_old_approvers));
-    std::vector<config::Founders> candidates(1);
+    std::vector<std::pair<config::Founders, bool>> candidates(1);
     if (auto admins = admins_of_members(made); !admins.empty()) {
-        candidates.emplace(candidates.begin())->clients = std::move(admins);
+        const config::Founders with_admins{{}, std::move(admins)};
+        candidates.insert(candidates.begin(), {{with_admins, true}, {with_admins, false}});
     }
-    for (config::Founders& founders : candidates) {
-        const Clients clients = TRY(keep_clients(old, old_clients_->configuration(), {}, founders));
+    for (auto& [founders, drops_approvers] : candidates) {
+        const Clients clients = TRY(keep_clients(old, old_clients_->configuration(), {}, founders, drops_approvers));
         if (founders.policy != made.policy) {
             continue;
         }
@@ -324,6 +329,8 @@ Result<RestoreReport> reproduce_restore(RestoreOptions options, const Reproducti
     options.init = reproduction.init();
     options.now_ms = reproduction.parameters().time_ms;
     options.keep_clients = reproduction.parameters().keeps_clients;
+    options.drops_approvers = reproduction.parameters().drops_approvers;
+    options.ungoverned = true;
     return Restoring(options).run(&reproduction);
 }
 

@@ -47,9 +47,11 @@ struct RestoreOptions {
     std::optional<consensus::StateFormat> state_format = {};
     // If true, the old clients keep their keys and permissions (kept_clients.h). Otherwise new clients are created.
     bool keep_clients = false;
+    bool ungoverned = false;       // If false, the restore fails rather than replace the clients of a governed cluster.
+    bool drops_approvers = false;  // See keep_clients().
     Decryption decryption = {};
-    // If set, the restore fails with Errc::unauthentic unless the backup belongs to this cluster (check_is_of).
-    std::optional<config::Cluster> expected = {};
+    // Callback that may refuse the verified backup, because it belongs to another cluster (check_is_of).
+    std::function<Result<void>(const BackupFacts&)> check_origin = {};
 };
 struct RestoreReport {
     BackupFacts from;
@@ -64,7 +66,7 @@ struct RestoreReport {
 // for a backup of format 3.
 [[nodiscard]] Result<RestoreReport> restore_backup(const RestoreOptions& options);
 
-// Repeats a restore to check it (reproduction.h). `options` must name the `file`, the `expected` cluster and a
+// Repeats a restore to check it (reproduction.h). `options` must have the `file`, `check_origin` and a
 // `directory` for temporary files.
 [[nodiscard]] Result<RestoreReport> reproduce_restore(RestoreOptions options, const Reproduction& reproduction);
 

@@ -476,12 +476,14 @@ Result<void> DataRestoring::found() {
     config::Founders founders =
         TRY(reproduction_ != nullptr ? reproduction_->founders() : founders_of(options_.members, init.fault_model));
     std::vector<kvstore::ClientRecord> recorded;
+    const consensus::Configuration configuration = machine.governance()->roster.value_or(*left_->membership().founders);
     if (!options_.new_clients) {
-        const auto& configuration = machine.governance()->roster;
-        recorded =
-            TRY(keep_clients(*clients, configuration.value_or(*left_->membership().founders), init.clients, founders));
+        parameters.drops_approvers = options_.drops_approvers && !founders.clients.empty();
+        recorded = TRY(keep_clients(*clients, configuration, init.clients, founders, parameters.drops_approvers));
         report_.clients_kept = count_kept(*clients, founders, recorded);
         report_.old_clients = clients->all();
+    } else if (!options_.ungoverned) {
+        TRY(check_not_governed(configuration, "omit --new-clients"));
     }
     report_.skipped = numbers_to_skip(age_ms_of(machine.hlc(), parameters.time_ms));
     step("computing the new state");
@@ -578,6 +580,8 @@ Result<DataRestoreReport> reproduce_restore(DataRestoreOptions options, const st
                                             const Reproduction& reproduction) {
     options.init = reproduction.init();
     options.new_clients = !reproduction.parameters().keeps_clients;
+    options.drops_approvers = reproduction.parameters().drops_approvers;
+    options.ungoverned = true;
     options.may_lose_writes = true;
     return DataRestoring(options, &reproduction, own).run();
 }

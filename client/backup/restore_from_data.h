@@ -35,6 +35,8 @@ struct DataRestoreOptions {
     // cluster's final configuration.
     std::function<void(const config::Cluster& from, config::InitOptions& init)> settle;
     bool new_clients = false;
+    bool ungoverned = false;       // If false, the restore fails rather than replace the clients of a governed cluster.
+    bool drops_approvers = false;  // See keep_clients().
     bool may_lose_writes = false;
     // If true, the restore accepts the state in the data directories without verification when necessary. Normally it
     // requires that a certificate proves the state, or that enough directories agree on it.

@@ -83,6 +83,9 @@ std::string render_restore_parameters(const RestoreParameters& parameters) {
     if (parameters.above_revision != 0) {
         document["above_revision"] = parameters.above_revision;
     }
+    if (parameters.drops_approvers) {
+        document["drops_approvers"] = true;
+    }
     return document.dump(2) + "\n";
 }
 
@@ -121,6 +124,9 @@ Result<RestoreParameters> load_restore_parameters(const std::filesystem::path& f
     }
     if (parameters.source == RestoreSource::etcd && document.contains("above_revision")) {
         TRY(read("above_revision", parameters.above_revision));
+    }
+    if (document.contains("drops_approvers")) {
+        TRY(read("drops_approvers", parameters.drops_approvers));
     }
     if (parameters.above_revision > above_revision_max) {
         return malformed("above_revision is too large");

@@ -36,6 +36,7 @@ struct RestoreParameters {
     std::optional<crypto::PublicKey> lease_owner = {};  // Only for etcd.
     // Only for etcd: the last revision of an earlier move, which all counters must exceed, or 0.
     std::uint64_t above_revision = 0;
+    bool drops_approvers = false;  // True if the members' admins took the place of all former approvers.
 
     // Sets the two lists of clients.
     void name_clients(const std::vector<config::Description>& members, const config::InitOptions& init);

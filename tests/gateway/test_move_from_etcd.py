@@ -4,6 +4,7 @@ import json
 import random
 import shlex
 import shutil
+import socket
 import subprocess
 import sys
 import tempfile
@@ -137,7 +138,7 @@ def test_migration_preserves_all_keys_and_leases_after_random_operations(old, at
     else:
         old.stop()
         file = old.data if source == "data directory" else shutil.copy(old.data / "member/snap/db", old.data.parent)
-    moved = Moved(Path(file), at_end)
+    moved = Moved(Path(file), at_end, "--may-lose-writes" if source == "database" else "")
     gateway = moved.gateway()
     assert expected[0] and contents(gateway) == expected
     assert (moved.report["keys"], moved.report["leases"]) == tuple(map(len, expected))
@@ -157,6 +158,43 @@ def test_migration_preserves_all_keys_and_leases_after_random_operations(old, at
         backup = moved.folder.parent / "later.lkv"
         moved.loyal(f"backup {backup} --as admin")
         moved.loyal(f"restore {backup} {moved.folder.parent / 'again'}")
+
+
+def test_a_members_database_is_restored_without_an_option_only_if_it_has_every_acknowledged_write(old, folder, at_end):
+    def assert_refused(source, why):
+        said = refused(source, code=1)
+        assert why in said and "--may-lose-writes" in said
+
+    def keys_in(source, *options):
+        new = tempfile.mkdtemp(dir=folder)
+        return json.loads(run("loyal", "restore", source, new, "-w", "json", *options))["keys"]
+
+    database = old.data / "member/snap/db"
+    old.put("saved")
+    early = old.snapshot().read_bytes()[:-32]
+    old.put("last")
+    old.post("lease/grant", TTL=600)  # etcd 3.4 does not record the Raft index of these two requests.
+    old.post("kv/deleterange", key=b64("none"))
+    old.stop()
+    assert keys_in(old.data) == keys_in(database) == 2
+    assert_refused(Path(shutil.copy(database, folder)), "member/wal")
+    database.write_bytes(early)
+    assert_refused(old.data, "has writes that the database lacks")
+    assert keys_in(old.data, "--may-lose-writes") == 1
+
+    crashed = Etcd(folder, at_end)
+    crashed.put("last")
+    crashed.process.kill()
+    crashed.process.wait()
+    for source in crashed.data, crashed.data / "member/snap/db":
+        assert_refused(source, "did not shut down cleanly")
+
+    one_of_two = Etcd(folder, at_end)
+    with socket.socket() as unanswered:
+        unanswered.bind(("127.0.0.1", 0))
+        one_of_two.etcdctl(f"member add other --learner --peer-urls=http://127.0.0.1:{unanswered.getsockname()[1]}")
+        one_of_two.stop()
+    assert_refused(one_of_two.data, "2 members")
 
 
 def test_a_watch_resumed_from_a_revision_before_the_migration_is_canceled_as_compacted(old, at_end):
@@ -269,6 +307,7 @@ def test_an_etcd_snapshot_restores_into_a_governed_cluster_that_members_can_chec
             run("loyal", "key", "new", *words.split(), "--out", keys)
 
     make_keys()
+    assert "--ungoverned" in refused(file, members.removesuffix(" --governed"))
     said = refused(file, f"{members} --set quota.org-a=1KiB")
     assert 'key "shared/ours": no organization' in said and "--lease-owner" in said and "quota.org-a=" in said
     assert "a/mine" not in said
@@ -332,10 +371,11 @@ def test_restore_rejects_a_corrupt_or_truncated_etcd_snapshot(old):
         damaged = bytearray(whole[:-32])
         damaged[chance.randrange(2, len(damaged) // 4096) * 4096 + chance.randrange(48)] = chance.randrange(256)
         file.write_bytes(damaged)
-        done = subprocess.run(["loyal", "restore", file, new], capture_output=True, text=True, env=ENVIRONMENT)
+        done = subprocess.run(["loyal", "restore", file, new, "--may-lose-writes"], capture_output=True, text=True,
+                              env=ENVIRONMENT)
         assert done.returncode in (0, 2, 6) and new.exists() == (done.returncode == 0), done
         if done.returncode == 0:
-            assert "has no checksum" in done.stderr
+            assert "may be missing" in done.stderr
             shutil.rmtree(new)
 
 
@@ -345,6 +385,10 @@ def test_a_wrong_migration_command_option_or_path_gets_a_specific_error(old):
     assert "do not apply to an etcd snapshot" in refused(file, "--keep-clients")
     assert "No such file" in refused(file.with_name("missing.db"), "--lease-owner app")
     assert "member/snap/db" in refused(old.data / "member", "--lease-owner app")
+    selected = file.with_name("selected")
+    run("loyal", "cluster", "init", selected, "--base-port=0")
+    assert "--from-cluster etcd" in refused(file, f"--cluster {selected}", code=6)
+    run("loyal", "restore", file, file.with_name("moved"), "--cluster", selected, "--from-cluster=etcd")
     file.write_text("something else")
     assert "need an etcd snapshot" in refused(file, "--lease-owner app")
 

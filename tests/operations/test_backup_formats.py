@@ -83,12 +83,9 @@ def test_restore_rejects_a_foreign_backup_and_verify_matches_a_restored_cluster_
     for line in ("put balance 1", "backup agreed.lkv", "put balance 1000", "backup later.lkv", "cluster down"):
         cluster.loyal(line)
     run("loyal cluster init other --base-port 0", cwd=tmp_path)
-    for line in ("loyal --cluster other", "env LOYAL_CLUSTER=other loyal --cluster other"):
+    for line in ("loyal --cluster other", "env LOYAL_CLUSTER=other loyal"):
         assert "does not belong" in run(f"{line} restore agreed.lkv new --base-port 0", 6, tmp_path)
         assert not (tmp_path / "new").exists()
-    warned = Running("env LOYAL_CLUSTER=other loyal restore agreed.lkv warned --base-port 0", tmp_path / "log", at_end)
-    assert warned.wait() == 0
-    warned.says("warning: the backup does not belong")
 
     for name, option, new_clients in (("new", "", ["admin", "default"]), ("kept", "--keep-clients", [])):
         skipped = cluster.json(f"restore agreed.lkv {name} --base-port 0 {option}")["skipped"]

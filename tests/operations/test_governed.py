@@ -77,10 +77,10 @@ def check_restores(tmp_path, parties, backup, at_end):
     def restore(name, *options):
         done = subprocess.run(["loyal", "restore", backup, tmp_path / name, *options], env=environment(),
                               capture_output=True, text=True, check=True)
-        skipped = re.search(r"--skipped \d+", done.stdout)[0]
+        skipped = re.search(r"--skipped .*", done.stdout)[0]
         run(f"loyal backup verify {backup} --cluster {old} --restored {tmp_path / name} {skipped}")
         return done.stderr
-    assert "the new one is not" in restore("ungoverned", "--base-port=0")
+    restore("ungoverned", "--ungoverned", "--base-port=0")
     members = [*parties[:3], Party(tmp_path, "org-e", at_end)]
     notes = restore("handed-on", "--keep-clients", *(f"--member={each.description}" for each in members))
     assert "org-d has no admin" in notes and "org-b-admin" not in notes
