@@ -108,7 +108,7 @@ class CountedSignals {
     std::map<int, struct sigaction> before_;
 };
 
-std::vector<std::string> environment_with(const std::vector<std::pair<std::string, std::string>>& variables) {
+std::vector<std::string> environment_with(const EnvironmentVariables& variables) {
     std::vector<std::string> all;
     for (char** entry = ::environ; *entry != nullptr; ++entry) {
         const std::string_view text = *entry;

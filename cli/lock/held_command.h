@@ -14,9 +14,11 @@
 
 namespace loyal::cli {
 
+using EnvironmentVariables = std::vector<std::pair<std::string, std::string>>;  // Names and values.
+
 struct HeldCommand {
-    std::vector<std::string> arguments;                          // The program and its arguments.
-    std::vector<std::pair<std::string, std::string>> variables;  // Added to the command's environment.
+    std::vector<std::string> arguments;  // The program and its arguments.
+    EnvironmentVariables variables;      // Added to the command's environment.
     std::chrono::milliseconds ttl{};
     // Returns the time before which the lease cannot expire, or nullopt once the lock is lost. It must not block.
     std::function<std::optional<BootClock::time_point>()> held_until;

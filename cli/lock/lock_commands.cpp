@@ -1,5 +1,7 @@
 // `loyal lock` acquires a fair distributed lock with a fencing token. `loyal elect` runs a leader election that is
 // built on the same lock.
+#include <cstdlib>
+#include <filesystem>
 #include <future>
 #include <memory>
 #include <thread>
@@ -18,6 +20,7 @@
 #include "cli/terminal/model_arguments.h"
 #include "cli/terminal/value_argument.h"
 #include "client/recipes/lock.h"
+#include "crypto/token_key.h"
 
 namespace loyal::cli {
 
@@ -173,16 +176,35 @@ Answer<Exit> hold(HeldLock& held, const std::atomic<bool>& interrupted) {
                           : refuse(Exit::negative, "lock_lost", "the lock was lost: " + held.why());
 }
 
+// Returns the variables that give a command the cluster, key and keyring that the user has selected. The paths are
+// absolute, because the command may change its directory.
+EnvironmentVariables selection_variables(const Globals& globals, const config::Cluster& cluster) {
+    EnvironmentVariables variables;
+    if (globals.cluster != Globals().cluster || std::getenv("LOYAL_CLUSTER") != nullptr) {
+        variables.emplace_back("LOYAL_CLUSTER", std::filesystem::absolute(cluster_path_of(globals.cluster)));
+    }
+    if (!globals.key.empty() || !globals.as.empty()) {
+        const std::filesystem::path key = key_path_of(globals, cluster, "default");
+        variables.emplace_back("LOYAL_KEY", crypto::is_token_uri(key.native()) ? key : std::filesystem::absolute(key));
+    }
+    if (!globals.keyring.empty()) {
+        variables.emplace_back("LOYAL_KEYRING", std::filesystem::absolute(globals.keyring));
+    }
+    return variables;
+}
+
 // Runs the user's command while holding the lock, and returns the command's exit code unchanged.
-Answer<Exit> run_held(HeldLock& held, const LockOptions& options, milliseconds ttl) {
+Answer<Exit> run_held(HeldLock& held, const LockOptions& options, milliseconds ttl, EnvironmentVariables variables) {
     const client::LeaseKeeper& keeper = held.lock().keeper();
-    const HeldCommandOutcome outcome = TRY(run_held_command(
-        {.arguments = options.command,
-         .variables = {{"LOYAL_FENCING_TOKEN", std::to_string(held.lock().token())},
-                       {"LOYAL_LOCK", options.name},
-                       {"LOYAL_LEASE", std::to_string(keeper.lease().value)}},
-         .ttl = ttl,
-         .held_until = [&] { return held.is_lost() ? std::nullopt : std::optional(keeper.good_until()); }}));
+    variables.insert(variables.end(), {{"LOYAL_FENCING_TOKEN", std::to_string(held.lock().token())},
+                                       {"LOYAL_LOCK", options.name},
+                                       {"LOYAL_LEASE", std::to_string(keeper.lease().value)}});
+    const HeldCommandOutcome outcome = TRY(run_held_command({
+        .arguments = options.command,
+        .variables = std::move(variables),
+        .ttl = ttl,
+        .held_until = [&] { return held.is_lost() ? std::nullopt : std::optional(keeper.good_until()); },
+    }));
     if (held.release() && !outcome.was_terminated) {
         return static_cast<Exit>(outcome.exit_code);
     }
@@ -212,13 +234,14 @@ Answer<Exit> hold_lock(const Globals& globals, const LockOptions& options, const
         return refuse(interrupted ? Exit::negative : static_cast<Exit>(options.conflict_exit_code), "lock_not_held",
                       turn.error().why);
     }
-    if (!options.quiet) {
+    if (!options.quiet && options.command.empty()) {
         print_held(globals, queue, options, what);
     }
     TRY(broken_pipe.flush_optional_output());
     HeldLock held(*connection.client, queue);
     return options.command.empty() ? hold(held, interrupted)
-                                   : run_held(held, options, milliseconds(request.terms.ttl_ms));
+                                   : run_held(held, options, milliseconds(request.terms.ttl_ms),
+                                              selection_variables(globals, connection.cluster));
 }
 
 // Tries to release the lock for every other client in its queue. The replicas accept that only for a client without
@@ -335,7 +358,7 @@ void add_shared(CLI::App* command, const std::shared_ptr<LockOptions>& options) 
         ->type_name("CODE")
         ->check(CLI::Range(0, 255));
     command->add_flag("-q,--quiet", options->quiet,
-                      "Do not print the fencing token, so that standard output holds only the command's output");
+                      "Do not print the fencing token. With a command, it is never printed");
 }
 
 }  // namespace
@@ -344,12 +367,14 @@ void add_lock_commands(CLI::App& app, CommandContext& context) {
     auto lock_options = std::make_shared<LockOptions>();
     CLI::App* lock = add_command(
         app, "lock",
-        "Hold a lock until Ctrl-C, or while a command runs\nIt waits for the lock, and prints its fencing token",
-        "loyal lock backups\n  loyal lock backups --quiet -- tar -cz data | ./upload.sh\n"
-        "  loyal lock backups --quiet --wait 0s -E 75 -- ./backup.sh\n\n"
+        "Hold a lock until Ctrl-C, or while a command runs\n"
+        "It waits for the lock. Without a command, it then prints the fencing token",
+        "loyal lock backups\n  loyal lock backups -- tar -cz data | ./upload.sh\n"
+        "  loyal lock backups --wait 0s -E 75 -- ./backup.sh\n\n"
         "A command given after -- runs with LOYAL_FENCING_TOKEN, LOYAL_LOCK and LOYAL_LEASE in its environment, for "
-        "writes with --fence \"$LOYAL_LOCK=$LOYAL_FENCING_TOKEN\". It receives the signals that are sent to loyal, "
-        "and loyal exits with its exit code.\n\n"
+        "writes with --fence \"$LOYAL_LOCK=$LOYAL_FENCING_TOKEN\". It inherits the selected cluster, key and keyring "
+        "as LOYAL_CLUSTER, LOYAL_KEY and LOYAL_KEYRING, and has standard output to itself. It receives the signals "
+        "that are sent to loyal, and loyal exits with its exit code.\n\n"
         "If the lock is lost, or loyal is killed or stays stopped, the command and its children receive SIGTERM, and "
         "SIGKILL at most 2 seconds later, before the lease can expire. After a lost lock, loyal exits with code 1.");
     lock->add_option("name", lock_options->name, "Name of the lock, 1 to 4096 bytes")->required()->type_name("NAME");
@@ -371,7 +396,7 @@ void add_lock_commands(CLI::App& app, CommandContext& context) {
         add_command(app, "elect",
                     "Campaign in a leader election, or show the leader\nA candidate stays the leader until Ctrl-C, or "
                     "while a command runs",
-                    "loyal elect scheduler host-7\n  loyal elect scheduler host-7 --quiet -- ./scheduler\n"
+                    "loyal elect scheduler host-7\n  loyal elect scheduler host-7 -- ./scheduler\n"
                     "  loyal elect scheduler --query\n  loyal elect scheduler --observe\n\n"
                     "A command given after -- starts once this process is the leader, and is terminated if the "
                     "leadership is lost. See `loyal lock --help` for its environment and the exit codes.");

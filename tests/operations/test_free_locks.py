@@ -10,7 +10,7 @@ def test_a_restore_keeps_the_lock_idle_time_and_still_rejects_old_fencing_tokens
         put = f"put k v --fence job={token}"
         return not cluster.loyal(put, None) and "fenced" in cluster.loyal(put, 1)
 
-    first = int(cluster.loyal("lock job -- true"))
+    first = int(cluster.loyal("lock job -- printenv LOYAL_FENCING_TOKEN"))
     soon(lambda: idle_times() == {86_400_000}, "the default idle time")
     for wrong in ("0s", "500ms", "3651d", "soon"):
         assert "from 1s to 3650d, or off" in cluster.loyal(f"propose lock-idle-time {wrong}", 2)
@@ -19,14 +19,14 @@ def test_a_restore_keeps_the_lock_idle_time_and_still_rejects_old_fencing_tokens
     cluster.loyal("propose lock-idle-time off")
     soon(lambda: idle_times() == {0}, "no idle time")
     cluster.loyal(f"backup {tmp_path}/b.lkv")
-    lost = int(cluster.loyal("lock job -- true"))
+    lost = int(cluster.loyal("lock job -- printenv LOYAL_FENCING_TOKEN"))
     assert lost > first
 
     cluster.loyal(f"restore {tmp_path}/b.lkv {tmp_path}/new --base-port 0")
     cluster.loyal("cluster down")
     cluster = Cluster(tmp_path / "new", at_end)
     assert is_fenced(lost)
-    assert int(cluster.loyal("lock job -- true")) > lost
+    assert int(cluster.loyal("lock job -- printenv LOYAL_FENCING_TOKEN")) > lost
     soon(lambda: idle_times() == {0}, "no idle time after the restore")
 
 

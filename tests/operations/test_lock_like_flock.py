@@ -6,10 +6,10 @@ import uuid
 
 import pytest
 from jobs import Terminal, content, state_of
-from rig import PATIENCE_S, soon
+from rig import PATIENCE_S, run, soon
 
-WRAPPERS = {"flock": "flock --close {name}", "lock": "loyal --timeout 90s lock {name} --ttl 5m --quiet --",
-            "elect": "loyal --timeout 90s elect {name} me --ttl 5m -q --"}
+WRAPPERS = {"flock": "flock --close {name}", "lock": "loyal --timeout 90s lock {name} --ttl 5m --",
+            "elect": "loyal --timeout 90s -w json elect {name} me --ttl 5m --"}
 
 # Each job is a Bash line in which WRAP stands for the wrapper.
 JOBS = {
@@ -78,6 +78,17 @@ def test_an_option_chooses_the_exit_code_for_a_lock_that_is_not_acquired(jobs):
     ours = ("loyal lock l -q -- loyal lock l --wait 0s -E 75 -- true; echo $?; "
             "loyal lock l -q --conflict-exit-code 75 -- false; echo $?")
     assert observe(jobs, "lock", ours) == observe(jobs, "flock", job) == "75\n1\n"
+
+
+def test_the_command_inherits_the_selected_cluster_key_and_keyring(jobs):
+    cluster = jobs.cluster
+    cluster.loyal("auth add-client job --rights rw")
+    cluster.loyal("keyring new secret/ --keyring job.keyring")
+    selection = "--cluster cluster --as job --keyring job.keyring"
+    job = "sh -c 'cd / && loyal --timeout 90s put secret/k plaintext'"
+    assert run(f"loyal {selection} --timeout 90s lock inherits --ttl 5m -- {job}", cwd=cluster.folder.parent) == "OK\n"
+    assert cluster.loyal("get secret/k --keyring job.keyring").strip() == "plaintext"
+    assert cluster.loyal("history secret/k --authors --keys-only").startswith("job\t")
 
 
 def reads_a_password_despite_redirected_input(terminal, wrap, jobs):

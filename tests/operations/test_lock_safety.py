@@ -76,7 +76,8 @@ def test_a_holder_that_cannot_reach_the_cluster_kills_its_command(cluster, tmp_p
     assert {state_of(pid) for pid in pids} == {"Z"}
 
 
-@pytest.mark.parametrize("line", ["lock l --ttl 1h", "lock l --ttl 1h -- sleep 999", "lease keep-alive {lease}"])
+@pytest.mark.parametrize("line", ["lock l --ttl 1h", "lock l --ttl 1h -- sh -c 'echo held; exec sleep 999'",
+                                  "lease keep-alive {lease}"])
 def test_a_holder_that_wakes_up_after_its_ttl_knows_that_its_lease_is_gone(cluster, tmp_path, at_end, line):
     line = line.format(lease=cluster.loyal("lease grant 1h").strip())
     holder = Jobs(cluster, tmp_path, at_end).start(f"env LD_PRELOAD={PROGRAMS}/loyal_suspended_clock.so loyal {line}",
@@ -97,7 +98,7 @@ def test_a_revoked_lease_is_reported_even_if_the_command_exits_before_the_next_r
     assert json.loads(jobs.errors().splitlines()[-1])["error"]["code"] == "lock_lost"
 
 
-@pytest.mark.parametrize("command", ["", "-- sleep 999"])
+@pytest.mark.parametrize("command", ["", r"""-- sh -c 'echo {\"lease\": $LOYAL_LEASE}; exec sleep 999'"""])
 def test_a_revoked_lease_ends_the_holder_long_before_the_next_renewal(jobs, name, command):
     holder = jobs.start(f"loyal -w json lock {name} --ttl 1h {command}", stdout=subprocess.PIPE)
     jobs.cluster.loyal(f"lease revoke {json.loads(holder.stdout.readline())['lease']}")

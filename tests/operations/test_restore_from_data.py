@@ -171,7 +171,7 @@ def test_a_restore_keeps_client_keys_and_permissions_and_raises_fencing_tokens(
     cluster.loyal("auth grant app rw --prefix app/")
     cluster.loyal("auth add-client boss --rights rwa")
     cluster.loyal("--as boss auth remove-client admin")
-    token = int(cluster.loyal("lock job -- true"))
+    token = int(cluster.loyal("lock job -- printenv LOYAL_FENCING_TOKEN"))
     rights = cluster.json("--as boss auth list")["clients"]
     cluster.loyal("cluster down")
 
@@ -185,7 +185,7 @@ def test_a_restore_keeps_client_keys_and_permissions_and_raises_fencing_tokens(
     new.loyal(f"--key {cluster.folder}/keys/client-admin.key get app/a", 5)
     founders = tomllib.loads((new.folder / "cluster.toml").read_text())["client"]
     assert [each["name"] for each in founders if "admin" in each["rights"]] == ["boss"]
-    assert int(new.loyal("lock job -- true")) > token + 10**12
+    assert int(new.loyal("lock job -- printenv LOYAL_FENCING_TOKEN")) > token + 10**12
 
 
 def test_a_restore_with_new_clients_rejects_the_old_client_keys(ended, at_end):

@@ -31,7 +31,7 @@ def test_a_state_format_upgrade_keeps_revisions_history_leases_and_fencing_token
     soon(lambda: formats_of(cluster) == {3}, "format 3 on all replicas")
     assert before == [cluster.json("get --prefix ''")["items"], cluster.loyal("history a"),
                       cluster.loyal("get a --rev 2")]
-    assert cluster.loyal("lock l -- true").strip() == "2"
+    assert cluster.loyal("lock l -- printenv LOYAL_FENCING_TOKEN").strip() == "2"
     cluster.loyal(f"lease revoke {lease}")
     cluster.loyal("get b", 1)
     assert "nothing to change" in cluster.loyal("members set state_format=3")

@@ -121,21 +121,21 @@ TEST(BackupAndRestore, a_restored_cluster_has_the_backed_up_writes_and_reuses_no
     ClusterOfProcesses cluster;
     cluster.up();
     ASSERT_EQ(cluster.loyal({"put", "important", "yes"}).exit, 0);
-    ASSERT_EQ(cluster.loyal({"lock", "job", "--", "true"}).out, "1\n");
+    ASSERT_EQ(cluster.loyal({"lock", "job", "--", "printenv", "LOYAL_FENCING_TOKEN"}).out, "1\n");
     const std::string file = cluster.path("backup.lkv");
     const Ran taken = cluster.loyal({"backup", file, "-w", "json"});
     ASSERT_EQ(taken.exit, 0) << taken.error;
     EXPECT_EQ(json::parse(taken.out)["current"], true);
     const std::uint64_t lost =
         json::parse(cluster.loyal({"put", "important", "later", "-w", "json"}).out)["revision"].get<std::uint64_t>();
-    ASSERT_EQ(cluster.loyal({"lock", "job", "--", "true"}).out, "2\n");
+    ASSERT_EQ(cluster.loyal({"lock", "job", "--", "printenv", "LOYAL_FENCING_TOKEN"}).out, "2\n");
 
     const std::string directory = cluster.path("restored");
     const OtherCluster restored(directory, {"restore", file, directory, "--base-port", "0"});
     const Ran up = restored.loyal({"cluster", "up"});
     ASSERT_EQ(up.exit, 0) << up.out << up.error << restored.log_of(0);
     EXPECT_EQ(restored.loyal({"get", "important"}).out, "yes");
-    EXPECT_GT(std::stoull(restored.loyal({"lock", "job", "--", "true"}).out), 2U);
+    EXPECT_GT(std::stoull(restored.loyal({"lock", "job", "--", "printenv", "LOYAL_FENCING_TOKEN"}).out), 2U);
     // Whoever saw the lost change has to begin anew.
     const Ran watch = restored.loyal({"watch", "important", "--rev", std::to_string(lost + 1), "--limit", "1"});
     EXPECT_EQ(watch.exit, 1) << watch.out << watch.error;

@@ -181,8 +181,8 @@ TEST(KvDataModelEndToEnd,
                                            "sh",   "-c", "echo $LOYAL_LOCK=$LOYAL_FENCING_TOKEN; [ 1 = 1 ] && exit 42"};
     const Ran first = cluster.loyal(show);
     EXPECT_EQ(first.exit, 42) << first.error;
-    EXPECT_EQ(first.out, "1\nl=1\n");
-    EXPECT_EQ(cluster.loyal(show).out, "2\nl=2\n");
+    EXPECT_EQ(first.out, "l=1\n");
+    EXPECT_EQ(cluster.loyal(show).out, "l=2\n");
     EXPECT_EQ(cluster.loyal({"put", "k", "new", "--fence", "l=2"}).exit, 0);
     const Ran fenced = cluster.loyal({"put", "k", "old", "--fence", "l=1", "-w", "json"});
     EXPECT_EQ(fenced.exit, 1);
@@ -212,9 +212,9 @@ TEST(KvDataModelEndToEnd, a_lock_is_exclusive_and_granted_to_waiters_in_fifo_ord
             return report.is_object() && report["waiting"] == count;
         });
     };
-    const auto second = cluster.start_loyal({"lock", "l", "--", "true"});
+    const auto second = cluster.start_loyal({"lock", "l", "--", "printenv", "LOYAL_FENCING_TOKEN"});
     ASSERT_TRUE(waiting(1));
-    const auto third = cluster.start_loyal({"lock", "l", "--", "true"});
+    const auto third = cluster.start_loyal({"lock", "l", "--", "printenv", "LOYAL_FENCING_TOKEN"});
     ASSERT_TRUE(waiting(2));
     EXPECT_TRUE(second->running() && third->running());
     holder->signal(SIGTERM);
@@ -241,7 +241,7 @@ TEST(KvDataModelEndToEnd, a_command_run_under_a_lock_is_terminated_when_the_lock
     const Ran lost = holder->finish();
     EXPECT_EQ(lost.exit, 1);
     EXPECT_THAT(lost.error, HasSubstr("the lock was lost"));
-    EXPECT_EQ(lost.out, "1\n");
+    EXPECT_EQ(lost.out, "");
 }
 
 // The holder is stopped past its lease, as by a long pause of its machine.
@@ -252,7 +252,7 @@ TEST(KvDataModelEndToEnd, a_write_by_an_expired_lock_holder_is_refused_only_if_i
     ASSERT_TRUE(eventually([&] { return cluster.loyal({"elect", "l", "--query"}).exit == 0; }));
     zombie->signal(SIGSTOP);
     const Ran next = cluster.loyal({"lock", "l", "--", "sh", "-c", "echo $LOYAL_FENCING_TOKEN"});
-    EXPECT_EQ(next.out, "2\n2\n") << next.error;
+    EXPECT_EQ(next.out, "2\n") << next.error;
     EXPECT_EQ(cluster.loyal({"put", "job", "zombie", "--fence", "l=1"}).exit, 1);
     EXPECT_EQ(cluster.loyal({"get", "job"}).exit, 1);
     EXPECT_EQ(cluster.loyal({"put", "job", "zombie"}).exit, 0) << "nothing but the fence knows";
