@@ -8,7 +8,7 @@ loyal_library(loyal_gateway_transport
     SOURCES transport/authority.cpp transport/buffers.cpp transport/connection.cpp transport/grpc.cpp
         transport/grpc_call.cpp transport/gzip.cpp transport/http.cpp transport/json_messages.cpp transport/protocol.cpp
         transport/list_memory.cpp transport/request_window.cpp transport/response_encoder.cpp transport/turns.cpp
-        transport/server.cpp transport/websocket.cpp
+        transport/local_accounts.cpp transport/server.cpp transport/websocket.cpp
     PUBLIC loyal_daemon protobuf::libprotobuf
     PRIVATE loyal_tls Boost::headers OpenSSL::SSL PkgConfig::nghttp2 PkgConfig::zlib nlohmann_json::nlohmann_json
         spdlog::spdlog)

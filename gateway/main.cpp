@@ -33,7 +33,7 @@ namespace {
 
 struct Arguments {
     std::string cluster = "./loyal-cluster";
-    std::string as = "default";
+    std::string as;
     std::string key;
     std::string keyring;
     bool raw_values = false;
@@ -79,7 +79,9 @@ void define(CLI::App& app, Arguments& arguments) {
     CLI::Option* as = app.add_option("--as", arguments.as,
                                      "Name of the LoyalKV client that signs all requests; its key is "
                                      "keys/client-NAME.key or NAME.key in the cluster directory");
-    app.add_option("--key", arguments.key, "Client key file or PKCS#11 URI to sign all requests with, instead of --as")
+    app.add_option("--key", arguments.key,
+                   "Client key file or PKCS#11 URI to sign all requests with, instead of --as (default: the value of "
+                   "LOYAL_KEY, or else the key of client \"default\")")
         ->excludes(as);
     app.add_option("--keyring", arguments.keyring,
                    "Encrypt and decrypt the values under this keyring's prefixes. The file is reloaded when it changes")
@@ -99,6 +101,14 @@ void define(CLI::App& app, Arguments& arguments) {
                "or a certificate, and the key of --as or --key signs only health checks. A user with "
                "`proposals = true` can propose and approve changes of keys. The file is reloaded when it changes")
             ->check(empty_path_problem);
+    app.add_option(
+           "--allow-accounts", arguments.server.accounts,
+           "Comma-separated names or user IDs of the accounts on this machine that may call the gateway, besides "
+           "its own and root, or `all` (default: none, but all with --users-file or --trusted-ca-file)")
+        ->envname("LOYAL_ALLOW_ACCOUNTS")
+        ->delimiter(',')
+        ->allow_extra_args(false)
+        ->default_str("");
     app.add_option("--auth-token-ttl", arguments.token_ttl, "How long an unused token stays valid (maximum 1d)")
         ->needs(users);
     app.add_flag("--hash-password", arguments.hashes_password,
@@ -262,10 +272,20 @@ ClientSettings client_settings(const Arguments& arguments, const config::Cluster
     return settings;
 }
 
+std::string selected_key(const Arguments& arguments, const config::Cluster& cluster) {
+    if (!arguments.key.empty()) {
+        return arguments.key;
+    }
+    if (!arguments.as.empty()) {
+        return client::key_path_for(cluster, arguments.as);
+    }
+    const char* const variable = std::getenv("LOYAL_KEY");
+    return variable != nullptr && *variable != '\0' ? variable : client::key_path_for(cluster, "default").string();
+}
+
 void serve(const Arguments& arguments) {
     const config::Cluster cluster = or_end(config::load_cluster(arguments.cluster), FatalCode::config);
-    const std::string key =
-        arguments.key.empty() ? client::key_path_for(cluster, arguments.as).string() : arguments.key;
+    const std::string key = selected_key(arguments, cluster);
     or_end(config::AddressOverrides::parse({arguments.connect_to}), FatalCode::config);
     const auto own_key = load_key(key);
     end_on_error(own_key);

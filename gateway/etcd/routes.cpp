@@ -1,7 +1,9 @@
 #include "gateway/etcd/routes.h"
 
 #include <fmt/format.h>
+#include <spdlog/spdlog.h>
 
+#include "base/refusal_log_limiter.h"
 #include "gateway/etcd/authenticator.h"
 #include "gateway/etcd/health.h"
 #include "gateway/etcd/metrics.h"
@@ -98,6 +100,13 @@ class RefusedWatches final : public Handler {
     Ending why_;
 };
 
+void log_account_refusal(const std::string& why) {
+    static RefusalLogLimiter limiter;
+    if (limiter.is_new("", why, RefusalLogLimiter::Clock::now())) {
+        spdlog::warn("event=account_refused why={:?}", why);
+    }
+}
+
 constexpr const char* only_metrics =
     "this port serves only GET /metrics, /health, /livez and /readyz; the etcd API is at the address of --listen";
 
@@ -172,6 +181,9 @@ void EtcdRoutes::add(const std::string& name, std::initializer_list<const char*>
         ++count;
         count_by_api_version(*call, service.streams);
         const Reply<Backend*> backend = service.is_public ? Reply<Backend*>(&backend_) : backend_for(call->caller);
+        if (!backend && !call->caller.account_refusal.empty()) {
+            log_account_refusal(call->caller.account_refusal);
+        }
         if (!backend && service.request == &etcd::WatchRequest::default_instance()) {
             ++backend_.shared.failures[backend.error().code];
             return std::make_shared<RefusedWatches>(std::move(call), backend.error());
@@ -190,6 +202,9 @@ void EtcdRoutes::add(const std::string& name, std::initializer_list<const char*>
 }
 
 Reply<Backend*> EtcdRoutes::backend_for(const Caller& caller) {
+    if (!caller.account_refusal.empty()) {
+        return refuse(Code::permission_denied, caller.account_refusal);
+    }
     if (backend_.shared.authenticator == nullptr) {
         return &backend_;
     }

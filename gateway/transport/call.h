@@ -70,6 +70,7 @@ struct Caller {
     std::string address{};           // The client's IP address.
     std::string certificate_name{};  // The common name in its verified certificate, if it has one.
     std::string token{};             // The token that it sent. Not verified.
+    std::string account_refusal{};   // Why its account may not call the gateway, or empty if it may.
 
     // Takes the value of a `token` or `authorization` header.
     void set_token(std::string_view header) {

@@ -71,7 +71,7 @@ Connection::~Connection() {
     server_.connections.erase(this);
 }
 
-void Connection::start(bool uses_tls) {
+void Connection::start(bool uses_tls, std::string account_refusal) {
     error_code ignored;
     socket_.set_option(boost::asio::ip::tcp::no_delay(true), ignored);
     socket_.set_option(boost::asio::socket_base::keep_alive(true), ignored);
@@ -79,6 +79,7 @@ void Connection::start(bool uses_tls) {
         ::setsockopt(socket_.native_handle(), IPPROTO_TCP, option, &keepalive_seconds, sizeof(keepalive_seconds));
     }
     line_.caller.address = socket_.remote_endpoint(ignored).address().to_string();
+    line_.caller.account_refusal = std::move(account_refusal);
     if (!uses_tls) {
         return read();
     }

@@ -35,7 +35,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
     Connection(const Connection&) = delete;
     Connection& operator=(const Connection&) = delete;
 
-    void start(bool uses_tls);
+    void start(bool uses_tls, std::string account_refusal);  // See Caller::account_refusal.
     // Closes the connection if the server's current TLS context does not trust the client's certificate.
     void check_client();
     // Closes the connection once its unary calls have finished (Protocol::drain).

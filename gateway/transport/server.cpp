@@ -11,6 +11,7 @@
 
 #include "base/refusal_log_limiter.h"
 #include "gateway/transport/connection.h"
+#include "gateway/transport/local_accounts.h"
 #include "net/tls.h"
 
 namespace loyal::gateway {
@@ -108,6 +109,7 @@ struct ListeningPort {
     const bool uses_tls;
     tcp::acceptor acceptor;
     ConnectionSlots slots;
+    std::optional<LocalAccounts> accounts;  // Absent if the port serves every account.
     OncePerMinute full_warning;
     bool accepts = false;
 };
@@ -134,8 +136,9 @@ struct Server::Loop {
             }
             std::string url = port.url_of(socket.local_endpoint(error));
             reload_tls();  // As in etcd, a new connection always sees the current files.
+            std::string refusal = port.accounts ? port.accounts->refusal_of(socket) : "";
             std::make_shared<Connection>(std::move(socket), state, port.routes, std::move(url), std::move(slot))
-                ->start(port.uses_tls);
+                ->start(port.uses_tls, std::move(refusal));
             accept(port);
         });
     }
@@ -245,9 +248,19 @@ tl::expected<std::string, NoServer> Server::listen(const ServerOptions& options)
         }
         loop_->use_tls(std::move(*tls));
     }
-    return loop_->ports
-        .emplace_back(loop_->io, loop_->state.routes, loop_->state.tls != nullptr, options.connections_max)
-        .open(at, "--listen", options.listen);
+    ListeningPort& port =
+        loop_->ports.emplace_back(loop_->io, loop_->state.routes, loop_->state.tls != nullptr, options.connections_max);
+    std::string url = TRY(port.open(at, "--listen", options.listen));
+    if (options.accounts.empty() ? authenticates : options.accounts == std::vector<std::string>{"all"}) {
+        return url;
+    }
+    Result<LocalAccounts> accounts = LocalAccounts::open(options.accounts, port.acceptor.local_endpoint());
+    if (!accounts) {
+        return no_server(accounts.error().code == Errc::system ? FatalCode::system : FatalCode::config,
+                         accounts.error().message);
+    }
+    port.accounts = std::move(*accounts);
+    return url;
 }
 
 tl::expected<std::string, NoServer> Server::listen_for_metrics(const std::string& url, Routes& routes) {

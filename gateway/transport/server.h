@@ -3,6 +3,8 @@
 #pragma once
 
 #include <chrono>
+#include <string>
+#include <vector>
 
 #include "base/fatal.h"
 #include "gateway/transport/buffers.h"
@@ -18,6 +20,9 @@ struct ServerOptions {
     // files when they change.
     std::string certificate, key, client_authority;
     bool has_users = false;  // True if the routes authenticate their callers.
+    // The accounts that may call besides the server's own and root, or only "all". If it is empty, a server with users
+    // or client certificates does not check accounts.
+    std::vector<std::string> accounts;
 };
 // Each metrics port has its own limit, so that clients and probes cannot lock each other out.
 inline constexpr std::size_t metrics_connections_max = 32;
