@@ -71,16 +71,11 @@ Daemon replica_daemon(const Cluster& cluster, const DirectoryReplica& replica) {
     return daemon;
 }
 
-Daemon gateway_daemon(const Cluster& cluster, const fs::path& keyring) {
-    Daemon daemon{"loyal-gateway",
-                  {{"--cluster", config_path_of(cluster)}},
-                  gateway_file(cluster, "pid"),
-                  gateway_file(cluster, "log")};
-    if (!keyring.empty()) {
-        std::error_code ignored;
-        daemon.options.emplace_back("--keyring", fs::absolute(keyring, ignored).lexically_normal());
-    }
-    return daemon;
+Daemon gateway_daemon(const Cluster& cluster) {
+    return {"loyal-gateway",
+            {{"--cluster", config_path_of(cluster)}},
+            gateway_file(cluster, "pid"),
+            gateway_file(cluster, "log")};
 }
 
 using CommandLine = std::vector<std::string>;
@@ -417,28 +412,22 @@ fs::path gateway_file(const Cluster& cluster, const std::string& kind) {
     return cluster.directory / "run" / ("gateway." + kind);
 }
 
-std::optional<ProcessHandle> find_gateway(const Cluster& cluster, const fs::path& keyring, ProcessTie least) {
+std::optional<ProcessHandle> find_gateway(const Cluster& cluster, ProcessTie least) {
     // Any other gateway is just a client of the cluster.
     const auto selects = [](const CommandLine& words) {
         return option_value(words, "--url-file").ends_with("/run/gateway.url");
     };
-    const Daemon daemon = gateway_daemon(cluster, keyring);
-    std::optional<ProcessHandle> process = find_daemon(cluster, daemon, selects, least);
-    if (process && !keyring.empty() &&
-        option_value(command_line_of(process->pid()), "--keyring") != daemon.options.back().second) {
-        return std::nullopt;
-    }
-    return process;
+    return find_daemon(cluster, gateway_daemon(cluster), selects, least);
 }
 
-Result<ProcessHandle> start_gateway(const Cluster& cluster, const fs::path& key, const std::string& listen,
-                                    const fs::path& keyring) {
-    Daemon daemon = gateway_daemon(cluster, keyring);
+Result<ProcessHandle> start_gateway(const Cluster& cluster, const std::map<std::string, std::string>& options) {
+    Daemon daemon = gateway_daemon(cluster);
     const fs::path program = TRY(find_program(daemon.program));
     const fs::path url = gateway_file(cluster, "url");
     std::error_code ignored;
     fs::remove(url, ignored);
-    daemon.options.insert(daemon.options.end(), {{"--key", key}, {"--listen", listen}, {"--url-file", url}});
+    daemon.options.insert(daemon.options.end(), options.begin(), options.end());
+    daemon.options.emplace_back("--url-file", url);
     return start_daemon(program, daemon);
 }
 
@@ -446,7 +435,7 @@ std::vector<ProcessHandle> find_cluster_processes(const fs::path& directory) {
     Cluster cluster;
     cluster.directory = directory;
     const Daemon replica{"loyald", {{"--config", config_path_of(cluster)}}, {}, {}};
-    const Daemon gateway = gateway_daemon(cluster, {});
+    const Daemon gateway = gateway_daemon(cluster);
     std::vector<ProcessHandle> found;
     for (const pid_t pid : all_pids()) {
         std::optional<ProcessHandle> process = open_process(pid);  // Before the check, as in find_daemon.

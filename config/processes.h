@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -83,15 +84,13 @@ enum class ProcessTie : std::uint8_t {
                                                   const DirectoryReplica& replica, const std::string& variable = {});
 void remove_pid_file(const DirectoryReplica& replica);
 
-// Returns the path of a file that belongs to the etcd gateway started by `loyal cluster up`. `kind` is "pid", "log" or
-// "url"; the URL file is written once the gateway is listening. The next two functions find and start that gateway, of
-// which there is at most one. If `keyring` is not empty, they find and start a gateway that uses this keyring file.
+// Returns the path of a file that belongs to the etcd gateway started by `loyal cluster up`. `kind` is "pid", "log",
+// "settings" or "url"; the URL file is written once the gateway is listening. The next two functions find and start
+// that gateway, of which there is at most one. `options` are pairs of a command-line option and its value.
 [[nodiscard]] std::filesystem::path gateway_file(const Cluster& cluster, const std::string& kind);
-[[nodiscard]] std::optional<ProcessHandle> find_gateway(const Cluster& cluster,
-                                                        const std::filesystem::path& keyring = {},
-                                                        ProcessTie least = ProcessTie::started);
-[[nodiscard]] Result<ProcessHandle> start_gateway(const Cluster& cluster, const std::filesystem::path& key,
-                                                  const std::string& listen, const std::filesystem::path& keyring);
+[[nodiscard]] std::optional<ProcessHandle> find_gateway(const Cluster& cluster, ProcessTie least = ProcessTie::started);
+[[nodiscard]] Result<ProcessHandle> start_gateway(const Cluster& cluster,
+                                                  const std::map<std::string, std::string>& options);
 
 // Returns the replicas and gateways that were started for the cluster in `directory`. They are recognized by their
 // command lines, so this needs neither pid files nor cluster.toml.

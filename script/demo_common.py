@@ -51,8 +51,9 @@ class Cluster:
     """Seven replicas and a gateway. A Byzantine replica and a killed one are two faults, which four cannot tolerate."""
 
     def __init__(self, stage: Path, at_end: contextlib.ExitStack, client: str, prefix: str,
-                 snapshot: Path | None = None, gateway_port: int = 0) -> None:
-        """If the cluster starts from an etcd snapshot, `client` owns its leases and may use all keys."""
+                 snapshot: Path | None = None, gateway_port: int = 0, account: str | None = None) -> None:
+        """If the cluster starts from an etcd snapshot, `client` owns its leases and may use all keys. The gateway
+        also serves the local `account`."""
         self.stage = stage
         self.traitor: int | None = None
         shape = ["--replicas", "7", "--experiments", "--base-port", "0"]
@@ -65,7 +66,8 @@ class Cluster:
         loyal("cluster", "up")
         if not snapshot:
             loyal("auth", "add-client", client, "--rights", "read,write", "--prefix", prefix)
-        started = loyal("cluster", "up", "--gateway", "--as", client, "--gateway-listen", f"127.0.0.1:{gateway_port}")
+        started = loyal("cluster", "up", "--gateway", "--as", client, "--gateway-listen", f"127.0.0.1:{gateway_port}",
+                        *(["--gateway-allow-accounts", account] if account else []))
         self.pids: list[int] = [replica["pid"] for replica in started["replicas"]]
         self.gateway: str = started["gateway"]["url"]
         tell(f"Started seven replicas, which tolerate two faulty ones, and an etcd gateway at {self.gateway}.")

@@ -96,7 +96,7 @@ class Writer(threading.Thread):
 
 
 def show(stage: Path, at_end: contextlib.ExitStack) -> None:
-    cluster = Cluster(stage, at_end, "patroni", "/service/")
+    cluster = Cluster(stage, at_end, "patroni", "/service/", account=USER)
     first = Node("pg1", stage, cluster.gateway, at_end)
     wait_for("pg1 to become the leader", lambda: first.sql("select 1 from pg_roles where rolname = 'replication'"))
     second = Node("pg2", stage, cluster.gateway, at_end)

@@ -37,7 +37,7 @@ struct ClusterArguments {
     InitArguments init;
     std::vector<std::uint16_t> only;
     bool gateway = false;
-    std::string gateway_listen = "127.0.0.1:2379";
+    GatewayArguments gateway_settings;
     bool yes = false;
     bool keep_keys = false;
 };
@@ -130,6 +130,20 @@ Answer<void> check_same(const config::Cluster& cluster, const InitArguments& ini
               fmt::format("{} revisions of history", cluster.history_revisions)));
     TRY(check("--checkpoint-interval", wanted.checkpoint_interval == cluster.checkpoint_interval,
               fmt::format("a checkpoint every {} blocks", cluster.checkpoint_interval)));
+    const config::Cluster& founded = cluster.founded();
+    const auto has_wanted_port = [&wanted](const config::ReplicaEntry& each) {
+        return wanted.base_port == 0 || each.peer_port == wanted.base_port + each.id;
+    };
+    TRY(check("--base-port", std::ranges::all_of(founded.replicas, has_wanted_port), "other ports"));
+    TRY(check("--hosts", std::ranges::equal(wanted.hosts, founded.replicas, {}, {}, &config::ReplicaEntry::advertise),
+              "other hosts"));
+    for (const config::ClientRequest& client : wanted.clients) {
+        const auto is_wanted = [&client](const config::ClientEntry& each) {
+            return each.name == client.name && each.rights == client.rights;
+        };
+        TRY(check("--client", std::ranges::any_of(founded.clients, is_wanted),
+                  "other initial clients (`loyal auth` changes them)"));
+    }
     return check("--experiments", wanted.experiments == cluster.experiments,
                  cluster.experiments ? "experiments enabled" : "experiments disabled");
 }
@@ -174,6 +188,7 @@ Answer<config::Cluster> load_or_create(const Globals& globals, ClusterArguments&
     }
     Answer<config::Cluster> cluster = load_cluster_of(directory);
     if (cluster) {
+        TRY(take_clients(arguments.init));
         TRY(check_same(*cluster, arguments.init));
     } else if (!fs::exists(file_of(directory), ignored)) {
         cluster.error().message =
@@ -211,6 +226,9 @@ Answer<Exit> report_start(const Globals& globals, const UpResult& result) {
 }
 
 Answer<Exit> up(const Globals& globals, ClusterArguments& arguments) {
+    if (arguments.gateway && globals.raw_values) {
+        return refuse_input("--gateway cannot be combined with --raw-values; run `loyal-gateway --raw-values` instead");
+    }
     const config::Cluster cluster = TRY(load_or_create(globals, arguments));
     const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
     const UpResult result = TRY(bring_up(cluster, globals, numbers_of(arguments.only)));
@@ -221,7 +239,7 @@ Answer<Exit> up(const Globals& globals, ClusterArguments& arguments) {
     }
     std::optional<GatewayLine> gateway;
     if (arguments.gateway) {
-        gateway = TRY(bring_gateway_up(cluster, globals, arguments.gateway_listen));
+        gateway = TRY(bring_gateway_up(cluster, globals, arguments.gateway_settings));
     }
     print_lines(globals, result.replicas, gateway, Json{{"serving", result.serving}});
     if (result.serving && arguments.only.empty() && globals.format != OutputFormat::json) {
@@ -391,9 +409,13 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
     CLI::Option* gateway =
         up_command->add_flag("--gateway", up_arguments->gateway, "Also start the gateway that serves the etcd API");
     up_command
-        ->add_option("--gateway-listen", up_arguments->gateway_listen,
-                     "HOST:PORT on which the gateway listens; port 0 picks a free port")
-        ->capture_default_str()
+        ->add_option("--gateway-listen", up_arguments->gateway_settings.listen,
+                     "HOST:PORT on which the gateway listens; port 0 picks a free port (default: 127.0.0.1:2379)")
+        ->needs(gateway);
+    up_command
+        ->add_option("--gateway-allow-accounts", up_arguments->gateway_settings.accounts,
+                     "Comma-separated names or user IDs of the accounts that may call the gateway, besides yours and "
+                     "root, or `all`")
         ->needs(gateway);
     add_init_options(up_command, up_arguments->init);
     when_chosen(up_command, context, [&context, up_arguments] { return up(context.globals, *up_arguments); });

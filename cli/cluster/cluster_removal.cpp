@@ -83,7 +83,7 @@ PathList own_cluster_files(const config::Cluster& cluster, const std::vector<con
         files.insert(files.end(),
                      {replica.pid_file, replica.log, config::learner_description(cluster, replica.entry.stem())});
     }
-    for (const char* kind : {"pid", "log", "url"}) {
+    for (const char* kind : {"pid", "log", "settings", "url"}) {
         files.push_back(config::gateway_file(cluster, kind));
     }
     files.insert(files.end(),

@@ -1,11 +1,17 @@
 #include "cli/cluster/gateway_control.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
+#include <cstdlib>
+#include <filesystem>
+#include <map>
 
 #include <fmt/format.h>
 
+#include "base/files.h"
 #include "cli/cluster/replica_control.h"
+#include "cli/terminal/unlocked_keys.h"
 #include "config/processes.h"
 #include "crypto/token_key.h"
 
@@ -20,16 +26,78 @@ std::string last_line_of(const config::Cluster& cluster, const std::string& kind
     return lines.empty() ? "" : lines.back();
 }
 
+// Options of loyal-gateway, and their values.
+using GatewayOptions = std::map<std::string, std::string>;
+
+// Returns the options that the user has chosen, except the key.
+GatewayOptions chosen_gateway_options(const Globals& globals, const GatewayArguments& arguments) {
+    GatewayOptions options{{"--listen", arguments.listen}, {"--allow-accounts", arguments.accounts}};
+    if (!globals.keyring.empty()) {
+        options["--keyring"] = std::filesystem::absolute(globals.keyring).lexically_normal();
+    }
+    std::erase_if(options, [](const auto& each) { return each.second.empty(); });
+    return options;
+}
+
+// Identifies a key file by its public key, because the file may be copied, moved or replaced while the gateway runs.
+Answer<std::string> identity_of_key(const std::string& key) {
+    if (!crypto::is_token_uri(key)) {
+        const crypto::PublicKey public_key = TRY(public_key_in(key).map_error(input_failure_of));
+        return to_hex(public_key.bytes);
+    }
+    if (key.find("pin-value") != std::string::npos) {
+        return refuse_input(
+            "the gateway was not started, because every user could read the PIN in its command line; remove "
+            "pin-value from the URI, and set LOYAL_PIN_FILE to a file that holds the PIN");
+    }
+    return key;
+}
+
+Answer<config::ProcessHandle> start_gateway_with(const config::Cluster& cluster, GatewayOptions options,
+                                                 const std::string& key) {
+    const std::string identity = TRY(identity_of_key(key));
+    std::string settings = fmt::format("--key {}\n", identity);
+    for (const auto& [option, value] : options) {
+        settings += fmt::format("{} {}\n", option, value);
+    }
+    TRY(replace_file(config::gateway_file(cluster, "settings"), view_of(settings), 0600).map_error(failure_of));
+    options["--key"] = key;
+    return config::start_gateway(cluster, options).map_error(failure_of);
+}
+
+Answer<void> check_running_gateway(const config::Cluster& cluster, const Globals& globals, GatewayOptions options) {
+    if (const char* const variable = std::getenv("LOYAL_KEY");
+        !globals.key.empty() || !globals.as.empty() || (variable != nullptr && *variable != '\0')) {
+        options["--key"] = TRY(identity_of_key(key_path_of(globals, cluster, "default")));
+    }
+    if (const std::string& listen = options["--listen"];
+        listen.empty() || listen.ends_with(":0") || last_line_of(cluster, "url").ends_with("/" + listen)) {
+        options.erase("--listen");
+    }
+    constexpr std::size_t settings_max = 16;
+    const std::vector<std::string> settings =
+        config::last_lines(config::gateway_file(cluster, "settings"), settings_max);
+    for (const auto& [option, value] : options) {
+        if (std::ranges::count(settings, fmt::format("{} {}", option, value)) == 0) {
+            const std::string cause = settings.empty()    ? "with unknown settings"
+                                      : option == "--key" ? "with another key than the selected one"
+                                                          : fmt::format("without {} {}", option, value);
+            return refuse(Exit::usage, "conflict",
+                          fmt::format("the gateway is already running {}; run `loyal cluster down` first", cause));
+        }
+    }
+    return {};
+}
+
 }  // namespace
 
 Answer<GatewayLine> bring_gateway_up(const config::Cluster& cluster, const Globals& globals,
-                                     const std::string& listen) {
+                                     const GatewayArguments& arguments) {
     const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
+    const GatewayOptions options = chosen_gateway_options(globals, arguments);
     std::optional<config::ProcessHandle> process = config::find_gateway(cluster);
-    if (process && !config::find_gateway(cluster, globals.keyring)) {
-        return refuse(Exit::usage, "conflict",
-                      "the gateway is already running without this keyring, so it does not encrypt with it; run "
-                      "`loyal cluster down` first");
+    if (process) {
+        TRY(check_running_gateway(cluster, globals, options));
     }
     // The URL file is missing or empty. Restart the gateway, because only a new process reports its URL.
     if (process && last_line_of(cluster, "url").empty()) {
@@ -37,13 +105,7 @@ Answer<GatewayLine> bring_gateway_up(const config::Cluster& cluster, const Globa
         process.reset();
     }
     if (!process) {
-        const std::string key = key_path_of(globals, cluster, "default");
-        if (crypto::is_token_uri(key) && key.find("pin-value") != std::string::npos) {
-            return refuse_input(
-                "the gateway was not started, because every user could read the PIN in its command line; remove "
-                "pin-value from the URI, and set LOYAL_PIN_FILE to a file that holds the PIN");
-        }
-        process = TRY(config::start_gateway(cluster, key, listen, globals.keyring).map_error(failure_of));
+        process = TRY(start_gateway_with(cluster, options, key_path_of(globals, cluster, "default")));
     }
     for (int waited = 0; waited < gateway_patience_ms && !process->wait_for_end(gateway_look_ms);
          waited += gateway_look_ms) {
@@ -60,7 +122,7 @@ Answer<GatewayLine> bring_gateway_up(const config::Cluster& cluster, const Globa
 Answer<std::optional<GatewayLine>> bring_gateway_down(const config::Cluster& cluster) {
     const std::optional<config::ProcessHandle> process = config::find_gateway(cluster);
     if (!process) {
-        const auto candidate = config::find_gateway(cluster, {}, config::ProcessTie::unconfirmed);
+        const auto candidate = config::find_gateway(cluster, config::ProcessTie::unconfirmed);
         if (!candidate) {
             return std::nullopt;
         }
