@@ -188,10 +188,10 @@ Answer<Json> key_proof(client::Client& client, const CommandLines& commands, con
                        std::uint64_t timeout_ms) {
     TRY(check_key(key));
     const proof::ProofVerifier verifier(client.cluster());
-    Result<proof::Proof> collected = proof::collect_snapshot_proof(client, verifier, key, timeout_ms);
-    if (!collected && collected.error().code == Errc::invalid_argument) {
-        collected = proof::collect_state_proof(client, verifier, key, timeout_ms);
-    }
+    const Result<proof::Proof> collected =
+        proof::collect_state_proof(client, verifier, key, timeout_ms,
+                                   {.from_checkpoint_name = "`loyal get --proof-state FILE --checkpoint`",
+                                    .boundary_keys_name = "`loyal get --proof-state FILE --boundary-keys`"});
     const auto proven =
         TRY(collected.and_then([&](const proof::Proof& each) { return verifier.check(each); }).map_error(failure_of));
     const kvstore::StateFacts& facts = std::get<proof::ProvenRecord>(proven.what).facts;

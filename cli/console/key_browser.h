@@ -27,8 +27,7 @@ struct HistoryRequest {
 [[nodiscard]] Answer<Json> key_history(client::Client& client, const crypto::Keyring& keyring,
                                        const CommandLines& commands, const HistoryRequest& request);
 
-// Returns a state proof of a key, as the type KeyProof of lab/player/console/data.ts. It is from a new snapshot, or
-// from the latest checkpoint if the cluster cannot take one.
+// Returns a proof of a key's current state, as the type KeyProof of lab/player/console/data.ts.
 [[nodiscard]] Answer<Json> key_proof(client::Client& client, const CommandLines& commands, const Bytes& key,
                                      std::uint64_t timeout_ms);
 

@@ -30,6 +30,7 @@ struct HistoryOptions {
     std::string proof;
     std::string proof_state;
     std::uint64_t limit = 0;
+    bool boundary_keys = false;
     bool authors = false;
     bool keys_only = false;
     TextForm form = TextForm::plain;
@@ -276,18 +277,19 @@ Answer<void> print_copies(const Globals& globals, client::Client& client, const 
 
 // Saves a proof of all copies of a key, and lists them.
 Answer<Exit> prove_history(const Globals& globals, const Connection& connection, const Bytes& key,
-                           const std::string& file, VersionPrinter& printer) {
+                           const HistoryOptions& options, VersionPrinter& printer) {
     const crypto::Keyring keyring = TRY(keyring_of(globals));
     const proof::ProofVerifier verifier(connection.cluster);
     const Bytes copies = kvstore::journal_copies_prefix(key);
-    const proof::ProofRange range{.begin = copies, .end = kvstore::end_of_prefix(copies), .from_snapshot = true};
+    const proof::ProofRange range{.begin = copies, .end = kvstore::end_of_prefix(copies)};
     const auto proof =
-        TRY(proof::collect_range_proof(*connection.client, verifier, range, globals.timeout_or(default_timeout_ms))
+        TRY(proof::collect_range_proof(*connection.client, verifier, range, globals.timeout_or(default_timeout_ms),
+                                       current_state_options(options.boundary_keys))
                 .map_error(failure_of));
     const auto proven = TRY(verifier.check(proof).map_error(failure_of));
     const auto& record = std::get<proof::ProvenRecord>(proven.what);
     auto journals = TRY(proof::journals_in(record).map_error(failure_of));
-    TRY(save_proof(proof, file));
+    TRY(save_proof(proof, options.proof_state));
     if (const std::string note = RestoreNote(connection.cluster, &record).text();
         !note.empty() && globals.format != OutputFormat::json) {
         print_error("note: " + note + "\n");
@@ -328,7 +330,7 @@ Answer<Exit> history(const Globals& globals, const HistoryOptions& options) {
                           "--proof-state needs a journal, and the key has none; use --proof for a receipt of its "
                           "retained versions");
         }
-        return prove_history(globals, connection, key, options.proof_state, printer);
+        return prove_history(globals, connection, key, options, printer);
     }
     if (journal && options.proof.empty()) {
         TRY(print_copies(globals, *connection.client, *journal, range, printer));
@@ -365,6 +367,7 @@ void add_history_commands(CLI::App& app, CommandContext& context) {
                      "Save a proof of the whole history of a journaled key, with its values, authors and approvers, to "
                      "this new file")
         ->excludes("--proof", "--rev", "--limit", "--keys-only");
+    add_boundary_keys_option(command, options->boundary_keys)->needs("--proof-state");
     add_text_form(command, options->form);
     when_chosen(command, context, [&context, options] { return history(context.globals, *options); });
 }

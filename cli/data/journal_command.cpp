@@ -34,7 +34,8 @@ struct JournalOptions {
     std::string prefix, position_file, proof, full_proof;
     std::optional<std::string> after;
     std::uint64_t limit = 0;
-    bool follow = false, keys_only = false, compare = false, no_compare = false, verifiable = false;
+    bool follow = false, keys_only = false, compare = false, no_compare = false, verifiable = false,
+         boundary_keys = false;
     TextForm form = TextForm::plain;
 
     [[nodiscard]] const std::string& proof_file() const { return proof.empty() ? full_proof : proof; }
@@ -205,11 +206,11 @@ class JournalFeed {
             options_.proof.empty() ? std::max<std::uint64_t>(after_, 1) : std::min(newest_, last_);
         const proof::ProofRange range{.begin = kvstore::journal_entry_key(prefix_, first),
                                       .end = kvstore::end_of_prefix(kvstore::journal_entries_prefix(prefix_)),
-                                      .limit = options_.limit == 0 ? 0 : last_ - first + 1,
-                                      .from_snapshot = true};
+                                      .limit = options_.limit == 0 ? 0 : last_ - first + 1};
         const proof::Proof collected =
             TRY(proof::collect_range_proof(*connection_.client, proof::ProofVerifier(connection_.cluster), range,
-                                           globals_.timeout_or(default_timeout_ms))
+                                           globals_.timeout_or(default_timeout_ms),
+                                           current_state_options(options_.boundary_keys))
                     .map_error(failure_of));
         const proof::JournalPosition proven = TRY(newest_proven_entry(collected, prefix_, connection_.cluster));
         TRY(print_through(proven.number));
@@ -255,6 +256,9 @@ class JournalFeed {
 Answer<Exit> print_journal(const Globals& globals, const JournalOptions& options) {
     const Bytes prefix = TRY(key_argument(options.prefix, options.form));
     TRY(check_proof_file(options.proof_file()));
+    if (options.boundary_keys && options.proof_file().empty()) {
+        return refuse_input("--boundary-keys requires --proof or --full-proof");
+    }
     const crypto::Keyring keyring = TRY(keyring_of(globals));
     const Connection connection = TRY(connect(globals));
     SavedPosition saved = TRY(options.after ? position_argument(*options.after, prefix, connection.cluster)
@@ -307,6 +311,7 @@ void add_journal_command(CLI::App& app, CommandContext& context) {
                      "Save a proof of all printed entries, without their values, to this new file")
         ->type_name("FILE")
         ->excludes(follow, newest);
+    add_boundary_keys_option(command, options->boundary_keys);
     auto* compare = command->add_flag(
         "--compare", options->compare,
         "First compare the whole journal with the current keys (default: without a position, and after a restore)");

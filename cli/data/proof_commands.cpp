@@ -73,25 +73,29 @@ Answer<Exit> get_ordered(const Globals& globals, const Connection& connection, c
     return print_item(globals, document, item, form);
 }
 
-// Adds the checkpoint or snapshot that a result comes from to its JSON document, or prints it as a note.
-void report_checkpoint(const Globals& globals, const config::Cluster& cluster, const proof::Proven& proven,
-                       const std::string& file, Json& document) {
+proof::StateProofOptions state_options_of(const ProofFiles& files) {
+    proof::StateProofOptions options = current_state_options(files.boundary_keys);
+    options.from_checkpoint = files.from_checkpoint;
+    options.from_checkpoint_name = "--checkpoint";
+    return options;
+}
+
+// Adds the snapshot or checkpoint that a result comes from to its JSON document, or prints the age of a checkpoint.
+void report_proven_state(const Globals& globals, const proof::Proven& proven, const ProofFiles& files, Json& document) {
     const kvstore::StateFacts& facts = std::get<proof::ProvenRecord>(proven.what).facts;
     const std::int64_t age = age_ms(facts.hlc);
     document["replicas"] = json_of(proven.signers);
-    const char* source = cluster.membership().grid().has(facts.height) ? "checkpoint" : "snapshot";
-    document["path"] = source;
+    document["path"] = files.from_checkpoint ? "checkpoint" : "snapshot";
     document["state"] = Json{{"sequence", facts.height.value},
                              {"revision", facts.revision.value},
                              {"timestamp", json_of(facts.hlc)},
                              {"age_ms", age}};
-    document["proof"] = file;
-    if (globals.format != OutputFormat::json) {
-        print_error(
-            fmt::format("note: the result comes from the {} at height {}, revision {} ({}, {:.1f} s ago) and "
-                        "does not include later writes\n",
-                        source, facts.height.value, facts.revision.value, rfc3339(facts.hlc.wall_ms()),
-                        static_cast<double>(age) / 1'000));
+    document["proof"] = files.state;
+    if (files.from_checkpoint && globals.format != OutputFormat::json) {
+        print_error(fmt::format(
+            "note: the result comes from the checkpoint at height {}, revision {} ({}, {:.1f} s ago) and "
+            "does not include later writes\n",
+            facts.height.value, facts.revision.value, rfc3339(facts.hlc.wall_ms()), static_cast<double>(age) / 1'000));
     }
 }
 
@@ -125,13 +129,13 @@ void report_provenance(const Globals& globals, const RestoreNote& restore, const
     std::ranges::for_each(record.erased, note);
 }
 
-Answer<Exit> get_at_checkpoint(const Globals& globals, const Connection& connection, const Bytes& key, TextForm form,
-                               const ProofFiles& files) {
+Answer<Exit> get_with_state_proof(const Globals& globals, const Connection& connection, const Bytes& key, TextForm form,
+                                  const ProofFiles& files) {
     const std::string& file = files.state;
     const proof::ProofVerifier verifier(connection.cluster);
-    const auto collect = files.from_snapshot ? proof::collect_snapshot_proof : proof::collect_state_proof;
-    const auto proof =
-        TRY(collect(*connection.client, verifier, key, globals.timeout_or(default_timeout_ms)).map_error(failure_of));
+    const auto proof = TRY(proof::collect_state_proof(*connection.client, verifier, key,
+                                                      globals.timeout_or(default_timeout_ms), state_options_of(files))
+                               .map_error(failure_of));
     auto proven = TRY(verifier.check(proof).map_error(failure_of));
     TRY(decrypt_proven(globals, proven));
     TRY(save_proof(proof, file));
@@ -142,7 +146,7 @@ Answer<Exit> get_at_checkpoint(const Globals& globals, const Connection& connect
         document.update(provenance_json(*record.item));
         restore.mark(document);
     }
-    report_checkpoint(globals, connection.client->cluster(), proven, file, document);
+    report_proven_state(globals, proven, files, document);
     report_provenance(globals, restore, record, form, document);
     return print_item(globals, document, record.item, form);
 }
@@ -271,26 +275,40 @@ Answer<void> save_receipt(const Globals& globals, const Connection& connection, 
     return save_proof(*proof, file);
 }
 
+CLI::Option* add_boundary_keys_option(CLI::App* command, bool& boundary_keys) {
+    return command->add_flag("--boundary-keys", boundary_keys,
+                             "Show that no key is missing by naming the nearest keys outside the range in the proof "
+                             "(default: f+1 replicas sign that, and the proof names no other key)");
+}
+
+proof::StateProofOptions current_state_options(bool boundary_keys) {
+    return {.boundary_keys = boundary_keys, .from_checkpoint_name = "", .boundary_keys_name = "--boundary-keys"};
+}
+
 void add_get_proof_options(CLI::App* command, ProofFiles& files) {
     auto* receipt = command->add_option(
         "--proof", files.receipt,
         "Read one key through consensus, and save a signed receipt of the result to this new file for `loyal verify`");
     auto* state = command->add_option(
         "--proof-state", files.state,
-        "Read from the latest certified checkpoint, or from a new snapshot if there is none, and save to this new file "
-        "a proof of the key's value or absence, or of all keys in the range (state format 3)");
+        "Save to this new file a proof of the key's current value or absence, or of all keys in the range");
     state->excludes(receipt);
+    auto* snapshot =
+        command->add_flag("--snapshot", "Prove the current state from a snapshot, which f+1 replicas sign (default)");
+    snapshot->needs(state);
     command
-        ->add_flag("--snapshot", files.from_snapshot,
-                   "With --proof-state, always use a new snapshot, so that the proof includes the latest writes")
-        ->needs(state);
+        ->add_flag("--checkpoint", files.from_checkpoint,
+                   "Prove the last checkpoint, which a quorum has signed, but which lacks recent writes")
+        ->needs(state)
+        ->excludes(snapshot);
+    add_boundary_keys_option(command, files.boundary_keys)->needs(state);
 }
 
 Answer<Exit> get_with_proof(const Globals& globals, const Bytes& key, TextForm form, const ProofFiles& files) {
     const std::string& file = files.receipt.empty() ? files.state : files.receipt;
     TRY(check_proof_file(file));
     Connection connection = TRY(connect(globals, {.shared = true}));
-    return files.receipt.empty() ? get_at_checkpoint(globals, connection, key, form, files)
+    return files.receipt.empty() ? get_with_state_proof(globals, connection, key, form, files)
                                  : get_ordered(globals, connection, key, form, file);
 }
 
@@ -301,9 +319,8 @@ Answer<Exit> get_range_with_proof(const Globals& globals, const kvstore::Range& 
     Connection connection = TRY(connect(globals, {.shared = true}));
     const proof::ProofVerifier verifier(connection.cluster);
     const auto proof =
-        TRY(proof::collect_range_proof(*connection.client, verifier,
-                                       {range.begin, *range.end, limit, range.reverse, files.from_snapshot},
-                                       globals.timeout_or(default_timeout_ms))
+        TRY(proof::collect_range_proof(*connection.client, verifier, {range.begin, *range.end, limit, range.reverse},
+                                       globals.timeout_or(default_timeout_ms), state_options_of(files))
                 .map_error(failure_of));
     auto proven = TRY(verifier.check(proof).map_error(failure_of));
     TRY(decrypt_proven_silently(globals, proven));
@@ -317,7 +334,7 @@ Answer<Exit> get_range_with_proof(const Globals& globals, const kvstore::Range& 
               {"more", record.key != range.begin || record.range->end != *range.end},
               {"revision", record.facts.revision.value},
               {"snapshot", true}};
-    report_checkpoint(globals, connection.client->cluster(), proven, file, rest);
+    report_proven_state(globals, proven, files, rest);
     const RestoreNote restore(connection.cluster, &record);
     report_provenance(globals, restore, record, form, rest);
     UndecryptableValues undecryptable(globals);

@@ -9,10 +9,15 @@
 #include "client/client.h"
 #include "kvstore/operation/operation.h"
 
+namespace CLI {  // NOLINT(readability-identifier-naming): the name is CLI11's
+class Option;
+}  // namespace CLI
+
 namespace loyal::proof {
 struct Proof;
 struct Proven;
 struct ProvenRecord;
+struct StateProofOptions;
 }  // namespace loyal::proof
 
 namespace loyal::cli {
@@ -30,22 +35,26 @@ void add_proof_option(CLI::App* command, std::string& file);
                                         const kvstore::Operation& operation, const client::WriteResult& result,
                                         const std::string& file);
 
+CLI::Option* add_boundary_keys_option(CLI::App* command, bool& boundary_keys);
+// Returns the options of a state proof for a command that has --boundary-keys, but not --checkpoint.
+[[nodiscard]] proof::StateProofOptions current_state_options(bool boundary_keys);
+
 struct ProofFiles {
     // Path of the file in which to save a receipt, the proof that the read was committed. Empty unless --proof was
     // given.
     std::string receipt;
-    // Path of the file in which to save a proof of the result at a checkpoint. Empty unless --proof-state was given.
+    // Path of the file in which to save a state proof of the result. Empty unless --proof-state was given.
     std::string state;
-    bool from_snapshot = false;  // True if --proof-state must use a snapshot of the current state.
+    bool from_checkpoint = false, boundary_keys = false;
     [[nodiscard]] bool wanted() const { return !receipt.empty() || !state.empty(); }
 };
 void add_get_proof_options(CLI::App* command, ProofFiles& files);
 // Reads one key, prints it and saves a proof of the result.
 // - With --proof, the read is ordered through consensus, and the proof is the receipt that it was committed.
-// - With --proof-state, the key is read from the latest stable checkpoint or a snapshot, and the proof refers to it.
+// - With --proof-state, the key is read from a new snapshot or the last checkpoint, and the proof refers to it.
 [[nodiscard]] Answer<Exit> get_with_proof(const Globals& globals, const Bytes& key, TextForm form,
                                           const ProofFiles& files);
-// Reads a range from the latest stable checkpoint or a snapshot, prints at most `limit` of its keys (0 for all), and
+// Reads a range from a new snapshot or the last checkpoint, prints at most `limit` of its keys (0 for all), and
 // saves a proof that they are complete.
 [[nodiscard]] Answer<Exit> get_range_with_proof(const Globals& globals, const kvstore::Range& range,
                                                 std::uint64_t limit, TextForm form, const ProofFiles& files);

@@ -1,6 +1,6 @@
 // Collects proofs from the replicas. There are two kinds:
 // - A receipt, signed by f+1 replicas, proves the result of an operation that this client performed.
-// - A state proof proves a key's value, or all keys of a range, at a stable checkpoint or in a snapshot.
+// - A state proof proves a key's value, or all keys of a range, in a new snapshot or at a stable checkpoint.
 //
 // Every response is verified, and those of Byzantine or lagging replicas are skipped. Proofs are collected under the
 // newest membership that the client knows, even if the ProofVerifier was created with an older one. These functions
@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 #include "client/client.h"
 #include "client/proof/proof_file.h"
@@ -24,17 +25,30 @@ namespace loyal::proof {
                                             const kvstore::Operation& operation, const client::WriteResult& done,
                                             std::uint64_t timeout_ms);
 
-// Requests a proof of `key` from all replicas. Waits for the first valid proof and briefly for others, then returns the
-// newest. If no replica can prove a stable checkpoint, it continues like collect_snapshot_proof(). Fails with a
-// replica's error, for example Errc::unavailable if there is no checkpoint and the cluster cannot take a snapshot.
-[[nodiscard]] Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& verifier, ByteView key,
-                                                std::uint64_t timeout_ms);
+struct StateProofOptions {
+    // If true, the proof is for the last stable checkpoint, whose root a quorum has signed. It lacks recent writes.
+    bool from_checkpoint = false;
+    // If true, the proof names the nearest keys outside its range, as far as the client may read them. Otherwise f+1
+    // replicas sign that the range has no further key.
+    bool boundary_keys = false;
+    // What error messages call the two options above. A message does not recommend an option whose name is empty.
+    std::string from_checkpoint_name = "StateProofOptions::from_checkpoint";
+    std::string boundary_keys_name = "StateProofOptions::boundary_keys";
+};
 
-// Collects a proof of `key` in a snapshot that contains every write acknowledged before the call (protocol rule S7). It
-// needs a quorum and state format 3, and waits for up to limits::proof_snapshot_pause_ms after an earlier snapshot.
-// Releases up to 0.3.0 cannot verify such a proof of a Byzantine cluster.
-[[nodiscard]] Result<Proof> collect_snapshot_proof(client::Client& client, const ProofVerifier& verifier, ByteView key,
-                                                   std::uint64_t timeout_ms);
+// Collects a proof of `key` in a snapshot that contains every write acknowledged before the call (protocol rule S7).
+// f+1 replicas sign its root. It waits for up to limits::proof_snapshot_pause_ms after an earlier snapshot. Errors:
+// - Errc::invalid_argument: the cluster cannot take snapshots for proofs, for example because it has state format 2.
+// - Errc::unavailable or Errc::timed_out: there is no quorum, or with `from_checkpoint`, no stable checkpoint.
+[[nodiscard]] Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& verifier, ByteView key,
+                                                std::uint64_t timeout_ms, const StateProofOptions& options = {});
+
+// Another name for collect_state_proof().
+[[nodiscard]] inline Result<Proof> collect_snapshot_proof(client::Client& client, const ProofVerifier& verifier,
+                                                          ByteView key, std::uint64_t timeout_ms,
+                                                          const StateProofOptions& options = {}) {
+    return collect_state_proof(client, verifier, key, timeout_ms, options);
+}
 
 struct ProofRange {
     Bytes begin;
@@ -43,14 +57,15 @@ struct ProofRange {
     // `reverse` is set.
     std::uint64_t limit = 0;
     bool reverse = false;
-    bool from_snapshot = false;                     // If true, a snapshot is used even if there is a stable checkpoint.
+    bool from_snapshot = false;                     // If true, it overrides StateProofOptions::from_checkpoint.
     std::size_t bytes_max = range_proof_bytes_max;  // A lower limit on the size of the range's keys, values and paths.
 };
-// Collects a proof of all keys in a range, page by page, at one stable checkpoint. It starts again at a newer
-// checkpoint if the replicas discard that one meanwhile. `timeout_ms` applies to each page. Fails like
+// Collects a proof of all keys in a range, page by page, in one snapshot or checkpoint. It starts again at a newer
+// one if the replicas discard that one meanwhile. `timeout_ms` applies to each page. Fails like
 // collect_state_proof(), and with Errc::invalid_argument if the cluster has state format 2 or the proof would exceed
 // `bytes_max`.
 [[nodiscard]] Result<Proof> collect_range_proof(client::Client& client, const ProofVerifier& verifier,
-                                                const ProofRange& range, std::uint64_t timeout_ms);
+                                                const ProofRange& range, std::uint64_t timeout_ms,
+                                                const StateProofOptions& options = {});
 
 }  // namespace loyal::proof

@@ -6,6 +6,7 @@
 #include <memory>
 #include <set>
 
+#include "client/proof/boundary_keys.h"
 #include "client/proof/collect.h"
 #include "client/proof/collecting.h"
 #include "kvstore/checkpoint/tree_proof_check.h"
@@ -40,6 +41,14 @@ Error invalid_proof_from(ReplicaId replica, const Error& why) {
             "replica " + std::to_string(replica.value) + " returned an invalid proof: " + why.message};
 }
 
+// Adds to `error` that `option` would have the given effect.
+Error with_remedy(Error error, const std::string& option, const char* effect) {
+    if (!option.empty()) {
+        error.message += "; " + option + " " + effect;
+    }
+    return error;
+}
+
 // One attempt to collect a proof, under one membership and at one checkpoint. Replicas are named by their IDs.
 class StateCollection {
  public:
@@ -48,15 +57,14 @@ class StateCollection {
 
     // Returns the newest valid proof that the replicas have for the key, or for the first page of the range.
     [[nodiscard]] Result<Proof> first_page(const PageRequest& request, Clock::time_point deadline);
-    // Returns true if a correct replica had no checkpoint for the last first_page(). A proof that it returned may then
-    // be one that a Byzantine replica has kept from long ago.
-    [[nodiscard]] bool lacks_checkpoint() const { return lacks_checkpoint_; }
     // Works like first_page(), for the newest snapshot. Fails with Errc::unavailable unless that has reached `height`
     // and `revision`.
     [[nodiscard]] Result<Proof> first_snapshot_page(const PageRequest& request, consensus::Height height,
                                                     kvstore::Revision revision, Clock::time_point deadline);
     // Extends the result of first_page() to the rest of `range`.
     [[nodiscard]] Result<Proof> other_pages(Proof first, const ProofRange& range, milliseconds page_timeout);
+    // Replaces the boundary keys of a complete proof with signed gaps, unless `options` asks for those keys.
+    [[nodiscard]] Result<Proof> finish(Proof proof, const StateProofOptions& options, Clock::time_point deadline);
 
  private:
     void send_request(ReplicaId replica, const wire::StateProofAsk& request,
@@ -71,6 +79,8 @@ class StateCollection {
     [[nodiscard]] Result<std::vector<kvstore::GapSignature>> sign_gap(const kvstore::StateRoot& root,
                                                                       const kvstore::KeyGap& gap,
                                                                       Clock::time_point deadline);
+    [[nodiscard]] Result<void> sign_gaps(const kvstore::StateRoot& root, const std::vector<kvstore::KeyGap>& gaps,
+                                         Clock::time_point deadline);
     [[nodiscard]] Bytes epoch_certificates_to_root(const kvstore::StateProof& state) const;
     [[nodiscard]] Result<void> attach_gaps(Proof& proof) const;
 
@@ -79,7 +89,6 @@ class StateCollection {
     const ProofVerifier& verifier_;
     const ProofVerifier signers_;  // Verifies the signatures for gaps, which are made in the epoch of `cluster_`.
     std::size_t pages_ = 0;
-    bool lacks_checkpoint_ = false;
     std::set<ReplicaId> slow_;  // The replicas that failed to send a page in time.
     // The signatures collected so far, by the content that replica 0 would sign.
     std::map<Bytes, std::vector<kvstore::GapSignature>> gaps_;
@@ -155,6 +164,18 @@ Result<std::vector<kvstore::GapSignature>> StateCollection::sign_gap(const kvsto
     return signatures;
 }
 
+Result<void> StateCollection::sign_gaps(const kvstore::StateRoot& root, const std::vector<kvstore::KeyGap>& gaps,
+                                        Clock::time_point deadline) {
+    for (const kvstore::KeyGap& gap : gaps) {
+        Bytes name = kvstore::gap_content({root, gap, {}});
+        if (!gaps_.contains(name)) {
+            auto signatures = TRY(sign_gap(root, gap, deadline));
+            gaps_.emplace(std::move(name), std::move(signatures));
+        }
+    }
+    return {};
+}
+
 // The certificate may be from an earlier epoch than the one that the responding replica is in.
 Bytes StateCollection::epoch_certificates_to_root(const kvstore::StateProof& state) const {
     const consensus::Membership now = client_.cluster().membership();
@@ -182,14 +203,7 @@ Result<void> StateCollection::attach_gaps(Proof& proof) const {
 Result<void> StateCollection::accept_page(const kvstore::RangeProof& page, const kvstore::StateRoot& root,
                                           const PageRequest& request, Clock::time_point deadline) {
     const auto checked = TRY(kvstore::check_page(page, request, root.root));
-    for (const kvstore::KeyGap& gap : checked.gaps) {
-        Bytes name = kvstore::gap_content({root, gap, {}});
-        if (!gaps_.contains(name)) {
-            auto signatures = TRY(sign_gap(root, gap, deadline));
-            gaps_.emplace(std::move(name), std::move(signatures));
-        }
-    }
-    return {};
+    return sign_gaps(root, checked.gaps, deadline);
 }
 
 Result<Proof> StateCollection::verified(kvstore::StateProof state, const PageRequest& request,
@@ -249,13 +263,11 @@ Result<Proof> StateCollection::first_page(const PageRequest& request, Clock::tim
         newest = std::move(*proof);
         wait_until = std::min(wait_until, Clock::now() + page_wait + round_trip_of(client_));
     }
-    lacks_checkpoint_ = unavailable.size() >= quorum.w;
     if (newest) {
         return std::move(*newest);
     }
-    // If f+1 replicas have no checkpoint, return Errc::unavailable, so that the caller requests a snapshot. A Byzantine
-    // replica must not prevent that by sending a different error.
-    const bool is_confirmed = lacks_checkpoint_ && why.code != Errc::unavailable;
+    // If f+1 replicas have no checkpoint, a Byzantine replica must not hide that by sending a different error.
+    const bool is_confirmed = unavailable.size() >= quorum.w && why.code != Errc::unavailable;
     return tl::unexpected(is_confirmed ? unavailable.front() : why);
 }
 
@@ -396,9 +408,25 @@ Result<Proof> StateCollection::other_pages(Proof first, const ProofRange& range,
     }
     tree.range = joiner.take();
     state.set_tree(std::move(tree));
-    TRY(attach_gaps(first));
-    TRY(verifier_.check(first));
     return first;
+}
+
+Result<Proof> StateCollection::finish(Proof proof, const StateProofOptions& options, Clock::time_point deadline) {
+    auto& state = std::get<kvstore::StateProof>(proof.content);
+    if (!state.tree) {
+        return proof;  // State format 2 has only hashes of other keys.
+    }
+    if (!options.boundary_keys) {
+        remove_boundary_keys(state.tree->range);
+    }
+    const auto checked = TRY(kvstore::check_range_proof(state.tree->range, state.root().root));
+    if (const Result<void> signed_all = sign_gaps(state.root(), checked.gaps, deadline); !signed_all) {
+        return tl::unexpected(with_remedy(signed_all.error(), options.boundary_keys ? "" : options.boundary_keys_name,
+                                          "proves that with the names of the nearest other keys instead"));
+    }
+    TRY(attach_gaps(proof));
+    TRY(verifier_.check(proof));
+    return proof;
 }
 
 // Returns true if the block that carries the first checkpoint is committed. After a fast commit (N6), its certificate
@@ -424,9 +452,10 @@ bool takes_snapshots(const config::Cluster& cluster) {
 // Fails with Errc::invalid_argument if the cluster does not support snapshots for proofs.
 Result<Proof> await_snapshot_page(client::Client& client, const config::Cluster& cluster, StateCollection& collection,
                                   const PageRequest& request, Clock::time_point deadline) {
-    const auto unsupported = fail(Errc::invalid_argument,
-                                  "a proof from a snapshot needs state format 3, a checkpoint_interval above 0, and "
-                                  "release 0.4.0 or later on all replicas");
+    const auto unsupported =
+        fail(Errc::invalid_argument,
+             "a proof of the current state needs state format 3, a checkpoint_interval above 0, and "
+             "release 0.4.0 or later on all replicas");
     if (!takes_snapshots(cluster)) {
         return unsupported;
     }
@@ -464,9 +493,14 @@ Result<Proof> await_snapshot_page(client::Client& client, const config::Cluster&
 }
 
 Result<Proof> await_first_page(client::Client& client, const config::Cluster& cluster, StateCollection& collection,
-                               const PageRequest& request, bool from_snapshot, Clock::time_point deadline) {
-    if (from_snapshot) {
-        return await_snapshot_page(client, cluster, collection, request, deadline);
+                               const PageRequest& request, const StateProofOptions& options,
+                               Clock::time_point deadline) {
+    if (!options.from_checkpoint) {
+        return await_snapshot_page(client, cluster, collection, request, deadline).map_error([&](const Error& error) {
+            const bool may_help = error.code != Errc::permission && cluster.checkpoint_interval > 0;
+            return with_remedy(error, may_help ? options.from_checkpoint_name : "",
+                               "proves the last checkpoint instead, which lacks recent writes");
+        });
     }
     auto proof = collection.first_page(request, deadline);
     if (is_unavailable(proof) && is_checkpoint_due(client, cluster, request)) {
@@ -476,13 +510,7 @@ Result<Proof> await_first_page(client::Client& client, const config::Cluster& cl
             proof = collection.first_page(request, deadline);
         }
     }
-    const bool may_be_replayed = collection.lacks_checkpoint() && cluster.membership().quorum().fb > 0;
-    if (proof ? !may_be_replayed : !is_unavailable(proof)) {
-        return proof;
-    }
-    auto current = await_snapshot_page(client, cluster, collection, request, deadline);
-    return current || (!proof && current.error().code != Errc::invalid_argument) ? std::move(current)
-                                                                                 : std::move(proof);
+    return proof;
 }
 
 Result<void> check_proof_key(ByteView key) {
@@ -493,34 +521,28 @@ Result<void> check_proof_key(ByteView key) {
     return {};
 }
 
-Result<Proof> collect_key_proof(client::Client& client, const ProofVerifier& verifier, ByteView key, bool from_snapshot,
-                                std::uint64_t timeout_ms) {
-    TRY(check_proof_key(key));
-    const auto deadline = Clock::now() + milliseconds(timeout_ms);
-    return in_present_epoch(client, deadline, [&](const config::Cluster& cluster) {
-        StateCollection collection(client, cluster, verifier);
-        return await_first_page(client, cluster, collection, {Bytes(key.begin(), key.end())}, from_snapshot, deadline);
-    });
-}
-
 }  // namespace
 
 Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& verifier, ByteView key,
-                                  std::uint64_t timeout_ms) {
-    return collect_key_proof(client, verifier, key, false, timeout_ms);
-}
-
-Result<Proof> collect_snapshot_proof(client::Client& client, const ProofVerifier& verifier, ByteView key,
-                                     std::uint64_t timeout_ms) {
-    return collect_key_proof(client, verifier, key, true, timeout_ms);
+                                  std::uint64_t timeout_ms, const StateProofOptions& options) {
+    TRY(check_proof_key(key));
+    const auto deadline = Clock::now() + milliseconds(timeout_ms);
+    const PageRequest request{Bytes(key.begin(), key.end())};
+    return in_present_epoch(client, deadline, [&](const config::Cluster& cluster) -> Result<Proof> {
+        StateCollection collection(client, cluster, verifier);
+        Proof proof = TRY(await_first_page(client, cluster, collection, request, options, deadline));
+        return collection.finish(std::move(proof), options, deadline);
+    });
 }
 
 Result<Proof> collect_range_proof(client::Client& client, const ProofVerifier& verifier, const ProofRange& range,
-                                  std::uint64_t timeout_ms) {
+                                  std::uint64_t timeout_ms, const StateProofOptions& options) {
     TRY(check_proof_key(range.begin));
     TRY(check_proof_key(range.end));
     const milliseconds timeout(timeout_ms);
     const PageRequest request{range.begin, range.end, page_limit_of(range.limit), range.reverse};
+    StateProofOptions source = options;
+    source.from_checkpoint = options.from_checkpoint && !range.from_snapshot;
     for (int attempt = 1;; ++attempt) {
         const auto deadline = Clock::now() + timeout;
         const consensus::Epoch epoch = epoch_of(client);
@@ -531,9 +553,10 @@ Result<Proof> collect_range_proof(client::Client& client, const ProofVerifier& v
                 return fail(Errc::invalid_argument, kvstore::needs_format_3_text("a proof of a range"));
             }
             StateCollection collection(client, cluster, verifier);
-            Proof first = TRY(await_first_page(client, cluster, collection, request, range.from_snapshot, deadline));
+            Proof first = TRY(await_first_page(client, cluster, collection, request, source, deadline));
             has_begun = true;
-            return collection.other_pages(std::move(first), range, timeout);
+            Proof whole = TRY(collection.other_pages(std::move(first), range, timeout));
+            return collection.finish(std::move(whole), options, Clock::now() + timeout);
         });
         const bool may_restart = is_unavailable(proof) || (!proof && epoch_of(client) != epoch);
         if (!has_begun || !may_restart || attempt == range_attempts_max) {

@@ -144,7 +144,7 @@ Result<Proof> decode_proof(ByteView bytes) {
 }
 
 Result<void> write_proof_file(const std::filesystem::path& path, const Proof& proof) {
-    return write_new_file(path, encode_proof(proof), 0644);
+    return write_new_file(path, encode_proof(proof), 0600);
 }
 
 Result<Proof> read_proof_file(const std::filesystem::path& path) {

@@ -22,23 +22,28 @@ Reply<void> check_proof_request(const etcd::ProofRequest& request) {
     if (!end.empty() && end != std::string(1, 0) && end <= request.key()) {
         return refuse(Code::invalid_argument, "the range is empty; range_end must sort after key");
     }
+    if (request.snapshot() && request.checkpoint()) {
+        return refuse(Code::invalid_argument, "snapshot and checkpoint cannot be combined");
+    }
     return request.limit() < 0 ? refuse(Code::invalid_argument, "limit must not be negative") : Reply<void>();
 }
 
 Result<proof::Proof> collect_requested_proof(client::Client& client, const etcd::ProofRequest& request,
                                              std::uint64_t timeout_ms) {
     const proof::ProofVerifier verifier(client.cluster());
+    const proof::StateProofOptions options{.from_checkpoint = request.checkpoint(),
+                                           .boundary_keys = request.boundary_keys(),
+                                           .from_checkpoint_name = "the field `checkpoint`",
+                                           .boundary_keys_name = "the field `boundary_keys`"};
     const std::string& end = request.range_end();
     if (end.empty()) {
-        const auto collect = request.snapshot() ? proof::collect_snapshot_proof : proof::collect_state_proof;
-        return collect(client, verifier, view_of(request.key()), timeout_ms);
+        return proof::collect_state_proof(client, verifier, view_of(request.key()), timeout_ms, options);
     }
     const proof::ProofRange range{.begin = bytes_of(request.key()),
                                   .end = end == std::string(1, 0) ? Bytes() : bytes_of(end),
                                   .limit = static_cast<std::uint64_t>(request.limit()),
-                                  .from_snapshot = request.snapshot(),
                                   .bytes_max = served_proof_bytes_max};
-    return proof::collect_range_proof(client, verifier, range, timeout_ms);
+    return proof::collect_range_proof(client, verifier, range, timeout_ms, options);
 }
 
 Ending ending_of_proof_error(const Error& error) {

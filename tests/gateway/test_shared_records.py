@@ -85,6 +85,20 @@ def test_the_gateway_serves_proofs_after_a_compaction(ruled, gateway, tmp_path):
     assert ruled.gateway("--as=writer").post("loyal/proof", key=b64("once/a"))["http"] == 403
 
 
+def test_a_proof_from_the_gateway_is_current_and_names_no_other_key(ruled, gateway, tmp_path):
+    def proof(**request):
+        (tmp_path / "proof").write_bytes(gateway.http("/v3/loyal/proof", json.dumps(request)).read())
+        return verify(ruled, tmp_path / "proof"), b"once/a" in (tmp_path / "proof").read_bytes()
+
+    for value in "valid", "revoked":
+        gateway.put("permit", value)
+        assert proof(key=b64("permit"))[0]["value"] == value
+    for request in {"key": b64("other")}, prefix("p"):
+        assert not proof(**request)[1] and proof(**request, boundary_keys=True)[1]
+    assert "no stable checkpoint" in gateway.post("loyal/proof", key=b64("permit"), checkpoint=True)["message"]
+    assert gateway.post("loyal/proof", key=b64("permit"), checkpoint=True, snapshot=True)["http"] == 400
+
+
 def test_an_auditor_can_watch_keys_and_get_proofs_but_sees_no_values(ruled, tmp_path):
     ruled.loyal("auth add-client audit --rights auditor")
     watch = "--as audit watch --prefix once/ --rev 1 --limit 1 --authors"

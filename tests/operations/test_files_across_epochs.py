@@ -56,7 +56,7 @@ def story(tmp_path_factory):
         cluster.first = Stranger(cluster.here / "first", cluster.folder / "cluster.toml")
 
         def keep_files(epoch):
-            cluster.loyal(f"{WAIT} get k1 --proof-state state-{epoch}")
+            cluster.loyal(f"{WAIT} get k1 --checkpoint --proof-state state-{epoch}")
             cluster.loyal(f"{WAIT} put epoch {epoch} --proof receipt-{epoch}")
             cluster.loyal(f"backup backup-{epoch}")
 
@@ -154,7 +154,8 @@ def test_data_directories_of_former_members_do_not_count_toward_the_minimum_for_
 
 def test_a_state_proof_is_available_right_after_the_first_checkpoint(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, "--replicas 4 --checkpoint-interval 32")
-    cluster.loyal("shell", stdin="".join(f"put k{i} v{i}\n" for i in range(64)) + "get k1 --proof-state state\n")
+    puts = "".join(f"put k{i} v{i}\n" for i in range(64))
+    cluster.loyal("shell", stdin=puts + "get k1 --proof-state state --checkpoint\n")
     assert "v1" in cluster.loyal("verify state")
 
 
@@ -177,6 +178,7 @@ def test_proofs_and_backups_keep_working_during_membership_changes(tmp_path, at_
 
     threads = [threading.Thread(target=repeat, args=each) for each in [
         ("receipt", "put a b --proof", "verify"), ("state", "get k1 --proof-state", "verify"),
+        ("old", "get k1 --checkpoint --proof-state", "verify"),
         ("backup", "backup", "backup verify")]]
     for thread in threads:
         thread.start()

@@ -96,8 +96,8 @@ def test_a_snapshot_proof_covers_writes_after_the_checkpoint_despite_a_faulty_re
     commit_blocks(cluster, 70)
     cluster.loyal(fault)
     cluster.loyal("put k new")
-    assert cluster.json("get k --proof-state checkpoint")["value"] == "old"
-    cluster.loyal("get k --proof-state current --snapshot")
+    assert cluster.json("get k --proof-state checkpoint --checkpoint")["value"] == "old"
+    cluster.loyal("get k --proof-state current")
     assert cluster.json("verify current")["value"] == "new"
 
 
@@ -123,14 +123,14 @@ def test_the_checkpoint_forced_by_an_erasure_serves_state_transfer_and_backup(tm
 
     assert cluster.json("backup --checkpoint extra.lkv")["height"] == rows[0]["stable_checkpoint"]
     cluster.loyal("backup verify extra.lkv")
-    assert cluster.json("get tick --proof-state state")["path"] == "snapshot"
+    assert "no stable checkpoint" in cluster.loyal("get tick --proof-state state --checkpoint", 3)
 
     # Replica 3 learns the root of checkpoint 300 only from the fetched state, and its vote is needed for block 600.
     replace_disk(cluster, 3)
     await_voting(cluster, 3)
     cluster.loyal("cluster down --only 2")
     commit_blocks(cluster, 480)
-    assert cluster.json("get tick --proof-state regular")["state"]["sequence"] == 600
+    assert cluster.json("get tick --proof-state regular --checkpoint")["state"]["sequence"] == 600
 
 
 @needs_mounts
@@ -141,7 +141,7 @@ def test_the_stable_checkpoint_still_serves_backups_and_proofs_when_disk_space_i
     commit_blocks(cluster, 100)
     rig.soon(lambda: all(cluster.metrics(number)["loyal_disk_free_bytes"] < 64 * MIB for number in range(4)))
     cluster.loyal("backup --checkpoint low.lkv")
-    assert cluster.json("get tick --proof-state state")["path"] == "checkpoint"
+    assert cluster.json("get tick --proof-state state --checkpoint")["path"] == "checkpoint"
 
 
 @needs_mounts
@@ -218,9 +218,9 @@ def test_a_periodic_checkpoint_survives_log_truncation_and_a_lagging_replica_fet
     overwrite(cluster, 440)
     rig.soon(lambda: cluster.status()[0]["stable_checkpoint"] > 900 and log_mib(cluster, 0) < 24, "the truncation")
     cluster.loyal("cluster down")
-    for replica in (0, 1):  # With a quorum, the client would take a snapshot, because f+1 replicas lack the checkpoint.
+    for replica in (0, 1):
         cluster.loyal(f"cluster up --only {replica}", None)
-    proven = cluster.json("get doc --proof-state regular --timeout 10s")
+    proven = cluster.json("get doc --proof-state regular --checkpoint --timeout 10s")
     assert (proven["path"], proven["state"]["sequence"]) == ("checkpoint", 400)
     cluster.loyal("verify regular")
 

@@ -104,7 +104,10 @@ TEST(CliProofEndToEnd, with_the_older_state_format_2_single_key_proofs_verify_an
         const Ran range = cluster.loyal({"get", "--prefix", "k", "--proof-state", cluster.path("range")});
         EXPECT_EQ(range.exit, 2);
         EXPECT_THAT(range.error, HasSubstr("loyal members set state_format=3"));
-        const Ran early = cluster.loyal({"get", "k", "--proof-state", cluster.path("early")});
+        const Ran current = cluster.loyal({"get", "k", "--proof-state", cluster.path("current")});
+        EXPECT_EQ(current.exit, 2);
+        EXPECT_THAT(current.error, HasSubstr("--checkpoint"));
+        const Ran early = cluster.loyal({"get", "k", "--proof-state", cluster.path("early"), "--checkpoint"});
         EXPECT_EQ(early.exit, 3) << early.error;
         EXPECT_THAT(early.error, HasSubstr("checkpoint"));
         ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
@@ -117,7 +120,7 @@ TEST(CliProofEndToEnd, with_the_older_state_format_2_single_key_proofs_verify_an
             [&] {
                 ++next;
                 (void)cluster.loyal({"put", "other", std::to_string(next)});
-                return cluster.loyal({"get", "k", "--proof-state", file()}).exit == 0;
+                return cluster.loyal({"get", "k", "--proof-state", file(), "--checkpoint"}).exit == 0;
             },
             std::chrono::seconds(60)));
         const json present = proof_document(cluster, file());
@@ -127,7 +130,7 @@ TEST(CliProofEndToEnd, with_the_older_state_format_2_single_key_proofs_verify_an
         EXPECT_EQ(present["replicas"].size(), crash ? 1U : 3U);
 
         const std::string absent = cluster.path("absent");
-        const Ran none = cluster.loyal({"get", "nobody", "--proof-state", absent, "-w", "json"});
+        const Ran none = cluster.loyal({"get", "nobody", "--proof-state", absent, "--checkpoint", "-w", "json"});
         EXPECT_EQ(none.exit, 1) << none.error;
         EXPECT_EQ(json::parse(none.out)["path"], "checkpoint");
         EXPECT_GE(json::parse(none.out)["state"]["age_ms"].get<int>(), 0);
@@ -163,8 +166,8 @@ void check_proofs_of_format_3(const ClusterOfProcesses& cluster, std::size_t gap
     EXPECT_TRUE(proven_state(cluster, "bob", {"bob/1002"}, 1)["value"].is_null()) << "a tombstone";
     for (const std::string client : {"default", "bob"}) {
         SCOPED_TRACE(client);
-        json absent = proven_state(cluster, client, {"bob/nothing"}, 1);
-        json all = proven_state(cluster, client, {"--prefix", "bob/"});
+        json absent = proven_state(cluster, client, {"bob/nothing", "--checkpoint", "--boundary-keys"}, 1);
+        json all = proven_state(cluster, client, {"--prefix", "bob/", "--checkpoint", "--boundary-keys"});
         EXPECT_TRUE(absent["value"].is_null());
         EXPECT_EQ(all["count"], 2'099);
         EXPECT_EQ(all["printed"]["items"].size(), 2'099U);
@@ -174,6 +177,9 @@ void check_proofs_of_format_3(const ClusterOfProcesses& cluster, std::size_t gap
             EXPECT_EQ((*document)["gap_replicas"].size() >= gap_signers, client == "bob");
         }
     }
+    json closed = proven_state(cluster, "default", {"--prefix", "bob/", "--checkpoint"});
+    EXPECT_EQ(closed["count"], 2'099);
+    EXPECT_EQ(closed["names_carol"], false);
     json last = proven_state(cluster, "bob", {"bob/", "--to", "bob/3", "--reverse", "--limit", "1500"});
     EXPECT_EQ(last["key"], "bob/1500");
     EXPECT_EQ(last["count"], 1'500);

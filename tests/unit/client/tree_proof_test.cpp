@@ -5,6 +5,7 @@
 #include <map>
 #include <random>
 
+#include "client/proof/boundary_keys.h"
 #include "client/proof/proven_values.h"
 #include "client/proof/verify_proof.h"
 #include "kvstore/checkpoint/tree_prover.h"
@@ -146,6 +147,10 @@ TEST(MerkleTreeProof, the_proofs_of_all_pages_of_a_range_merge_into_the_proof_of
             const KeyValues expected(keys.lower_bound(begin),
                                      end.empty() ? keys.end() : keys.lower_bound(std::string(text_of(end))));
             ASSERT_EQ(proven_keys(loaded, whole), expected);
+            RangeProof closed = whole;
+            proof::detail::remove_boundary_keys(closed);
+            ASSERT_FALSE(closed.before || closed.after);
+            ASSERT_EQ(proven_keys(loaded, closed), expected);
             for (const bool reverse : {false, true}) {
                 const auto limit = static_cast<std::uint32_t>(1 + random() % 9);
                 ASSERT_TRUE(joined_pages(loaded, {bytes_of(begin), end, limit, reverse}, reader) == whole);
