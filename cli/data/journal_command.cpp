@@ -48,16 +48,16 @@ void note_journal(const Globals& globals, const std::string& text) {
     }
 }
 
-// Warns if --position is used with a pipe, because only the pipe's reader knows which lines it has stored. The warning
-// is delayed until the first save, so that with -w json an earlier error is alone on standard error.
-void warn_of_position_with_pipe() {
+// Only the reader of a pipe knows which lines it has stored, so this command cannot keep the position for it.
+Answer<void> check_output_for_position() {
     struct stat output {};
     if (::fstat(STDOUT_FILENO, &output) == 0 && (S_ISFIFO(output.st_mode) || S_ISSOCK(output.st_mode))) {
-        print_error(
-            "warning: the output is a pipe, so --position skips the lines that its reader has not stored when it "
-            "fails. Append the output to a file, or have the reader store each line's \"position\" and pass the last "
-            "one to --after\n");
+        return refuse_input(
+            "--position cannot be used when the output is a pipe or socket, because the lines that a failing reader "
+            "has not stored would be skipped. Append the output to a file (>> FILE), or have the reader store each "
+            "line's \"position\" and pass the last one to --after");
     }
+    return {};
 }
 
 Answer<proof::JournalReader> open_journal(const Globals& globals, const JournalOptions& options, client::Client& client,
@@ -169,9 +169,6 @@ class JournalFeed {
         if (::fdatasync(STDOUT_FILENO) != 0 && errno != EINVAL && errno != EROFS) {
             return tl::unexpected(failure_of(fail_sync("standard output", errno).value()));
         }
-        if (!std::exchange(has_saved_, true)) {
-            warn_of_position_with_pipe();
-        }
         stored_ = text;
         return replace_file(options_.position_file, view_of(text + "\n"), 0644).map_error(input_failure_of);
     }
@@ -248,13 +245,13 @@ class JournalFeed {
     std::string stored_;          // The text in the position file.
     std::uint64_t after_, last_;  // The entries to print are (after_, last_].
     std::uint64_t newest_ = 0, undecryptable_ = 0;
-    bool has_saved_ = false;
     ErasureCount erasures_;
     const std::atomic<bool>* interrupted_ = nullptr;
 };
 
 Answer<Exit> print_journal(const Globals& globals, const JournalOptions& options) {
     const Bytes prefix = TRY(key_argument(options.prefix, options.form));
+    TRY(options.position_file.empty() ? Answer<void>() : check_output_for_position());
     TRY(check_proof_file(options.proof_file()));
     if (options.boundary_keys && options.proof_file().empty()) {
         return refuse_input("--boundary-keys requires --proof or --full-proof");
@@ -294,7 +291,8 @@ void add_journal_command(CLI::App& app, CommandContext& context) {
     after->type_name("POSITION");
     command
         ->add_option("--position", options->position_file,
-                     "Start after the position in this file, if it exists, and keep the file up to date")
+                     "Start after the position in this file, if it exists, and keep the file up to date. The output "
+                     "must not be a pipe")
         ->type_name("FILE")
         ->excludes(after);
     auto* follow = command->add_flag("--follow", options->follow, "Keep printing new entries until interrupted");

@@ -110,6 +110,11 @@ class Cluster:
     def loyal(self, line: str, code: int | None = 0, stdin: str = "") -> str:
         return run(f"{self.command} {line}", code, self.folder.parent, stdin, self.programs)
 
+    def into_file(self, line: str, code: int | None = 0) -> str:
+        """Like loyal(), but the command's standard output is a file."""
+        script = f"{self.command} {line} > output; code=$?; cat output; rm output; exit $code"
+        return run(f"sh -c {shlex.quote(script)}", code, self.folder.parent, programs=self.programs)
+
     def json(self, line: str, code: int | None = 0) -> Any:
         return json.loads(self.loyal(f"-w json {line}", code))
 

@@ -234,7 +234,8 @@ def test_a_journal_continues_through_every_kind_of_restore(tmp_path, at_end, mon
     cluster.loyal("rule set pay/ creator-only --journal")
 
     def entries(options=""):  # A position also names the cluster that it was read from.
-        return [json.loads(line) | {"position": None} for line in cluster.loyal(f"journal pay/ {options}").splitlines()]
+        lines = cluster.into_file(f"journal pay/ {options}").splitlines()
+        return [json.loads(line) | {"position": None} for line in lines]
 
     seen = []
     for step, source in enumerate([DATA, "2.lkv --keep-clients", f"{DATA} --new-clients", "4.lkv", None], 1):

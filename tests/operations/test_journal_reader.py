@@ -2,11 +2,10 @@
 import json
 import re
 import sqlite3
-import subprocess
 import sys
 
 import pytest
-from rig import ROOT, Cluster, Running, environment, run, soon
+from rig import ROOT, Cluster, Running, run, soon
 
 
 @pytest.fixture
@@ -18,7 +17,7 @@ def journaled(tmp_path, at_end):
 
 
 def entries(cluster, options=""):
-    return [json.loads(line) for line in cluster.loyal(f"journal j/ {options}").splitlines()]
+    return [json.loads(line) for line in cluster.into_file(f"journal j/ {options}").splitlines()]
 
 
 def changes(listed):
@@ -89,7 +88,7 @@ def test_an_auditor_can_prove_a_journal_complete_and_detect_an_entry_lost_in_a_r
     assert changes(entries(restored, "--after all.proof")) == [("put", "12")]
     (tmp_path / "saved").write_text(first[1]["position"])
     for is_first in True, False:
-        notes = run(f"sh -c '{restored.command} journal j/ --position saved 2>&1'", cwd=tmp_path)
+        notes = run(f"sh -c '{restored.command} journal j/ --position saved 2>&1 > lines'", cwd=tmp_path)
         assert ("values match" in notes) == is_first
     assert "earlier cluster" in restored.loyal("verify lost.proof", 6)
     restored.loyal("get --prefix j/ --proof-state now.proof --snapshot")
@@ -111,30 +110,17 @@ def test_journal_follow_resumes_from_its_saved_position_and_survives_a_restart(j
     journaled.loyal("put j/1 c")
     run(f"sh -c '{journaled.command} journal j/ --position saved > /dev/full'", 7, tmp_path)
     assert changes(entries(journaled, "--position saved")) == [("put", "c")]
-    assert "one position per prefix" in journaled.loyal("journal k/ --position saved", 2)
+    assert "one position per prefix" in journaled.into_file("journal k/ --position saved", 2)
     for options in "--after ''", "--after 3", "--after missing.proof", "--position log", "--follow --proof p":
-        journaled.loyal(f"journal j/ {options}", 2)
+        journaled.into_file(f"journal j/ {options}", 2)
     assert "has no journal" in journaled.loyal("journal k/", 1) and "part of" in journaled.loyal("journal j/1", 1)
 
 
-@pytest.mark.parametrize("form", ["", "-w json"])
-def test_journal_warns_of_a_position_file_only_if_its_output_is_a_pipe(journaled, tmp_path, form):
-    def errors(line):
-        run(f"sh -c '{journaled.command} {form} journal j/ 2> errors {line}'", cwd=tmp_path)
-        return (tmp_path / "errors").read_text()
-    assert re.search("^warning: .* pipe.* --after$", errors("--position piped | cat"), re.M)
-    assert "warning" not in errors("--position saved >> lines") + errors("| cat")
-
-
-def test_a_follower_with_json_output_warns_of_a_pipe_before_it_is_killed(journaled, tmp_path):
-    line = f"{journaled.command} -w json journal j/ --position saved --follow"
-    with subprocess.Popen(line.split(), stdout=subprocess.PIPE, stderr=subprocess.PIPE, cwd=tmp_path,
-                          env=environment()) as follower:
-        try:
-            soon((tmp_path / "saved").exists)
-        finally:
-            follower.kill()
-        assert b"pipe" in follower.stderr.read()
+def test_a_position_file_is_refused_if_the_output_is_a_pipe(journaled, tmp_path):
+    for options in "", "-w json --follow --limit 1":
+        error = journaled.loyal(f"journal j/ --position saved {options}", 2)
+        assert ">> FILE" in error and "--after" in error and '"number"' not in error
+    assert not (tmp_path / "saved").exists() and len(entries(journaled, "--position saved")) == 1
 
 
 def sqlite_copy(tmp_path, options=""):

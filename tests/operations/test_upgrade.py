@@ -285,7 +285,8 @@ def test_a_governed_cluster_stays_available_in_a_rolling_upgrade_with_one_downgr
             reader.loyal("put b/prices/7 8", 5)
             if has_journal:  # Both clients continue from the position that the release saved.
                 writer.loyal(f"put shared/ledger/1 {value} --timeout 90s")
-                entry = reader.loyal(f"journal shared/ledger/ --position {new.folder}/ledger.position --timeout 90s")
+                position = new.folder / "ledger.position"
+                entry = reader.into_file(f"journal shared/ledger/ --position {position} --timeout 90s")
                 assert json.loads(entry)["value"] == value
             value += "-again"
 
