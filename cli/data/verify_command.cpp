@@ -1,5 +1,6 @@
 // `loyal verify`: checks a receipt or state proof offline. It needs only the cluster file and contacts no replica.
 #include <algorithm>
+#include <filesystem>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -11,6 +12,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/arguments/path_arguments.h"
+#include "base/duration.h"
 #include "base/overloaded.h"
 #include "base/safe_text.h"
 #include "cli/command.h"
@@ -18,7 +20,9 @@
 #include "cli/data/journal_copy.h"
 #include "cli/data/journal_text.h"
 #include "cli/data/proof_commands.h"
+#include "cli/data/proof_expectations.h"
 #include "cli/data/restore_note.h"
+#include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/keyring_option.h"
 #include "client/proof/proof_file.h"
 #include "client/proof/proven_values.h"
@@ -33,6 +37,7 @@ namespace {
 struct VerifyOptions {
     std::vector<std::string> files;
     std::optional<std::string> copy;  // --journal
+    std::string expect_key, expect_prefix, max_age;
     std::uint64_t from = 1;
     TextForm form = TextForm::plain;
 };
@@ -513,7 +518,7 @@ Answer<void> decrypt_verified(const Globals& globals, VerifiedFile& verified) {
 }
 
 Answer<VerifiedFile> verify_file(const Globals& globals, const proof::ProofVerifier& verifier,
-                                 const std::string& file) {
+                                 const ProofExpectations& expected, const std::string& file) {
     const auto proof = proof::read_proof_file(file);
     if (!proof) {
         Failure failure = input_failure_of(proof.error());
@@ -530,6 +535,10 @@ Answer<VerifiedFile> verify_file(const Globals& globals, const proof::ProofVerif
     VerifiedFile verified{std::move(proven)};
     if (const auto* record = std::get_if<proof::ProvenRecord>(&verified.proven.what)) {
         verified.journals = TRY(proof::journals_in(*record).map_error(unproven));
+    }
+    if (const Result<void> met = check_expectations(expected, verified.proven, verified.journals); !met) {
+        return refuse(Exit::negative, "unexpected_proof",
+                      fmt::format("{} is valid, but {}", file, met.error().message));
     }
     TRY(decrypt_verified(globals, verified));
     return verified;
@@ -590,11 +599,13 @@ Answer<void> print_verified(const Globals& globals, const VerifyOptions& options
     return {};
 }
 
-Answer<Exit> verify_copy(const Globals& globals, const VerifyOptions& options, const config::Cluster& cluster) {
+Answer<Exit> verify_copy(const Globals& globals, const VerifyOptions& options, const ProofExpectations& expected,
+                         const config::Cluster& cluster) {
     if (options.files.size() != 1) {
         return refuse_input("--journal takes exactly one proof, that of the copy's last entry");
     }
-    const VerifiedFile verified = TRY(verify_file(globals, proof::ProofVerifier(cluster), options.files.front()));
+    const VerifiedFile verified =
+        TRY(verify_file(globals, proof::ProofVerifier(cluster), expected, options.files.front()));
     if (verified.journals.size() != 1 || verified.journals.front().key) {
         return refuse_input(
             "the proof does not hold the entries of one journal; save one with `loyal journal --proof`");
@@ -632,16 +643,41 @@ Answer<Exit> verify_copy(const Globals& globals, const VerifyOptions& options, c
     return Exit::done;
 }
 
+Answer<ProofExpectations> expectations_of(const Globals& globals, const VerifyOptions& options) {
+    // A script may pass its client key to every command, but anything else is meant as the key in the proof.
+    if (std::error_code ignored; !globals.key.empty() && !globals.key.starts_with("pkcs11:") &&
+                                 !std::filesystem::is_regular_file(globals.key, ignored)) {
+        return refuse_input("--key selects a client's key file; use --expect-key to demand a key of the proof");
+    }
+    ProofExpectations expected;
+    if (!options.expect_key.empty()) {
+        expected.key = TRY(key_argument(options.expect_key, options.form));
+    }
+    if (!options.expect_prefix.empty()) {
+        expected.prefix = TRY(key_argument(options.expect_prefix, options.form));
+    }
+    if (!options.max_age.empty()) {
+        constexpr std::uint64_t century_ms = std::uint64_t{36'500} * 86'400'000;
+        const auto ms = parse_duration_ms(options.max_age, century_ms);
+        if (!ms) {
+            return refuse_input("--max-age: " + ms.error().message);
+        }
+        expected.max_age_ms = *ms;
+    }
+    return expected;
+}
+
 Answer<Exit> verify(const Globals& globals, const VerifyOptions& options) {
+    const ProofExpectations expected = TRY(expectations_of(globals, options));
     const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
     if (options.copy) {
-        return verify_copy(globals, options, cluster);
+        return verify_copy(globals, options, expected, cluster);
     }
     const proof::ProofVerifier verifier(cluster);
     const bool is_json = globals.format == OutputFormat::json;
     Exit worst = Exit::done;
     for (const std::string& file : options.files) {
-        const Answer<VerifiedFile> verified = verify_file(globals, verifier, file);
+        const Answer<VerifiedFile> verified = verify_file(globals, verifier, expected, file);
         const Answer<void> printed =
             verified ? print_verified(globals, options, cluster, file, *verified) : tl::unexpected(verified.error());
         if (printed) {
@@ -674,9 +710,10 @@ void add_verify_command(CLI::App& app, CommandContext& context) {
         "Verify a receipt or state proof offline\n"
         "It needs only the cluster file",
         "loyal put greeting hello --proof greeting.proof\n  loyal verify greeting.proof --cluster cluster.toml\n"
+        "  loyal verify permit.proof --expect-key permit/17 --max-age 5m\n"
         "  loyal verify june.proof --journal payments.jsonl\n\n"
-        "Exit codes: 0 if the proof is valid, 6 if it is invalid, 2 if the file is not a readable proof file. With "
-        "--journal: 6 if a line was altered, 1 if the copy is incomplete.");
+        "Exit codes: 0 if the proof is valid, 6 if it is invalid, 1 if it is for other keys or too old, 2 if the file "
+        "is not a readable proof file. With --journal: 6 if a line was altered, 1 if the copy is incomplete.");
     command
         ->add_option("file", options->files,
                      "Proof files written by --proof or --proof-state; the highest exit code counts")
@@ -690,6 +727,20 @@ void add_verify_command(CLI::App& app, CommandContext& context) {
     command->add_option("--from", options->from, "Accept a copy that begins with this entry (default: 1)")
         ->type_name("NUMBER")
         ->needs(copy);
+    command
+        ->add_option("--expect-key", options->expect_key,
+                     "Fail unless the proof shows this key's value, absence or history, or a successful write of it")
+        ->type_name("KEY")
+        ->excludes(copy);
+    command
+        ->add_option("--expect-prefix", options->expect_prefix,
+                     "Fail unless the proof covers all keys with this prefix")
+        ->type_name("PREFIX")
+        ->excludes(copy);
+    command
+        ->add_option("--max-age", options->max_age,
+                     "Fail if the proof is older than this, such as 30s, 5m or 7d, by this machine's clock")
+        ->type_name("DURATION");
     add_text_form(command, options->form);
     when_chosen(command, context, [&context, options] { return verify(context.globals, *options); });
 }

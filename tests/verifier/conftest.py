@@ -53,4 +53,4 @@ def cpp(verify: Verifier, loyal: Path) -> Verifier:
 
 @pytest.fixture
 def typescript(verify: Verifier, dist: Path) -> Verifier:
-    return lambda proof, **expected: verify(["node", dist / "command.js"], proof, **expected)
+    return lambda proof, *options, **expected: verify(["node", dist / "command.js", *options], proof, **expected)

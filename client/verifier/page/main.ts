@@ -39,6 +39,7 @@ async function update(): Promise<void> {
       invalid: 'The proof is not valid',
       earlier_cluster: 'Not verified: the proof names the cluster from before a restore',
       other_cluster: 'The proof is not valid for this cluster',
+      unexpected: 'The proof is not the expected one',
       not_a_proof: 'The proof file cannot be used',
       bad_cluster: 'The cluster file cannot be used',
     };

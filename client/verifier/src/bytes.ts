@@ -4,8 +4,11 @@ import { bytesToHex, concatBytes } from '@noble/hashes/utils.js';
 export type Bytes = Uint8Array;
 type Width = 1 | 2 | 4;
 
-/** `invalid`: the proof does not hold. `not_a_proof`: another kind of file. `bad_cluster`: unusable cluster.toml. */
-export type ErrorCode = 'invalid' | 'not_a_proof' | 'bad_cluster';
+/**
+ * `invalid`: the proof does not hold. `not_a_proof`: another kind of file. `bad_cluster`: unusable cluster.toml.
+ * `unexpected`: the proof is valid, but for other keys or too old.
+ */
+export type ErrorCode = 'invalid' | 'not_a_proof' | 'bad_cluster' | 'unexpected';
 
 export class VerifyError extends Error {
   constructor(

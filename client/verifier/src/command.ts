@@ -1,15 +1,17 @@
 #!/usr/bin/env node
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { hex } from './bytes.js';
+import { hex, utf8 } from './bytes.js';
 import { explain, parseCluster, type Proof, VerifyError, verifyProof } from './index.js';
 import type { Fields } from './phrases.js';
 import { ascii, showPath } from './quote.js';
 
 const USAGE = `Usage: loyal-verify FILE... --cluster cluster.toml [--json]
+                    [--expect-key KEY] [--expect-prefix PREFIX] [--max-age DURATION]
 
 Verifies LoyalKV proofs offline. --json prints one line per file, with bytes in hexadecimal and 64-bit integers as strings.
-Exit code: 0 if all proofs are valid, 6 if one is invalid, otherwise 2 for unusable input.`;
+Exit code: 0 if all proofs are valid, 6 if one is invalid, otherwise 2 for unusable input,
+and 1 if a proof is for other keys or is older than DURATION, such as 30s, 5m or 7d.`;
 
 function toJson(this: Record<string, unknown>, key: string, value: unknown): unknown {
   const original = this[key]; // A Buffer has already converted itself in `value`.
@@ -34,21 +36,47 @@ function toText(file: string, proof: Proof): string {
 function report(file: string, error: unknown, json = false): number {
   const { code, reason } = error instanceof VerifyError ? error : { code: 'unreadable', reason: undefined };
   const message = error instanceof Error ? error.message : String(error);
-  const exit = code === 'invalid' ? 6 : 2;
+  const exit = code === 'invalid' ? 6 : code === 'unexpected' ? 1 : 2;
   if (json) console.log(JSON.stringify({ file, proven: false, code, reason, message, exit }));
   else console.error(`${showPath(file)}: ${code === 'invalid' && !reason ? 'invalid proof: ' : ''}${ascii(message)}`);
   return exit;
 }
 
+function only<T>(name: string, texts: string[] | undefined, parse: (text: string) => T): T | undefined {
+  if (!texts) return undefined;
+  if (texts.length > 1 || !texts[0]) throw new Error(`${name} needs exactly one value, which must not be empty`);
+  return parse(texts[0]);
+}
+
+function parseAge(text: string): number {
+  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text);
+  if (!match) throw new Error('--max-age needs a number and a unit, such as 30s, 5m or 7d');
+  const units: Record<string, number> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+  return Number(match[1]) * units[match[2]!]!;
+}
+
 function main(): number {
+  const list = { type: 'string', multiple: true } as const;
   const { values, positionals } = parseArgs({
     allowPositionals: true,
-    options: { cluster: { type: 'string' }, json: { type: 'boolean' }, help: { type: 'boolean', short: 'h' } },
+    options: {
+      cluster: { type: 'string' },
+      json: { type: 'boolean' },
+      help: { type: 'boolean', short: 'h' },
+      'expect-key': list,
+      'expect-prefix': list,
+      'max-age': list,
+    },
   });
   if (values.help || !values.cluster || positionals.length === 0) {
     (values.help ? console.log : console.error)(USAGE);
     return values.help ? 0 : 2;
   }
+  const expected = {
+    key: only('--expect-key', values['expect-key'], utf8),
+    prefix: only('--expect-prefix', values['expect-prefix'], utf8),
+    maxAgeMs: only('--max-age', values['max-age'], parseAge),
+  };
   let cluster;
   try {
     cluster = parseCluster(readFileSync(values.cluster, 'utf8'));
@@ -58,7 +86,7 @@ function main(): number {
   let exit = 0;
   for (const file of positionals) {
     try {
-      const proof = verifyProof(readFileSync(file), cluster);
+      const proof = verifyProof(readFileSync(file), cluster, expected);
       console.log(values.json ? JSON.stringify({ file, proven: true, ...proof }, toJson) : toText(file, proof));
     } catch (error) {
       exit = Math.max(exit, report(file, error, values.json));

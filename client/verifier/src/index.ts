@@ -3,6 +3,7 @@ export { parseCluster } from './cluster.js';
 export type { Member } from './configuration.js';
 export { verifySignature } from './crypto.js';
 export { describe, type Description, explain, type Explanation } from './describe.js';
+export type { Expectations } from './expectations.js';
 export type { JournalEntry, JournalSection } from './journal.js';
 export type { Cluster } from './membership.js';
 export type { Operation } from './operation.js';

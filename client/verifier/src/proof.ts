@@ -1,6 +1,7 @@
 // docs/internals/protocol/proofs.md, "File layout" and "Verifying a file".
 import { type Bytes, check, decode, EMPTY, equal, utf8, VerifyError, within } from './bytes.js';
 import { hash } from './crypto.js';
+import { checkExpectations, type Expectations } from './expectations.js';
 import { type Cluster, verifyChain } from './membership.js';
 import { type Receipt, verifyReceipt } from './receipt.js';
 import { wrongCluster } from './restore.js';
@@ -14,7 +15,7 @@ export const MAX_FILE_BYTES = 1 << 30;
 export const looksLikeProof = (file: Bytes): boolean => equal(file.subarray(0, 8), utf8('LKVPROOF'));
 
 /** Returns what `file` proves, or throws a `VerifyError`. Byte strings in the result are views into `file`. */
-export function verifyProof(file: Bytes, cluster: Cluster): Proof {
+export function verifyProof(file: Bytes, cluster: Cluster, expected: Expectations = {}): Proof {
   if (!looksLikeProof(file)) throw new VerifyError('not_a_proof', 'the file is not a LoyalKV proof');
   check(file.length >= 10, 'the file is truncated');
   const version = file[8]! + 256 * file[9]!;
@@ -42,5 +43,6 @@ export function verifyProof(file: Bytes, cluster: Cluster): Proof {
   );
   const end = cluster.epochs[proven.signingEpoch + 1]?.last;
   check(!end || proven.height <= end.height, 'the replicas signed a block after the end of their epoch');
+  checkExpectations(proven, expected);
   return { ...proven, clusterId, byzantine: cluster.byzantine, epochs };
 }
