@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "base/private_file.h"
 #include "cli/terminal/output.h"
 
 namespace loyal::cli {
@@ -44,6 +45,9 @@ std::string history_line(const HistoryEntry& entry) {
 }
 
 Answer<std::unique_ptr<HistoryFile>> HistoryFile::create(const std::string& path) {
+    if (const Result<void> made = make_private_file(path); !made) {
+        return refuse_input("cannot create the history file: " + made.error().message);
+    }
     File file(std::fopen(path.c_str(), "wbe"), std::fclose);
     if (file == nullptr) {
         return refuse_input(fmt::format("cannot create the history file {}: {}", path, std::strerror(errno)));

@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "base/private_file.h"
 #include "cli/formats/export_format.h"
 #include "cli/formats/line_reader.h"
 
@@ -72,6 +73,7 @@ Answer<ExportFile> ExportFile::resume(const std::filesystem::path& path, FileFor
     }
     ExportFile opened(path, std::move(file));
     TRY(opened.check(format, prefix));
+    TRY(make_private_file(path).map_error(input_failure_of));
     return opened;
 }
 

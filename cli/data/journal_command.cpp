@@ -170,7 +170,7 @@ class JournalFeed {
             return tl::unexpected(failure_of(fail_sync("standard output", errno).value()));
         }
         stored_ = text;
-        return replace_file(options_.position_file, view_of(text + "\n"), 0644).map_error(input_failure_of);
+        return replace_file(options_.position_file, view_of(text + "\n"), 0600).map_error(input_failure_of);
     }
 
     [[nodiscard]] Answer<void> print_page(std::uint64_t last) {

@@ -107,7 +107,11 @@ Answer<Exit> list_evidence(const Globals& globals) {
         return Exit::done;
     }
     warn(found);
-    print(list.empty() ? std::string("no evidence against any replica\n") : table(rows));
+    const bool is_partial =
+        std::ranges::any_of(found.reported, [](const auto& each) { return each.second.failure.has_value(); });
+    const char* none =
+        is_partial ? "no evidence on the replicas that responded\n" : "no evidence against any replica\n";
+    print(list.empty() ? std::string(none) : table(rows));
     return Exit::done;
 }
 

@@ -206,7 +206,7 @@ Answer<Charge> read_evidence_file(const std::filesystem::path& path, const conse
 
 Answer<void> write_evidence_file(const std::filesystem::path& path, const Charge& charge) {
     const std::string text = evidence_document(charge).dump(2) + "\n";
-    const Result<void> written = write_new_file(path, view_of(text), 0644);
+    const Result<void> written = write_new_file(path, view_of(text), 0600);
     if (!written) {
         return tl::unexpected<Failure>(input_failure_of(written.error()));
     }

@@ -85,7 +85,7 @@ Result<void> log_to(const std::filesystem::path& file) {
 
 // Without O_NONBLOCK, open() would block on a pipe that has no reader.
 Result<FileHandle> open_to_append(const std::filesystem::path& file, int access) {
-    FileHandle handle(::open(file.c_str(), access | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY | O_NONBLOCK, 0640));
+    FileHandle handle(::open(file.c_str(), access | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY | O_NONBLOCK, 0600));
     if (!handle.valid() || ::fcntl(handle.get(), F_SETFL, O_APPEND) != 0) {
         return fail_errno("cannot write to", file, errno);
     }

@@ -7,6 +7,7 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
+#include "base/private_file.h"
 #include "base/safe_text.h"
 #include "sim/cue.h"
 
@@ -35,10 +36,15 @@ std::string json_string(const std::string& text) {
 MessageLog::MessageLog(const std::filesystem::path& json, const std::filesystem::path& shiviz)
     : json_{json, {}}, shiviz_{shiviz, {}} {
     for (File* file : {&json_, &shiviz_}) {
-        if (!file->path.empty()) {
-            file->stream.open(file->path, std::ios::binary | std::ios::trunc);
-            note_failure(*file);
+        if (file->path.empty()) {
+            continue;
         }
+        if (const Result<void> made = make_private_file(file->path); !made) {
+            failure_ = "cannot write the messages to a file: " + made.error().message;
+            return;
+        }
+        file->stream.open(file->path, std::ios::binary | std::ios::trunc);
+        note_failure(*file);
     }
     if (std::error_code ignored; !failure_ && std::filesystem::equivalent(json, shiviz, ignored)) {
         failure_ = fmt::format("both formats would be written to {}; name two files", json.string());

@@ -1,0 +1,23 @@
+#include "base/private_file.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include <cerrno>
+
+#include "base/files.h"
+
+namespace loyal {
+
+Result<void> make_private_file(const std::filesystem::path& path) {
+    if (std::error_code ignored; std::filesystem::is_other(path, ignored)) {
+        return {};
+    }
+    const FileHandle file(::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+    if (!file.valid()) {
+        return fail_errno("cannot write", path, errno);
+    }
+    return ::fchmod(file.get(), 0600) == 0 ? Result<void>() : fail_errno("cannot set mode 0600 on", path, errno);
+}
+
+}  // namespace loyal
