@@ -12,6 +12,7 @@
 
 #include "base/descriptor_limit.h"
 #include "base/limits.h"
+#include "base/safe_text.h"
 #include "cli/bench/bench_report.h"
 #include "cli/bench/stages.h"
 #include "cli/bench/watch_bench.h"
@@ -19,6 +20,7 @@
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/keyring_option.h"
 #include "cli/terminal/progress.h"
+#include "client/recipes/page_read.h"
 #include "crypto/random.h"
 
 namespace loyal::cli {
@@ -33,7 +35,7 @@ struct BenchArguments {
     std::size_t identities = 1;
     std::size_t threads = std::max(1U, std::thread::hardware_concurrency() / 2);
     std::string mix = "write";
-    std::string prefix;  // prefix of existing keys; if empty, the run creates its own keys
+    std::string prefix;  // if empty, the run creates its keys under a new prefix
     std::string history;
     bool stages = false;
     std::size_t watchers = 0;  // if not 0, benchmark this many watches instead of reads and writes
@@ -140,6 +142,39 @@ Answer<BenchClients> open_bench_clients(const Globals& globals, const config::Cl
     return clients;
 }
 
+// Returns true for a prefix of the form that a run without --prefix chooses.
+bool is_generated_prefix(const std::string& prefix) {
+    constexpr std::string_view start = "bench/";
+    return prefix.starts_with(start) &&
+           prefix.find_first_not_of("0123456789abcdef", start.size()) == start.size() + 8 && prefix.ends_with('/') &&
+           prefix.size() == start.size() + 9;
+}
+
+// Fails if the run could overwrite a key that no benchmark wrote, or the advised `loyal del` could delete one.
+Answer<void> check_no_other_keys(const WorkloadShape& shape, client::Client& client) {
+    kvstore::Range range;
+    range.begin = bytes_of(padded_prefix(shape));
+    range.end = kvstore::end_of_prefix(range.begin);
+    for (;;) {
+        const client::ReadResult page = client::read_page_sync(client, range);
+        if (Answer<void> read = check_result(page); !read) {
+            read.error().message.insert(0, "cannot check that --prefix holds no other data: ");
+            return read;
+        }
+        for (const kvstore::Item& item : page.range.items) {
+            if (!is_bench_record(shape, text_of(item.key), text_of(item.value))) {
+                return refuse_input(
+                    fmt::format("the benchmark's keys would mix with other data, such as {}; give an unused --prefix",
+                                quoted_key(text_of(item.key))));
+            }
+        }
+        if (!page.range.more || page.range.items.empty()) {
+            return {};
+        }
+        range.begin = kvstore::key_after(page.range.items.back().key);
+    }
+}
+
 std::string progress_text(const BenchProgress& now, const BenchProgress& before) {
     const double seconds = now.seconds - before.seconds;
     const double rate = seconds > 0.0 ? static_cast<double>(now.answered - before.answered) / seconds : 0.0;
@@ -158,6 +193,9 @@ Answer<Outcome> run_plan(const BenchPlan& plan, const BenchArguments& arguments,
     pointers.reserve(clients.size());
     for (const auto& client : clients) {
         pointers.push_back(client.get());
+    }
+    if (!is_generated_prefix(plan.shape.prefix)) {
+        TRY(check_no_other_keys(plan.shape, *clients.front()));
     }
     BenchEngine engine(plan, pointers, history);
     ProgressLine progress;
@@ -280,9 +318,10 @@ void add_bench_command(CLI::App& app, CommandContext& context) {
         ->capture_default_str();
     command->add_option("--key-bytes", plan.shape.key_bytes, "Size of each key in bytes, at most 4096")
         ->capture_default_str();
-    command->add_option("--prefix", arguments->prefix,
-                        "Reuse the keys that an earlier run stored under this prefix; give the same --keys and "
-                        "--key-bytes (default: a new random prefix under bench/)");
+    command->add_option(
+        "--prefix", arguments->prefix,
+        "Prefix of the keys, which are not preloaded; to reuse those of an earlier run, give the same --keys and "
+        "--key-bytes (default: a new random prefix under bench/)");
     command->add_option("--value-bytes", plan.shape.value_bytes, "Size of each value in bytes, at most 1572864")
         ->capture_default_str();
     command
@@ -307,13 +346,16 @@ void add_bench_command(CLI::App& app, CommandContext& context) {
         ->add_option("--warm-up", plan.warm_up_seconds,
                      "Run the load for this many seconds first; they count only toward errors, --stages and --history "
                      "(default: 0)")
-        ->check(CLI::Range(0.0, 86'400.0))
-        ->excludes("--watchers");
+        ->check(CLI::Range(0.0, 86'400.0));
     command->add_flag(
         "--stages", arguments->stages,
         "Also show the mean time that writes spent in each processing stage, as reported by each replica");
     command->add_option("--history", arguments->history,
                         "Record every operation in this file, one JSON object per line, for a linearizability checker");
+    for (const char* name :
+         {"--clients", "--keys", "--key-bytes", "--prefix", "--mix", "--zipf", "--warm-up", "--stages", "--history"}) {
+        command->get_option(name)->excludes("--watchers");
+    }
     when_chosen(command, context, [&context, arguments] { return bench(context.globals, *arguments); });
 }
 

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/terminal/output.h"
+#include "cli/terminal/words.h"
 
 namespace loyal::cli {
 
@@ -109,7 +110,7 @@ std::string bench_text(const BenchPlan& plan, const BenchReport& report) {
     }
     text += table(rows);
     return text + fmt::format("the keys begin with {}; remove them with: loyal del --prefix {}\n", plan.shape.prefix,
-                              plan.shape.prefix);
+                              quote_word(padded_prefix(plan.shape)));
 }
 
 }  // namespace loyal::cli

@@ -64,4 +64,17 @@ std::string value_text(const WorkloadShape& shape, std::uint64_t caller, std::ui
     return value;
 }
 
+std::string padded_prefix(const WorkloadShape& shape) {
+    const std::string last = key_text(shape, shape.keys - 1);
+    return last.substr(0, last.size() - std::to_string(shape.keys - 1).size());
+}
+
+bool is_bench_record(const WorkloadShape& shape, std::string_view key, std::string_view value) {
+    const std::string_view numbers = value.substr(0, value.find_last_not_of('x') + 1);
+    const bool is_complete = std::ranges::count(numbers, '.') == 2 && numbers.ends_with('.');
+    const bool is_cut_short = value.size() == shape.value_bytes && value.size() < unique_value_bytes_min;
+    return key.find_first_not_of("0123456789", shape.prefix.size()) == std::string_view::npos &&
+           numbers.find_first_not_of("0123456789abcdef.") == std::string_view::npos && (is_complete || is_cut_short);
+}
+
 }  // namespace loyal::cli

@@ -6,6 +6,7 @@
 #include <memory>
 #include <random>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "cli/terminal/failure.h"
@@ -52,5 +53,9 @@ struct WorkloadShape {
 // value has the configured size. It is unique to this write, provided that the size is at least unique_value_bytes_min.
 [[nodiscard]] std::string value_text(const WorkloadShape& shape, std::uint64_t caller, std::uint64_t count);
 inline constexpr std::size_t unique_value_bytes_min = 24;
+// Returns the key prefix followed by the zeros with which all benchmark keys are padded.
+[[nodiscard]] std::string padded_prefix(const WorkloadShape& shape);
+// Returns true if a key below the prefix and its value have the forms of key_text() and value_text().
+[[nodiscard]] bool is_bench_record(const WorkloadShape& shape, std::string_view key, std::string_view value);
 
 }  // namespace loyal::cli

@@ -13,3 +13,13 @@ def test_bench_records_warm_up_operations_in_the_history_file_but_excludes_them_
     assert report["errors"] == 0
     assert min(write["call"] for write in writes) < report["begin_ns"]
     assert report["ops"] == sum(write["ret"] >= report["begin_ns"] for write in writes)
+
+
+def test_bench_neither_overwrites_other_keys_below_its_prefix_nor_advises_deleting_them(cluster):
+    cluster.loyal("put shop/07 paid")
+    bench = "--timeout 60s bench --prefix shop/ --keys 20 --clients 2 --seconds 0.2"
+    assert "shop/07" in cluster.loyal(f"{bench} --key-bytes 7", 2)
+    cluster.loyal(bench)
+    advice = cluster.loyal(bench).splitlines()[-1]
+    cluster.loyal(advice.partition("remove them with: loyal ")[2])
+    assert cluster.loyal("get --prefix shop/") == "shop/07\tpaid\n"
