@@ -27,6 +27,7 @@ struct DemoArguments {
     config::InitOptions cluster;
     std::vector<std::string> traitors;
     std::uint16_t port = 0;
+    bool keep_going = false;
 };
 
 struct DemoTraitors {
@@ -162,7 +163,7 @@ Answer<Exit> run_demo_session(Globals globals, const std::filesystem::path& dire
     }
     print_demo_welcome(globals, cluster, console->url());
     TRY(finish_output());
-    return run_shell(globals);
+    return run_shell(globals, arguments.keep_going);
 }
 
 Answer<Exit> run_demo(const CommandContext& context, const DemoArguments& arguments) {
@@ -203,6 +204,7 @@ void add_demo_command(CLI::App& app, CommandContext& context) {
         ->check(completed_faults())
         ->allow_extra_args(false);
     command->add_option("--port", arguments->port, "TCP port of the console at 127.0.0.1 (default: any free port)");
+    add_keep_going_option(command, arguments->keep_going);
     when_chosen(command, context, [&context, arguments] { return run_demo(context, *arguments); });
 }
 

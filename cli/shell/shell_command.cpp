@@ -1,6 +1,6 @@
 // `loyal shell`: runs `loyal` commands one per line and reuses connections between them. On a terminal it provides line
-// editing, history and tab completion. Otherwise it runs standard input as a script, and exits with the code of the
-// first command that failed.
+// editing, history and tab completion. Otherwise it runs standard input as a script, which stops at the first
+// command that fails and exits with its code.
 #include "cli/shell/shell_command.h"
 
 #include <fcntl.h>
@@ -76,6 +76,7 @@ class Shell {
     }
 
     [[nodiscard]] bool over() const { return over_; }
+    [[nodiscard]] bool prints_json() const { return scope_.globals.format == OutputFormat::json; }
     [[nodiscard]] SessionClients& session() { return *scope_.globals.session; }
 
     // Returns a prompt such as "default@loyal-cluster> ". The cluster file is reloaded each time, because a command in
@@ -121,7 +122,7 @@ class Shell {
  private:
     int refuse_line(Failure failure, const std::string& where) const {
         failure.message.insert(0, where);
-        print_error(describe(failure, scope_.globals.format == OutputFormat::json));
+        print_error(describe(failure, prints_json()));
         return static_cast<int>(failure.exit);
     }
 
@@ -190,7 +191,7 @@ Answer<FileHandle> take_script() {
     return script;
 }
 
-Answer<Exit> run_script(Shell& shell) {
+Answer<Exit> run_script(Shell& shell, bool keep_going) {
     const FileHandle script = TRY(take_script());
     int first_failure = 0;
     LineReader lines(script.get());
@@ -206,31 +207,48 @@ Answer<Exit> run_script(Shell& shell) {
             note_interrupt(signal);
             return refuse_interrupted(fmt::format("the script was interrupted in line {}", lines.number()));
         }
+        if (exit != 0 && !keep_going) {
+            // After the last line of a script, a program that parses the error as JSON gets nothing else.
+            if (lines.has_buffered_input() || !shell.prints_json()) {
+                print_error(fmt::format(
+                    "note: the script stopped because line {} failed; give --keep-going to continue after a failure\n",
+                    lines.number()));
+            }
+            break;
+        }
     }
     return static_cast<Exit>(first_failure);
 }
 
-Answer<Exit> shell_of(const CommandContext& context) {
+Answer<Exit> shell_of(const CommandContext& context, bool keep_going) {
     if (context.in_shell) {
         return refuse_input("`loyal shell` cannot be started from inside the shell");
     }
-    return run_shell(context.globals);
+    return run_shell(context.globals, keep_going);
 }
 
 }  // namespace
 
-Answer<Exit> run_shell(const Globals& globals) {
+void add_keep_going_option(CLI::App* command, bool& keep_going) {
+    command->add_flag("--keep-going", keep_going,
+                      "Continue a script after a command fails, and exit with the code of the first failure");
+}
+
+Answer<Exit> run_shell(const Globals& globals, bool keep_going) {
     Shell shell(globals);
-    return input_is_terminal() ? static_cast<Exit>(run_on_terminal(shell)) : run_script(shell);
+    return input_is_terminal() ? static_cast<Exit>(run_on_terminal(shell)) : run_script(shell, keep_going);
 }
 
 void add_shell_command(CLI::App& app, CommandContext& context) {
     CLI::App* command =
         add_command(app, "shell",
                     "Start an interactive shell with tab completion and history\n"
-                    "If standard input is not a terminal, the shell runs it as a script with one command per line",
+                    "If standard input is not a terminal, the shell runs it as a script with one command per line, and "
+                    "stops at the first failure",
                     "loyal shell\n  loyal shell --cluster ./loyal-cluster --as admin\n  loyal shell < commands.txt");
-    when_chosen(command, context, [&context] { return shell_of(context); });
+    auto keep_going = std::make_shared<bool>(false);
+    add_keep_going_option(command, *keep_going);
+    when_chosen(command, context, [&context, keep_going] { return shell_of(context, *keep_going); });
 }
 
 }  // namespace loyal::cli

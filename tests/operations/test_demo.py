@@ -102,7 +102,7 @@ def test_the_demo_assigns_byzantine_faults_starting_with_the_primary_and_runs_pi
 
 def test_the_demo_ignores_the_users_cluster_variables_and_returns_the_script_exit_code(tmp_path):
     variables = "LOYAL_CLUSTER=mine LOYAL_KEY=my.key LOYAL_KEYRING=my.keyring"
-    output = piped(tmp_path, "--timeout 60s", "put a hello\nget missing\nget a\ndemo\n", 1, variables)
+    output = piped(tmp_path, "--timeout 60s --keep-going", "put a hello\nget missing\nget a\ndemo\n", 1, variables)
     assert "\nhello\n" in output and "inside the shell" in output
 
 
