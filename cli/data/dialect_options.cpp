@@ -22,6 +22,16 @@ char delimiter_in(const std::string& word) {
 
 }  // namespace
 
+void add_leased_options(CLI::App* command, LeasedKeys& leased) {
+    CLI::Option* skip = command->add_flag_callback(
+        "--skip-leased", [&leased] { leased = LeasedKeys::skip; },
+        "Leave out keys that have a lease (default: fail at such a key)");
+    command
+        ->add_flag_callback(
+            "--keep-leased", [&leased] { leased = LeasedKeys::keep; }, "Copy keys that have a lease as permanent keys")
+        ->excludes(skip);
+}
+
 void add_dialect_options(CLI::App* command, Dialect& dialect) {
     command
         ->add_option("--format", dialect.format,
@@ -32,7 +42,8 @@ void add_dialect_options(CLI::App* command, Dialect& dialect) {
                                                              {"jsonl", FileFormat::jsonl},
                                                              {"json", FileFormat::json},
                                                              {"etcdctl", FileFormat::etcdctl},
-                                                             {"env", FileFormat::env}}));
+                                                             {"env", FileFormat::env},
+                                                             {"consul", FileFormat::consul}}));
     command->add_flag("--exact", dialect.exact,
                       "Read the input as TSV written by `loyal export`, byte for byte, without format detection");
     command
@@ -63,7 +74,7 @@ void add_dialect_options(CLI::App* command, Dialect& dialect) {
     add_switch("--quotes,!--no-quotes", dialect.quotes,
                "Whether to remove double quotes around fields (default: yes for CSV, detected for TSV)");
     add_switch("--escapes,!--no-escapes", dialect.escapes,
-               R"(Whether to decode \t, \n and \\ as tab, newline and backslash)"
+               R"(Whether to decode \t, \n, \\ and \x{HH} as tab, newline, backslash and any byte)"
                " (default: no for CSV, detected for TSV)");
     add_switch("--trim,!--no-trim", dialect.trim,
                "Whether to remove spaces around fields (default: keep them, but reject a table in which they look "
@@ -77,6 +88,12 @@ void add_dialect_options(CLI::App* command, Dialect& dialect) {
         "for CSV with the columns key and value)");
     command->add_flag("--empty-values", dialect.empty_values,
                       "Import etcdctl output even if no key has a value (default: reject it as a --keys-only listing)");
+    command->add_flag("--partial", dialect.partial,
+                      "Import the JSON output of a `get` that --limit cut short (default: reject it)");
+    command->add_flag(
+        "--last-wins", dialect.last_wins,
+        "Let the last row win if a table or JSON array gives one key different values (default: reject it)");
+    add_leased_options(command, dialect.leased);
 }
 
 Answer<void> check_dialect(const Dialect& dialect) {

@@ -8,6 +8,7 @@
 #include <cstring>
 #include <map>
 #include <memory>
+#include <vector>
 
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
@@ -15,13 +16,13 @@
 
 #include "base/arguments/path_arguments.h"
 #include "cli/command.h"
+#include "cli/data/dialect_options.h"
 #include "cli/data/export_file.h"
 #include "cli/data/transfer_progress.h"
 #include "cli/data/undecryptable_values.h"
 #include "cli/formats/csv_record.h"
 #include "cli/formats/export_format.h"
 #include "cli/formats/file_names.h"
-#include "cli/formats/tsv_survey.h"
 #include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/choice.h"
@@ -45,6 +46,7 @@ struct ExportOptions {
     std::string prefix;
     std::string revision;  // empty: the current state
     std::optional<FileFormat> format;
+    LeasedKeys leased = LeasedKeys::refuse;
     TextForm form = TextForm::plain;  // how `prefix` is encoded on the command line
 };
 
@@ -59,6 +61,7 @@ class Sink {
         ExportFile file =
             TRY(options.resume ? ExportFile::resume(options.path, format, prefix) : ExportFile::create(options.path));
         sink.file_.emplace(std::move(file));
+        sink.new_path_ = options.resume ? "" : options.path;
         return sink;
     }
 
@@ -80,9 +83,12 @@ class Sink {
     [[nodiscard]] std::optional<Bytes> last_key() const { return file_ ? file_->last_key() : std::nullopt; }
     [[nodiscard]] bool began_empty() const { return !file_ || file_->began_empty(); }
     [[nodiscard]] bool is_file() const { return file_.has_value(); }
+    // Deletes the file, unless it was opened with --resume. Returns true if it did.
+    [[nodiscard]] bool remove_new_file() const { return !new_path_.empty() && ::unlink(new_path_.c_str()) == 0; }
 
  private:
     std::optional<ExportFile> file_;
+    std::string new_path_;
 };
 
 struct Exported {
@@ -92,14 +98,14 @@ struct Exported {
     kvstore::Revision last;
     std::uint64_t marked = 0;       // records with a CSV cell that differs from the stored bytes
     std::uint64_t system_keys = 0;  // keys of rules, proposals and journals that were left out
-    TsvSurvey survey;
 };
 
 // Reads a key range page by page and writes it to the sink, until the range is exhausted or an error occurs.
 class Exporter {
  public:
-    Exporter(client::Client& client, Sink& sink, FileFormat format, UndecryptableValues& undecryptable)
-        : client_(client), sink_(sink), format_(format), undecryptable_(undecryptable) {
+    Exporter(client::Client& client, Sink& sink, FileFormat format, LeasedKeys leased,
+             UndecryptableValues& undecryptable)
+        : client_(client), sink_(sink), format_(format), leased_(leased), undecryptable_(undecryptable) {
         if (sink_.is_file()) {  // On standard output, Ctrl-C simply terminates the process, as with any Unix filter.
             stop_ = &catch_interrupt(SecondInterrupt::ends_program);
         } else if (output_is_terminal()) {
@@ -174,7 +180,7 @@ class Exporter {
 
     [[nodiscard]] Answer<void> take(const client::ReadResult& page, Exported& exported) {
         std::string text;
-        const std::uint64_t lines_before = lines_;
+        std::vector<Record> records;
         if (!exported.first && sink_.began_empty() && !export_opening(format_).empty()) {
             text.append(export_opening(format_)).push_back('\n');
         }
@@ -184,21 +190,19 @@ class Exporter {
                 ++exported.system_keys;
                 continue;
             }
-            if (undecryptable_.note(item.key, item.value)) {
+            const bool is_copied =
+                TRY(item.lease.value == 0 ? Answer<bool>(true) : copies_leased_key(item.key, leased_));
+            if (!is_copied || undecryptable_.note(item.key, item.value)) {
                 continue;
             }
-            const std::string entry = export_entry(item.key, item.value, format_, sink_.records_before() + lines_ == 0);
-            ++lines_;
-            if (format_ == FileFormat::tsv) {
-                exported.survey.take(std::string_view(entry).substr(0, entry.size() - 1), lines_);
-            }
             exported.marked += format_ == FileFormat::csv && (needs_mark(item.key) || needs_mark(item.value)) ? 1 : 0;
-            text += entry;
+            records.push_back({item.key, item.value});
         }
+        text += export_entries(records, format_, sink_.records_before() + exported.records == 0, page.range.more);
         exported.first = exported.first.value_or(page.revision);
         exported.last = page.revision;
         TRY(sink_.append(text));
-        exported.records += lines_ - lines_before;
+        exported.records += records.size();
         exported.bytes += text.size();
         return {};
     }
@@ -209,6 +213,9 @@ class Exporter {
 
     [[nodiscard]] tl::unexpected<Failure> incomplete(Failure failure, const Exported& exported) {
         progress_.clear();
+        if (failure.exit == Exit::usage && sink_.remove_new_file()) {
+            return tl::unexpected(std::move(failure));  // The corrected command must be able to create the file.
+        }
         if (sink_.is_file()) {
             (void)sink_.sync();  // keep the records written so far
         }
@@ -232,10 +239,10 @@ class Exporter {
     client::Client& client_;
     Sink& sink_;
     FileFormat format_;
+    LeasedKeys leased_;
     UndecryptableValues& undecryptable_;
     bool with_system_keys_ = false;
     std::optional<kvstore::Revision> revision_;
-    std::uint64_t lines_ = 0;
     const std::atomic<bool>* stop_ = nullptr;
     std::optional<std::uint64_t> all_;
     ProgressLine progress_;
@@ -256,9 +263,6 @@ void note_moments(const Exported& exported, std::uint64_t records_before, bool h
 }
 
 void note_reading(const Exported& exported, const std::string& path, FileFormat format) {
-    if (!exported.survey.reads_back()) {
-        print_error("note: format detection could misread these records; import them with `loyal import --exact`\n");
-    }
     if (exported.system_keys > 0) {
         print_error(
             fmt::format("note: {0} keys below {1} were left out, because the replicas keep rules, proposals and "
@@ -313,8 +317,8 @@ Answer<Exit> export_records(const Globals& globals, ExportOptions options) {
         }
     }
     UndecryptableValues undecryptable(globals);
-    const Exported exported =
-        TRY(Exporter(*connection.client, sink, format, undecryptable).run(range, kvstore::is_system_key(prefix)));
+    const Exported exported = TRY(Exporter(*connection.client, sink, format, options.leased, undecryptable)
+                                      .run(range, kvstore::is_system_key(prefix)));
     note_moments(exported, sink.records_before(), range.revision.has_value());
     note_reading(exported, options.path, format);
     TRY(undecryptable.check());
@@ -360,6 +364,7 @@ void add_export_command(CLI::App& app, CommandContext& context) {
                                                              {"csv", FileFormat::csv},
                                                              {"jsonl", FileFormat::jsonl},
                                                              {"json", FileFormat::json}}));
+    add_leased_options(command, options->leased);
     add_text_form(command, options->form);
     when_chosen(command, context, [&context, options] { return export_records(context.globals, *options); });
 }

@@ -74,7 +74,7 @@ struct Input {
 };
 
 // Reads the rest of the input and counts its records.
-Answer<void> check_all(const Globals& globals, Input& input, const Dialect& dialect) {
+Answer<void> check_all(const Globals& globals, Input& input) {
     const crypto::Keyring keyring = TRY(keyring_of(globals));
     RecordReader reader = TRY(RecordReader::open(input.source));
     ProgressLine progress;
@@ -84,7 +84,7 @@ Answer<void> check_all(const Globals& globals, Input& input, const Dialect& dial
             return input.unsent(record.error());
         }
         if (!*record) {
-            reader.add_warnings(input.source.reading, dialect);
+            reader.add_warnings(input.source.reading);
             return {};
         }
         if (const Result<void> fits = crypto::check_plain_value(keyring, (*record)->key, (*record)->value);
@@ -407,7 +407,7 @@ Answer<Exit> import_records(const Globals& globals, const ImportOptions& options
         TRY(resumption->take_up(input));
     }
     if (input.source.size || options.dry_run) {
-        TRY(check_all(globals, input, options.dialect));
+        TRY(check_all(globals, input));
     }
     if (options.dry_run) {
         show_dry_run(globals, input);
@@ -423,7 +423,7 @@ Answer<Exit> import_records(const Globals& globals, const ImportOptions& options
     if (resumption) {
         resumption->remove();
     }
-    reader.add_warnings(input.source.reading, options.dialect);
+    reader.add_warnings(input.source.reading);
     const std::uint64_t done = sent.summary.done;
     const double rate = sent.seconds > 0.0 ? static_cast<double>(done) / sent.seconds : 0.0;
     if (globals.format == OutputFormat::json) {

@@ -34,24 +34,28 @@ bool ConsulRecords::is_entry(const JsonNode& object) {
            consul_field(object, "value") != nullptr;
 }
 
+bool ConsulRecords::has_session(const JsonNode& entry) {
+    return !consul_text(entry, "session").empty();
+}
+
 Answer<Record> ConsulRecords::take(const JsonNode& entry) {
     for (const JsonNode& member : entry.children) {
         if (std::none_of(consul_fields.begin(), consul_fields.end(),
                          [&](const char* name) { return is_named(member.name, name); })) {
             return refuse_input(fmt::format(
-                R"(the record has "flags", as in Consul's export, whose values are base64, but also the field {}; )"
+                R"(the record is read as an entry of Consul, whose values are base64, but has the field {}; )"
                 R"(remove that field, or keep only "key" and "value" if the values are plain text)",
                 quoted_name(member.name)));
         }
     }
-    const JsonNode& key = *consul_field(entry, "key");
-    const JsonNode::Kind value_kind = consul_field(entry, "value")->kind;
+    const JsonNode* key = consul_field(entry, "key");
+    const JsonNode* encoded = consul_field(entry, "value");
     Answer<Bytes> value = decode_text(consul_text(entry, "value"), TextForm::base64, "value");
-    if (key.kind != JsonNode::Kind::string || !value ||
-        (value_kind != JsonNode::Kind::string && value_kind != JsonNode::Kind::null)) {
+    if (key == nullptr || key->kind != JsonNode::Kind::string || encoded == nullptr || !value ||
+        (encoded->kind != JsonNode::Kind::string && encoded->kind != JsonNode::Kind::null)) {
         return refuse_input(
-            R"(the record has "flags", as in Consul's export, so it needs a string as its key and base64 or null as )"
-            R"(its value; if all values in the file are plain text, keep only the fields "key" and "value")");
+            R"(the record is read as an entry of Consul, so it needs a string as its key and base64 or null as its )"
+            R"(value; for plain text, keep only the fields "key" and "value", and give --format json)");
     }
     const std::string scope = consul_text(entry, "partition") + "/" + consul_text(entry, "namespace");
     if (has_entries_ && scope != scope_) {
@@ -64,10 +68,7 @@ Answer<Record> ConsulRecords::take(const JsonNode& entry) {
     if (consul_text(entry, "flags").find_first_not_of("0.") != std::string::npos) {
         flagged_.see(entry.line);
     }
-    if (!consul_text(entry, "session").empty()) {
-        locked_.see(entry.line);
-    }
-    return checked_record(bytes_of(key.text), std::move(*value));
+    return checked_record(bytes_of(key->text), std::move(*value));
 }
 
 void ConsulRecords::describe(Reading& reading) const {
@@ -77,7 +78,6 @@ void ConsulRecords::describe(Reading& reading) const {
     reading.as = {"an export of Consul", "values decoded from base64"};
     reading.warn(flagged_,
                  fmt::format("Consul's flags are not imported; number of keys with flags: {}", flagged_.count));
-    reading.warn(locked_, fmt::format("Consul's sessions are not imported; number of locked keys: {}", locked_.count));
 }
 
 }  // namespace loyal::cli

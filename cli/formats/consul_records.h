@@ -13,8 +13,9 @@ class ConsulRecords {
  public:
     // Returns true if the object has the fields key, value and flags.
     [[nodiscard]] static bool is_entry(const JsonNode& object);
+    // Returns true if a session holds the entry as a lock. A session is Consul's form of a lease.
+    [[nodiscard]] static bool has_session(const JsonNode& entry);
 
-    // Converts an object for which is_entry() is true.
     [[nodiscard]] Answer<Record> take(const JsonNode& entry);
     [[nodiscard]] bool has_entries() const { return has_entries_; }
     // If there were any entries, sets the format in `reading` and adds warnings about what was not imported.
@@ -23,7 +24,7 @@ class ConsulRecords {
  private:
     bool has_entries_ = false;
     std::string scope_;  // the partition and namespace of the entries so far
-    LineTally flagged_, locked_;
+    LineTally flagged_;
 };
 
 }  // namespace loyal::cli

@@ -19,8 +19,8 @@ bool is_cell_text(std::string_view text) {
     return std::none_of(text.begin(), text.end(), is_control) && is_valid_utf8(text);
 }
 
-std::string cell_for(ByteView bytes) {
-    if (!is_cell_text(text_of(bytes))) {
+std::string cell_for(ByteView bytes, bool as_base64 = false) {
+    if (as_base64 || !is_cell_text(text_of(bytes))) {
         return std::string(base64_mark) + text_in_form(bytes, TextForm::base64);
     }
     return (needs_mark(bytes) ? "'" : "") + std::string(text_of(bytes));
@@ -49,6 +49,10 @@ bool is_marked_cell(std::string_view cell) {
            (cell.substr(apostrophes - 1).starts_with(base64_mark) || looks_like_formula(cell.substr(apostrophes)));
 }
 
+bool is_comment_cell(std::string_view cell) {
+    return cell == "#" || cell.starts_with("# ");
+}
+
 bool needs_mark(ByteView bytes) {
     const std::string_view text = text_of(bytes);
     return looks_like_formula(text) || is_marked_cell(text) || !is_cell_text(text);
@@ -63,7 +67,7 @@ Answer<Bytes> unmarked_cell(const std::string& cell) {
 }
 
 std::string write_csv_record(ByteView key, ByteView value) {
-    const std::string key_cell = cell_for(key);
+    const std::string key_cell = cell_for(key, value.empty() && is_comment_cell(text_of(key)));
     const std::string value_cell = cell_for(value);
     // Quotes around the key tell the importer that a row which looks like a mistake is a record.
     const bool unusual = is_padded(key_cell) || is_padded(value_cell) || starts_as_comment(key_cell) ||

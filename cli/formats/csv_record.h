@@ -16,6 +16,8 @@ inline constexpr std::string_view csv_header = "key,value";
 
 // Returns true if a cell, without its quotes, has one of the marked forms.
 [[nodiscard]] bool is_marked_cell(std::string_view cell);
+// Returns true if a cell is what a spreadsheet makes of a comment line: # alone, or followed by a space.
+[[nodiscard]] bool is_comment_cell(std::string_view cell);
 // Returns true if `bytes` are exported as a marked cell.
 [[nodiscard]] bool needs_mark(ByteView bytes);
 // Returns the bytes that a cell stands for.

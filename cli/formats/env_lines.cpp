@@ -18,6 +18,17 @@ std::string_view without_blanks(std::string_view text) {
     return text.substr(0, text.find_last_not_of(" \t") + 1);
 }
 
+// Returns true if `rest` starts with an escape that Java writes in .properties files, such as \: or \u00fc.
+bool starts_with_java_escape(std::string_view rest) {
+    if (rest.size() < 2 || rest.front() != '\\') {
+        return false;
+    }
+    const std::string_view digits = rest.substr(2, 4);
+    return std::string_view(":=#!").find(rest[1]) != std::string_view::npos ||
+           (rest[1] == 'u' && digits.size() == 4 &&
+            std::ranges::all_of(digits, [](unsigned char c) { return std::isxdigit(c) != 0; }));
+}
+
 class EnvReader {
  public:
     EnvReader(LineReader lines, const Dialect& dialect) : lines_(std::move(lines)), dialect_(dialect) {}
@@ -74,6 +85,11 @@ class EnvReader {
         }
         for (std::size_t at = 0; at < text.size(); ++at) {
             look_for_variable(text.substr(at));
+            if (dialect_.escapes.value_or(true) && starts_with_java_escape(text.substr(at))) {
+                return refuse_in_line(start_,
+                                      "the value has an escape as in a Java .properties file, which is not supported; "
+                                      "convert the file to JSON, or give --no-escapes if the backslash is data");
+            }
         }
         return std::string(without_blanks(text));
     }

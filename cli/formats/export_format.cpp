@@ -5,6 +5,7 @@
 #include "cli/formats/csv_record.h"
 #include "cli/formats/file_names.h"
 #include "cli/formats/record_format.h"
+#include "cli/formats/tsv_export.h"
 
 namespace loyal::cli {
 
@@ -27,13 +28,20 @@ std::string_view export_opening(FileFormat format) {
     return format == FileFormat::json ? "[" : "";
 }
 
-std::string export_entry(ByteView key, ByteView value, FileFormat format, bool first) {
-    switch (format) {
-        case FileFormat::csv: return write_csv_record(key, value) + "\n";
-        case FileFormat::json: return (first ? "" : ",\n") + write_record(key, value, RecordFormat::jsonl);
-        case FileFormat::jsonl: return write_record(key, value, RecordFormat::jsonl) + "\n";
-        default: return write_record(key, value, RecordFormat::tsv) + "\n";
+std::string export_entries(std::span<const Record> records, FileFormat format, bool first, bool more) {
+    std::string text;
+    for (const Record& record : records) {
+        switch (format) {
+            case FileFormat::csv: text += write_csv_record(record.key, record.value) + "\n"; break;
+            case FileFormat::json:
+                text += (first ? "" : ",\n") + write_record(record.key, record.value, RecordFormat::jsonl);
+                break;
+            case FileFormat::jsonl: text += write_record(record.key, record.value, RecordFormat::jsonl) + "\n"; break;
+            default: text += write_tsv_line(record, first && is_ambiguous_start(records, more)) + "\n";
+        }
+        first = false;
     }
+    return text;
 }
 
 std::string_view export_closing(FileFormat format, bool empty) {

@@ -2,7 +2,7 @@
 // This code does no I/O.
 #pragma once
 
-#include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -16,8 +16,9 @@ namespace loyal::cli {
 
 // Returns the line that precedes the records, without its newline, or an empty view if the format has none.
 [[nodiscard]] std::string_view export_opening(FileFormat format);
-// Returns the text to append for one record. `first` is true for the first record of the file.
-[[nodiscard]] std::string export_entry(ByteView key, ByteView value, FileFormat format, bool first);
+// Returns the text to append for `records`. `first` is true if the file has no records yet, and `more` if further
+// records may follow.
+[[nodiscard]] std::string export_entries(std::span<const Record> records, FileFormat format, bool first, bool more);
 // Returns the text that completes the file. `empty` is true if the file has no records.
 [[nodiscard]] std::string_view export_closing(FileFormat format, bool empty);
 // Parses one record of an export, given without the comma or newline that follows it.

@@ -7,6 +7,7 @@
 #include "cli/formats/env_lines.h"
 #include "cli/formats/etcdctl_lines.h"
 #include "cli/formats/file_names.h"
+#include "cli/formats/header_row.h"
 #include "cli/formats/record_format.h"
 #include "cli/formats/table_rows.h"
 
@@ -178,6 +179,12 @@ Answer<FileFormat> format_of_file(const TextFile& text, const std::string& name,
     Chunks chunks(text);
     const std::string head(TRY(chunks.next()));
     const std::string line = first_line_in(LineReader(-1, head));
+    if (is_named(unsupported_extension(name).value_or(""), ".properties") &&
+        specified.format.value_or(FileFormat::env) == FileFormat::env && !is_all_tsv_records(text)) {
+        return refuse_input(
+            "Java .properties files are not supported, because their escapes and continuation lines "
+            "would be stored as data; convert the file to JSON");
+    }
     const std::optional<FileFormat> given =
         specified.format || specified.delimiter ? format_by(name, line, specified) : std::nullopt;
     const FileFormat format =

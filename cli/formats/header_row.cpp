@@ -61,33 +61,43 @@ bool is_header_row(std::string_view key, std::string_view value) {
     return (is_named(key, "key") && is_named(value, "value")) || (is_named(key, "value") && is_named(value, "key"));
 }
 
+bool could_name_columns(std::string_view key, std::string_view value) {
+    return is_words(key) && is_words(value);
+}
+
 void HeaderSigns::take(std::string_view key, std::string_view value) {
     if (++rows_ == 1) {
         first_key_ = key.substr(0, column_name_bytes_max + 1);
         first_value_ = value.substr(0, column_name_bytes_max + 1);
         return;
     }
+    const bool updates_key = key == first_key_ && value != first_value_;
+    const bool repeats_value = rows_ == 2 && key != first_key_ && value == first_value_ && !value.empty();
+    recurs_as_data_ = recurs_as_data_ || updates_key || repeats_value;
     words_among_keys_ = words_among_keys_ || is_words(key);
     words_among_values_ = words_among_values_ || is_words(value);
     values_are_numbers_ = values_are_numbers_ && !has_letter(value);
 }
 
-bool HeaderSigns::may_be_header() const {
-    const bool stands_out =
-        is_words(first_key_) && is_words(first_value_) && !(words_among_keys_ && words_among_values_);
+bool HeaderSigns::may_be_header(KeyOrder order) const {
+    if (rows_ < 2) {
+        return order == KeyOrder::any && (is_usual_name(first_key_) || is_frequent_name(first_key_)) &&
+               (is_usual_name(first_value_) || is_frequent_name(first_value_));
+    }
+    if (recurs_as_data_) {
+        return false;
+    }
+    const bool all_words = could_name_columns(first_key_, first_value_);
+    const bool stands_out = all_words && !(words_among_keys_ && words_among_values_);
     const bool is_title = first_value_.empty() && first_key_.find(' ') != std::string::npos;
     const bool names_columns = is_usual_name(first_key_) || is_usual_name(first_value_) ||
                                (is_frequent_name(first_key_) && is_frequent_name(first_value_));
-    return rows_ > 1 && (is_title || stands_out || names_columns);
-}
-
-bool HeaderSigns::resembles_header() const {
-    if (rows_ < 2) {
-        return (is_usual_name(first_key_) || is_frequent_name(first_key_)) &&
-               (is_usual_name(first_value_) || is_frequent_name(first_value_));
+    const bool above_numbers = rows_ >= rows_to_suspect && values_are_numbers_ && has_letter(first_value_);
+    if (order == KeyOrder::any) {
+        return is_title || names_columns || above_numbers || stands_out || (all_words && first_key_.size() > 1);
     }
-    return (is_words(first_key_) && is_words(first_value_)) ||
-           (rows_ > 2 && values_are_numbers_ && has_letter(first_value_));
+    const bool is_capitalized = stands_out && std::isupper(static_cast<unsigned char>(first_key_.front())) != 0;
+    return (is_title && is_words(first_key_)) || is_capitalized || (all_words && (names_columns || above_numbers));
 }
 
 std::string HeaderSigns::hint() const {

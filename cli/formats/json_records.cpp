@@ -1,6 +1,7 @@
 #include "cli/formats/json_records.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include <fmt/format.h>
@@ -8,6 +9,7 @@
 #include "cli/formats/consul_records.h"
 #include "cli/formats/header_row.h"
 #include "cli/formats/json_tree.h"
+#include "cli/formats/repeated_keys.h"
 #include "cli/terminal/bytes_argument.h"
 
 namespace loyal::cli {
@@ -80,7 +82,7 @@ Answer<Record> etcd_record_in(const JsonNode& object) {
 class JsonRecords {
  public:
     JsonRecords(FileFormat format, const Dialect& dialect, const OnRecord& on_record)
-        : format_(format), dialect_(dialect), on_record_(on_record) {}
+        : format_(format), dialect_(dialect), on_record_(on_record), repeated_(dialect) {}
 
     [[nodiscard]] Answer<Reading> read(const TextFile& text) {
         Chunks chunks(text);
@@ -95,12 +97,6 @@ class JsonRecords {
             reading_.warnings.emplace_back(
                 "revisions are not imported, so a watch that resumes at one of etcd's revisions can miss changes "
                 "without an error, and fencing tokens can fall; `loyal restore` moves an etcd snapshot with them");
-        }
-        if (leased_ > 0) {
-            reading_.warnings.push_back(
-                fmt::format("leases are not imported, so leased keys never expire, and locks and elections stay held "
-                            "until their keys are deleted; number of keys that are stored without their lease: {}",
-                            leased_));
         }
         if (etcd_keys_ && !has_etcd_values_ && !dialect_.empty_values) {
             return tl::unexpected(in_line(etcd_keys_.first_line, refuse_keys_only().value()));
@@ -131,16 +127,11 @@ class JsonRecords {
             TRY(take_member(node));
         } else if ((parents.size() == 1 && parents[0].kind == JsonKind::array) ||
                    (parents.size() == 2 && is_list_of_answer(parents[1]))) {
-            TRY(take_record(node, parents.back().name == "kvs"));
+            TRY(take_record(node, &parents.back()));
         } else {
             return false;
         }
         return true;
-    }
-
-    [[nodiscard]] Answer<void> hand_over(const JsonNode& node, const Answer<Record>& record) {
-        line_ = record ? line_ : node.line;
-        return record.and_then(on_record_);
     }
 
     // Holds back the members of a top-level object until it ends, or until it is too large to be anything but a map.
@@ -158,7 +149,7 @@ class JsonRecords {
     }
 
     [[nodiscard]] bool can_be_map(const std::vector<JsonNode>& members) const {
-        return format_ != FileFormat::jsonl && documents_ == 0 &&
+        return format_ == FileFormat::json && documents_ == 0 &&
                std::none_of(members.begin(), members.end(), [](const JsonNode& member) {
                    return is_named(member.name, "key") || is_named(member.name, "value");
                });
@@ -169,26 +160,54 @@ class JsonRecords {
         as_ = "a JSON object that maps keys to values";
         for (const JsonNode& member : members) {
             const auto with_key = [&](const Bytes& value) { return checked_record(bytes_of(member.name), value); };
-            TRY(hand_over(member, scalar_in(member).and_then(with_key)));
+            const Answer<Record> record = scalar_in(member).and_then(with_key);
+            line_ = record ? line_ : member.line;
+            TRY(record.and_then(on_record_));
         }
         return {};
     }
 
-    [[nodiscard]] Answer<void> take_record(const JsonNode& node, bool in_kvs) {
-        const bool of_consul = ConsulRecords::is_entry(node);
+    // `list` is the array that holds `node`, or null for a record at the top level.
+    [[nodiscard]] Answer<void> take_record(const JsonNode& node, const JsonNode* list) {
+        const Answer<std::optional<Record>> record = record_to_import(node, list);
+        if (!record) {
+            line_ = node.line;
+            return tl::unexpected(record.error());
+        }
+        return *record ? on_record_(**record) : Answer<void>();
+    }
+
+    // Returns nullopt for a leased key that is skipped.
+    [[nodiscard]] Answer<std::optional<Record>> record_to_import(const JsonNode& node, const JsonNode* list) {
+        Record record = TRY(convert(node, list != nullptr && list->name == "kvs"));
+        const JsonNode* lease = node.find("lease");
+        if ((lease != nullptr && lease->kind != JsonKind::null && lease->text != "0") ||
+            ConsulRecords::has_session(node)) {
+            const bool is_copied = TRY(copies_leased_key(record.key, dialect_.leased));
+            if (!is_copied) {
+                return std::nullopt;
+            }
+        }
+        if (list != nullptr) {
+            TRY(repeated_.check(record, node.line));
+        }
+        return record;
+    }
+
+    [[nodiscard]] Answer<Record> convert(const JsonNode& node, bool in_kvs) {
+        const bool of_consul = format_ == FileFormat::consul || ConsulRecords::is_entry(node);
         if (++records_ > 1 && of_consul != consul_.has_entries()) {
-            return hand_over(node, refuse_input(R"(only some records have "flags", so it is unclear which values are )"
-                                                "base64; import the unmodified output of `consul kv export`"));
+            return refuse_input(R"(only some records have "flags", so it is unclear which values are base64; give )"
+                                "--format consul if all are");
         }
         if (of_consul) {
-            return hand_over(node, consul_.take(node));
+            return consul_.take(node);
         }
         const bool of_etcd = node.find("mod_revision") != nullptr;
         const bool printed = node.find("revision") != nullptr && has_member(node, "timestamp", JsonKind::object);
         if (in_kvs && !of_etcd) {
-            return hand_over(
-                node, refuse_input(R"(this "kvs" entry lacks etcd's "mod_revision" field, so it is unclear whether )"
-                                   "it is base64; import the unmodified output of `etcdctl get -w json`"));
+            return refuse_input(R"(this "kvs" entry lacks etcd's "mod_revision" field, so it is unclear whether )"
+                                "it is base64; import the unmodified output of `etcdctl get -w json`");
         }
         if (of_etcd) {
             const JsonNode* value = node.find("value");
@@ -197,10 +216,8 @@ class JsonRecords {
         }
         if (of_etcd || printed) {
             as_ = of_etcd ? "the output of `etcdctl get -w json`" : "the output of `loyal get -w json`";
-            const JsonNode* lease = node.find("lease");
-            leased_ += lease != nullptr && lease->kind != JsonKind::null && lease->text != "0" ? 1 : 0;
         }
-        return hand_over(node, of_etcd ? etcd_record_in(node) : record_in(node, printed));
+        return of_etcd ? etcd_record_in(node) : record_in(node, printed);
     }
 
     [[nodiscard]] Answer<void> take_document(const JsonNode& node) {
@@ -213,25 +230,27 @@ class JsonRecords {
         const JsonNode* header = node.find("header");
         if ((header != nullptr && header->find("cluster_id") != nullptr) ||
             (has(is_list_of_answer) && (node.find("count") != nullptr || node.children.size() == 1))) {
-            if (const JsonNode* more = node.find("more"); more != nullptr && more->text == "true") {
-                reading_.warnings.push_back(fmt::format(
-                    "line {}: the output is incomplete: it has \"more\": true, so some keys are missing", more->line));
-            }
             if (const JsonNode* count = node.find("count"); count != nullptr && count->text != "0" && records_ == 0) {
-                reading_.warn({1, count->line}, "the output has a count but no keys, as with --count-only");
+                return refuse_input(
+                    "the output has a count but no keys; get them again without --count-only or --count");
+            }
+            if (const JsonNode* more = node.find("more");
+                more != nullptr && more->text == "true" && !dialect_.partial) {
+                return refuse_input(
+                    R"(the output has "more": true, so some keys are missing; get them again without --limit, or give --partial to import only these)");
             }
             return {};
         }
         return node.kind == JsonKind::object && can_be_map(node.children) ? take_map(node.children)
-                                                                          : take_record(node, false);
+                                                                          : take_record(node, nullptr);
     }
 
     FileFormat format_;
     const Dialect& dialect_;
     const OnRecord& on_record_;
+    RepeatedKeys repeated_;
     std::uint64_t line_ = 0;
     std::uint64_t documents_ = 0;
-    std::uint64_t leased_ = 0;
     std::uint64_t records_ = 0;
     std::vector<JsonNode> members_;  // of the current top-level object, and not yet handed over
     std::size_t members_bytes_ = 0;

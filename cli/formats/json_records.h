@@ -14,7 +14,8 @@ namespace loyal::cli {
 // line number.
 [[nodiscard]] Answer<Record> read_json_line(std::string_view line);
 // Parses a JSON file and calls `on_record` for each record. If `format` is jsonl, a lone top-level object is read as
-// one record rather than as a map of keys to values. On error, the caller must discard the records received so far.
+// one record rather than as a map of keys to values. If it is consul, entries need no "flags". On error, the caller
+// must discard the records received so far.
 [[nodiscard]] Answer<Reading> read_json(const TextFile& text, FileFormat format, const Dialect& dialect,
                                         const OnRecord& on_record);
 

@@ -46,6 +46,8 @@ class LineReader {
     [[nodiscard]] std::uint64_t offset() const { return offset_; }
     // Returns true if the last line read ended with a newline. Only the final line of the input can lack one.
     [[nodiscard]] bool terminated() const { return terminated_; }
+    // Returns true if input after the last line read has already arrived.
+    [[nodiscard]] bool has_buffered_input() const { return position_ < buffer_.size(); }
 
  private:
     // Reads the next chunk into the buffer. Returns false at the end of the input.

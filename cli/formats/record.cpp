@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/safe_text.h"
 #include "cli/terminal/connection.h"
 
 namespace loyal::cli {
@@ -16,6 +17,16 @@ void Reading::warn(const LineTally& lines, std::string_view what) {
     if (lines) {
         warnings.push_back(fmt::format("line {}: {}", lines.first_line, what));
     }
+}
+
+Answer<bool> copies_leased_key(ByteView key, LeasedKeys choice) {
+    if (choice == LeasedKeys::refuse) {
+        return refuse_input(
+            fmt::format("the key {} has a lease, but its copy would never expire; give --skip-leased to "
+                        "leave out such keys, or --keep-leased to copy them as permanent keys",
+                        quoted_key(text_of(key))));
+    }
+    return choice == LeasedKeys::keep;
 }
 
 tl::unexpected<Failure> refuse_keys_only() {

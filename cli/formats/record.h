@@ -24,7 +24,10 @@ using OnRecord = std::function<Answer<void>(const Record&)>;
 // Returns a record, or fails if the key is empty or the key or value exceeds its size limit.
 [[nodiscard]] Answer<Record> checked_record(Bytes key, Bytes value);
 
-enum class FileFormat : std::uint8_t { tsv, csv, jsonl, json, etcdctl, env };
+enum class FileFormat : std::uint8_t { tsv, csv, jsonl, json, etcdctl, env, consul };
+
+// What an import or export does with a key that has a lease. A key that is kept becomes permanent.
+enum class LeasedKeys : std::uint8_t { refuse, skip, keep };
 
 [[nodiscard]] inline bool is_json(FileFormat format) {
     return format == FileFormat::json || format == FileFormat::jsonl;
@@ -41,6 +44,9 @@ struct Dialect {
     std::uint64_t skip = 0;  // number of lines to skip at the start of the file
     // If true, etcdctl output in which no key has a value is imported rather than taken for a list of keys.
     bool empty_values = false;
+    bool partial = false;    // If true, a listing that says that it lacks further keys is imported.
+    bool last_wins = false;  // If true, rows may give one key different values.
+    LeasedKeys leased = LeasedKeys::refuse;
     // The options from here on apply to tables (TSV or CSV). Quotes, escapes and comments also apply to .env files.
     std::optional<char> delimiter;
     std::optional<bool> header;
@@ -76,6 +82,9 @@ struct Reading {
     void warn(const LineTally& lines, std::string_view what);
 };
 
+// Returns true if the leased key `key` is to be copied, and false if it is to be skipped. Fails if the user chose
+// neither.
+[[nodiscard]] Answer<bool> copies_leased_key(ByteView key, LeasedKeys choice);
 // Returns the error for etcdctl output in which no key has a value.
 [[nodiscard]] tl::unexpected<Failure> refuse_keys_only();
 

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/formats/json_records.h"
+#include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/output.h"
 
 namespace loyal::cli {
@@ -44,16 +45,23 @@ Answer<Bytes> unescape(std::string_view text, std::string_view what) {
             bytes.push_back(static_cast<std::uint8_t>(text[i]));
             continue;
         }
+        if (const std::string_view hex = text.substr(i, 6); hex.size() == 6 && hex.starts_with("\\x{") &&
+                                                            hex.ends_with('}') && hex_digit(hex[3]) >= 0 &&
+                                                            hex_digit(hex[4]) >= 0) {
+            bytes.push_back(static_cast<std::uint8_t>(hex_digit(hex[3]) * 16 + hex_digit(hex[4])));
+            i += hex.size() - 1;
+            continue;
+        }
         const char escape = ++i < text.size() ? text[i] : '\0';
         switch (escape) {
             case 't': bytes.push_back('\t'); break;
             case 'n': bytes.push_back('\n'); break;
             case '\\': bytes.push_back('\\'); break;
             default:
-                return refuse_input(
-                    fmt::format("the {} contains a backslash that is not part of \\t, \\n or \\\\; give --no-escapes "
-                                "to import backslashes literally",
-                                what));
+                return refuse_input(fmt::format(
+                    "the {} contains a backslash that is not part of \\t, \\n, \\\\ or \\x{{HH}}; give --no-escapes "
+                    "to import backslashes literally",
+                    what));
         }
     }
     return bytes;

@@ -1,5 +1,6 @@
 // The two line formats of `loyal import` and `loyal export`. Each line holds one key and its value:
 // - TSV: the key, a tab and the value. Tab, newline and backslash are escaped as \t, \n and \\ respectively.
+//   Any byte may also be written as \x{HH}, with two hexadecimal digits.
 // - JSON lines: {"key":..,"value":..}. Bytes that are not valid UTF-8 are written as {"base64":".."}.
 // Both formats preserve arbitrary bytes, so importing an export restores the same data. This code does no I/O.
 #pragma once

@@ -10,6 +10,7 @@
 #include "cli/formats/etcdctl_lines.h"
 #include "cli/formats/format_detection.h"
 #include "cli/formats/json_records.h"
+#include "cli/formats/repeated_keys.h"
 #include "cli/formats/table_records.h"
 
 namespace loyal::cli {
@@ -95,6 +96,7 @@ Answer<void> heed_sep_line(TextFile& text, Dialect& dialect) {
 
 Answer<Reading> read_as_format(const TextFile& text, FileFormat format, const Dialect& dialect, const OnRecord& keep) {
     switch (format) {
+        case FileFormat::consul:
         case FileFormat::json:
         case FileFormat::jsonl: return read_json(text, format, dialect, keep);
         case FileFormat::etcdctl: return read_etcdctl_lines(text, dialect, keep);
@@ -133,7 +135,30 @@ void take_as_it_is(RecordInput& input, RecordFormat format) {
     input.reading.as = {format == RecordFormat::tsv ? "TSV in the format of `loyal export`" : "JSON lines"};
 }
 
+Answer<void> check_repeated_keys(const RecordInput& input) {
+    RecordReader reader = TRY(RecordReader::open(input));
+    RepeatedKeys repeated(input.specified);
+    for (;;) {
+        const std::optional<Record> record = TRY(reader.next());
+        if (!record) {
+            return {};
+        }
+        if (const Answer<void> checked = repeated.check(*record, reader.lines().number()); !checked) {
+            return tl::unexpected(in_line(reader.lines().number(), checked.error()));
+        }
+    }
+}
+
+// Returns true if `head` is a single line of TSV that only the next line can tell from a header row.
+bool needs_second_line(std::string_view head, const Dialect& specified) {
+    const std::size_t tab = head.find('\t');
+    const std::size_t end = head.find('\n');
+    return !specified.header && tab < end && end == head.rfind('\n') &&
+           could_name_columns(head.substr(0, tab), head.substr(tab + 1, end - tab - 1));
+}
+
 Answer<void> understand_file(RecordInput& input, const std::string& name, Dialect dialect) {
+    const bool is_standard_input = input.text.descriptor == STDIN_FILENO;  // A redirected file counts as a stream.
     TRY(decode_input(input, dialect));
     TRY(skip_lines(input.text, dialect.skip));
     TRY(heed_sep_line(input.text, dialect));
@@ -144,7 +169,7 @@ Answer<void> understand_file(RecordInput& input, const std::string& name, Dialec
         input.reading.warnings.insert(input.reading.warnings.end(), verdict.warnings.begin(), verdict.warnings.end());
         if (verdict.plain) {
             take_as_it_is(input, RecordFormat::tsv);
-            return {};
+            return verdict.is_sorted || is_standard_input ? Answer<void>() : check_repeated_keys(input);
         }
         dialect.delimiter = '\t';
         dialect.quotes = verdict.quotes;
@@ -161,6 +186,7 @@ Answer<void> understand_file(RecordInput& input, const std::string& name, Dialec
 Answer<RecordInput> open_records(int descriptor, const std::string& name, const Dialect& specified) {
     RecordInput input;
     input.text.descriptor = descriptor;
+    input.specified = specified;
     input.size = size_of_file(descriptor);
     if (input.size) {
         input.text.begin = static_cast<std::uint64_t>(::lseek(descriptor, 0, SEEK_CUR));
@@ -171,6 +197,9 @@ Answer<RecordInput> open_records(int descriptor, const std::string& name, const 
     }
     if (!input.size) {
         input.head = TRY(head_of_pipe(descriptor));
+        if (needs_second_line(input.head, specified)) {
+            input.head += TRY(head_of_pipe(descriptor));
+        }
         TRY(check_head_of_pipe(input.head));
         if (const std::optional<RecordFormat> format = streamed_format(input.head, name, specified)) {
             take_as_it_is(input, *format);
@@ -185,7 +214,7 @@ Answer<RecordInput> open_records(int descriptor, const std::string& name, const 
 
 Answer<RecordReader> RecordReader::open(const RecordInput& input) {
     LineReader lines = TRY(input.size ? input.text.lines() : LineReader(input.text.descriptor, input.head));
-    RecordReader reader(std::move(lines), input.format);
+    RecordReader reader(std::move(lines), input);
     if (!input.head.empty() && input.format == RecordFormat::tsv) {
         reader.survey_.emplace();
     }
@@ -200,9 +229,6 @@ Answer<std::optional<Record>> RecordReader::next() {
     if (!line) {
         return std::nullopt;
     }
-    if (survey_) {
-        survey_->take(*line, lines_.number(), lines_.terminated());
-    }
     Answer<Record> record = read_record(*line, format_);
     // A JSON object that was cut short does not parse; a TSV line does, with a shorter value.
     if (record && !lines_.terminated() && format_ == RecordFormat::tsv) {
@@ -212,21 +238,32 @@ Answer<std::optional<Record>> RecordReader::next() {
     if (!record) {
         return tl::unexpected(in_line(lines_.number(), record.error()));
     }
+    if (survey_) {
+        TRY(check_streamed(*line));
+    }
     return std::move(*record);
 }
 
-void RecordReader::add_warnings(Reading& reading, const Dialect& specified) const {
-    if (!survey_) {
-        return;
+Answer<void> RecordReader::check_streamed(std::string_view line) {
+    survey_->take(line, lines_.number());
+    if (lines_.offset() <= head_bytes_) {
+        return {};
     }
-    const Answer<TsvVerdict> verdict = survey_->verdict(specified);
+    const Answer<TsvVerdict> verdict = survey_->verdict(specified_);
     if (verdict && verdict->plain) {
-        reading.warnings = verdict->warnings;
-        return;
+        return {};
     }
-    reading.warnings = {"the whole pipe was read in the format of `loyal export`, based on its first lines, but " +
-                        (verdict ? "the rest looks like spreadsheet output; save it to a file and import that file"
-                                 : verdict.error().message)};
+    return refuse_in_line(
+        lines_.number(),
+        fmt::format("the pipe began as plain TSV, but is ambiguous from here on ({})",
+                    verdict ? "it looks like spreadsheet output; import it from a file, or give --exact"
+                            : verdict.error().message));
+}
+
+void RecordReader::add_warnings(Reading& reading) const {
+    if (survey_) {
+        reading.warnings = survey_->verdict(specified_).value_or(TsvVerdict()).warnings;
+    }
 }
 
 }  // namespace loyal::cli

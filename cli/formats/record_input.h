@@ -6,6 +6,8 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <utility>
 
 #include "cli/formats/record_format.h"
 #include "cli/formats/text_file.h"
@@ -18,7 +20,8 @@ struct RecordInput {
     RecordFormat format = RecordFormat::tsv;
     // The size of the input in bytes, or nullopt if the input is streamed from a pipe.
     std::optional<std::uint64_t> size;
-    std::string head;
+    std::string head;  // The start of a streamed pipe, from which its format was detected.
+    Dialect specified;
     // True if the user's file was converted to a temporary file with one record per line. Line numbers then refer to
     // the temporary file.
     bool converted = false;
@@ -41,16 +44,22 @@ class RecordReader {
     [[nodiscard]] Answer<std::optional<Record>> next();
     [[nodiscard]] LineReader& lines() { return lines_; }
     [[nodiscard]] const LineReader& lines() const { return lines_; }
-    // Adds warnings to `reading` if the format of a piped TSV input may have been detected wrongly. Detection sees only
-    // the first bytes of a pipe, and later lines may contradict its result. Call this after the whole pipe has been
-    // read.
-    void add_warnings(Reading& reading, const Dialect& specified) const;
+    // Adds the warnings about a streamed TSV input to `reading`. Call this after the whole pipe has been read.
+    void add_warnings(Reading& reading) const;
 
  private:
-    RecordReader(LineReader lines, RecordFormat format) : lines_(std::move(lines)), format_(format) {}
+    RecordReader(LineReader lines, const RecordInput& input)
+        : lines_(std::move(lines)),
+          format_(input.format),
+          specified_(input.specified),
+          head_bytes_(input.head.size()) {}
+    // Fails if `line` contradicts the format that was detected from the start of the pipe.
+    [[nodiscard]] Answer<void> check_streamed(std::string_view line);
 
     LineReader lines_;
     RecordFormat format_;
+    Dialect specified_;
+    std::uint64_t head_bytes_;
     std::optional<TsvSurvey> survey_;
 };
 

@@ -8,6 +8,7 @@
 #include "cli/formats/encoding.h"
 #include "cli/formats/header_row.h"
 #include "cli/formats/record_format.h"
+#include "cli/formats/repeated_keys.h"
 #include "cli/formats/table_rows.h"
 
 namespace loyal::cli {
@@ -51,7 +52,7 @@ Answer<std::size_t> column_named(const TableRow& header, const std::string& name
 class TableRecords {
  public:
     TableRecords(const Dialect& dialect, const RowSyntax& syntax, const OnRecord& on_record)
-        : dialect_(dialect), syntax_(syntax), on_record_(on_record) {}
+        : dialect_(dialect), syntax_(syntax), on_record_(on_record), repeated_(dialect) {}
 
     [[nodiscard]] Answer<void> take(const TableRow& row) {
         if (first_line_ == 0) {
@@ -75,16 +76,18 @@ class TableRecords {
         if (is_marked_cell(key) || is_marked_cell(value)) {
             marked_.see(row.line);
         }
-        if ((key == "#" || key.starts_with("# ")) && (!deliberate || value.empty())) {
-            hash_keys_.see(row.line);
+        if (!dialect_.comments && is_comment_cell(key) && (!deliberate || value.empty())) {
+            return refuse_input("this row could be a comment; remove it, or give --no-comments to import it");
         }
         Bytes key_bytes = TRY(bytes_in(key, "key"));
         Bytes value_bytes = TRY(bytes_in(value, "value"));
-        return checked_record(std::move(key_bytes), std::move(value_bytes)).and_then(on_record_);
+        const Record record = TRY(checked_record(std::move(key_bytes), std::move(value_bytes)));
+        TRY(repeated_.check(record, row.line));
+        return on_record_(record);
     }
 
     [[nodiscard]] Answer<Reading> finish(const LineTally& comments) {
-        if (!dialect_.header && !has_header_ && header_signs_.may_be_header()) {
+        if (!dialect_.header && !has_header_ && header_signs_.may_be_header(KeyOrder::any)) {
             return refuse_in_line(first_line_, header_signs_.hint());
         }
         if (!dialect_.trim && 2 * padded_.count > records_) {
@@ -102,14 +105,10 @@ class TableRecords {
 
  private:
     void warn_of_guesses(const LineTally& comments) {
-        if (!dialect_.header && !has_header_ && header_signs_.resembles_header()) {
-            reading_.warn({1, first_line_}, "this line is imported as a record, although " + header_signs_.hint());
-        }
         if (!dialect_.comments) {
             reading_.warn(comments, fmt::format("lines that start with # are skipped as comments ({} in all); give "
                                                 "--no-comments to import them",
                                                 comments.count));
-            reading_.warn(hash_keys_, "the key starts with # but is imported; remove the row if it is a comment");
         }
         if (!dialect_.apostrophes) {
             reading_.warn(marked_, unmarks() ? "cells such as '=1+1 and 'base64:... are decoded, as `loyal export` "
@@ -200,6 +199,7 @@ class TableRecords {
     const Dialect& dialect_;
     const RowSyntax& syntax_;
     const OnRecord& on_record_;
+    RepeatedKeys repeated_;
     std::size_t key_ = 0;  // key_ and value_ are column indexes
     std::size_t value_ = 1;
     bool named_ = false;  // true if the columns were selected by their names in the first row
@@ -207,7 +207,7 @@ class TableRecords {
     std::uint64_t records_ = 0;
     std::uint64_t first_line_ = 0;
     LineTally padded_;  // values with leading or trailing spaces
-    LineTally marked_, hash_keys_;
+    LineTally marked_;
     HeaderSigns header_signs_;
     Reading reading_;
 };

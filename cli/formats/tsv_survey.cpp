@@ -31,13 +31,6 @@ bool stands_as_letter(std::string_view field, std::size_t at) {
            (is_text(at - 1) || is_text(at + 1) || (is_high(at + 1) && is_high(at + 2) && is_high(at + 3)));
 }
 
-// Returns true if the backslash at `at` follows a drive letter, as in C:\temp.
-bool follows_drive(std::string_view field, std::size_t at) {
-    return byte_at(field, at - 1) == ':' && std::isalpha(byte_at(field, at - 2)) != 0 &&
-           std::isalnum(byte_at(field, at - 3)) == 0 && byte_at(field, at + 1) != '\\' &&
-           std::isalnum(byte_at(field, at + 2)) != 0;
-}
-
 std::size_t closing_quote_in(std::string_view field, std::size_t from) {
     std::size_t at = field.find('"', from);
     while (at != nowhere && byte_at(field, at + 1) == '"') {
@@ -51,6 +44,16 @@ void warn_of(TsvVerdict& verdict, std::uint64_t line, std::string_view what) {
 }
 
 }  // namespace
+
+bool follows_drive(std::string_view field, std::size_t at) {
+    return byte_at(field, at - 1) == ':' && std::isalpha(byte_at(field, at - 2)) != 0 &&
+           std::isalnum(byte_at(field, at - 3)) == 0 && byte_at(field, at + 1) != '\\' &&
+           std::isalnum(byte_at(field, at + 2)) != 0;
+}
+
+bool could_be_quoted(std::string_view field) {
+    return field.starts_with('"') && closing_quote_in(field, 1) >= field.size() - 1;
+}
 
 void TsvSurvey::see(Sign& sign) const {
     sign.see(number_);
@@ -68,9 +71,6 @@ void TsvSurvey::take(std::string_view line, std::uint64_t number, bool terminate
         }
         see(hash_key_);
     }
-    if (head_.size() < Chunks::bytes_max) {
-        head_.append(line).push_back('\n');
-    }
     see(rows_);
     if (terminated) {
         see(line.ends_with('\r') ? crlf_ : lf_);
@@ -84,10 +84,15 @@ void TsvSurvey::take(std::string_view line, std::uint64_t number, bool terminate
     }
     const std::string_view key = line.substr(0, line.find('\t'));
     const std::string_view value = line.substr(std::min(key.size() + 1, line.size()));
-    if (key <= last_key_) {
+    std::string stored_key =
+        key.find('\\') == nowhere ? std::string(key) : string_of(unescape(key, "").value_or(bytes_of(key)));
+    if (stored_key <= last_key_) {
         see(unsorted_);
     }
-    last_key_ = key;
+    if (stored_key < last_key_) {
+        see(descending_);
+    }
+    last_key_ = std::move(stored_key);
     header_signs_.take(key, value);
     if (is_header_row(key, value)) {
         see(header_);
@@ -163,13 +168,23 @@ void TsvSurvey::look_at_backslashes(std::string_view field) {
     }
 }
 
+Answer<void> TsvSurvey::doubt(TsvVerdict& verdict, const Sign& sign, const std::string& what) const {
+    if (unsorted_) {
+        return refuse_in_line(sign.first_line, what);
+    }
+    warn_of(verdict, sign.first_line, "read byte for byte as an export, although " + what);
+    return {};
+}
+
 Answer<void> TsvSurvey::assess_bytes(TsvVerdict& verdict) const {
     if (legacy_.count > utf8_.count) {
         return refuse_in_line(legacy_.first_line,
                               encoding_error_text(legacy_field_) + "; to import the bytes unchanged, give --exact");
     }
     if (legacy_) {
-        warn_of(verdict, legacy_.first_line, "bytes that are not valid UTF-8 are imported unchanged");
+        TRY(doubt(
+            verdict, legacy_,
+            "only some of the text is UTF-8; save all of it as UTF-8, or give --exact to import the bytes unchanged"));
     }
     if (crlf_ && (unsorted_ || crlf_.count >= lf_.count)) {
         return refuse_in_line(crlf_.first_line,
@@ -193,14 +208,15 @@ Answer<void> TsvSurvey::assess_quotes(TsvVerdict& verdict, bool saved) const {
     if (!quoted_) {
         return {};
     }
+    constexpr const char* either =
+        "the quotes could be spreadsheet quoting or part of the data; give --quotes to remove them, or --no-quotes to "
+        "keep them";
     if (all_well_formed && (quoted_key_.count + header_.count >= rows_.count || (saved && !needless_quotes_))) {
         verdict.quotes = true;
     } else if (saved || (all_well_formed && (doubled_quote_ || long_quote_))) {
-        return refuse_in_line(quoted_.first_line,
-                              "the quotes could be spreadsheet quoting or part of the data; give --quotes to remove "
-                              "them, or --no-quotes to keep them");
+        return refuse_in_line(quoted_.first_line, either);
     } else if (all_well_formed) {
-        warn_of(verdict, quoted_.first_line, "quotes are imported as part of the data; give --quotes to remove them");
+        return doubt(verdict, quoted_, either);
     }
     return {};
 }
@@ -209,8 +225,8 @@ Answer<void> TsvSurvey::assess_backslashes(TsvVerdict& verdict, bool saved) cons
     const bool paths_alone = windows_path_ && !escape_;
     if (verdict.quotes || (bad_escape_ && (saved || paths_alone)) || (saved && !escape_)) {
         verdict.escapes = false;
-    } else if (saved || paths_alone) {
-        return refuse_in_line((paths_alone ? windows_path_ : escape_).first_line,
+    } else if (saved || paths_alone || (windows_path_ && unsorted_)) {
+        return refuse_in_line((windows_path_ ? windows_path_ : escape_).first_line,
                               R"(a backslash could be literal, as in a path, or start an escape (\t, \n or \\); )"
                               "give --no-escapes to keep backslashes, or --escapes to decode them");
     } else if (windows_path_ || (escape_ && (unsorted_ || rows_.count == 1))) {
@@ -231,6 +247,7 @@ Answer<TsvVerdict> TsvSurvey::verdict(const Dialect& specified) const {
     const bool is_text = saved || !binary;
 
     TsvVerdict verdict;
+    verdict.is_sorted = !unsorted_;
     verdict.quotes = specified.quotes.value_or(false);
     verdict.escapes = specified.escapes.value_or(true);
     if (is_text && !specified.quotes) {
@@ -242,31 +259,25 @@ Answer<TsvVerdict> TsvSurvey::verdict(const Dialect& specified) const {
     verdict.plain = !saved && !verdict.quotes && verdict.escapes && specified.columns.empty() &&
                     !specified.trim.value_or(false) && !comment_ && !specified.comments.value_or(false) &&
                     !specified.apostrophes.value_or(false);
-    if (verdict.plain && hash_key_ && !specified.comments) {
-        warn_of(verdict, hash_key_.first_line,
-                "a line that starts with # and contains a tab is imported as a record; give --comments to skip it");
+    if (!verdict.plain) {
+        return verdict;
     }
-    if (verdict.plain && is_text) {
+    if (hash_key_ && !specified.comments) {
+        TRY(doubt(verdict, hash_key_,
+                  "this line could be a comment; give --comments to skip such lines, or --no-comments to import them"));
+    }
+    if (is_text) {
         TRY(assess_bytes(verdict));
     }
-    if (verdict.plain && !specified.header && header_) {
-        warn_of(verdict, header_.first_line,
-                "this line is imported as a record, although it may be a header row; give --skip N to skip the first N "
-                "lines");
-    } else if (verdict.plain && !specified.header &&
-               (header_signs_.may_be_header() || (unsorted_ && header_signs_.resembles_header()))) {
-        warn_of(verdict, rows_.first_line, "this line is imported as a record, although " + header_signs_.hint());
+    if (!specified.header &&
+        (in_first_row(header_) || header_signs_.may_be_header(descending_ ? KeyOrder::any : KeyOrder::ascending))) {
+        return refuse_in_line(rows_.first_line, header_signs_.hint());
+    }
+    if (!specified.header && header_) {
+        TRY(doubt(verdict, header_,
+                  "this line could be a header row; give --skip N to skip N lines, or --no-header to import it"));
     }
     return verdict;
-}
-
-bool TsvSurvey::reads_back() const {
-    const Answer<TsvVerdict> by_default = verdict({});
-    const std::string_view head = head_;
-    const bool begins_as_another = head.starts_with("sep=") ||
-                                   !encoding_of(head.substr(0, Chunks::bytes_max)).value_or("no text").empty() ||
-                                   detect_format("", head.substr(0, head.find('\n'))) != RecordFormat::tsv;
-    return !begins_as_another && by_default && by_default->plain;
 }
 
 }  // namespace loyal::cli

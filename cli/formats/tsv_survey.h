@@ -7,6 +7,7 @@
 // does no I/O.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -22,8 +23,14 @@ struct TsvVerdict {
     bool plain = true;
     bool quotes = false;
     bool escapes = true;
+    bool is_sorted = true;  // True if the keys ascend strictly, as in an export.
     std::vector<std::string> warnings;
 };
+
+// Returns true if the backslash at `at` follows a drive letter, as in C:\temp.
+[[nodiscard]] bool follows_drive(std::string_view field, std::size_t at);
+// Returns true if `field` could be a spreadsheet's quoted field, or the first line of one.
+[[nodiscard]] bool could_be_quoted(std::string_view field);
 
 class TsvSurvey {
  public:
@@ -32,9 +39,6 @@ class TsvSurvey {
     // Decides, from the lines examined so far, how the TSV file should be read. `specified` holds the format options
     // that the user gave. Fails if the file is ambiguous and those options do not settle it.
     [[nodiscard]] Answer<TsvVerdict> verdict(const Dialect& specified) const;
-    // Returns true if the TSV lines examined so far are unambiguous: `loyal import`, without any format options, would
-    // restore their keys and values byte for byte.
-    [[nodiscard]] bool reads_back() const;
 
  private:
     using Sign = LineTally;
@@ -43,6 +47,9 @@ class TsvSurvey {
     void look_at_quotes(std::string_view field, bool is_key);
     void look_at_backslashes(std::string_view field);
 
+    // Handles a sign of another program. A file in key order is taken for an export and gets a warning; any other file
+    // is refused. `what` names the sign and the options that settle it.
+    [[nodiscard]] Answer<void> doubt(TsvVerdict& verdict, const Sign& sign, const std::string& what) const;
     [[nodiscard]] Answer<void> assess_bytes(TsvVerdict& verdict) const;
     // These two functions decide whether quotes and backslashes are syntax or data. `saved` is true if there are signs
     // that an editor or a spreadsheet saved the file.
@@ -52,10 +59,12 @@ class TsvSurvey {
     std::uint64_t number_ = 0;
     std::string last_key_;
     std::string legacy_field_;  // The first field that appears to be in a legacy (non-UTF-8) encoding.
-    std::string head_;
     bool in_quotes_ = false;
     HeaderSigns header_signs_;
-    Sign rows_, unsorted_, header_;
+    Sign rows_, header_;
+    // Counters for the keys that are less than the previous key (`descending_`), and for those not greater
+    // (`unsorted_`).
+    Sign descending_, unsorted_;
     // Counters for the rows with fewer than two columns (`narrow_`) and with more than two (`wide_`).
     Sign narrow_, wide_;
     // Counters for the lines that start with #: those without a tab (`comment_`) and the others (`hash_key_`).

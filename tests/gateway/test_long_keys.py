@@ -23,7 +23,7 @@ def test_state_format_3_accepts_keys_of_4096_bytes(tmp_path: Path, at_end: conte
         assert watch.read(3) == ["PUT", LONGEST, "one"]
 
     exported = tmp_path / "all.jsonl"
-    cluster.loyal(f"export {exported}")
+    cluster.loyal(f"export {exported} --keep-leased")
     assert gateway.post("kv/deleterange", key=b64(LONGEST))["deleted"] == "1"
     cluster.loyal(f"import {exported}")
     compare = {"key": b64(LONGEST), "target": "VALUE", "value": b64("one")}

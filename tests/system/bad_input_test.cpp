@@ -64,7 +64,7 @@ TEST(StartupValidation, an_unknown_option_value_is_reported_with_the_valid_choic
         EXPECT_THAT(ran.error, ::testing::HasSubstr(remedy));
     };
     refused({"export", "--format", "xml"}, "invalid value \"xml\"; expected csv or json or jsonl or tsv");
-    refused({"import", "-", "--format", "xml"}, "expected csv or env or etcdctl or json or jsonl or tsv");
+    refused({"import", "-", "--format", "xml"}, "expected consul or csv or env or etcdctl or json or jsonl or tsv");
     refused({"get", "k", "--consistency", "some"}, "expected linearizable or stale");
     refused({"get", "k", "-w", "xml"}, "expected json or simple or table");
     refused({"cluster", "init", cluster.path("c"), "--fault-model", "gullible"}, "expected byzantine or crash");

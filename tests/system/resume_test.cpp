@@ -19,7 +19,7 @@ std::string records(std::size_t count) {
     std::string text;
     for (std::size_t i = 0; i < count; ++i) {
         char line[80];
-        std::snprintf(line, sizeof line, "key-%07zu\tvalue %zu \\t \\\\ \xC3\xA4 \xFF\n", i, i * i);
+        std::snprintf(line, sizeof line, "key-%07zu\tvalue %zu \\t \\\\ \xC3\xA4 \\x{ff}\n", i, i * i);
         text += line;
     }
     return text;

@@ -22,9 +22,9 @@ std::string repeated(std::string_view piece, std::size_t count) {
 
 TEST(CliImportThirdPartyFiles, a_header_row_is_never_imported_silently) {
     EXPECT_THAT(read("Setting,Description\ncolour,red\nport,8080\n"), asks(1, "--header"));
-    EXPECT_THAT(read("Stadt;Land\nBonn;NRW\n"), warns("<Stadt|Land><Bonn|NRW>", "--header"));
-    EXPECT_THAT(read("Stadt\tLand\nBonn\tNRW\n"), warns("<Stadt|Land><Bonn|NRW>", "--header"));
-    EXPECT_THAT(read("sku,Price [$]\na1,1.5\na2,2\n"), warns("<sku|Price [$]><a1|1.5><a2|2>", "--header"));
+    EXPECT_THAT(read("Stadt;Land\nBonn;NRW\n"), asks(1, "--header"));
+    EXPECT_THAT(read("Stadt\tLand\nBonn\tNRW\n"), asks(1, "--header"));
+    EXPECT_THAT(read("sku,Price [$]\na1,1.5\na2,2\n"), asks(1, "--header"));
     EXPECT_EQ(read("Stadt;Land\nBonn;NRW\n", with(&Dialect::header, false)), "<Stadt|Land><Bonn|NRW>");
 }
 
@@ -89,7 +89,7 @@ TEST(CliImportThirdPartyFiles, keys_only_etcdctl_output_is_imported_only_if_empt
     EXPECT_THAT(read(keys), asks(1, "--keys-only"));
     EXPECT_THAT(read(keys, with(&Dialect::empty_values, true)), warns("<a|>", "revisions are not imported"));
     EXPECT_THAT(read("a\n\nb\n\n", with(&Dialect::format, FileFormat::etcdctl)), asks(1, "--empty-values"));
-    EXPECT_THAT(read(R"({"header":{"cluster_id":1},"count":5})"), warns("", "--count-only"));
+    EXPECT_THAT(read(R"({"header":{"cluster_id":1},"count":5})"), asks(1, "--count-only"));
 }
 
 TEST(CliImportThirdPartyFiles, consul_exports_are_imported_with_decoded_values) {
@@ -177,7 +177,7 @@ TEST(CliExportFormats, import_by_default_undoes_spreadsheet_formula_escaping_onl
     EXPECT_THAT(read("a,'=1\n"), warns("<a|'=1>", "--apostrophes"));
 }
 
-RC_GTEST_PROP(CliExportFormats, csv_and_json_exports_round_trip_through_import, ()) {
+RC_GTEST_PROP(CliExportFormats, every_export_format_round_trips_through_import, ()) {
     const auto text = [](std::size_t least) {
         return made_of({"'", "=", "-", "1", "#", " ", "base64:"}, 0, 3) + misleading_text(least, 2);
     };
@@ -185,13 +185,15 @@ RC_GTEST_PROP(CliExportFormats, csv_and_json_exports_round_trip_through_import, 
     for (int count = *rc::gen::inRange(0, 8); count > 0; --count) {
         store[text(1)] = text(0);
     }
-    for (const FileFormat format : {FileFormat::csv, FileFormat::json}) {
-        std::string file = std::string(export_opening(format)) + "\n";
-        std::string expected;
-        for (const auto& [key, value] : store) {
-            file += export_entry(view_of(key), view_of(value), format, expected.empty());
-            expected += shown(key, value);
-        }
+    std::vector<Record> records;
+    std::string expected;
+    for (const auto& [key, value] : store) {
+        records.push_back({bytes_of(key), bytes_of(value)});
+        expected += shown(key, value);
+    }
+    for (const FileFormat format : {FileFormat::tsv, FileFormat::csv, FileFormat::jsonl, FileFormat::json}) {
+        std::string file(export_opening(format));
+        file += (file.empty() ? "" : "\n") + export_entries(records, format, true, false);
         file += export_closing(format, store.empty());
         RC_LOG(file);
         const std::string outcome = read(file);

@@ -19,7 +19,7 @@ inline std::string shown(std::string_view key, std::string_view value) {
     return "<" + std::string(key) + "|" + std::string(value) + ">";
 }
 
-inline Answer<std::string> read_to_end(RecordInput& input, const Dialect& told) {
+inline Answer<std::string> read_to_end(RecordInput& input) {
     RecordReader reader = TRY(RecordReader::open(input));
     std::string text;
     for (;;) {
@@ -29,7 +29,7 @@ inline Answer<std::string> read_to_end(RecordInput& input, const Dialect& told) 
         }
         text += shown(text_of(record->key), text_of(record->value));
     }
-    reader.add_warnings(input.reading, told);
+    reader.add_warnings(input.reading);
     for (const std::string& warning : input.reading.warnings) {
         text += " warning: " + warning;
     }
@@ -38,7 +38,7 @@ inline Answer<std::string> read_to_end(RecordInput& input, const Dialect& told) 
 
 inline std::string outcome_of(int descriptor, const std::string& name, const Dialect& told) {
     Answer<RecordInput> input = open_records(descriptor, name, told);
-    const Answer<std::string> read = input ? read_to_end(*input, told) : tl::unexpected(input.error());
+    const Answer<std::string> read = input ? read_to_end(*input) : tl::unexpected(input.error());
     EXPECT_TRUE(read || read.error().exit == Exit::usage);
     return read ? *read : read.error().message;
 }

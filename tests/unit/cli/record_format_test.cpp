@@ -88,7 +88,7 @@ RC_GTEST_FIXTURE_PROP(CliImportExportFormatTest, parsing_an_arbitrary_import_lin
     }
 }
 
-TEST_F(CliImportExportFormatTest, tsv_export_escapes_only_tab_newline_and_backslash) {
+TEST_F(CliImportExportFormatTest, a_tsv_listing_escapes_only_tab_newline_and_backslash) {
     EXPECT_EQ(write_record(view_of("a\tb"), view_of("1\n2\\3"), RecordFormat::tsv), "a\\tb\t1\\n2\\\\3");
     EXPECT_EQ(write_record(view_of("k"), view_of("\r\x01 \xFF"), RecordFormat::tsv), "k\t\r\x01 \xFF");
 }

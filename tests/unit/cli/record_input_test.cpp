@@ -1,8 +1,6 @@
 // Files as people have them: what is read from each, and what is asked.
 #include "cli/formats/record_input.h"
 
-#include <map>
-
 #include <gmock/gmock.h>
 #include <rapidcheck/gtest.h>
 
@@ -84,7 +82,7 @@ TEST(CliImportParser, spreadsheet_quoting_in_tsv_is_distinguished_from_literal_q
     EXPECT_EQ(read("a/1\t\"x \"\"y\"\"\"\r\na/2\t\"1\n2\t3\"\r\n"), "<a/1|x \"y\"><a/2|1\n2\t3>");
     EXPECT_EQ(read("a/1\t{\"n\":1}\r\n"), "<a/1|{\"n\":1}>");
     EXPECT_EQ(read("a/1\t{\"n\":1}\na/2\t\"text\"\n"), "<a/1|{\"n\":1}><a/2|\"text\">");
-    EXPECT_THAT(read("a\t\"text\"\n"), StartsWith("<a|\"text\"> warning: line 1: quotes are imported"));
+    EXPECT_THAT(read("a\t\"text\"\n"), StartsWith("<a|\"text\"> warning: line 1: read byte for byte"));
     EXPECT_EQ(read("key\tvalue\n\"a\tb\nc\"\t1\n"), "<a\tb\nc|1>") << "although each line has one tab";
     const char* either = "a/1\t1\na/2\t\"x \"\"y\"\"\"\n";
     EXPECT_THAT(read(either), asks(2, "--no-quotes"));
@@ -114,9 +112,8 @@ TEST(CliImportParser, a_first_csv_row_that_may_be_a_header_requires_an_explicit_
     EXPECT_THAT(read(cities), asks(1, "--no-header"));
     EXPECT_EQ(read(cities, with(&Dialect::header, true)), "<Berlin|3755251>");
     EXPECT_EQ(read(cities, with(&Dialect::header, false)), "<city|population><Berlin|3755251>");
-    EXPECT_THAT(read("city\tpopulation\nBerlin\t3755251\n"),
-                HasSubstr("warning: line 1: this line is imported as a record, although"));
-    EXPECT_THAT(read("key\tvalue\n"), StartsWith("<key|value> warning"));
+    EXPECT_THAT(read("city\tpopulation\nBerlin\t3755251\n"), asks(1, "--no-header"));
+    EXPECT_THAT(read("key\tvalue\n"), asks(1, "--no-header"));
     EXPECT_EQ(read("key\tvalue\na\t\x1b\n"), "<a|\x1b>");
     EXPECT_THAT(read("Our report,\nanna,bert\n"), asks(1, "a title"));
     EXPECT_THAT(read("Report 7,\n,\nkey,value\na,1\n"), asks(3, "--skip 2"));
@@ -165,10 +162,12 @@ TEST(CliImportParser, json_numbers_keep_their_digits_and_duplicate_or_null_field
 }
 
 TEST(CliImportParser, the_output_of_etcdctl_is_imported) {
-    EXPECT_THAT(read(R"({"header":{"cluster_id":1},"kvs":[{"key":"YQ==","mod_revision":2,"value":"MQoy","lease":7},)"
-                     R"({"key":"Yg==","mod_revision":3}],"count":2})"),
-                testing::MatchesRegex("<a\\|1\n2><b\\|> warning: revisions are not imported.* watch .*"
-                                      "leases are not imported.* locks .* without their lease: 1"));
+    const char* leased =
+        R"({"header":{"cluster_id":1},"kvs":[{"key":"YQ==","mod_revision":2,"value":"MQoy","lease":7},)"
+        R"({"key":"Yg==","mod_revision":3}],"count":2})";
+    EXPECT_THAT(read(leased), asks(1, "--keep-leased"));
+    EXPECT_THAT(read(leased, with(&Dialect::leased, LeasedKeys::keep)),
+                StartsWith("<a|1\n2><b|> warning: revisions are not imported"));
     const Dialect told = with(&Dialect::format, FileFormat::etcdctl);
     EXPECT_EQ(read("a\n\nb\n2\n", told), "<a|><b|2>");
     EXPECT_THAT(read("u/1\nfirst\nsecond\nu/2\n2\n", told), asks(3, "several lines"));
@@ -177,35 +176,13 @@ TEST(CliImportParser, the_output_of_etcdctl_is_imported) {
     }
 }
 
-TEST(CliImportParser, import_streams_from_a_pipe_and_warns_if_a_later_line_switches_to_crlf) {
+TEST(CliImportParser, import_streams_from_a_pipe_and_stops_if_a_later_line_switches_to_crlf) {
     Pipe pipe("a/1\t1\n");
     Answer<RecordInput> input = open_records(pipe.out.get(), "-", {});
     ASSERT_TRUE(input);
     ASSERT_EQ(write_all(pipe.in.get(), view_of("a/2\t2\r\n")), 0);
     pipe.in = FileHandle();
-    EXPECT_THAT(read_to_end(*input, {}).value(), AllOf(StartsWith("<a/1|1><a/2|2\r> warning:"), HasSubstr("CRLF")));
-}
-
-RC_GTEST_PROP(CliImportParser, a_tsv_export_round_trips_with_default_options_unless_export_warns, ()) {
-    std::map<std::string, std::string> store;
-    for (int count = *rc::gen::inRange(1, 5); count > 0; --count) {
-        store[misleading_text(1, 3)] = misleading_text(0, 4);
-    }
-    TsvSurvey survey;
-    std::string file;
-    std::string expected;
-    std::uint64_t number = 0;
-    for (const auto& [key, value] : store) {
-        const std::string line = write_record(view_of(key), view_of(value), RecordFormat::tsv);
-        survey.take(line, ++number);
-        file += line + "\n";
-        expected += shown(key, value);
-    }
-    RC_ASSERT(from_file(file, with(&Dialect::exact, true)) == expected);
-    if (survey.reads_back()) {
-        const std::string untold = from_file(file);
-        RC_ASSERT(untold.substr(0, untold.find(" warning: ")) == expected);
-    }
+    EXPECT_THAT(read_to_end(*input).error().message, asks(2, "CRLF"));
 }
 
 RC_GTEST_PROP(CliImportParser, a_saved_spreadsheet_yields_the_content_of_its_cells, ()) {
@@ -228,7 +205,7 @@ RC_GTEST_PROP(CliImportParser, a_saved_spreadsheet_yields_the_content_of_its_cel
         expected += shown(key, value);
     }
     RC_LOG(file);
-    RC_ASSERT(from_file(file) == expected);
+    RC_ASSERT(from_file(file, with(&Dialect::last_wins, true)) == expected);
 }
 
 RC_GTEST_PROP(CliImportParser, any_input_is_read_or_refused_with_a_line_number, ()) {
