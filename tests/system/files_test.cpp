@@ -47,16 +47,14 @@ TEST_F(CliImportExportTest, import_accepts_the_json_and_range_output_of_get) {
     }
 }
 
-TEST_F(CliImportExportTest, export_suggests_the_exact_import_option_if_all_values_end_in_a_carriage_return) {
+TEST_F(CliImportExportTest, export_escapes_carriage_returns_that_an_exact_import_stored) {
     const std::string text = "a\t1\r\nb\t2\r\n";
     ASSERT_EQ(cluster_.loyal({"import", "-", "--exact"}, text).exit, 0);
-    const Ran exported = cluster_.loyal({"export"});
-    EXPECT_EQ(exported.out, text);
-    EXPECT_THAT(exported.error, HasSubstr("--exact"));
+    EXPECT_EQ(cluster_.loyal({"export"}).out, "a\t1\\x{0d}\nb\t2\\x{0d}\n");
 }
 
 TEST_F(CliImportExportTest, csv_and_json_exports_round_trip_through_import_and_an_xlsx_file_name_is_refused) {
-    const std::string text = "a\t=1+1\nb\t-5\nc\t\xFF\n";
+    const std::string text = "a\t=1+1\nb\t-5\nc\t\\x{ff}\n";
     ASSERT_EQ(cluster_.loyal({"import", "-", "--exact"}, text).exit, 0);
     EXPECT_EQ(cluster_.loyal({"export", "--format", "csv"}).out, "key,value\na,'=1+1\nb,-5\nc,'base64:/w==\n");
     EXPECT_EQ(json::parse(cluster_.loyal({"export", "--format", "json"}).out).size(), 3U);

@@ -91,7 +91,7 @@ TEST_F(CliShellTest, an_interrupt_ends_the_command_and_not_the_shell) {
 
 TEST_F(CliShellTest, a_script_prints_only_results_and_returns_the_exit_code_of_its_first_failure) {
     cluster_.up();
-    const Ran ran = cluster_.loyal({"shell"},
+    const Ran ran = cluster_.loyal({"shell", "--keep-going"},
                                    "# a script\n"
                                    "put a 1\n"
                                    "loyal get missing\n"
