@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "kvstore/operation/former_approvers.h"
 #include "sim/clients/operation_source.h"
+#include "sim/clients/proposal_source.h"
 #include "sim/fault_mix.h"
 
 namespace loyal::sim {
@@ -129,6 +131,13 @@ void RandomChanges::change() {
         next.policy->retention_ms = policy_random_.between(consensus::retention_ms_min, 3'000);
         next.policy->organizations.front().quota_bytes = policy_random_.below(8'192);
         next.actions = random_actions(policy_random_, world_.chain().model().revision());
+    } else if (policy_random_.one_in(2)) {
+        // The hostile client keeps using the key of the former approver.
+        const crypto::PublicKey key = approver_key(policy_random_.between(1, record_approvers - 1)).public_key();
+        std::erase_if(next.approvers, [&key](const consensus::Approver& each) { return each.key == key; });
+        if (policy_random_.one_in(3)) {
+            next.expires = consensus::Hlc(next.expires.wall_ms(), kvstore::keeps_permissions_counter);
+        }
     }
     world_.propose(next);
 }

@@ -154,6 +154,7 @@ Answer<ChangeRequest> read_change_request(const ChangeArguments& words) {
     }
     ChangeRequest request;
     request.keep_approvers = words.keep_approvers;
+    request.keep_permissions = words.keep_permissions;
     request.fewer_faults = words.fewer_faults;
     for (const std::string& word : words.replace) {
         const WordHalves replacement = halves_of(word, '=');

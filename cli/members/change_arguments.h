@@ -20,7 +20,7 @@ struct ChangeArguments {
     consensus::Actions actions;    // The operations of `loyal propose`, without the organizations of their clients.
     // The organization of the client of each of those actions. If nullopt, it is looked up.
     std::vector<std::optional<std::string>> organizations;
-    bool keep_approvers = false, fewer_faults = false;
+    bool keep_approvers = false, keep_permissions = false, fewer_faults = false;
 };
 
 // Parses the arguments that can be checked without contacting the cluster, so that mistakes are reported immediately.

@@ -189,12 +189,6 @@ class ChangeFollower {
                 {"done: the replicas no longer accept this key, so check the new epoch with `loyal status` and another "
                  "key"});
         }
-        for (const consensus::Approver& each : now_.approvers) {
-            if (next_.approver(each.key) == nullptr && !is_unsigned() && !next_.policy) {
-                print_error(fmt::format(
-                    "note: {0} keeps its client permissions until you run: loyal auth remove-client {0}\n", each.name));
-            }
-        }
         if (next_.policy && !now_.policy) {
             print_error(
                 "note: each organization should now review its clients with `loyal auth list`, because any "

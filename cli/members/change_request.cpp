@@ -13,6 +13,7 @@
 #include "config/assemble.h"
 #include "config/epochs.h"
 #include "config/validate.h"
+#include "kvstore/operation/former_approvers.h"
 #include "kvstore/operation/governed_clients.h"
 
 namespace loyal::cli {
@@ -270,6 +271,12 @@ Answer<std::optional<consensus::Configuration>> next_configuration(const config:
     if (next == unchanged) {
         return std::optional<consensus::Configuration>();
     }
+    if (request.keep_permissions && former_approvers(in_office, now, next).empty()) {
+        return refuse_input(
+            "--keep-permissions: this change removes no approver that could keep its permissions, which the admin of "
+            "a governed organization never does; omit the option");
+    }
+    next.expires = consensus::Hlc(0, request.keep_permissions ? kvstore::keeps_permissions_counter : std::uint16_t{0});
     TRY(check_tolerance(cluster.fault_model, now.members.size(), next.members.size(), request.fewer_faults));
     TRY(check_members_differ(cluster, next));
     TRY(consensus::check_successor(cluster.fault_model, now, next).map_error(failure_of));
@@ -318,9 +325,22 @@ bool serves_old_clients(const config::Cluster& cluster, const consensus::Configu
            static_cast<std::size_t>(known) >= believed;
 }
 
+std::vector<std::string> former_approvers(const std::vector<consensus::Approver>& approvers,
+                                          const consensus::Configuration& now, const consensus::Configuration& next) {
+    std::vector<std::string> names;
+    for (const consensus::Approver& each : approvers) {
+        const bool is_governed = now.policy ? now.policy->managed_by(each.name) != nullptr : next.policy.has_value();
+        if (next.approver(each.key) == nullptr && !is_governed) {
+            names.push_back(each.name);
+        }
+    }
+    return names;
+}
+
 bool is_same_change(consensus::Configuration a, const consensus::Configuration& b) {
+    const bool keeps_alike = kvstore::keeps_permissions(a) == kvstore::keeps_permissions(b);
     a.expires = b.expires;
-    return a == b;
+    return keeps_alike && a == b;
 }
 
 }  // namespace loyal::cli

@@ -41,10 +41,12 @@ struct ChangeRequest {
     consensus::Actions actions;
     bool keep_approvers = false;
     bool fewer_faults = false;
+    bool keep_permissions = false;  // True if the former approvers stay clients.
 };
 
 // Applies a membership change request to the current configuration `now`, and returns the resulting configuration.
-// Returns nullopt if the request would change nothing. The caller must set the result's expiry time.
+// Returns nullopt if the request would change nothing. The caller must set the result's expiry time, and keep
+// the counter in it (kvstore/operation/former_approvers.h).
 //
 // The function also updates the approvers, which are the admin keys that may approve membership changes. `in_office`
 // lists the current approvers that still have admin permission on all keys. `timers` are the timers that the replicas
@@ -71,6 +73,11 @@ struct ChangeRequest {
 // runs a release that predates membership changes. It contacts only the cluster's original replicas, and waits for only
 // as many matching responses as the original cluster required.
 [[nodiscard]] bool serves_old_clients(const config::Cluster& cluster, const consensus::Configuration& configuration);
+// Returns the names of those `approvers` that `next` drops, other than the ones whose permissions governance ends in
+// any case: an organization's admin, and the approvers of a cluster that becomes governed.
+[[nodiscard]] std::vector<std::string> former_approvers(const std::vector<consensus::Approver>& approvers,
+                                                        const consensus::Configuration& now,
+                                                        const consensus::Configuration& next);
 // Returns true if two proposed configurations are equal apart from their expiry times.
 [[nodiscard]] bool is_same_change(consensus::Configuration a, const consensus::Configuration& b);
 

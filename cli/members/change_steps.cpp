@@ -19,6 +19,7 @@
 #include "cli/members/proposal_steps.h"
 #include "client/proposals/proposal_steps.h"
 #include "config/assemble.h"
+#include "kvstore/operation/former_approvers.h"
 #include "kvstore/operation/governed_clients.h"
 
 namespace loyal::cli {
@@ -128,6 +129,20 @@ Answer<void> check_releases(const Outlook& outlook, const consensus::Configurati
     return {};
 }
 
+Answer<void> check_permissions_end(const Outlook& outlook, const std::vector<consensus::Approver>& in_office,
+                                   const consensus::Configuration& next) {
+    const std::vector<std::string> names = former_approvers(in_office, outlook.configuration, next);
+    if (names.empty() || kvstore::keeps_permissions(next) ||
+        removes_former_approvers(outlook.cluster, outlook.members)) {
+        return {};
+    }
+    return refuse(Exit::negative, "upgrade_first",
+                  fmt::format("the permissions of {} can end with this change only from feature version 10 on, which "
+                              "too few replicas report. Complete the upgrade to release 0.7.0 (see `loyal status`), or "
+                              "propose the change with --keep-permissions and afterwards run `loyal {} remove-client`",
+                              fmt::join(names, ", "), next.policy ? "propose" : "auth"));
+}
+
 void note_competing_changes(const Outlook& outlook, const consensus::Configuration& next,
                             const crypto::PublicKey& own) {
     std::vector<std::string> ids;
@@ -184,8 +199,7 @@ std::string show_change(const Globals& globals, ApproverClient& approver, const 
                                 consensus::timers_unlike(outlook.timers, outlook.cluster.timers)));
     }
     std::string text = change_text(outlook, next);
-    for (const std::string& line :
-         departure_lines(approver.client(), outlook.configuration, next, proposer.organization)) {
+    for (const std::string& line : departure_lines(approver.client(), outlook, next, proposer.organization)) {
         text += "  " + line + "\n";
     }
     text += proposer_line(outlook.configuration, proposer);
@@ -464,6 +478,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
         next = same->roster;
         warn_of_risks(outlook, *next, approver.key());
         if (!same->approved && !has_approved(*same, approver.key())) {
+            TRY(check_permissions_end(outlook, in_office, *next));
             TRY(await_client_ports(approver, outlook, *next, waiting, arguments.no_wait));
             TRY(approver.approve(*next));
         }
@@ -471,12 +486,13 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
         return refuse_second_change("change " + change_id(approved->roster));
     } else {
         TRY(check_releases(outlook, *next, arguments.old_clients_may_break));
+        TRY(check_permissions_end(outlook, in_office, *next));
         if (next->starts_tree) {
             TRY(check_conversion_space(outlook.members, *next));
         }
         warn_of_risks(outlook, *next, approver.key());
         TRY(await_client_ports(approver, outlook, *next, waiting, arguments.no_wait));
-        next->expires = hlc_in(lifetime_ms);
+        next->expires = consensus::Hlc(hlc_in(lifetime_ms).wall_ms(), next->expires.counter());
         Answer<consensus::Configuration> proposed = put_forward(approver, *next, author);
         if (proposed || proposed.error().exit == Exit::maybe_applied) {
             learners.keep();
@@ -521,13 +537,14 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
                              waiting_of(globals, choice.no_wait, choice.skips_client_ports), proposer, outlook.faulty);
     }
     const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
-    TRY(approvers_in_office(outlook.configuration, clients, approver.key()));
+    const auto in_office = TRY(approvers_in_office(outlook.configuration, clients, approver.key()));
     warn_of_lost_permissions(clients, outlook.configuration, next);
     warn_of_risks(outlook, next, approver.key());
     const std::string text = show_change(globals, approver, outlook, next, proposer);
     const bool approves = !proposal->approved && !has_approved(*proposal, approver.key());
     if (approves) {
         TRY(check_members_differ(outlook.cluster, next));
+        TRY(check_permissions_end(outlook, in_office, next));
         print_error(has_approved(*proposal, proposal->author) ? "" : "note: the proposer has withdrawn its approval\n");
         const consensus::Governance governance = TRY(read_retractions(approver.client()));
         TRY(confirm_approval(globals, choice, next.id().hex(), text,

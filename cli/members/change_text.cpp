@@ -15,6 +15,7 @@
 #include "config/approvers.h"
 #include "config/epochs.h"
 #include "config/validate.h"
+#include "kvstore/operation/former_approvers.h"
 
 namespace loyal::cli {
 namespace {
@@ -60,7 +61,9 @@ void add_approver_differences(std::vector<std::string>& lines, const consensus::
     }
     for (const consensus::Approver& each : now.approvers) {
         if (next.approver(each.key) == nullptr) {
-            lines.push_back(fmt::format("{} (key {}) is no longer an approver", each.name, key_prefix(each.key)));
+            const bool keeps = kvstore::keeps_permissions(next) && !former_approvers({each}, now, next).empty();
+            lines.push_back(fmt::format("{} (key {}) is no longer an approver{}", each.name, key_prefix(each.key),
+                                        keeps ? ", but keeps its permissions" : ""));
         }
     }
     if (now.approvals_needed() != next.approvals_needed() || now.approvers.size() != next.approvers.size()) {

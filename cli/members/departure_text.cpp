@@ -6,9 +6,10 @@
 #include <fmt/ranges.h>
 
 #include "cli/cluster/known_clients.h"
-#include "cli/members/approver_client.h"
+#include "cli/members/change_request.h"
 #include "cli/members/conversion_request.h"
 #include "cli/members/proposal_text.h"
+#include "kvstore/operation/former_approvers.h"
 #include "kvstore/operation/governed_clients.h"
 
 namespace loyal::cli {
@@ -93,9 +94,16 @@ Answer<void> add_departures(std::vector<std::string>& lines, client::Client& cli
 
 }  // namespace
 
-std::vector<std::string> departure_lines(client::Client& client, const consensus::Configuration& now,
+std::vector<std::string> departure_lines(client::Client& client, const Outlook& outlook,
                                          const consensus::Configuration& next, const std::string& sponsor) {
+    const consensus::Configuration& now = outlook.configuration;
     std::vector<std::string> lines;
+    if (!former_approvers(now.approvers, now, next).empty() && !kvstore::keeps_permissions(next)) {
+        lines.emplace_back(
+            removes_former_approvers(outlook.cluster, outlook.members)
+                ? "a client that can approve now, but not afterwards, is removed with all its permissions"
+                : "before feature version 10, a former approver keeps its permissions");
+    }
     const auto stays = [&](const consensus::Organization& each) { return next.policy->named(each.name) != nullptr; };
     if (!now.policy || !next.policy || std::ranges::all_of(now.policy->organizations, stays)) {
         return lines;

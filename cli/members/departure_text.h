@@ -1,16 +1,17 @@
-// Lists what an organization leaves behind when a membership change removes it.
+// Lists what an approver or an organization leaves behind when a membership change removes it.
 #pragma once
 
 #include <string>
 #include <vector>
 
-#include "client/client.h"
+#include "cli/members/approver_client.h"
 
 namespace loyal::cli {
 
-// Returns one line each for the clients, the leases and the rules of every organization that `next` removes, as far as
-// `client` may read them. `sponsor` is the organization that proposed the change. A failed read becomes a line too.
-[[nodiscard]] std::vector<std::string> departure_lines(client::Client& client, const consensus::Configuration& now,
+// Returns a line for the permissions of the approvers that `next` drops, and one each for the clients, the leases and
+// the rules of every organization that it removes, as far as `client` may read them. `sponsor` is the organization that
+// proposed the change. A failed read becomes a line too.
+[[nodiscard]] std::vector<std::string> departure_lines(client::Client& client, const Outlook& outlook,
                                                        const consensus::Configuration& next,
                                                        const std::string& sponsor);
 

@@ -68,6 +68,7 @@ MemberStatus member_status_of(const client::ReplicaStatus& answer) {
     const auto& in_force = reported.feature_version_in_force;
     status.awaits_feature_version = in_force && *in_force < consensus::feature_version_members;
     status.timers_wait = in_force && *in_force < consensus::feature_version_timers;
+    status.removes_approvers = in_force && *in_force >= consensus::feature_version_replaced_approvers;
     status.epoch = reported.epoch.value_or(0);
     status.executed = reported.executed.value_or(0);
     status.old_clients = reported.old_clients;
@@ -109,6 +110,11 @@ bool timers_await_upgrade(const config::Cluster& cluster, const std::vector<Memb
     const auto waiting =
         std::count_if(members.begin(), members.end(), [](const MemberStatus& each) { return each.timers_wait; });
     return static_cast<std::size_t>(waiting) >= cluster.membership().quorum().w;
+}
+
+bool removes_former_approvers(const config::Cluster& cluster, const std::vector<MemberStatus>& members) {
+    const auto upgraded = std::ranges::count(members, true, &MemberStatus::removes_approvers);
+    return static_cast<std::size_t>(upgraded) >= cluster.membership().quorum().w;
 }
 
 ReplicaNumbers of_older_releases(const std::vector<MemberStatus>& members) {

@@ -18,7 +18,8 @@ struct MemberStatus {
     // True if the replica reports that membership changes must wait, because the cluster has not yet activated the
     // feature version that supports them.
     bool awaits_feature_version = false;
-    bool timers_wait = false;  // The same for membership changes that set timers or the state format.
+    bool timers_wait = false;        // The same for membership changes that set timers or the state format.
+    bool removes_approvers = false;  // True if the active feature version removes a former approver's client.
     std::uint64_t epoch = 0, executed = 0, old_clients = 0, state_bytes = 0;
     std::optional<std::uint64_t> free_bytes;  // The free space on the disk of the data directory.
     // Why a learner is not a member yet. Null if the replica reports no reason that this release knows.
@@ -38,6 +39,8 @@ struct MemberStatus {
 [[nodiscard]] bool awaits_upgrade(const config::Cluster& cluster, const std::vector<MemberStatus>& members);
 // Like awaits_upgrade(), but for membership changes that set timers or the state format.
 [[nodiscard]] bool timers_await_upgrade(const config::Cluster& cluster, const std::vector<MemberStatus>& members);
+// Returns true if enough members report that a change removes the clients of former approvers (protocol rule G26).
+[[nodiscard]] bool removes_former_approvers(const config::Cluster& cluster, const std::vector<MemberStatus>& members);
 // Returns the IDs of the reachable members whose release does not support membership changes.
 [[nodiscard]] ReplicaNumbers of_older_releases(const std::vector<MemberStatus>& members);
 // Returns the configuration (members and settings) that the cluster is running with.

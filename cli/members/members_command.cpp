@@ -82,8 +82,8 @@ struct PendingChanges {
     void add_membership_changes(ApproverClient& approver, const Outlook& outlook) {
         for (const consensus::Proposal& proposal : outlook.proposals) {
             const ChangeProgress progress = progress_of(approver, outlook, proposal);
-            const std::vector<std::string> departures = departure_lines(
-                approver.client(), outlook.configuration, proposal.roster, progress.proposer.organization);
+            const std::vector<std::string> departures =
+                departure_lines(approver.client(), outlook, proposal.roster, progress.proposer.organization);
             documents.push_back(change_json(outlook.cluster, outlook.configuration, proposal.roster, progress));
             documents.back()["leaves_behind"] = departures;
             text += "\n" + change_text(outlook, proposal.roster);
@@ -204,6 +204,11 @@ class ChangeParser {
                           "Keep the current approvers (default: a replica's admin key, NAME-admin, is added to or "
                           "removed from the approvers together with the replica)");
     }
+    void offer_keep_permissions() const {
+        command->add_flag("--keep-permissions", typed->words.keep_permissions,
+                          "Let an approver that this change removes stay a client with its permissions (default: its "
+                          "client is removed with the change)");
+    }
     void offer_skip_client_ports() const { add_skip_client_ports(command, typed->skips_client_ports); }
     void offer_fewer_faults() const {
         command->add_flag("--fewer-faults", typed->words.fewer_faults,
@@ -236,6 +241,7 @@ void add_single_changes(CLI::App& group, CommandContext& context) {
         "Public description file of the new replica (from `loyal key new`) or of the new key (from `loyal key next`). "
         "If omitted, a new replica is created and started in the cluster directory");
     replace.offer_keep_approvers();
+    replace.offer_keep_permissions();
     replace.offer_skip_client_ports();
 
     const ChangeParser add(group, context, "add", "Add one or more replicas in a single membership change",
@@ -260,6 +266,7 @@ void add_single_changes(CLI::App& group, CommandContext& context) {
         ->delimiter(',');
     remove.offer_fewer_faults();
     remove.offer_keep_approvers();
+    remove.offer_keep_permissions();
 
     const ChangeParser move(group, context, "move", "Change a replica's host or ports",
                             "loyal members move 3 --host new.example", [](TypedChange& typed) {
@@ -299,6 +306,7 @@ void add_single_changes(CLI::App& group, CommandContext& context) {
                 "Such a cluster also has ") +
                 policy_settings_help)
         ->required();
+    set.offer_keep_permissions();
 }
 
 void add_joint_change(CLI::App& group, CommandContext& context) {
@@ -323,6 +331,7 @@ void add_joint_change(CLI::App& group, CommandContext& context) {
     option("--set", words.set, "NAME=VALUE", "Change a cluster-wide setting");
     change.offer_fewer_faults();
     change.offer_keep_approvers();
+    change.offer_keep_permissions();
     change.offer_skip_client_ports();
 }
 

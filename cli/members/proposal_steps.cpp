@@ -433,6 +433,7 @@ Answer<Exit> propose_without_epoch(const Globals& globals, ApproverClient& appro
 // Returns true if an approver has already proposed these actions as a membership change.
 bool is_pending_as_epoch(const Outlook& outlook, const consensus::Actions& actions) {
     consensus::Configuration next = outlook.configuration.successor();
+    next.expires = {};
     next.actions = actions;
     return std::ranges::any_of(outlook.proposals, [&](const auto& each) { return is_same_change(each.roster, next); });
 }

@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "consensus/quorum.h"
+#include "kvstore/operation/former_approvers.h"
 #include "kvstore/operation/governed_clients.h"
 #include "kvstore/operation/operation_codec.h"
 #include "kvstore/state/state_writer.h"
@@ -299,17 +300,21 @@ void Governor::end_block() {
     writer_.put(StateTable::meta, view_of(governance_key), encode_governance(*changed_));
 }
 
-// ---- Entering the next epoch (rule G15)
+// ---- Entering the next epoch (rules G15 and G26)
 
 void Governor::enter_epoch() {
     consensus::Configuration next = governance_->decision->roster;
+    std::optional<std::string> sponsor;
+    if (next.policy && writer_.feature_version() >= consensus::feature_version_shared_records) {
+        const consensus::Proposal* change = governance_->approved();
+        sponsor = change != nullptr ? sponsor_for(writer_.clients(), consensus::client_id_of(change->author)) : "";
+        note_departures(*next.policy);
+    }
+    // The removal comes before the new approvers are added, so that they can take over the names.
+    for (const auto& id : dismissed_clients(writer_.clients(), configuration(), next, writer_.feature_version())) {
+        writer_.remove_client(id);
+    }
     if (next.policy) {
-        std::optional<std::string> sponsor;
-        if (writer_.feature_version() >= consensus::feature_version_shared_records) {
-            const consensus::Proposal* change = governance_->approved();
-            sponsor = change != nullptr ? sponsor_for(writer_.clients(), consensus::client_id_of(change->author)) : "";
-            note_departures(*next.policy);
-        }
         writer_.set_clients(clients_after_change(writer_.clients(), configuration(), next, sponsor));
         writer_.ledger().follow(*next.policy, writer_.meta().hlc);
     } else {

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "consensus/elapsed_time.h"
 #include "kvstore/operation/envelope_cost.h"
+#include "kvstore/operation/former_approvers.h"
 #include "kvstore/operation/governed_clients.h"
 #include "kvstore/operation/long_keys.h"
 #include "kvstore/operation/one_of.h"
@@ -50,14 +51,17 @@ struct DeletesJournaledKey {
 };
 
 // Returns true if the first block of the next epoch changes clients. New approvers cannot trigger that block with a
-// write of their own (rule G3), and a policy and its actions must take effect in an idle cluster too (G21).
-bool epoch_needs_block(const LiveState& live) {
+// write of their own (rule G3), and a policy, its actions and removals must take effect in an idle cluster too (G21,
+// G26).
+bool epoch_needs_block(const LiveState& live, const Charter& charter, std::uint8_t feature_version) {
     const auto& decision = live.governance->decision;
     if (!decision || live.meta.height < live.governance->last) {
         return false;
     }
     const auto& approvers = decision->roster.approvers;
+    const consensus::Configuration* now = live.governance->roster ? &*live.governance->roster : charter.founders.get();
     return decision->roster.policy ||
+           (now != nullptr && !dismissed_clients(live.clients, *now, decision->roster, feature_version).empty()) ||
            std::any_of(approvers.begin(), approvers.end(), [&live](const consensus::Approver& each) {
                const ClientRecord* client = live.clients.find(consensus::client_id_of(each.key));
                return client == nullptr || !is_operator(*client);
@@ -425,8 +429,8 @@ std::uint8_t StateMachine::feature_version_in(const consensus::Recovered& recove
 // Each block deletes only part of the compacted history, and on a full disk no client write triggers the next block.
 // The next block has `feature_version` or a newer one.
 std::optional<consensus::Hlc> StateMachine::due(std::uint8_t feature_version, bool drops_history) const {
-    if ((drops_history && feature_version >= consensus::feature_version_lean_results) || epoch_needs_block(live_) ||
-        live_.ledger.is_counting()) {
+    if ((drops_history && feature_version >= consensus::feature_version_lean_results) ||
+        epoch_needs_block(live_, options_.charter, feature_version) || live_.ledger.is_counting()) {
         return live_.meta.hlc;
     }
     auto other = erasure_needs_block(live_.meta, options_.checkpoints);

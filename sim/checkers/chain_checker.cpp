@@ -126,14 +126,24 @@ Finding ChainChecker::first_execution(const consensus::Block& block, const kvsto
     const std::uint64_t height = block.header.height.value;
     if (result.governance && result.governance->epoch() > epoch_) {
         epoch_ = result.governance->epoch();
-        heights_.back().actions = result.governance->roster->actions;
-        configuration_ = std::make_shared<const consensus::Configuration>(*result.governance->roster);
+        const consensus::Configuration& next = *result.governance->roster;
+        heights_.back().actions = next.actions;
+        if (configuration_ && block.header.execution_rules >= consensus::feature_version_replaced_approvers &&
+            next.expires.counter() != 1) {
+            for (const consensus::Approver& each : configuration_->approvers) {
+                if (next.approver(each.key) == nullptr) {
+                    heights_.back().dismissed.push_back(consensus::client_id_of(each.key));
+                }
+            }
+        }
+        configuration_ = std::make_shared<const consensus::Configuration>(next);
     }
     heights_.back().configuration =
         formats_.at(block.header.height) == consensus::StateFormat::tree ? configuration_ : nullptr;
     heights_.back().retention_ms = configuration_ && configuration_->policy ? configuration_->policy->retention_ms : 0;
     model_.set_configuration(cluster_id_, heights_.back().configuration, heights_.back().retention_ms);
     heights_.back().feature_version = block.header.execution_rules;
+    model_.remove_clients(heights_.back().dismissed);
     model_.begin_block(block.header.hlc, heights_.back().lease_margin_ms, heights_.back().actions,
                        heights_.back().feature_version);
     if (result.changes) {
@@ -345,6 +355,7 @@ Finding ChainChecker::query_returned(const Mark& mark, const kvstore::Query& que
             is_current = is_current || (same && is_recent_enough);
         };
         past.set_configuration(cluster_id_, heights_[height].configuration, heights_[height].retention_ms);
+        past.remove_clients(heights_[height].dismissed);
         past.begin_block(heights_[height].hlc, heights_[height].lease_margin_ms, heights_[height].actions,
                          heights_[height].feature_version);
         compare(height > mark.height.value);  // an ordered query executes in the middle of a block

@@ -101,6 +101,7 @@ class ChainChecker {
         std::shared_ptr<const consensus::Configuration> configuration =
             {};  // Null if the block cannot execute proposals.
         std::uint64_t retention_ms = 0;
+        std::vector<consensus::ClientId> dismissed = {};  // The former approvers that this block removes.
     };
     struct Execution {
         kvstore::Outcome outcome;

@@ -152,6 +152,12 @@ void StoreModel::begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, 
     }
 }
 
+void StoreModel::remove_clients(const std::vector<consensus::ClientId>& ids) {
+    for (const consensus::ClientId& id : ids) {
+        clients_.erase(id);
+    }
+}
+
 void StoreModel::end_block(const consensus::Actions& actions) {
     if (actions.compact_revision != 0) {
         (void)data_.apply(kvstore::Compact{kvstore::Revision(actions.compact_revision)}, {});

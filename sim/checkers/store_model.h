@@ -47,6 +47,8 @@ class StoreModel {
     void begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, const consensus::Actions& actions,
                      std::uint8_t feature_version);
     void end_block(const consensus::Actions& actions);
+    // Removes the former approvers before the first block of an epoch (rule G26).
+    void remove_clients(const std::vector<consensus::ClientId>& ids);
 
     // Returns how often a client has removed another client from a lock's queue.
     [[nodiscard]] std::uint64_t evictions() const { return evictions_; }

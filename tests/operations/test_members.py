@@ -193,9 +193,9 @@ def test_three_of_four_organizations_can_replace_the_fourth(tmp_path, at_end, or
     assert "nothing to change" in b.loyal(replace)
     assert "is already decided" in a.loyal(f"members withdraw {change['change']}", 1)
     assert "belonged to a former member" in a.loyal(f"members add {c.description}", 2)
-    assert "cannot approve membership changes" in c.loyal("members set window=16", 5)
+    c.loyal("get before", 5)
     assert "an approver of membership changes" in a.loyal("auth remove-client org-b-admin", 1)
-    a.loyal("auth remove-client org-c-admin")
+    assert "org-c-admin" not in a.loyal("auth list")
 
     a.loyal("members export now.toml")
     a.loyal("members export now.toml", 2)

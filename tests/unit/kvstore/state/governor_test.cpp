@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "crypto/canonical.h"
+#include "kvstore/operation/former_approvers.h"
 #include "tests/unit/kvstore/plain_signatures.h"
 #include "tests/unit/kvstore/support.h"
 
@@ -407,8 +408,21 @@ TEST(MembershipChangeExecution, new_approvers_are_operators_from_the_first_block
     EXPECT_EQ(cluster.by('n', MembersQuery{}), Status::ok);
     EXPECT_EQ(cluster.by('r', MembersQuery{}), Status::denied);
     EXPECT_EQ(cluster.propose('x', cluster.next()), Status::denied);
-    EXPECT_EQ(cluster.by('w', ClientRemove{"x"}), Status::ok);
     EXPECT_EQ(cluster.propose('w', cluster.next()), Status::ok);
+}
+
+TEST(MembershipChangeExecution, a_former_approver_is_removed_from_feature_version_10_on_unless_the_change_keeps_it) {
+    for (const bool keeps : {false, true}) {
+        Governed cluster;
+        Configuration configuration = cluster.next();
+        configuration.expires.packed += keeps ? 1U : 0U;
+        configuration.approvers.pop_back();
+        cluster.agree_on(configuration);
+        ASSERT_TRUE(cluster.are_ready("012", configuration));
+        cluster.fill_the_window();
+        EXPECT_TRUE(dismissed_clients(*cluster.machine->clients(), cluster.next(), configuration, 9).empty());
+        EXPECT_EQ(cluster.by('x', ClientRemove{"z"}), keeps ? Status::ok : Status::no_client);
+    }
 }
 
 // Its block has rules that all know (N2), by which it is what it is to an old release: bytes that do not parse.
