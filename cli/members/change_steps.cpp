@@ -302,9 +302,7 @@ Answer<ChosenChange> choose_change(ApproverClient& approver, const std::string& 
     // A party to a rule need not be allowed to read the membership changes.
     const Answer<void> queried = approver.query_proposals(chosen.outlook);
     TRY(!queried && queried.error().exit == Exit::not_allowed ? Answer<void>() : queried);
-    // A very short ID also needs the withdrawn proposals, which the chosen one may have replaced.
-    const client::ProposalFilter filter{.id = id, .adds_withdrawn = id.size() < client::short_id_digits};
-    chosen.list = TRY(list_proposals(approver.client(), filter).map_error(failure_of_read));
+    chosen.list = TRY(list_proposals(approver.client(), {.id = id}).map_error(failure_of_read));
     TRY(chosen.list.reads_changes ? Answer<void>() : queried);
     std::vector<std::string> ids;
     for (const consensus::Proposal& proposal : chosen.outlook.proposals) {
@@ -369,35 +367,15 @@ Answer<Exit> refuse_ended_change(const Globals& globals, ApproverClient& approve
 
 }  // namespace
 
-Answer<consensus::Governance> read_retractions(client::Client& client) {
-    const bool is_upgraded = TRY(has_feature_version_7(client));
-    if (!is_upgraded) {
-        return consensus::Governance();
-    }
-    const client::ReadResult read = client.read_sync(kvstore::MembersQuery{true});
-    TRY(check_result(read));
-    return consensus::decode_governance(read.result).map_error([](const Error&) {
-        return refuse_malformed_answer().value();
-    });
-}
-
 Answer<void> confirm_approval(const Globals& globals, const ChangeChoice& choice, const std::string& id,
-                              const std::string& text, bool replaces_another) {
-    if (choice.yes && choice.id.size() < client::short_id_digits && replaces_another) {
-        return refuse(Exit::negative, "replaced",
-                      fmt::format("nothing was approved: the proposer of change {0} has withdrawn or replaced another "
-                                  "proposal, so this may not be the one that you reviewed. Review it, and then run "
-                                  "`loyal members approve {0} --yes`",
-                                  id));
-    }
-    if (choice.id.size() < safe_id_digits && (choice.yes || !choice.id.empty())) {
-        print_error(
-            fmt::format("warning: without the full ID, this approves whichever change matches now, and a proposer can "
-                        "make two changes match a short ID; pass at least {} digits of the ID that you reviewed. This "
-                        "change has the ID {}\n",
-                        safe_id_digits, id));
-    }
+                              const std::string& text) {
     if (choice.yes) {
+        if (choice.id.size() < safe_id_digits) {
+            print_error(
+                fmt::format("warning: a proposer can prepare two changes that share a short ID; pass at least {} "
+                            "digits of the ID that you reviewed. This change has the ID {}\n",
+                            safe_id_digits, id));
+        }
         return {};
     }
     if (!input_is_terminal()) {
@@ -406,7 +384,6 @@ Answer<void> confirm_approval(const Globals& globals, const ChangeChoice& choice
             id));
     }
     print_error(globals.format == OutputFormat::json ? text : "");
-    print_error(replaces_another ? "note: the proposer has withdrawn or replaced another proposal\n" : "");
     print_error("Approve this change? Type \"yes\": ");
     std::string typed;
     if (!std::getline(std::cin, typed) || typed != "yes") {
@@ -509,6 +486,12 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
 
 Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) {
     TRY(check_change_id(choice.id));
+    if (choice.yes && choice.id.size() < client::short_id_digits) {
+        return refuse_input(
+            fmt::format("nothing was approved: --yes needs the ID of the change that you reviewed, with at least {} "
+                        "digits, as in `loyal members approve ID --yes`; `loyal members` shows the pending changes",
+                        client::short_id_digits));
+    }
     ApproverClient approver = TRY(ApproverClient::open(globals));
     const ChosenChange chosen = TRY(choose_change(approver, choice.id));
     const Outlook& outlook = chosen.outlook;
@@ -546,10 +529,7 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
         TRY(check_members_differ(outlook.cluster, next));
         TRY(check_permissions_end(outlook, in_office, next));
         print_error(has_approved(*proposal, proposal->author) ? "" : "note: the proposer has withdrawn its approval\n");
-        const consensus::Governance governance = TRY(read_retractions(approver.client()));
-        TRY(confirm_approval(globals, choice, next.id().hex(), text,
-                             governance.replaces_another(*proposal, hlc_in(0)) ||
-                                 chosen.list.has_retracted(proposer.name, proposer.organization)));
+        TRY(confirm_approval(globals, choice, next.id().hex(), text));
     }
     const Waiting waiting = waiting_of(globals, choice.no_wait, choice.skips_client_ports);
     if (approves) {

@@ -26,7 +26,7 @@ struct ProposeArguments {
 
 // The arguments of `loyal members approve`, `wait` and `withdraw`, and of the subcommands of `loyal proposals`.
 struct ChangeChoice {
-    // The ID of the change, or a prefix of it. It may be empty if only one change is pending.
+    // The ID of the change, or a prefix of it. Without `yes`, it may be empty if only one change is pending.
     std::string id;
     bool yes = false;
     bool no_wait = false;
@@ -41,13 +41,9 @@ struct ChangeChoice {
 
 // ---- The parts that both kinds of proposal share
 
-// Returns the pending membership changes with the retractions, or an empty record before feature version 7.
-[[nodiscard]] Answer<consensus::Governance> read_retractions(client::Client& client);
-// Asks the user to confirm the approval of the change with the full `id`, which `text` describes, or checks that --yes
-// may confirm it. `replaces_another` is true if the proposer has withdrawn another proposal that the user may have
-// reviewed instead.
+// Asks the user to confirm the approval of the change with the full `id`, which `text` describes, unless --yes has.
 [[nodiscard]] Answer<void> confirm_approval(const Globals& globals, const ChangeChoice& choice, const std::string& id,
-                                            const std::string& text, bool replaces_another);
+                                            const std::string& text);
 // `approvers` are the parties whose approvals keep the change pending.
 [[nodiscard]] Exit report_withdrawal(const Globals& globals, const std::string& id,
                                      const std::vector<std::string>& approvers);

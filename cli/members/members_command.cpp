@@ -349,9 +349,7 @@ void add_members_commands(CLI::App& app, CommandContext& context) {
     add_joint_change(*group, context);
 
     auto choice = std::make_shared<ChangeChoice>();
-    constexpr const char* which =
-        "ID of the change, or at least its first 4 digits. Approving with fewer than 32 warns (default: the only "
-        "pending change)";
+    constexpr const char* which = "ID of the change, or at least its first 4 digits (default: the only pending change)";
     CLI::App* command = add_command(*group, "approve",
                                     "Approve a membership change or another proposal\n"
                                     "It shows the change, and asks for confirmation",

@@ -13,8 +13,8 @@ void add_within(CLI::App* command, std::string& within) {
 void add_yes(CLI::App* command, bool& yes) {
     command->add_flag(
         "--yes", yes,
-        "Approve without asking for confirmation; required if standard input is not a terminal. With fewer "
-        "than 16 digits of the ID, it refuses a proposal that has replaced another one");
+        "Approve without asking for confirmation; required if standard input is not a terminal. It needs at least 16 "
+        "digits of the ID");
 }
 
 void add_no_wait(CLI::App* command, bool& no_wait) {

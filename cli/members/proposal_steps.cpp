@@ -449,18 +449,6 @@ Answer<bool> needs_epoch(ApproverClient& approver, const Outlook& outlook, const
     return !supported;
 }
 
-// Returns true if the proposer has retracted a membership change that would still be open.
-Answer<bool> replaces_membership_change(client::Client& client, const consensus::Configuration& configuration,
-                                        const ProposalRecord& record) {
-    if (!record.rule_prefix().empty() || std::ranges::count(record.parties(), record.party) == 0) {
-        return false;
-    }
-    const consensus::Governance governance = TRY(read_retractions(client));
-    return std::ranges::any_of(governance.retractions, [&](const consensus::Retraction& each) {
-        return each.until >= hlc_in(0) && approver_name(configuration, each.author) == record.party;
-    });
-}
-
 }  // namespace
 
 ProposalFormatter formatter_for(const Globals& globals, const client::Client& client, kvstore::RuleBook rules) {
@@ -513,13 +501,8 @@ Answer<Exit> approve_proposal(const Globals& globals, const ChangeChoice& choice
         const bool has_approved =
             record.rule_prefix().empty() &&
             std::ranges::count(parties, approver_name(formatter.configuration, approver.key())) > 0;
-        const bool replaces_change =
-            TRY(replaces_membership_change(approver.client(), formatter.configuration, record));
-        const bool replaces_another =
-            replaces_change || list.has_retracted(record.party, record.organization, record.key);
-        TRY(has_approved
-                ? Answer<void>()
-                : confirm_approval(globals, choice, record.full_id(), formatter.text(record), replaces_another));
+        TRY(has_approved ? Answer<void>()
+                         : confirm_approval(globals, choice, record.full_id(), formatter.text(record)));
         const client::StepOutcome step = give_approval(approver.client(), record);
         TRY(check_step_executed(approver.client(), step));
         TRY(step.failed ? check_proposal_step(*step.failed, *record.content, false) : Answer<void>());

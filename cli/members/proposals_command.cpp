@@ -82,9 +82,7 @@ void add_decisions(CLI::App& group, CommandContext& context) {
     const auto add = [&](const std::string& name, const std::string& what) {
         CLI::App* command =
             add_command(group, name, what, "loyal proposals " + name + " 5d1f07be9c2a4410e3b86f02d97c51a8 --as b-app");
-        command
-            ->add_option("id", choice->id,
-                         "ID of the proposal, or at least its first 4 digits. Approving with fewer than 32 warns")
+        command->add_option("id", choice->id, "ID of the proposal, or at least its first 4 digits")
             ->required()
             ->check([](const std::string& id) {
                 return id.empty() ? "the ID is empty; pass the one that `loyal proposals` shows" : "";

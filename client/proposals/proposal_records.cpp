@@ -311,15 +311,7 @@ class ProposalSearch {
         }
         ProposalAssembler assembler(filter_.is_prefix ? Bytes() : filter_.key);
         TRY(assemble_proposals(client_, scope, key_in(scope, filter_.id), assembler));
-        add_records(std::move(assembler), [this](const ProposalRecord& each) { return matches(each); });
-        if (!filter_.adds_withdrawn || filter_.id.empty()) {
-            return {};
-        }
-        ProposalAssembler others;
-        TRY(assemble_proposals(client_, {scope.prefix, !kvstore::is_change_key(scope.prefix)}, scope.prefix, others));
-        add_records(std::move(others), [this](const ProposalRecord& each) {
-            return !each.full_id().starts_with(filter_.id) && each.parties().size() < each.approvals.size();
-        });
+        add_records(std::move(assembler));
         return {};
     }
 
@@ -354,12 +346,11 @@ class ProposalSearch {
                                                             : change->key == filter_.key));
     }
 
-    template <class Wanted>
-    void add_records(ProposalAssembler assembler, const Wanted& is_wanted) {
+    void add_records(ProposalAssembler assembler) {
         for (ProposalRecord& record : std::move(assembler).records()) {
             const kvstore::KeyChange* change = record.content ? record.content->key_change() : nullptr;
             const std::size_t value_bytes = change != nullptr && change->value ? change->value->size() : 0;
-            if (is_wanted(record)) {
+            if (matches(record)) {
                 found_.push_back({std::move(record), value_bytes});
             }
         }
@@ -538,19 +529,6 @@ std::size_t approvals_needed(const ProposalRecord& record, const consensus::Conf
     const bool is_up_to_operator =
         !configuration.policy && record.content && std::ranges::all_of(record.content->actions, is_rule);
     return is_up_to_operator ? 1 : configuration.approvals_needed();
-}
-
-bool ProposalList::has_retracted(const std::string& party, const std::string& organization, const Bytes& key) const {
-    return std::ranges::any_of(records, [&](const ProposalRecord& each) {
-        if (kvstore::is_change_key(each.key) && !kvstore::is_change_key(key)) {
-            return false;
-        }
-        const auto own = each.approvals.find(each.party);
-        return each.key != key && own != each.approvals.end() &&
-               (own->second.state == kvstore::ApprovalState::withdrawn ||
-                own->second.state == kvstore::ApprovalState::rejected) &&
-               (each.party == party || (!organization.empty() && each.organization == organization));
-    });
 }
 
 // ---- Reads

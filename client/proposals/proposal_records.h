@@ -65,11 +65,6 @@ struct ProposalList {
     std::vector<ProposalRecord> records;  // Oldest first. Withdrawn proposals stay for a while (G24).
     bool reads_changes = false;           // True if the client may list the key changes of at least one rule.
     kvstore::Revision next_after = {};    // The ProposalFilter::after of the next page, or 0 if this is the last one.
-
-    // Returns true if the party, or its organization, has withdrawn from a listed proposal of its own other than `key`.
-    // Key changes, which applications withdraw routinely, count only if `key` is that of a key change too.
-    [[nodiscard]] bool has_retracted(const std::string& party, const std::string& organization,
-                                     const Bytes& key = {}) const;
 };
 
 // Selects proposals before any read is spent on them.
@@ -78,7 +73,6 @@ struct ProposalFilter {
     // Gets the records oldest first, before their seals, states and proposers are read. Null selects all.
     std::function<bool(const ProposalRecord&)> selects = {};
     bool only_key_changes = false;
-    bool adds_withdrawn = false;  // Adds the proposals with other IDs that have a withdrawal, without their content.
 
     // The remaining fields select key changes. From feature version 9 on, the values of the others are not read.
     Bytes key = {};

@@ -197,9 +197,9 @@ def test_a_governed_cluster_removes_an_organization_that_floods_it(tmp_path, at_
         running.append(Flood(words, FLOODS[name], ports, at_end))
         assert running[-1].arrives()  # For the last two floods, the frames of an earlier one can satisfy this.
 
-    a.loyal(f"members replace 0 {e.description} --no-wait", 4)
-    b.loyal("members approve --yes --no-wait", 4)
-    c.loyal("members approve --yes")
+    approve = rig.approval_of(a.loyal(f"members replace 0 {e.description} --no-wait", 4))
+    b.loyal(f"{approve} --no-wait", 4)
+    c.loyal(approve)
     a.loyal("put a/after 1")
     for flood in running:
         assert flood.stop()["frames"] > 0

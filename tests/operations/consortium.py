@@ -148,11 +148,13 @@ class Consortium:
     # ---- Changes
 
     def change(self, words: str) -> None:
+        self.agree(f"members {words}")
+
+    def agree(self, line: str) -> None:
         """One proposes, and as many others approve as it takes. The last waits until the change is in force."""
-        lines = [f"members {words}"] + ["members approve --yes"] * (self.approvals - 1)
-        for admin, line in zip(self.admins, lines[:-1]):
-            admin.loyal(f"{line} --no-wait", 4)
-        self.admins[len(lines) - 1].loyal(f"--timeout {2 * rig.PATIENCE_S}s {lines[-1]}")
+        for admin in self.admins[:self.approvals - 1]:
+            line = rig.approval_of(admin.loyal(f"{line} --no-wait", 4))
+        self.admins[self.approvals - 1].loyal(f"--timeout {2 * rig.PATIENCE_S}s {line}")
 
     def share_approvals(self) -> None:
         self.change(f"set approvers={','.join(admin.name for admin in self.admins)} approvals=3")

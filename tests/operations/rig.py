@@ -57,6 +57,11 @@ def run(line: str, code: int | None = 0, cwd: Path | None = None, stdin: str = "
     return done.stdout + (done.stderr if code else "")
 
 
+def approval_of(shown: str) -> str:
+    """The arguments that approve the change whose ID a proposing command has printed."""
+    return f"members approve {re.search('loyal members wait ([0-9a-f]{64})', shown)[1]} --yes"
+
+
 def kill(*pids: int) -> None:
     """Kills processes that `loyal cluster up` has started, and waits until they have exited."""
     handles = [os.pidfd_open(pid) for pid in pids]

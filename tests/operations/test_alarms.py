@@ -380,9 +380,7 @@ def test_low_and_full_quotas_raise_alerts_that_the_runbook_clears(tmp_path, at_e
     assert "storage quota" not in cluster.follow("quota-full.md", "Diagnose")
     cluster.monitor.falls_silent()
 
-    cluster.admin.loyal("propose grant org-b-admin write --prefix a/inbox/ --organization org-b --no-wait", 4)
-    cluster.admins[1].loyal("members approve --yes --no-wait", 4)
-    cluster.admins[2].loyal("members approve --yes")
+    cluster.agree("propose grant org-b-admin write --prefix a/inbox/ --organization org-b")
     cluster.admins[1].loyal(f"--timeout 60s put a/inbox/1 {'x' * 820}")  # Its default limit is a quarter of the quota.
     assert [labels["guest"] for labels in cluster.raises("LoyalQuotaFull")] == ["org-b"]
     assert "org-b on the prefixes of org-a is full" in cluster.follow("quota-full.md", "Diagnose")
@@ -481,9 +479,7 @@ def test_an_old_backup_raises_an_alert_that_the_runbook_clears(cluster, tmp_path
     cluster.raises("LoyalBackupOld")
     assert "backup role" in follow("Diagnose")
     if cluster.governed:
-        cluster.admin.loyal(f"propose grant {cluster.app_name} backup --no-wait", 4)
-        cluster.admins[1].loyal("members approve --yes --no-wait", 4)
-        cluster.admins[2].loyal("--timeout 60s members approve --yes")
+        cluster.agree(f"propose grant {cluster.app_name} backup")
     else:
         cluster.admin.loyal("auth grant app backup")
     assert "the state after block" in follow("Take a backup now")
@@ -492,8 +488,9 @@ def test_an_old_backup_raises_an_alert_that_the_runbook_clears(cluster, tmp_path
 
 def test_a_stuck_membership_change_raises_an_alert_that_the_runbook_clears(cluster):
     cluster.admin.run("loyal key new typo --host 198.18.200.200 --no-admin-key")  # on the switch, nobody's
-    for admin, words in zip(cluster.admins, ["replace 2 typo.toml", "approve --yes", "approve --yes"]):
-        admin.loyal(f"members {words} --no-wait", 4)
+    approve = rig.approval_of(cluster.admin.loyal("members replace 2 typo.toml --no-wait", 4))
+    for admin in cluster.admins[1:3]:
+        admin.loyal(f"{approve} --no-wait", 4)
     cluster.raises("LoyalChangeWaits")
     assert "typo" in cluster.follow("change-waits.md", "Diagnose")
     assert "is withdrawn" in cluster.follow("change-waits.md", "Withdraw the change", code=None)

@@ -5,7 +5,7 @@ import shutil
 import subprocess
 
 import pytest
-from rig import Cluster, Running, environment, free_ports, run, soon
+from rig import Cluster, Running, approval_of, environment, free_ports, run, soon
 from test_members import ORGS, Party, assemble
 
 
@@ -23,8 +23,8 @@ def start(tmp_path, parties):
 def agree(approvers, line):
     """The first party proposes, and the other two approve. Returns what the proposer saw."""
     shown = approvers[0].loyal(f"{line} --no-wait", 4)
-    approvers[1].loyal("members approve --yes --no-wait", 4)
-    approvers[2].loyal("members approve --yes")
+    approvers[1].loyal(f"{approval_of(shown)} --no-wait", 4)
+    approvers[2].loyal(approval_of(shown))
     return shown
 
 

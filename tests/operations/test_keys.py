@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from rig import PATIENCE_S, PROGRAMS, environment, run
+from rig import PATIENCE_S, PROGRAMS, approval_of, environment, run
 
 MODULE = Path("/usr/lib/softhsm/libsofthsm2.so")
 QUIRKY = f"module-path={PROGRAMS}/loyal_token_quirks.so"
@@ -65,15 +65,15 @@ def test_a_membership_change_can_be_approved_with_a_key_held_in_a_pkcs11_token(t
     assert "token: pkcs11:" in stored and "secret" not in stored and PIN not in stored
     cluster.loyal("members set approvers=admin,officer.toml approvals=2 --timeout 90s")
 
-    cluster.loyal("members replace 2 --no-wait", 4)
+    approve = approval_of(cluster.loyal("members replace 2 --no-wait", 4))
     loyal = f"loyal --cluster {cluster.folder} --timeout 90s"
     uri = f"pkcs11:token=office;object=officer?module-path={MODULE}"
-    assert "LOYAL_PIN_FILE" in token.run(f"{loyal} --key {uri} members approve --yes", 5)
-    assert "failed to log in" in token.run(f"{loyal} --key {uri}&pin-value=wrong-pin members approve --yes", 5)
+    assert "LOYAL_PIN_FILE" in token.run(f"{loyal} --key {uri} {approve}", 5)
+    assert "failed to log in" in token.run(f"{loyal} --key {uri}&pin-value=wrong-pin {approve}", 5)
     script = token.run(f"{loyal} --key {uri}&pin-value=wrong-pin shell", 5, "get a\nget b\nget c\n")
     assert (script.count("failed to log in"), script.count("was not tried again")) == (1, 2)
     assert cluster.json("members")["changes"]
-    token.run(f"{loyal} --key {uri}&pin-source=file:{token.pin_file} members approve --yes")
+    token.run(f"{loyal} --key {uri}&pin-source=file:{token.pin_file} {approve}")
     assert cluster.json("members")["members"][2]["name"] == "replica-2.2"
     assert token.private_key_flags(monkeypatch) == [True, True, True]
 

@@ -98,9 +98,9 @@ class Operator:
             case ["kubectl", *words]:
                 self.kubectl(words)
             case ["loyal", "members", "replace", *_]:
-                self.run(f"{line} --no-wait --timeout 60s", 4)
-                self.run("loyal members approve --yes --as org-b-admin --no-wait --timeout 60s", 4)
-                self.run("loyal members approve --yes --as org-c-admin --timeout 120s")
+                approve = rig.approval_of(self.run(f"{line} --no-wait --timeout 60s", 4))
+                self.run(f"loyal {approve} --as org-b-admin --no-wait --timeout 60s", 4)
+                self.run(f"loyal {approve} --as org-c-admin --timeout 120s")
             case ["loyal", "auth" | "members", *_]:
                 self.run(f"{line} --timeout 60s")
             case ["etcdctl", *_]:

@@ -177,7 +177,7 @@ def test_three_of_four_organizations_can_replace_the_fourth(tmp_path, at_end, or
     assert d.answer("members approve", "no") == 1
     assert d.answer("members approve --no-wait", "yes") == 4
     assert d.json("members")["changes"][0]["state"] == "approved"
-    shown = d.loyal(f"members approve {change['change'][:4]} --yes --no-wait", 4)
+    shown = d.loyal(f"members approve {change['change'][:4]} --no-wait", 4)
     for line in ("replacing org-c", "org-c-admin (key", "becomes an approver", "is unreachable at",
                  "do not shut down the old replica 2"):
         assert line in shown

@@ -180,46 +180,26 @@ def test_erasure_needs_approvals_and_a_compaction(orgs):
 
 
 @pytest.mark.parametrize("path", ["", "--new-epoch"])
-def test_a_member_withdraws_only_its_own_approval_and_approving_a_replacement_proposal_needs_the_full_id(orgs, path):
+def test_a_member_withdraws_only_its_own_approval_and_approving_without_a_prompt_needs_the_id(orgs, path):
     a, b, c, d = orgs
     harmless = "propose grant org-d-admin read --prefix a/public/ --organization org-d"
     change = propose(d, f"{harmless} {path}")
     assert propose(a, harmless) == change
     assert f"change {change} of epoch 0, open until" in a.loyal(f"{harmless} --no-wait", 4)  # As in release 0.3.0.
     assert "stays pending with the approval of org-a-admin" in d.loyal("members withdraw")
-    assert "without the full ID" in b.loyal("members approve --yes --no-wait", 4)
+    b.loyal(f"members approve {change} --yes --no-wait", 4)
     b.loyal("members withdraw")
     assert "is withdrawn" in a.loyal("members withdraw")
 
     swapped = propose(d, f"propose grant org-d-admin read {path}")
     for short in ("", swapped[:15]):
-        refusal = b.loyal(f"members approve {short} --yes", 1)
-        for part in ("BROAD GRANT (all keys)", "proposed by org-d-admin (org-d)", "withdrawn or replaced"):
-            assert part in refusal
+        assert "--yes needs the ID" in b.loyal(f"members approve {short} --yes", 2)
     assert c.json("members")["changes"][0]["approved_by"] == ["org-d-admin"]
-    assert "without the full ID" in b.loyal(f"members approve {swapped} --yes --no-wait", 4)
+    shown = b.loyal(f"members approve {swapped} --yes --no-wait", 4)
+    assert "BROAD GRANT (all keys)" in shown and "proposed by org-d-admin (org-d)" in shown
     done = c.json(f"members approve {c.json('members')['changes'][0]['id']} --yes")
     assert (done["state"], done["new_epoch"], done["epoch"]) == ("done", bool(path), int(bool(path)))
     assert d.loyal("get a/first").strip() == "1"
-
-
-@pytest.mark.parametrize("first, second", [("--new-epoch", ""), ("", "--new-epoch")])
-def test_approve_without_an_id_fails_if_the_proposal_was_swapped_for_one_of_another_kind(orgs, first, second):
-    a, b, c, d = orgs
-    propose(d, f"propose grant org-d-admin read --prefix a/public/ {first}")
-    d.loyal("members withdraw")
-    propose(d, f"propose grant org-d-admin read {second}")
-    assert "withdrawn or replaced" in b.loyal("members approve --yes", 1)
-
-
-def test_a_withdrawn_write_proposal_does_not_block_approving_a_grant_by_short_id(orgs):
-    a, b, *_ = orgs
-    share(orgs, f"rule {PAYMENTS} approved --approvals 2 --parties org-a,org-b")
-    agree(orgs, "propose grant org-b-admin read --prefix shared/ --organization org-b")  # It now lists key changes.
-    change = change_in(as_client(a, "a-app", f"propose put {PAYMENTS}1 x --no-wait", 4))
-    as_client(a, "a-app", f"members withdraw {change}")
-    grant = propose(a, "propose grant org-a-admin read --prefix b/x")
-    assert "without the full ID" in b.loyal(f"members approve {grant[:8]} --yes --no-wait", 4)
 
 
 def test_a_new_epoch_discards_competing_configuration_proposals_but_keeps_pending_grants(orgs):
