@@ -208,16 +208,27 @@ Answer<std::optional<kvstore::Item>> find_applied_change(Client& client, const k
     return find_journaled_change(client, change, keyring, after);
 }
 
-bool rewrites_same_value(Client& client, const kvstore::KeyChange& change, const crypto::Keyring& keyring) {
-    if (!change.value) {
-        return false;
+Answer<std::optional<kvstore::Item>> find_current_result(Client& client, const kvstore::KeyChange& change,
+                                                         const crypto::Keyring& keyring) {
+    ReadResult read = client.read_sync(
+        kvstore::Range{.begin = change.key, .limit = 1, .history = true, .authors = true, .seals = true},
+        {.raw_values = true});
+    TRY(answer_to(read));
+    if (read.range.items.empty()) {
+        return std::nullopt;
     }
-    if (change.revision.value == 0) {
-        return find_applied_change(client, change, keyring).value_or(std::nullopt).has_value();
+    kvstore::Item& newest = read.range.items.front();
+    if (is_result_of(newest, change, keyring)) {
+        newest.value.clear();
+        return std::move(newest);
     }
-    const ReadResult read = client.read_sync(kvstore::Range{change.key}, {.raw_values = true});
-    return !read.range.items.empty() && read.range.items.front().revision == change.revision &&
-           is_same_value(keyring, change.key, change.value, read.range.items.front().value);
+    const Result<void> decrypted = crypto::decrypt_value(keyring, change.key, newest.value);
+    if (change.value && newest.revision == change.revision && !decrypted && decrypted.error().code == Errc::not_found) {
+        return tl::unexpected(Failure{Verdict::refused, kvstore::Status::mismatch,
+                                      "the key may already have this value, because its current one is encrypted with "
+                                      "a key that this client lacks"});
+    }
+    return std::nullopt;
 }
 
 Answer<std::vector<ProposalRecord>> list_identical(Client& client, const kvstore::RuleBook& rules,

@@ -32,9 +32,10 @@ struct StepOutcome {
                                                                        const crypto::Keyring& keyring,
                                                                        kvstore::Revision after = {});
 
-// Returns true if the key has the change's value already, or was created with it before, as after a repeated command.
-[[nodiscard]] bool rewrites_same_value(Client& client, const kvstore::KeyChange& change,
-                                       const crypto::Keyring& keyring);
+// Returns the key's newest version if that already has the change's value, or is an approved delete like the change.
+// Fails with Status::mismatch if `keyring` lacks the key to compare the values. The value is not part of the result.
+[[nodiscard]] Answer<std::optional<kvstore::Item>> find_current_result(Client& client, const kvstore::KeyChange& change,
+                                                                       const crypto::Keyring& keyring);
 
 // Returns the listed proposals that differ from `proposal` only in their nonces, expiry times and ciphertexts. If it is
 // listed itself, only older ones are returned.

@@ -42,6 +42,9 @@ Reply<kvstore::KeyChange> requested_change(const etcd::ProposeRequest& request) 
     if (request.has_value() == request.delete_()) {
         return refuse(Code::invalid_argument, R"(pass either "value" or "delete": true)");
     }
+    if (request.repeat() && request.delete_()) {
+        return refuse(Code::invalid_argument, R"("repeat" applies only to a value; omit it)");
+    }
     // etcd's revision 1 is the empty store.
     if (request.mod_revision() < 2 && (request.mod_revision() != 0 || request.delete_())) {
         return refuse(
@@ -167,6 +170,24 @@ ProposalReply<bool> may_repeat_unseen(client::Client& client, const kvstore::Pre
     return journal.range.items.empty() || !journal.range.items.front().seal.has(kvstore::seal_system);
 }
 
+// Fails if the version that the change replaces has the same value.
+ProposalReply<void> check_value_differs(client::Client& client, const kvstore::KeyChange& change,
+                                        const crypto::Keyring& keyring) {
+    if (!change.value || change.revision.value == 0) {
+        return {};
+    }
+    const auto current = client::find_current_result(client, change, keyring);
+    if (!current && current.error().status != kvstore::Status::mismatch) {
+        return tl::unexpected(error_of_proposal_read(current.error()));
+    }
+    if (current && (!*current || (*current)->revision != change.revision)) {
+        return {};
+    }
+    return refuse(Code::failed_precondition,
+                  fmt::format(R"(nothing was proposed: {}; to write it again, add "repeat": true)",
+                              current ? "the key already has this value" : current.error().why));
+}
+
 bool is_full_proposal_id(std::string_view id) {
     return id.size() == client::proposal_id_digits &&
            id.find_first_not_of("0123456789abcdef") == std::string_view::npos;
@@ -206,6 +227,7 @@ ProposalReply<etcd::Proposal> KeyProposals::propose(const etcd::ProposeRequest& 
     if (applied) {
         return *applied;
     }
+    TRY(request.repeat() ? ProposalReply<void>() : check_value_differs(client_, change, keyring()));
     ProposalReply<etcd::Proposal> submitted = submit(change, request.expires(), after);
     // Another party may have completed the same change meanwhile, which then caused the refusal.
     if (submitted ? submitted->state() == client::state_name(ProposalState::stale)

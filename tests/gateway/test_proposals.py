@@ -100,6 +100,14 @@ def test_retrying_an_already_applied_write_proposal_does_not_undo_later_writes_t
     assert agree(again) == alice("propose", **again)["revision"] == alice.stored()["mod_revision"]
 
 
+def test_proposing_the_value_that_a_key_already_has_needs_the_field_repeat(users):
+    alice, bob = users(alice=ON, bob=ON)
+    again = {**PAYMENT, "mod_revision": bob("approve", id=alice("propose", **PAYMENT)["id"])["revision"]}
+    assert '"repeat": true' in alice("propose", 412, **again) and alice.pending() == []
+    assert [user("propose", **again, repeat=True)["state"] for user in (alice, bob)] == ["proposed", "done"]
+    assert alice("propose", **again)["state"] == "done" and alice.stored()["version"] == "2"
+
+
 def test_a_proposal_that_lost_to_a_rival_stays_stale_after_its_key_is_deleted_and_compacted(cluster, users):
     alice, bob = users(alice=ON, bob=ON)
     stale = alice("propose", **PAYMENT)["id"]
