@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/limits.h"
+#include "cli/cluster/grants.h"
 #include "cli/cluster/known_clients.h"
 #include "cli/cluster/new_client_key.h"
 #include "cli/cluster/policy_settings.h"
@@ -19,6 +20,7 @@
 #include "config/cluster.h"
 #include "crypto/identity.h"
 #include "kvstore/operation/governed_clients.h"
+#include "kvstore/operation/remaining_grants.h"
 
 namespace loyal::cli {
 
@@ -27,7 +29,7 @@ namespace {
 struct AuthOptions {
     std::string client;
     std::string rights;
-    std::string prefix;
+    GrantOptions keys;
     std::string public_key;  // --public-key of add-client, in hexadecimal.
     TextForm form = TextForm::plain;
 };
@@ -118,19 +120,6 @@ Answer<Exit> print_auth_result(const Globals& globals, const client::WriteResult
         print(text + "\n");
     }
     return Exit::done;
-}
-
-std::string rights_text(std::uint8_t rights) {
-    std::string text;
-    for (const std::string& name : config::names_of_rights(rights)) {
-        text += (text.empty() ? "" : ",") + name;
-    }
-    return text;
-}
-
-// Describes the keys that a permission applies to: "all keys", or those with the given prefix.
-std::string place_text(const Bytes& prefix, TextForm form) {
-    return prefix.empty() ? "all keys" : fmt::format("keys that begin with {}", listed_key(prefix, form));
 }
 
 // ---- list
@@ -277,7 +266,7 @@ Answer<Exit> add_client(const Globals& globals, const AuthOptions& options) {
         }
         rights = *parsed;
     }
-    const Bytes prefix = TRY(decode_text(options.prefix, options.form, "prefix"));
+    const Bytes prefix = TRY(options.keys.read_prefix(options.form));
     if (!crypto::is_valid_key_name(options.client)) {
         return refuse_input(
             fmt::format("\"{}\" is not a valid client name; use 1 to {} letters, digits, dots, dashes and underscores, "
@@ -305,9 +294,8 @@ Answer<Exit> add_client(const Globals& globals, const AuthOptions& options) {
     }
     return print_auth_result(
         globals, done,
-        rights == 0
-            ? fmt::format("{} added without permissions; grant some with `loyal auth grant`", options.client)
-            : fmt::format("{} added: {} on {}", options.client, rights_text(rights), place_text(prefix, options.form)));
+        rights == 0 ? fmt::format("{} added without permissions; grant some with `loyal auth grant`", options.client)
+                    : fmt::format("{} added: {}", options.client, access_text({prefix, rights}, options.form)));
 }
 
 // ---- remove-client, grant, revoke, suspend, resume, limit
@@ -318,21 +306,64 @@ Answer<Exit> remove_client(const Globals& globals, const AuthOptions& options) {
     return print_auth_result(globals, done, fmt::format("{} removed", options.client));
 }
 
+Answer<kvstore::Grant> named_grant(const AuthOptions& options) {
+    const std::uint8_t rights = TRY(config::parse_rights(options.rights).map_error(input_failure_of));
+    return kvstore::Grant{TRY(options.keys.read_prefix(options.form)), rights};
+}
+
 template <class Right>
-Answer<Exit> change_right(const Globals& globals, const AuthOptions& options, std::string_view verb, Right right = {}) {
-    const Result<std::uint8_t> rights = config::parse_rights(options.rights);
-    if (!rights) {
-        return refuse_input(rights.error().message);
-    }
-    const Bytes prefix = TRY(decode_text(options.prefix, options.form, "prefix"));
+Answer<Exit> give_right(const Globals& globals, const AuthOptions& options, std::string_view verb, Right right) {
+    const kvstore::Grant grant = TRY(named_grant(options));
     right.client = options.client;
-    right.prefix = prefix;
-    right.rights = *rights;
+    right.prefix = grant.prefix;
+    right.rights = grant.rights;
     Connection connection = TRY(connect_as_admin(globals));
     const client::WriteResult done = TRY(change(*connection.client, std::move(right)));
-    return print_auth_result(
-        globals, done,
-        fmt::format("{}: {} {} on {}", options.client, verb, rights_text(*rights), place_text(prefix, options.form)));
+    return print_auth_result(globals, done,
+                             fmt::format("{}: {} {}", options.client, verb, access_text(grant, options.form)));
+}
+
+// Describes the remaining grant that the replicas report to a caller that may not list the clients.
+std::string reported_access(const Bytes& result, const AuthOptions& options) {
+    if (result.empty()) {
+        return "this key cannot check whether another grant gives that access before feature version 10";
+    }
+    const kvstore::Grant grant{Bytes(result.begin() + 1, result.end()), result.front()};
+    return grant.rights == 0
+               ? ""
+               : fmt::format("another grant gives {} {}{}", options.client, access_text(grant, options.form),
+                             grant.prefix.size() == kvstore::remaining_prefix_bytes_max ? " (perhaps shortened)" : "");
+}
+
+// The clients are listed first, because the caller may be giving up its own permission to list them.
+template <class Right>
+Answer<Exit> take_right(const Globals& globals, const AuthOptions& options, std::string_view verb) {
+    const kvstore::Grant grant = TRY(named_grant(options));
+    const Right right{options.client, grant.prefix, grant.rights};
+    TRY(kvstore::check_operation(right).map_error(input_failure_of));
+    Connection connection = TRY(connect_as_admin(globals));
+    const auto clients = options.keys.narrow ? std::vector<kvstore::ClientRecord>() : known_clients(*connection.client);
+    if (!clients && clients.error().exit != Exit::not_allowed) {
+        return tl::unexpected(clients.error());
+    }
+    const std::vector<consensus::ClientAction> taken{{.kind = consensus::ClientAction::Kind::revoke,
+                                                      .client = options.client,
+                                                      .prefix = string_of(grant.prefix),
+                                                      .rights = grant.rights}};
+    std::string left = clients ? remaining_access(*clients, taken, taken, options.form) : "";
+    Answer<client::WriteResult> done = change(*connection.client, right);
+    if (!done) {
+        done.error().message += left.empty() || done.error().exit != Exit::negative ? "" : ". Note that " + left;
+        return tl::unexpected(done.error());
+    }
+    left = clients ? left : reported_access(done->outcome.result, options);
+    const std::string what = access_text(grant, options.form);
+    if (!left.empty()) {
+        return refuse(Exit::negative, "still_granted",
+                      fmt::format("the grant of {} is {}, but {}. End that access too, or pass --narrow if it may stay",
+                                  what, verb, left));
+    }
+    return print_auth_result(globals, *done, fmt::format("{}: {} {}", options.client, verb, what));
 }
 
 Answer<Exit> limit_guest(const Globals& globals, const std::string& guest, const std::string& size) {
@@ -348,15 +379,9 @@ Answer<Exit> limit_guest(const Globals& globals, const std::string& guest, const
                                          limit.bytes ? quota_text(*limit.bytes) : "the default"));
 }
 
-void add_prefix(CLI::App* command, AuthOptions& options) {
-    command->add_option(
-        "--prefix", options.prefix,
-        "The permissions apply to the keys and locks whose names start with this prefix (default: all keys and locks)");
-    add_text_form(command, options.form);
-}
-
 void add_rights_command(CLI::App& auth, CommandContext& context, const std::string& name, const std::string& text,
-                        Answer<Exit> (*action)(const Globals&, const AuthOptions&)) {
+                        Answer<Exit> (*action)(const Globals&, const AuthOptions&),
+                        void (GrantOptions::*add_option)(CLI::App*) = nullptr) {
     auto options = std::make_shared<AuthOptions>();
     CLI::App* command = add_command(
         auth, name, text, fmt::format("loyal auth {0} alice read,write --prefix alice/\n  loyal auth {0} bob r", name));
@@ -366,7 +391,11 @@ void add_rights_command(CLI::App& auth, CommandContext& context, const std::stri
                      "Permissions: a comma-separated list of read, write and admin, or their initials, such as rw. The "
                      "roles auditor and backup apply to the whole cluster")
         ->required();
-    add_prefix(command, *options);
+    options->keys.add_prefix(command);
+    if (add_option != nullptr) {
+        (options->keys.*add_option)(command);
+    }
+    add_text_form(command, options->form);
     when_chosen(command, context, [&context, options, action] { return action(context.globals, *options); });
 }
 
@@ -401,7 +430,11 @@ void add_auth_commands(CLI::App& app, CommandContext& context) {
     add->add_option("--rights", added->rights,
                     "Permissions to grant: a comma-separated list of read, write and admin, or their initials, such as "
                     "rw. The roles auditor and backup apply to the whole cluster (default: none)");
-    add_prefix(add, *added);
+    added->keys.add_prefix(add);
+    added->keys.add_all(add);
+    add_text_form(add, added->form);
+    add->get_option("--prefix")->needs("--rights");
+    add->get_option("--all")->needs("--rights");
     when_chosen(add, context, [&context, added] { return add_client(context.globals, *added); });
 
     auto removed = std::make_shared<AuthOptions>();
@@ -412,31 +445,37 @@ void add_auth_commands(CLI::App& app, CommandContext& context) {
     remove->add_option("client", removed->client, "Name of the client")->required();
     when_chosen(remove, context, [&context, removed] { return remove_client(context.globals, *removed); });
 
-    add_rights_command(*auth, context, "grant", "Grant a client permissions on a key prefix",
-                       [](const Globals& globals, const AuthOptions& o) {
-                           return change_right<kvstore::RightGrant>(globals, o, "granted");
-                       });
-    add_rights_command(*auth, context, "revoke",
-                       "Revoke a client's permissions on a key prefix\n"
-                       "They must have been granted on exactly this prefix. In a governed cluster, the prefix's owner "
-                       "can also revoke those of another organization's client",
-                       [](const Globals& globals, const AuthOptions& o) {
-                           return change_right<kvstore::RightRevoke>(globals, o, "revoked");
-                       });
-    add_rights_command(*auth, context, "suspend",
-                       "Suspend a client's permissions on a prefix of yours\n"
-                       "This needs a governed cluster. The client may belong to any organization, and must have been "
-                       "granted the permissions on exactly this prefix. They stay suspended until you resume them",
-                       [](const Globals& globals, const AuthOptions& o) {
-                           return change_right<kvstore::RightSuspend>(globals, o, "suspended");
-                       });
+    add_rights_command(
+        *auth, context, "grant", "Grant a client permissions on a key prefix",
+        [](const Globals& globals, const AuthOptions& o) {
+            return give_right(globals, o, "granted", kvstore::RightGrant());
+        },
+        &GrantOptions::add_all);
+    add_rights_command(
+        *auth, context, "revoke",
+        "Revoke a client's permissions on a key prefix\n"
+        "They must have been granted on exactly this prefix. In a governed cluster, the prefix's owner "
+        "can also revoke those of another organization's client",
+        [](const Globals& globals, const AuthOptions& o) {
+            return take_right<kvstore::RightRevoke>(globals, o, "revoked");
+        },
+        &GrantOptions::add_narrow);
+    add_rights_command(
+        *auth, context, "suspend",
+        "Suspend a client's permissions on a prefix of yours\n"
+        "This needs a governed cluster. The client may belong to any organization, and must have been "
+        "granted the permissions on exactly this prefix. They stay suspended until you resume them",
+        [](const Globals& globals, const AuthOptions& o) {
+            return take_right<kvstore::RightSuspend>(globals, o, "suspended");
+        },
+        &GrantOptions::add_narrow);
     add_rights_command(*auth, context, "resume",
                        "Resume suspended permissions\n"
                        "This needs no approvals, and adds no permission that the client was not granted",
                        [](const Globals& globals, const AuthOptions& o) {
                            kvstore::RightSuspend resume;
                            resume.resume = true;
-                           return change_right(globals, o, "resumed", resume);
+                           return give_right(globals, o, "resumed", resume);
                        });
 
     auto words = std::make_shared<std::pair<std::string, std::string>>();

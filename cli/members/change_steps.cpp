@@ -143,6 +143,22 @@ Answer<void> check_permissions_end(const Outlook& outlook, const std::vector<con
                               fmt::join(names, ", "), next.policy ? "propose" : "auth"));
 }
 
+// Fails if all approvers leave, and nothing shows that any successor's key exists.
+Answer<void> check_an_approver_is_proven(const Outlook& outlook, const consensus::Configuration& next,
+                                         const crypto::PublicKey& own) {
+    const auto is_known = [&](const consensus::Approver& each) {
+        return each.key == own || outlook.configuration.approver(each.key) != nullptr;
+    };
+    if (std::ranges::any_of(next.approvers, is_known) || !approver_keys_here(outlook.cluster, next).empty()) {
+        return {};
+    }
+    return refuse(
+        Exit::negative, "unproven_approvers",
+        "none of the new approvers has shown that it holds its key, and without one the membership could never "
+        "be changed again. Add a new approver first and let it remove the old ones, or use "
+        "--unproven-approvers");
+}
+
 void note_competing_changes(const Outlook& outlook, const consensus::Configuration& next,
                             const crypto::PublicKey& own) {
     std::vector<std::string> ids;
@@ -464,6 +480,8 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
     } else {
         TRY(check_releases(outlook, *next, arguments.old_clients_may_break));
         TRY(check_permissions_end(outlook, in_office, *next));
+        TRY(arguments.unproven_approvers ? Answer<void>()
+                                         : check_an_approver_is_proven(outlook, *next, approver.key()));
         if (next->starts_tree) {
             TRY(check_conversion_space(outlook.members, *next));
         }

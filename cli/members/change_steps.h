@@ -14,6 +14,7 @@ struct ProposeArguments {
     bool no_wait = false;
     bool old_clients_may_break = false;
     bool skips_client_ports = false;
+    bool unproven_approvers = false;
 };
 
 // Proposes a membership change and waits for it to take effect. If an identical proposal is already pending, approves

@@ -204,10 +204,12 @@ class ChangeParser {
                           "Keep the current approvers (default: a replica's admin key, NAME-admin, is added to or "
                           "removed from the approvers together with the replica)");
     }
-    void offer_keep_permissions() const {
+    void offer_approver_options() const {
         command->add_flag("--keep-permissions", typed->words.keep_permissions,
                           "Let an approver that this change removes stay a client with its permissions (default: its "
                           "client is removed with the change)");
+        command->add_flag("--unproven-approvers", typed->unproven_approvers,
+                          "Proceed even if all approvers are replaced, and this machine has none of the new keys");
     }
     void offer_skip_client_ports() const { add_skip_client_ports(command, typed->skips_client_ports); }
     void offer_fewer_faults() const {
@@ -241,7 +243,7 @@ void add_single_changes(CLI::App& group, CommandContext& context) {
         "Public description file of the new replica (from `loyal key new`) or of the new key (from `loyal key next`). "
         "If omitted, a new replica is created and started in the cluster directory");
     replace.offer_keep_approvers();
-    replace.offer_keep_permissions();
+    replace.offer_approver_options();
     replace.offer_skip_client_ports();
 
     const ChangeParser add(group, context, "add", "Add one or more replicas in a single membership change",
@@ -266,7 +268,7 @@ void add_single_changes(CLI::App& group, CommandContext& context) {
         ->delimiter(',');
     remove.offer_fewer_faults();
     remove.offer_keep_approvers();
-    remove.offer_keep_permissions();
+    remove.offer_approver_options();
 
     const ChangeParser move(group, context, "move", "Change a replica's host or ports",
                             "loyal members move 3 --host new.example", [](TypedChange& typed) {
@@ -306,7 +308,7 @@ void add_single_changes(CLI::App& group, CommandContext& context) {
                 "Such a cluster also has ") +
                 policy_settings_help)
         ->required();
-    set.offer_keep_permissions();
+    set.offer_approver_options();
 }
 
 void add_joint_change(CLI::App& group, CommandContext& context) {
@@ -331,7 +333,7 @@ void add_joint_change(CLI::App& group, CommandContext& context) {
     option("--set", words.set, "NAME=VALUE", "Change a cluster-wide setting");
     change.offer_fewer_faults();
     change.offer_keep_approvers();
-    change.offer_keep_permissions();
+    change.offer_approver_options();
     change.offer_skip_client_ports();
 }
 

@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "cli/cluster/grants.h"
 #include "cli/cluster/known_clients.h"
 #include "cli/members/change_text.h"
 #include "cli/members/rule_steps.h"
@@ -53,6 +54,19 @@ void warn_of_unowned_prefixes(const consensus::Configuration& configuration, con
             warn_if_unowned(text_of(rule->prefix));
         }
     }
+}
+
+// An approver may see a grant that the proposer could not.
+void warn_of_remaining_access(client::Client& client, const kvstore::Proposal& proposal) {
+    std::vector<consensus::ClientAction> actions;
+    for (const kvstore::Action& action : proposal.actions) {
+        if (const auto* on_client = std::get_if<consensus::ClientAction>(&action)) {
+            actions.push_back(*on_client);
+        }
+    }
+    const auto clients = actions.empty() ? std::vector<kvstore::ClientRecord>() : known_clients(client);
+    const std::string left = clients ? remaining_access(*clients, actions, actions) : "";
+    print_error(left.empty() ? "" : "warning: after this change, " + left + "\n");
 }
 
 // ---- Steps
@@ -162,14 +176,27 @@ Answer<void> check_proposal_step(const client::WriteResult& result, const kvstor
                                                 : check_result(result);
 }
 
-// Warns of a put that is probably a repeated command.
+// Returns true if the change creates a key that was created with the same value before, and deleted since.
+client::Answer<bool> was_created_before(client::Client& client, const kvstore::KeyChange& change,
+                                        const crypto::Keyring& keyring) {
+    if (change.revision.value != 0 || !change.value) {
+        return false;
+    }
+    const auto applied = find_applied_change(client, change, keyring);
+    if (!applied && applied.error().status != kvstore::Status::mismatch) {
+        return tl::unexpected(applied.error());
+    }
+    return applied && applied->has_value();
+}
+
+// Tells an approver of a put that may have come from a repeated command.
 void warn_of_same_value(client::Client& client, const kvstore::Proposal& proposal, const crypto::Keyring& keyring) {
     const kvstore::KeyChange* change = proposal.key_change();
-    if (change != nullptr && rewrites_same_value(client, *change, keyring)) {
-        print_error(fmt::format(
-            "warning: {} was already given this value, and this change writes it a second time. If the command was "
-            "repeated by mistake, withdraw the change; `loyal propose put --once` is safe to repeat\n",
-            shown_key(text_of(change->key))));
+    if (change != nullptr && change->value &&
+        (find_current_result(client, *change, keyring).value_or(std::nullopt) ||
+         was_created_before(client, *change, keyring).value_or(false))) {
+        print_error(fmt::format("warning: {} was already given this value, and this change writes it a second time\n",
+                                shown_key(text_of(change->key))));
     }
 }
 
@@ -268,7 +295,7 @@ Answer<Exit> follow_proposal(ApproverClient& approver, const ProposalFormatter& 
 
 // ---- Proposing
 
-Answer<void> look_up_revision(client::Client& client, const Bytes& key, kvstore::Revision& revision, bool must_exist) {
+Answer<void> look_up_revision(client::Client& client, const Bytes& key, kvstore::Revision& revision) {
     if (revision.value == present_revision) {
         Answer<kvstore::Revision> read = read_revision_of(client, key).map_error(failure_of_read);
         if (!read && read.error().exit == Exit::not_allowed) {
@@ -278,9 +305,6 @@ Answer<void> look_up_revision(client::Client& client, const Bytes& key, kvstore:
         }
         revision = TRY(std::move(read));
     }
-    if (must_exist && revision.value == 0) {
-        return refuse(Exit::negative, "not_found", "key not found: " + shown_key(text_of(key)));
-    }
     return {};
 }
 
@@ -289,10 +313,10 @@ Answer<std::vector<kvstore::Action>> complete_actions(client::Client& client, co
     std::vector<kvstore::Action> actions(on_clients.clients.begin(), on_clients.clients.end());
     for (kvstore::Action& action : on_records) {
         if (auto* erasure = std::get_if<kvstore::RecordErasure>(&action)) {
-            TRY(look_up_revision(client, erasure->key, erasure->revision, false));
+            TRY(look_up_revision(client, erasure->key, erasure->revision));
             TRY(complete_erasure(client, *erasure));
         } else if (auto* change = std::get_if<kvstore::KeyChange>(&action)) {
-            TRY(look_up_revision(client, change->key, change->revision, !change->value));
+            TRY(look_up_revision(client, change->key, change->revision));
         }
         actions.push_back(std::move(action));
     }
@@ -317,34 +341,56 @@ Answer<std::vector<kvstore::Action>> record_actions_of(const ProposedOperations&
     return actions;
 }
 
-// Returns true, and reports the outcome, if the proposal's key change has been applied already.
-Answer<bool> report_if_applied(const Globals& globals, ApproverClient& approver, const ProposalFormatter& formatter,
-                               const kvstore::Proposal& proposal) {
-    const kvstore::KeyChange& change = *proposal.key_change();
-    const auto explained = [](const client::Failure& failure) {
-        return failure.status == kvstore::Status::mismatch
-                   ? Failure{Exit::negative, "comparison_failed",
-                             "nothing was proposed: " + failure.why + "; omit --once if it is a new change"}
-                   : failure_of_read(failure);
-    };
-    const auto applied = TRY(find_applied_change(approver.client(), change, formatter.keyring).map_error(explained));
-    if (!applied) {
-        return false;
-    }
-    ProposalRecord record{kvstore::proposal_key({}, formatter.rules.covering(change.key)), proposal,
+// Reports that `version` is the result of the proposal's key change. Returns the description of that result.
+std::string report_applied(const Globals& globals, ApproverClient& approver, const ProposalFormatter& formatter,
+                           const kvstore::Proposal& proposal, const kvstore::Item& version) {
+    ProposalRecord record{kvstore::proposal_key({}, formatter.rules.covering(proposal.key_change()->key)), proposal,
                           ProposalState::done};
-    record.ended = applied->revision;
-    for (const std::string& party : applied->seal.approvers) {
+    record.ended = version.revision;
+    for (const std::string& party : version.seal.approvers) {
         record.approvals[party] = {};
     }
     if (globals.format == OutputFormat::json) {
         Json document = proposal_document(approver, formatter, record);
         document["change"] = document["id"] = document["expires"] = nullptr;  // A record does not name its proposal.
         print_json(document);
-    } else {
-        print(fmt::format("nothing was proposed: this change is already {}\n", formatter.progress(record)));
     }
-    return true;
+    return formatter.progress(record);
+}
+
+// Returns true, and reports the outcome, if the proposal's key change has been applied already.
+Answer<bool> report_if_applied(const Globals& globals, ApproverClient& approver, const ProposalFormatter& formatter,
+                               const kvstore::Proposal& proposal) {
+    const auto explained = [](const client::Failure& failure) {
+        return failure.status == kvstore::Status::mismatch
+                   ? Failure{Exit::negative, "comparison_failed",
+                             "nothing was proposed: " + failure.why + "; omit --once if it is a new change"}
+                   : failure_of_read(failure);
+    };
+    const auto applied =
+        TRY(find_applied_change(approver.client(), *proposal.key_change(), formatter.keyring).map_error(explained));
+    if (applied) {
+        const std::string result = report_applied(globals, approver, formatter, proposal, *applied);
+        print(globals.format == OutputFormat::json ? ""
+                                                   : "nothing was proposed: this change is already " + result + "\n");
+    }
+    return applied.has_value();
+}
+
+// Returns true, and says so after `lead`, if the key already is as the proposal's change would leave it.
+client::Answer<bool> report_if_current(const Globals& globals, ApproverClient& approver,
+                                       const ProposalFormatter& formatter, const kvstore::Proposal& proposal,
+                                       std::string_view lead) {
+    const kvstore::KeyChange& change = *proposal.key_change();
+    const auto current = TRY(find_current_result(approver.client(), change, formatter.keyring));
+    if (current) {
+        const std::string line =
+            fmt::format("{}: the key {} ({}){}\n", lead, change.value ? "already has this value" : "is already deleted",
+                        report_applied(globals, approver, formatter, proposal, *current),
+                        change.value ? "; pass --repeat to write it again" : "");
+        globals.format == OutputFormat::json ? print_error(line) : print(line);
+    }
+    return current.has_value();
 }
 
 tl::unexpected<Failure> refuse_unlisted(const ProposalFormatter& formatter,
@@ -378,25 +424,10 @@ Answer<kvstore::PrefixRule> prepare_key_change(const Globals& globals, const cry
     return *rule;
 }
 
-Answer<Exit> propose_without_epoch(const Globals& globals, ApproverClient& approver,
-                                   std::vector<kvstore::Action> actions, std::uint64_t lifetime_ms, bool once,
-                                   const Waiting& waiting) {
+Answer<Exit> submit_and_follow(const Globals& globals, ApproverClient& approver, const ProposalFormatter& formatter,
+                               const kvstore::Proposal& proposal, const std::optional<kvstore::PrefixRule>& rule,
+                               bool once, const Waiting& waiting) {
     client::Client& client = approver.client();
-    kvstore::RuleBook rules = TRY(read_prefix_rules(client).map_error(failure_of_read));
-    ProposalFormatter formatter = formatter_for(globals, client, std::move(rules));
-    std::optional<kvstore::PrefixRule> rule;
-    if (auto* change = std::get_if<kvstore::KeyChange>(&actions.front())) {
-        rule = TRY(prepare_key_change(globals, client.cluster().cluster_id, formatter, *change));
-    }
-    const kvstore::Proposal proposal = draft_proposal(client, rule ? &*rule : nullptr, std::move(actions), lifetime_ms);
-    TRY(kvstore::check_proposal(proposal).map_error(failure_of));
-    const bool is_repeated = TRY(once ? report_if_applied(globals, approver, formatter, proposal) : false);
-    if (is_repeated) {
-        return Exit::done;
-    }
-    warn_of_unowned_prefixes(formatter.configuration, proposal);
-    warn_of_same_value(client, proposal, formatter.keyring);
-
     const auto identical = list_identical(client, formatter.rules, proposal, formatter.keyring);
     if (!identical) {
         return refuse_unlisted(formatter, rule, identical.error());
@@ -430,6 +461,62 @@ Answer<Exit> propose_without_epoch(const Globals& globals, ApproverClient& appro
     return follow_proposal(approver, formatter, step->record, waiting);
 }
 
+// Returns true if a key change needs no proposal, and fails if it may repeat an earlier one by mistake.
+Answer<bool> is_needless(const Globals& globals, ApproverClient& approver, const ProposalFormatter& formatter,
+                         const kvstore::Proposal& proposal, const kvstore::PrefixRule& rule,
+                         const ProposedOperations& operations) {
+    const kvstore::KeyChange& change = *proposal.key_change();
+    const bool is_applied = TRY(operations.once ? report_if_applied(globals, approver, formatter, proposal) : false);
+    if (is_applied || operations.repeat) {
+        return is_applied;
+    }
+    const auto explained = [&](const client::Failure& failure) {
+        return failure.status == kvstore::Status::mismatch
+                   ? Failure{Exit::negative, "repeated",
+                             "nothing was proposed: " + failure.why + "; pass --repeat to write the value in any case"}
+                   : refuse_unlisted(formatter, rule, failure).value();
+    };
+    // A creation is looked up first, so that one which happens in between is reported as the current value.
+    const bool was_created = TRY(was_created_before(approver.client(), change, formatter.keyring).map_error(explained));
+    const bool is_current =
+        TRY(report_if_current(globals, approver, formatter, proposal, "nothing was proposed").map_error(explained));
+    if (!is_current && was_created) {
+        return refuse(Exit::negative, "repeated",
+                      "nothing was proposed: the key was created with this value before, and has changed since; pass "
+                      "--repeat to write it again");
+    }
+    if (!is_current && !change.value && change.revision.value == 0) {
+        return refuse(Exit::negative, "not_found", "key not found: " + shown_key(text_of(change.key)));
+    }
+    return is_current;
+}
+
+Answer<Exit> propose_without_epoch(const Globals& globals, ApproverClient& approver,
+                                   std::vector<kvstore::Action> actions, std::uint64_t lifetime_ms,
+                                   const ProposedOperations& operations, const Waiting& waiting) {
+    client::Client& client = approver.client();
+    kvstore::RuleBook rules = TRY(read_prefix_rules(client).map_error(failure_of_read));
+    ProposalFormatter formatter = formatter_for(globals, client, std::move(rules));
+    std::optional<kvstore::PrefixRule> rule;
+    if (auto* change = std::get_if<kvstore::KeyChange>(&actions.front())) {
+        rule = TRY(prepare_key_change(globals, client.cluster().cluster_id, formatter, *change));
+    }
+    const kvstore::Proposal proposal = draft_proposal(client, rule ? &*rule : nullptr, std::move(actions), lifetime_ms);
+    const bool is_done = TRY(rule ? is_needless(globals, approver, formatter, proposal, *rule, operations) : false);
+    if (is_done) {
+        return Exit::done;
+    }
+    TRY(kvstore::check_proposal(proposal).map_error(failure_of));
+    warn_of_unowned_prefixes(formatter.configuration, proposal);
+    Answer<Exit> outcome = submit_and_follow(globals, approver, formatter, proposal, rule, operations.once, waiting);
+    // Other parties may have completed the same change meanwhile, which then refused this one or made it stale.
+    if (!outcome && outcome.error().exit == Exit::negative && rule && !operations.repeat &&
+        report_if_current(globals, approver, formatter, proposal, "another proposal came first").value_or(false)) {
+        return Exit::done;
+    }
+    return outcome;
+}
+
 // Returns true if an approver has already proposed these actions as a membership change.
 bool is_pending_as_epoch(const Outlook& outlook, const consensus::Actions& actions) {
     consensus::Configuration next = outlook.configuration.successor();
@@ -449,6 +536,16 @@ Answer<bool> needs_epoch(ApproverClient& approver, const Outlook& outlook, const
     return !supported;
 }
 
+// Turns the outcome of a proposal that was or may be executed into a failure if it leaves the access `left`.
+Answer<Exit> unless_access_remains(const Answer<Exit>& outcome, const std::string& left) {
+    if (left.empty() || (!outcome && outcome.error().exit != Exit::maybe_applied)) {
+        return outcome;
+    }
+    return refuse(Exit::negative, "still_granted",
+                  fmt::format("{}. However, {}. Revoke that too, or pass --narrow to `revoke` if it may stay",
+                              outcome ? "the change has taken effect" : outcome.error().message, left));
+}
+
 }  // namespace
 
 ProposalFormatter formatter_for(const Globals& globals, const client::Client& client, kvstore::RuleBook rules) {
@@ -459,27 +556,31 @@ ProposalFormatter formatter_for(const Globals& globals, const client::Client& cl
 Answer<Exit> propose_operations(const Globals& globals, const ProposedOperations& operations) {
     const Waiting waiting = waiting_of(globals, operations.no_wait);
     const std::uint64_t lifetime_ms = TRY(lifetime_ms_of(operations));
-    if (operations.new_epoch) {
-        return operations.on_records.empty()
-                   ? propose_change(globals, operations)
-                   : refuse_input(
-                         "--new-epoch cannot be used with the operations rule, erase, lock-idle-time, put and del");
+    if (operations.new_epoch && !operations.on_records.empty()) {
+        return refuse_input("--new-epoch cannot be used with the operations rule, erase, lock-idle-time, put and del");
+    }
+    if (operations.on_records.empty() && operations.words.actions == consensus::Actions()) {
+        return refuse_input("nothing to propose: a compaction needs a revision of at least 1");
     }
     const std::vector<kvstore::Action> on_records = TRY(record_actions_of(operations));
     ApproverClient approver = TRY(ApproverClient::open(globals));
     consensus::Actions on_clients;
+    std::string left;
     if (operations.words.actions != consensus::Actions()) {
         const Outlook outlook = TRY(approver.look());
         const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
         on_clients = TRY(actions_with_organizations(operations.words, clients));
-        const bool as_epoch = TRY(operations.on_records.empty() ? needs_epoch(approver, outlook, on_clients) : false);
+        left = remaining_access(clients, on_clients.clients, operations.revoked);
+        const bool as_epoch =
+            operations.new_epoch || TRY(on_records.empty() ? needs_epoch(approver, outlook, on_clients) : false);
         if (as_epoch) {
-            return propose_change(globals, operations, approver);
+            return unless_access_remains(propose_change(globals, operations, approver), left);
         }
     }
-    TRY(operations.on_records.empty() ? Answer<void>() : require_shared_records(approver.client()));
+    TRY(on_records.empty() ? Answer<void>() : require_shared_records(approver.client()));
     std::vector<kvstore::Action> actions = TRY(complete_actions(approver.client(), on_clients, on_records));
-    return propose_without_epoch(globals, approver, std::move(actions), lifetime_ms, operations.once, waiting);
+    return unless_access_remains(
+        propose_without_epoch(globals, approver, std::move(actions), lifetime_ms, operations, waiting), left);
 }
 
 Answer<Exit> approve_proposal(const Globals& globals, const ChangeChoice& choice, ApproverClient& approver,
@@ -496,6 +597,7 @@ Answer<Exit> approve_proposal(const Globals& globals, const ChangeChoice& choice
     if (record.state == ProposalState::proposed) {
         warn_of_unowned_prefixes(formatter.configuration, *record.content);
         warn_of_same_value(approver.client(), *record.content, formatter.keyring);
+        warn_of_remaining_access(approver.client(), *record.content);
         // A client does not know for which party it approves a key change, so only an approver skips the confirmation.
         const std::vector<std::string> parties = record.parties();
         const bool has_approved =

@@ -13,7 +13,9 @@ inline constexpr std::uint64_t present_revision = UINT64_MAX;
 struct ProposedOperations : ProposeArguments {
     std::vector<kvstore::Action> on_records;  // Rules, erasures and key changes. Values are in plaintext.
     bool new_epoch = false;
-    bool once = false;  // --once: a key change that has been applied is not proposed again.
+    std::vector<consensus::ClientAction> revoked;  // The revocations that must end an access, for lack of --narrow.
+    bool repeat = false;                           // --repeat: a put is proposed even if the key has had its value.
+    bool once = false;                             // --once: a key change that has been applied is not proposed again.
 };
 
 // Proposes the operations and waits for them to take effect. If an identical proposal is pending, approves that one

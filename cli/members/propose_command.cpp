@@ -5,6 +5,7 @@
 
 #include "base/arguments/empty_arguments.h"
 #include "base/duration.h"
+#include "cli/cluster/grants.h"
 #include "cli/members/proposal_options.h"
 #include "cli/members/proposal_steps.h"
 #include "cli/members/rule_arguments.h"
@@ -22,12 +23,13 @@ using ActionKind = consensus::ClientAction::Kind;
 struct TypedAction {
     std::string subject;  // The client's name, its description file, a revision, a key or a duration.
     std::optional<std::string> organization;
-    std::string rights, prefix;
+    std::string rights;
     ValueArgument value;
     std::uint64_t revision = present_revision;
-    bool erase = false, once = false, any_revision = false;
+    bool erase = false, once = false, repeat = false, any_revision = false;
     TextForm form = TextForm::plain;
     RuleArguments rule;
+    GrantOptions keys;
 };
 
 // Appends an operation to a proposal.
@@ -42,7 +44,7 @@ void append_client_action(ProposedOperations& operations, consensus::ClientActio
 Answer<void> read_rights_action(const TypedAction& typed, ProposedOperations& operations, ActionKind kind,
                                 const std::string& client) {
     const std::uint8_t rights = TRY(config::parse_rights(typed.rights).map_error(failure_of));
-    const Bytes prefix = TRY(decode_text(typed.prefix, typed.form, "prefix"));
+    const Bytes prefix = TRY(typed.keys.read_prefix(typed.form));
     TRY(kvstore::check_operation(kvstore::RightGrant{client, prefix, rights}).map_error(failure_of));
     if (kind == ActionKind::grant && (rights & config::right_admin) != 0) {
         return refuse_input(
@@ -51,6 +53,9 @@ Answer<void> read_rights_action(const TypedAction& typed, ProposedOperations& op
     }
     append_client_action(operations, {.kind = kind, .client = client, .prefix = string_of(prefix), .rights = rights},
                          typed.organization);
+    if (kind == ActionKind::revoke && !typed.keys.narrow) {
+        operations.revoked.push_back(operations.words.actions.clients.back());
+    }
     return {};
 }
 
@@ -107,6 +112,7 @@ Answer<void> read_key_change(const TypedAction& typed, ProposedOperations& opera
     }
     operations.on_records.emplace_back(std::move(change));
     operations.once = typed.once;
+    operations.repeat = typed.repeat;
     return {};
 }
 
@@ -130,9 +136,7 @@ struct ActionParser {
             ->add_option(name, typed->rights,
                          "A comma-separated list of the permissions read and write, and the roles auditor and backup")
             ->required();
-        command->add_option("--prefix", typed->prefix,
-                            "The permissions apply to the keys and locks whose names start with this prefix (default: "
-                            "all keys and locks)");
+        typed->keys.add_prefix(command);
         add_text_form(command, typed->form);
     }
     void offer_key() const {
@@ -160,6 +164,7 @@ std::vector<ActionParser> add_epoch_operations(CLI::App& group) {
         ->add_option("file", add.typed->subject, "The client's public description, from `loyal key new NAME --client`")
         ->required();
     add.offer_rights("--rights");
+    add.typed->keys.add_all(add.command);
 
     const ActionParser remove(
         group, "remove-client", "Remove a client of another organization, or of none",
@@ -184,6 +189,8 @@ std::vector<ActionParser> add_epoch_operations(CLI::App& group) {
         each->offer_client();
         each->offer_rights("rights");
     }
+    grant.typed->keys.add_all(grant.command);
+    revoke.typed->keys.add_narrow(revoke.command);
 
     const ActionParser compact(group, "compact",
                                "Discard the history of all organizations before a revision\n"
@@ -246,6 +253,9 @@ std::vector<ActionParser> add_key_operations(CLI::App& group) {
                                 "Make the command safe to repeat: if the key's history shows this change, propose "
                                 "nothing and exit with 0. An existing key needs --revision");
     }
+    put.command->add_flag("--repeat", put.typed->repeat,
+                          "Write the value even if the key already has it (default: propose nothing and exit with 0), "
+                          "or was created with it and then deleted (default: exit with 1)");
     return {put, del};
 }
 

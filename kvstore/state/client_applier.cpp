@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "consensus/envelope.h"
 #include "kvstore/operation/governed_clients.h"
+#include "kvstore/operation/remaining_grants.h"
 #include "kvstore/state/operation_applier.h"
 #include "kvstore/state/queries.h"
 
@@ -36,6 +37,18 @@ ClientRecord copy_to_change(StateWriter& writer, const consensus::ClientId& id) 
         writer.meter().add(bytes / price::result_bytes_per_unit);
     }
     return client;
+}
+
+// Stores a client that has lost `rights` on `prefix`, and tells a caller that cannot look it up what remains.
+Applied put_restricted(StateWriter& writer, const consensus::ClientId& caller, const consensus::ClientId& id,
+                       ClientRecord client, ByteView prefix, std::uint8_t rights) {
+    Applied applied = done(Status::ok);
+    if (writer.feature_version() >= consensus::feature_version_replaced_approvers &&
+        !may_inspect(*writer.clients().find(caller))) {
+        applied.result = encode_remaining_grant(remaining_grants(client, prefix, rights));
+    }
+    writer.put_client(id, std::move(client));
+    return applied;
 }
 
 }  // namespace
@@ -138,11 +151,10 @@ Result<Applied> OperationApplier::revoke(const Caller& caller, const RightRevoke
     if (was_operator && !is_operator(client) && (writer_.clients().operators() == 1 || governor_.needs(client.key))) {
         return done(Status::last_operator);
     }
-    writer_.put_client(*id, std::move(client));
-    return done(Status::ok);
+    return put_restricted(writer_, caller.client, *id, std::move(client), revoke.prefix, revoke.rights);
 }
 
-Result<Applied> OperationApplier::suspend(const RightSuspend& suspend) {
+Result<Applied> OperationApplier::suspend(const Caller& caller, const RightSuspend& suspend) {
     const auto id = writer_.clients().find_name(suspend.client);
     if (!id) {
         return done(Status::no_client);
@@ -154,8 +166,7 @@ Result<Applied> OperationApplier::suspend(const RightSuspend& suspend) {
     if (governor_.policy() != nullptr && is_irrevocable(client, suspend.prefix, *governor_.policy())) {
         return done(Status::last_operator);
     }
-    writer_.put_client(*id, std::move(client));
-    return done(Status::ok);
+    return put_restricted(writer_, caller.client, *id, std::move(client), suspend.prefix, suspend.rights);
 }
 
 Result<Applied> OperationApplier::limit_guest(const Caller& caller, const GuestLimit& limit) {

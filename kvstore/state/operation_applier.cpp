@@ -82,7 +82,7 @@ Result<Applied> OperationApplier::apply(Caller& caller, const Operation& operati
         Result<Applied> operator()(const ProposalQuery& each) const { return applier.query(caller, each); }
         Result<Applied> operator()(const ShareQuery& each) const { return applier.query(caller, each); }
         Result<Applied> operator()(const UsageQuery& each) const { return applier.query(caller, each); }
-        Result<Applied> operator()(const RightSuspend& each) const { return applier.suspend(each); }
+        Result<Applied> operator()(const RightSuspend& each) const { return applier.suspend(caller, each); }
         Result<Applied> operator()(const GuestLimit& each) const { return applier.limit_guest(caller, each); }
         Result<Applied> operator()(const ProposalStep& each) const { return applier.take_step(each); }
     };

@@ -7,6 +7,19 @@
 #include "consensus/messages.h"
 
 namespace loyal::sim {
+namespace {
+
+// Returns what a revocation tells a caller that may not list the clients. Such a caller can never name a role.
+Bytes first_remaining(const kvstore::ClientRecord& client, const Bytes& prefix, std::uint8_t rights) {
+    for (const kvstore::Grant& grant : client.grants) {
+        if ((grant.rights & rights) != 0 && kvstore::overlap(grant.prefix, prefix)) {
+            return bytes_of(static_cast<char>(grant.rights & rights) + string_of(grant.prefix).substr(0, 63));
+        }
+    }
+    return Bytes(1, 0);
+}
+
+}  // namespace
 
 using kvstore::Status;
 
@@ -207,11 +220,18 @@ StoreModel::Answer StoreModel::apply(const kvstore::Operation& operation, const 
     if (const auto* grant = std::get_if<kvstore::RightGrant>(&operation)) {
         return {change_rights(grant->client, grant->prefix, grant->rights, 0), {}};
     }
+    const bool is_told =
+        feature_version_ >= consensus::feature_version_replaced_approvers && !kvstore::may_inspect(author);
+    const auto restricted = [&](Status status, const auto& change) -> Answer {
+        return {status, status == Status::ok && is_told
+                            ? first_remaining(*named(change.client), change.prefix, change.rights)
+                            : Bytes()};
+    };
     if (const auto* revoke = std::get_if<kvstore::RightRevoke>(&operation)) {
-        return {change_rights(revoke->client, revoke->prefix, 0, revoke->rights), {}};
+        return restricted(change_rights(revoke->client, revoke->prefix, 0, revoke->rights), *revoke);
     }
     if (const auto* change = std::get_if<kvstore::RightSuspend>(&operation)) {
-        return {suspend(*change), {}};
+        return restricted(suspend(*change), *change);
     }
     if (const auto* limit = std::get_if<kvstore::GuestLimit>(&operation)) {  // No other organization is drawn.
         return {limit->guest.empty() || limit->guest == "shared" ? Status::ok : Status::not_found, {}};

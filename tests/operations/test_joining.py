@@ -135,5 +135,6 @@ def test_a_membership_change_warns_of_a_dead_member_and_of_an_approver_without_a
     for name in ("heir", "lost"):
         run(f"loyal key new {name} --client", cwd=tmp_path)
     (tmp_path / "lost.key").unlink()
+    assert "--unproven-approvers" in cluster.loyal(f"members set approvers={tmp_path}/lost.toml", 1)
     assert "hold their keys" not in plan("set approvers=heir.toml,lost.toml")
     assert "(not shown: lost)" in plan("set approvers=lost --key heir.key")

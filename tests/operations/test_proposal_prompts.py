@@ -80,9 +80,9 @@ def test_the_members_wait_command_waits_for_a_proposal_without_creating_or_appro
         assert pay.json(f"members wait {change[:digits]}")["revision"] == revision
     assert pay.json("proposals")["proposals"] == []
 
-    repeated = pay.loyal("propose put p/1 x --no-wait", 4)
+    repeated = pay.loyal("propose put p/1 x --repeat --no-wait", 4)
     again = printed_id(repeated)
-    assert "a second time" in repeated and "a second time" in pay.loyal(f"members approve {again} --as default", 2)
+    assert "a second time" in pay.loyal(f"members approve {again} --as default", 2)
     pay.loyal(f"members withdraw {again}")
     assert "was withdrawn" in pay.loyal(f"members wait {again}", 1)
     pay.loyal(f"members wait {'0' * 64}", 1)
@@ -94,6 +94,7 @@ def test_a_proposal_with_the_once_option_is_not_reapplied_after_later_writes(pay
     done, revision = {}, 0
     for change in ("put p/1 x", "put p/1 y", "put p/1 y", "del p/1"):
         line = f"{change} --once" + (f" --revision {revision}" if revision else "")
+        line += " --repeat" if len(done) == 2 else ""
         done[line] = revision = enact(pay, line)
         assert {each: pay.json(f"propose {each} --no-wait")["revision"] for each in done} == done
     assert pay.json("proposals")["proposals"] == []

@@ -144,6 +144,7 @@ def test_organizations_approve_proposed_writes_and_an_auditor_sees_the_outcomes(
     review = as_client(b, "b-app", f"--keyring app.keyring members approve {secret}", None)
     assert "7 encrypted bytes: 900-EUR" in review
     assert change_in(as_client(b, "b-app", line)) == secret
+    assert "already has this value" in as_client(a, "a-app", f"{line} --no-wait")
     assert as_client(b, "b-app", f"--keyring app.keyring get {PAYMENTS}secret/1").strip() == "900-EUR"
 
     past = as_client(a, "audit", "-w json proposals --past")
