@@ -69,6 +69,7 @@ Result<void> check_plain_value(const Keyring& keyring, ByteView key, ByteView va
                         "keyring, or copy it with --raw-values");
     }
     const bool is_encrypted = keyring.covers(key);
+    TRY(is_encrypted && (kind == ValueOf::key || !value.empty()) ? keyring.check_active() : Result<void>());
     if (is_encrypted && value.size() > bytes_max) {
         return fail(Errc::invalid_argument, value_named(key, kind) + " is " + std::to_string(value.size()) +
                                                 " bytes long, but the limit for an encrypted value is " +

@@ -54,6 +54,16 @@ bool Keyring::is_retired(const EncryptionKeyId& id) const {
     return std::binary_search(retired_.begin(), retired_.end(), id);
 }
 
+Result<void> Keyring::check_active() const {
+    if (std::ranges::find(distrusted_, active_) != distrusted_.end()) {
+        return fail(Errc::invalid_argument,
+                    "the keyring's active key " + active_.hex() +
+                        " is retired, so the keyring is an older copy; use the current copy, or run `loyal keyring "
+                        "rotate`");
+    }
+    return {};
+}
+
 bool Keyring::covers(ByteView key) const {
     return std::any_of(prefixes_.begin(), prefixes_.end(),
                        [&](const Bytes& prefix) { return text_of(key).starts_with(text_of(prefix)); });

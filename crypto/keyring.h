@@ -54,6 +54,10 @@ class Keyring {
     // Returns the IDs of the keys that were removed and can never be added again, in ascending order.
     [[nodiscard]] const std::vector<EncryptionKeyId>& retired() const { return retired_; }
     [[nodiscard]] bool is_retired(const EncryptionKeyId& id) const;
+    // Marks a key that is retired although the keyring holds it, because its file is an older copy. It only decrypts.
+    void distrust(const EncryptionKeyId& id) { distrusted_.push_back(id); }
+    // Fails with Errc::invalid_argument if the active key is distrusted.
+    [[nodiscard]] Result<void> check_active() const;
     // Returns the ID of the key that encrypts new values. The other keys only decrypt.
     [[nodiscard]] const EncryptionKeyId& active() const { return active_; }
     [[nodiscard]] const Key* find(const EncryptionKeyId& id) const;
@@ -94,7 +98,7 @@ class Keyring {
     std::vector<Digest> clusters_;
     std::vector<Bytes> prefixes_;
     std::vector<Key> keys_;
-    std::vector<EncryptionKeyId> retired_;
+    std::vector<EncryptionKeyId> retired_, distrusted_;
     EncryptionKeyId active_;
     std::filesystem::path file_;
 };

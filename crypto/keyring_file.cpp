@@ -90,7 +90,7 @@ tl::unexpected<Error> malformed_keyring(const std::string& why) {
     return fail(Errc::corrupted, why);
 }
 
-// Removes the leading "retired" lines from `rest`, and records their IDs unless `keyring` holds that key. It holds one
+// Removes the leading "retired" lines from `rest`, and records their IDs. `keyring` still holds such a key
 // after an interrupted update, or if the keyring file was replaced with an older copy.
 Result<void> take_retired_lines(std::string_view& rest, Keyring& keyring) {
     while (const auto text = take_labeled_line(rest, "retired: ")) {
@@ -100,6 +100,8 @@ Result<void> take_retired_lines(std::string_view& rest, Keyring& keyring) {
         }
         if (keyring.find(id) == nullptr) {
             TRY(keyring.add_retired(id));
+        } else {
+            keyring.distrust(id);
         }
     }
     return {};

@@ -38,7 +38,7 @@ inline constexpr std::size_t keyring_file_bytes_max = 832U << 10U;
 [[nodiscard]] std::string keyring_fingerprint_with_retired(const Keyring& keyring);
 
 // Reads a keyring file. Its permissions are checked like those of a key file (Secrecy::owner_only in base/files.h).
-// NAME.retired may be missing, and does not apply to the keys that the keyring file holds.
+// NAME.retired may be missing. If it lists a key that the keyring file holds, that key only decrypts.
 [[nodiscard]] Result<Keyring> read_keyring_file(const std::filesystem::path& path);
 // Returns all IDs in the NAME.retired of the keyring file `path`, in ascending order. Neither file has to exist. The
 // keyring file holds one of these keys if it was replaced with an older copy, or if release 0.3.0 accepted such a copy.
