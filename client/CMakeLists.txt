@@ -8,7 +8,7 @@ loyal_library(loyal_client
         replica_distances.cpp sample_copies.cpp write_timing.cpp
         recipes/answer.cpp recipes/keys.cpp recipes/lease_keeper.cpp recipes/lock.cpp recipes/page_read.cpp
         recipes/range_pages.cpp recipes/transaction.cpp recipes/watcher.cpp recipes/whole_range.cpp recipes/whole_txn.cpp
-        encryption/comparisons.cpp encryption/operations.cpp value_encryption.cpp recipes/reencrypt.cpp
+        encryption/comparisons.cpp encryption/operations.cpp encryption/prefix_reports.cpp value_encryption.cpp recipes/reencrypt.cpp
         client_signer.cpp loop/event_loop.cpp
     PUBLIC loyal_wire loyal_config loyal_consensus loyal_data loyal_crypto
     PRIVATE loyal_net fmt::fmt Boost::headers Threads::Threads)

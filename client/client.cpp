@@ -1,5 +1,6 @@
 #include "client/client.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <system_error>
 
@@ -103,6 +104,19 @@ void Client::set_undecryptable(Undecryptable mode, OnPlaceholder report) {
     state_->encryption.set_undecryptable(mode, std::move(report));
 }
 
+// An organization must not be able to block a range that also has the keys of others by recording one of its prefixes.
+std::optional<kvstore::EncryptedPrefix> Client::State::recorded_prefix_of(ByteView key, const Scope& scope) const {
+    const auto contains_scope = [&scope](const std::string& prefix) {
+        return kvstore::is_below({scope.begin, ByteView(scope.end)}, view_of(prefix));
+    };
+    const std::optional<consensus::Policy>& policy = membership.configuration().policy;
+    const consensus::Organization* owner = policy ? policy->owner_of(key) : nullptr;
+    if (owner != nullptr && std::ranges::none_of(owner->prefixes, contains_scope)) {
+        return std::nullopt;
+    }
+    return session.encrypted_prefixes().prefix_of(key);
+}
+
 ValueEncryption::Store Client::State::unencrypted_store() {
     const auto post = [this](const std::function<void()>& task) {
         if (!submit(task)) {
@@ -113,6 +127,7 @@ ValueEncryption::Store Client::State::unencrypted_store() {
             .read = std::bind_front(&State::submit_read, this),
             .unwatch = std::bind_front(&State::submit_unwatch, this),
             .post = post,
+            .recorded_prefix_of = std::bind_front(&State::recorded_prefix_of, this),
             .now_ms = since_boot_ms,
             .timeout_ms = options.timeout_ms};
 }
@@ -270,9 +285,11 @@ void Client::state_proof_part(ReplicaId replica, wire::StateProofAsk request, On
 WatchId Client::watch(WatchOptions watched, OnWatch on_watch) {
     const WatchId id(state_->next_watch++);
     auto shared = std::make_shared<OnWatch>(
-        watched.keys_only
-            ? std::move(on_watch)
-            : state_->encryption.decrypting(id, std::move(on_watch), watched.end && !watched.no_placeholders));
+        watched.keys_only ? std::move(on_watch)
+                          : state_->encryption.decrypting(id, std::move(on_watch),
+                                                          watched.end && !watched.no_placeholders
+                                                              ? std::optional(Scope{watched.begin, *watched.end})
+                                                              : std::nullopt));
     if (!state_->submit([state = state_.get(), id, watched = std::move(watched), shared]() mutable {
             state->session.watch(id, std::move(watched), state->now_ms(), std::move(*shared));
             state->session.tick(state->now_ms());  // Delivers the notification now if the watch was rejected.
@@ -350,6 +367,14 @@ Result<std::string> Client::control_sync(ReplicaId replica, std::string command)
     auto promise = std::make_shared<std::promise<Result<std::string>>>();
     control(replica, std::move(command), [promise](const Result<std::string>& result) { promise->set_value(result); });
     return state_->wait_for(promise->get_future());
+}
+
+std::vector<AnnouncedPrefix> Client::encrypted_prefixes() {
+    auto promise = std::make_shared<std::promise<std::vector<AnnouncedPrefix>>>();
+    const auto report = [state = state_.get(), promise] {
+        promise->set_value(state->session.encrypted_prefixes().announced());
+    };
+    return state_->submit(report) ? state_->wait_for(promise->get_future()) : std::vector<AnnouncedPrefix>();
 }
 
 config::Cluster Client::cluster() const {

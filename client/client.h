@@ -31,6 +31,7 @@
 
 #include "base/result.h"
 #include "client/connections.h"
+#include "client/encryption/announced_prefix.h"
 #include "client/loop/event_loop.h"
 #include "client/placeholders.h"
 #include "client/session_types.h"
@@ -122,9 +123,12 @@ class Client {
     // Makes all later calls and watches pass values as they are stored, like CallOptions::raw_values. Without this, a
     // read of an encrypted value fails unless the keyring can decrypt it.
     void use_raw_values();
-    // Chooses whether a range with a value that cannot be decrypted fails, or has a placeholder, which is the default.
+    // Chooses whether a range with a value that cannot be decrypted fails or has a placeholder.
     // It applies without a keyring too. The callback `report` runs once for each placeholder, before its result.
     void set_undecryptable(Undecryptable mode, OnPlaceholder report = {});
+    // Returns the prefixes that f+1 replicas have announced as encrypted (kvstore::PrefixEncryption). Blocks, but does
+    // not wait for the replicas, so call it after an operation has succeeded.
+    [[nodiscard]] std::vector<AnnouncedPrefix> encrypted_prefixes();
 
     // ---- Asynchronous methods that report their result through a callback
     // Submits a write. `done` receives the outcome once f+1 replicas agree on it, or else the failure.

@@ -38,6 +38,7 @@ SessionOptions session_options(const ClientOptions& options) {
     session.session = consensus::SessionId(crypto::random_u64());
     session.retry_ms = options.retry_ms != 0 ? options.retry_ms : 2 * options.cluster.timers.order_latency_ms;
     session.timeout_ms = options.timeout_ms;
+    session.screens_plaintext = true;
     return session;
 }
 

@@ -126,6 +126,7 @@ struct Client::State final : LinkObserver {
         return answer;
     }
     [[nodiscard]] SessionStatus session_status() const;
+    [[nodiscard]] std::optional<kvstore::EncryptedPrefix> recorded_prefix_of(ByteView key, const Scope& scope) const;
 
     void write(kvstore::Operation operation, OnWrite done, const CallOptions& call);
     void read(kvstore::Query query, OnRead done, const CallOptions& call,

@@ -12,6 +12,7 @@ ClusterView::ClusterView(const consensus::Membership& cluster, std::uint64_t pro
       quorum(cluster.quorum()),
       clock(quorum.n, quorum.w),
       distances(quorum, probe_every_ms),
+      encrypted(quorum),
       views_(quorum.n) {}
 
 void ClusterView::enter_epoch() {
@@ -21,6 +22,7 @@ void ClusterView::enter_epoch() {
     if (believed) {
         clock.at_least(consensus::Hlc(*believed, 0), now_ms_);
     }
+    encrypted = PrefixReports(quorum);
     views_.assign(quorum.n, std::nullopt);
     primary_.reset();
 }
@@ -30,6 +32,7 @@ void ClusterView::remove(ReplicaIndex replica) {
     set_takes(replica, Takes::writes);
     views_[replica.value].reset();
     clock.disconnected(replica);
+    encrypted.disconnected(replica);
     distances.remove(replica);
     guess_primary();
 }

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "client/cluster_clock.h"
+#include "client/encryption/prefix_reports.h"
 #include "client/replica_distances.h"
 #include "client/replica_set.h"
 #include "client/session_types.h"
@@ -69,6 +70,7 @@ class ClusterView {
     ClusterClock clock;
     ReplicaDistances distances;
     RollbackDetector history;
+    PrefixReports encrypted;
 
     // Resets the per-replica state after a membership change. All connections must be closed first.
     void enter_epoch();

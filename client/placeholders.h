@@ -1,4 +1,4 @@
-// In the result of a range, a value that cannot be decrypted is by default replaced with
+// In the result of a range, a value that cannot be decrypted may be replaced with
 // crypto::undecryptable_placeholder (docs/develop/encryption.md#errors).
 #pragma once
 
@@ -14,7 +14,11 @@ namespace loyal::client {
 // What a read or watch of a range does with a value that cannot be decrypted.
 enum class Undecryptable : std::uint8_t {
     placeholder,  // It succeeds, so that one writer of a shared prefix cannot block the readers of the other keys.
-    fail,         // It fails like the read of that key. Use this if one party owns the prefix.
+    fail,         // It fails like the read of that key.
+    // The default. Below a prefix that the cluster records as encrypted, it fails if the keyring does not cover the key
+    // or if only one party has written there. Any other such value gets a placeholder, as does one in a range that
+    // spans organizations.
+    automatic,
 };
 // Receives the error of a value that has been replaced. The message names the key, the cause and the remedy.
 using OnPlaceholder = std::function<void(const Error&)>;

@@ -132,6 +132,7 @@ void Session::receive(ReplicaIndex from, const wire::ReplicaMessage& message, st
     } else if (const auto* welcome = std::get_if<wire::Welcome>(&message)) {
         cluster_.set_takes(from, ClusterView::Takes::writes);
         cluster_.clock.welcomed(from, welcome->hlc, now_ms);
+        cluster_.encrypted.report(from, welcome->encrypted_prefixes);
         cluster_.reported(from, welcome->view, welcome->hlc);
         writes_.follow_view();
     } else if (const auto* refusal = std::get_if<wire::Refusal>(&message)) {

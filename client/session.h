@@ -84,6 +84,7 @@ class Session {
         return cluster_.distances.distance_ms(replica);
     }
     [[nodiscard]] bool is_wide_area() const { return cluster_.distances.is_wide_area(); }
+    [[nodiscard]] const PrefixReports& encrypted_prefixes() const { return cluster_.encrypted; }
     // Returns true if any operation or watch is pending, in which case the owner must keep calling tick().
     [[nodiscard]] bool busy() const;
     // Returns true if tick() has nothing to do up to the time `until_ms`. Any other call can change that.

@@ -43,6 +43,8 @@ struct SessionOptions {
     std::uint64_t probe_every_ms = 1'000;
     // If true, a session with watches sends a read after it has reconnected, to detect a rollback of the cluster.
     bool reads_after_reconnecting = true;
+    // If true, a plaintext value is sent only once it is known that its prefix is not encrypted (protocol rule G26).
+    bool screens_plaintext = false;
     [[nodiscard]] bool has_rule(std::string_view rule) const {
         return std::find(rules_off.begin(), rules_off.end(), rule) == rules_off.end();
     }
@@ -129,13 +131,13 @@ struct WriteResult {
     // True if the write timed out and may have been applied. The error message then already advises the user to read
     // before retrying.
     bool timed_out = false;
-    // True if a value that the operation compares or returns cannot be decrypted. If it returns a range, it succeeds
-    // with a placeholder by default. Otherwise the verdict is `maybe_applied` for a transaction that has changed keys,
-    // or `refused`.
+    // True if a value that the operation compares or returns cannot be decrypted. If it returns a range, it may succeed
+    // with a placeholder (Undecryptable). Otherwise the verdict is `maybe_applied` for a transaction that has changed
+    // keys, or `refused`.
     bool undecryptable = false;
     // What the replicas executed, which is needed to fetch the receipt. Set only if the client has a keyring.
     std::shared_ptr<const StoredWrite> stored = {};
-    // True if a prefix rule, and not a missing permission, is why the write was denied. `why` names the rule.
+    // True if a prefix rule or an encrypted prefix, and not a missing permission, is why the write was denied.
     bool violates_rule = false;
 
     [[nodiscard]] Verdict verdict() const {
@@ -172,7 +174,7 @@ struct ReadResult {
     // True if the read failed its integrity check: replicas responded, but no quorum agreed on a well-formed result.
     bool integrity = false;
     // True if a value in the result cannot be decrypted. The read of one key then fails as `invalid`. The read of a
-    // range succeeds with a placeholder for that value, unless the client uses Undecryptable::fail.
+    // range fails too, or succeeds with a placeholder for that value (Undecryptable).
     bool undecryptable = false;
     // True if this read revealed that the cluster was rolled back (SessionStatus::rollbacks). The result is valid, and
     // shows the state after the rollback.

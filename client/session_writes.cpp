@@ -38,6 +38,16 @@ WriteResult refused_as_invalid(const std::string& why) {
     return result;
 }
 
+// Returns the same result as the replicas would.
+WriteResult refused_as_plaintext(const Bytes& prefix) {
+    const kvstore::RuleViolation violation{kvstore::prefix_is_encrypted, prefix};
+    WriteResult result = not_applied(violation.text() + "; nothing was sent", true);
+    result.outcome.status = Status::denied;
+    result.outcome.result = kvstore::encode_violation(violation);
+    result.violates_rule = true;
+    return result;
+}
+
 // Returns the result of an operation that has run out of time, but whose envelope is resent for another operation.
 WriteResult still_being_sent(const Patience& patience) {
     WriteResult result;
@@ -116,6 +126,48 @@ void SessionWrites::write(kvstore::Operation operation, Patience patience, OnWri
 
 bool SessionWrites::could_pass_earlier(const SubmittedOperation& submitted) const {
     return submitted.order == Order::after_earlier_puts && in_flight() > 0;
+}
+
+PrefixReports::Screening SessionWrites::screen(const SubmittedOperation& submitted) const {
+    if (!options_.screens_plaintext || cluster_.encrypted.allows_all() || submitted.is_query) {
+        return {.may_send = true};
+    }
+    const auto decoded = kvstore::decode_operations(submitted.encoded, 1);
+    LOYAL_ASSERT(decoded, "an operation that has passed check_operation() can be decoded");
+    return cluster_.encrypted.screen(decoded->front().operation);
+}
+
+// A client that reaches fewer replicas than a quorum can still write. It first gives the others one retry interval.
+bool SessionWrites::ask_for_current_reports() {
+    if (cluster_.encrypted.is_current() || is_asking_for_reports_ ||
+        cluster_.now_ms() < first_connected_ms_ + options_.retry_ms) {
+        return false;
+    }
+    is_asking_for_reports_ = true;
+    const auto done = [this](const WriteResult& result) {
+        is_asking_for_reports_ = false;
+        if (!result.replicas.empty()) {
+            cluster_.encrypted.note_ordered_operation();
+        }
+    };
+    const std::size_t others = waiting_.size();
+    write(kvstore::UsageQuery{}, waiting_.front().patience, done);  // Every client may make this query.
+    std::rotate(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(others), waiting_.end());
+    return true;
+}
+
+bool SessionWrites::let_another_pass() {
+    if (cluster_.now_ms() < waiting_.front().asked_ms + options_.retry_ms) {
+        return false;
+    }
+    const auto other = std::ranges::find_if(waiting_, [this](const SubmittedOperation& submitted) {
+        return submitted.takes_no_room && submitted.order == Order::any && screen(submitted).may_send;
+    });
+    if (other == waiting_.end()) {
+        return false;
+    }
+    std::rotate(waiting_.begin(), other, std::next(other));
+    return true;
 }
 
 consensus::Seq SessionWrites::Stream::ack_low() const {
@@ -245,8 +297,13 @@ void SessionWrites::launch() {
             outbox_.answer(std::move(waiting_.front().done),
                            not_applied("earlier writes timed out and may still be applied after this one"));
             waiting_.pop_front();
-        } else {
+        } else if (const auto screening = screen(waiting_.front()); screening.may_send) {
             launch(*stream, next_batch());
+        } else if (screening.refused_for) {
+            outbox_.answer(std::move(waiting_.front().done), refused_as_plaintext(*screening.refused_for));
+            waiting_.pop_front();
+        } else if (!ask_for_current_reports() && !let_another_pass()) {
+            return;
         }
     }
 }
@@ -276,7 +333,7 @@ std::vector<SubmittedOperation> SessionWrites::next_batch() {
         const bool alone = next.alone || next.feature_version > feature_version_;
         const bool is_held =
             could_pass_earlier(next) || (next.order == Order::after_earlier_puts && may_overtake_abandoned());
-        if (!same_kind || !fits || (alone && !batch.empty()) || is_held) {
+        if (!same_kind || !fits || (!batch.empty() && (alone || !screen(next).may_send)) || is_held) {
             break;
         }
         bytes += next.encoded.size();
@@ -388,9 +445,13 @@ void SessionWrites::tick() {
     if (std::any_of(waiting_.begin(), waiting_.end(), is_over)) {
         for (SubmittedOperation& submitted : std::exchange(waiting_, {})) {
             if (is_over(submitted)) {
+                const bool is_disputed = cluster_.encrypted.is_current() && !screen(submitted).may_send;
+                const std::string cause =
+                    is_disputed ? "a replica reports that the key's prefix is encrypted, and too few others deny that"
+                                : cluster_.connection_text();
                 outbox_.answer(std::move(submitted.done),
                                not_applied("the operation could not be sent to the replicas " +
-                                           submitted.patience.within() + " (" + cluster_.connection_text() + ")"));
+                                           submitted.patience.within() + " (" + cause + ")"));
             } else {
                 waiting_.push_back(std::move(submitted));
             }

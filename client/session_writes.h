@@ -100,6 +100,13 @@ class SessionWrites {
     };
 
     [[nodiscard]] bool could_pass_earlier(const SubmittedOperation& submitted) const;
+    [[nodiscard]] PrefixReports::Screening screen(const SubmittedOperation& submitted) const;
+    // Puts a query at the front of the queue, whose outcome makes the reports of encrypted prefixes current. Returns
+    // false if that is not needed yet.
+    [[nodiscard]] bool ask_for_current_reports();
+    // Moves an operation that stores nothing, such as a lease's renewal, ahead of a write that has long been waiting
+    // for those reports. Returns false if there is none.
+    [[nodiscard]] bool let_another_pass();
     [[nodiscard]] WriteTiming::InFlight flying() const;
     [[nodiscard]] std::size_t operations_max() const;
     [[nodiscard]] bool fills_envelope() const;
@@ -146,6 +153,7 @@ class SessionWrites {
     ClusterView& cluster_;
     SessionOutbox& outbox_;
     bool closed_ = false;
+    bool is_asking_for_reports_ = false;
     std::deque<SubmittedOperation> waiting_;
     // The state of each session ID that the client is using. New operations use the first entry that has room. A stuck
     // entry remains until its pending operations finish.

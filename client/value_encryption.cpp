@@ -244,7 +244,7 @@ class ValueEncryption::ComparingWrite : public std::enable_shared_from_this<Comp
         if (!answer || !remove_guard(*answer, txn.want_path)) {
             return finish({Certainty::maybe_applied, {}, {}, "a quorum of replicas agreed on a malformed result"});
         }
-        finish(with_decrypted_parts(layer_.decrypter(returns_range(txn)), &txn, std::move(*answer),
+        finish(with_decrypted_parts(layer_.decrypter(scope_of(operation_)), &txn, std::move(*answer),
                                     with_stored_form(written, std::move(sent_))));
     }
 
@@ -294,7 +294,7 @@ std::shared_ptr<const crypto::Keyring> ValueEncryption::keyring_with(const crypt
     return keyring_;
 }
 
-DecryptValue ValueEncryption::decrypter(bool is_range) {
+DecryptValue ValueEncryption::decrypter(const std::optional<Scope>& scope) {
     const DecryptValue decrypt = [this, in_use = keyring()](ByteView key, Bytes& value, crypto::ValueOf kind) mutable {
         if (const auto id = crypto::encryption_key_of(value);
             id && in_use->covers(key) && in_use->find(*id) == nullptr) {
@@ -303,16 +303,20 @@ DecryptValue ValueEncryption::decrypter(bool is_range) {
         const bool is_plain = kind == crypto::ValueOf::key && is_system_value(key, value);
         return is_plain ? Result<void>() : crypto::decrypt_value(*in_use, key, value, kind);
     };
-    return is_range ? for_range(decrypt) : decrypt;
+    return scope ? for_range(decrypt, *scope) : decrypt;
 }
 
-DecryptValue ValueEncryption::for_range(DecryptValue decrypt) const {
+DecryptValue ValueEncryption::for_range(DecryptValue decrypt, const Scope& scope) const {
     const std::lock_guard lock(mutex_);
     if (undecryptable_ == Undecryptable::fail) {
         return decrypt;
     }
-    return [strict = std::move(decrypt), report = report_](ByteView key, Bytes& value, crypto::ValueOf kind) {
-        if (const Result<void> decrypted = strict(key, value, kind); !decrypted) {
+    return [this, scope, strict = std::move(decrypt), mode = undecryptable_, report = report_](
+               ByteView key, Bytes& value, crypto::ValueOf kind) {
+        if (Result<void> decrypted = strict(key, value, kind); !decrypted) {
+            if (mode == Undecryptable::automatic && !may_replace_value_of(key, scope)) {
+                return decrypted;
+            }
             value = bytes_of(crypto::undecryptable_placeholder);
             if (report) {
                 (*report)(decrypted.error());
@@ -320,6 +324,12 @@ DecryptValue ValueEncryption::for_range(DecryptValue decrypt) const {
         }
         return Result<void>();
     };
+}
+
+// Any writer of a key can store something that looks encrypted. Only the admin of a prefix can record it.
+bool ValueEncryption::may_replace_value_of(ByteView key, const Scope& scope) const {
+    const auto recorded = store_.recorded_prefix_of ? store_.recorded_prefix_of(key, scope) : std::nullopt;
+    return !recorded || (recorded->has_several_writers && keyring()->covers(key));
 }
 
 void ValueEncryption::set_undecryptable(Undecryptable mode, OnPlaceholder report) {
@@ -374,8 +384,8 @@ void ValueEncryption::write(kvstore::Operation operation, OnWrite done, const Ca
             if (result.verdict() != Verdict::success) {
                 return done(result);
             }
-            const Result<void> decrypted =
-                decrypt_lock_report(decrypter(), decrypter(true), name, result.outcome.result);
+            const Result<void> decrypted = decrypt_lock_report(
+                decrypter(), decrypter(Scope{name, kvstore::end_of_prefix(name)}), name, result.outcome.result);
             result.undecryptable = lock_report_holds_placeholder(result.outcome.result);
             done(decrypted ? result : undecryptable_write(decrypted.error()));
         };
@@ -383,20 +393,20 @@ void ValueEncryption::write(kvstore::Operation operation, OnWrite done, const Ca
     const bool is_txn = std::holds_alternative<kvstore::Txn>(operation);
     const auto* range = std::get_if<kvstore::Range>(&operation);
     const bool returns_values = is_txn || (range != nullptr && reads_values(*range));
-    const bool is_range = returns_range(operation);
+    const std::optional<Scope> scope = scope_of(operation);
     if (!in_use->prefixes().empty()) {
-        done = [this, is_txn, is_range, returns_values, sent = operation,
+        done = [this, is_txn, scope, returns_values, sent = operation,
                 done = std::move(done)](const WriteResult& written) mutable {
             WriteResult result = with_stored_form(written, std::move(sent));
             if (returns_values && result.stored) {
                 const auto stored = result.stored;
-                result = with_decrypted_values(decrypter(is_range), is_txn,
-                                               std::get_if<kvstore::Txn>(&stored->operation), std::move(result));
+                result = with_decrypted_values(decrypter(scope), is_txn, std::get_if<kvstore::Txn>(&stored->operation),
+                                               std::move(result));
             }
             done(result);
         };
     } else if (returns_values) {
-        done = [this, in_use, is_txn, is_range, done = std::move(done)](const WriteResult& written) {
+        done = [this, in_use, is_txn, scope, done = std::move(done)](const WriteResult& written) {
             if (!contains_marker(written.outcome.result)) {
                 return done(written);
             }
@@ -404,7 +414,7 @@ void ValueEncryption::write(kvstore::Operation operation, OnWrite done, const Ca
             const DecryptValue decrypt = [&](ByteView key, Bytes& value, crypto::ValueOf kind) {
                 return crypto::decrypt_value(*in_use, key, value, kind);
             };
-            done(with_decrypted_values(is_range ? for_range(decrypt) : decrypt, is_txn, nullptr, written));
+            done(with_decrypted_values(scope ? for_range(decrypt, *scope) : decrypt, is_txn, nullptr, written));
         };
     }
     store_.write(std::move(operation), std::move(done), call);
@@ -417,7 +427,9 @@ bool ValueEncryption::prepare_read(const kvstore::Query& query, OnRead& done, co
     if (const auto* lock = std::get_if<kvstore::LockQuery>(&query)) {
         done = [this, name = lock->name, done = std::move(done)](ReadResult read) {
             const Result<void> decrypted =
-                read.ok ? decrypt_lock_report(decrypter(), decrypter(true), name, read.result) : Result<void>();
+                read.ok ? decrypt_lock_report(decrypter(), decrypter(Scope{name, kvstore::end_of_prefix(name)}), name,
+                                              read.result)
+                        : Result<void>();
             read.undecryptable = read.ok && lock_report_holds_placeholder(read.result);
             done(decrypted ? read : invalid_read(decrypted.error().message, true));
         };
@@ -435,7 +447,8 @@ bool ValueEncryption::prepare_read(const kvstore::Query& query, OnRead& done, co
     if (!reads_values(*range)) {
         return true;
     }
-    done = [this, is_range = range->end.has_value(), done = std::move(done)](const ReadResult& read) {
+    done = [this, scope = range->end ? std::optional(Scope{range->begin, *range->end}) : std::nullopt,
+            done = std::move(done)](const ReadResult& read) {
         const auto in_use = keyring();
         const auto is_affected = [&](const kvstore::Item& item) {
             return needs_decryption(*in_use, item.key, item.value);
@@ -444,7 +457,7 @@ bool ValueEncryption::prepare_read(const kvstore::Query& query, OnRead& done, co
             return done(read);  // A page can have megabytes, so it is not copied.
         }
         ReadResult result = read;
-        if (const Result<void> decrypted = decrypt_items(decrypter(is_range), result.range); !decrypted) {
+        if (const Result<void> decrypted = decrypt_items(decrypter(scope), result.range); !decrypted) {
             return done(invalid_read(decrypted.error().message, true));
         }
         result.result = kvstore::encode_range_result(result.range);
@@ -454,11 +467,11 @@ bool ValueEncryption::prepare_read(const kvstore::Query& query, OnRead& done, co
     return true;
 }
 
-OnWatch ValueEncryption::decrypting(WatchId id, OnWatch on_watch, bool is_range) {
+OnWatch ValueEncryption::decrypting(WatchId id, OnWatch on_watch, std::optional<Scope> scope) {
     if (is_raw_) {
         return on_watch;
     }
-    return [this, id, is_range, on_watch = std::move(on_watch),
+    return [this, id, scope = std::move(scope), on_watch = std::move(on_watch),
             has_ended = std::make_shared<bool>(false)](const WatchNews& stored) {
         if (*has_ended) {
             return;
@@ -472,7 +485,7 @@ OnWatch ValueEncryption::decrypting(WatchId id, OnWatch on_watch, bool is_range)
             return on_watch(stored);
         }
         WatchNews news = stored;
-        const std::optional<WatchNews> end = decrypt_news(decrypter(is_range), news);
+        const std::optional<WatchNews> end = decrypt_news(decrypter(scope), news);
         if (!news.changes.empty()) {
             news.undecryptable = holds_placeholder(news.changes);
             on_watch(news);

@@ -7,12 +7,14 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 
 #include "client/encryption/operations.h"
 #include "client/placeholders.h"
 #include "client/session_types.h"
 #include "client/watch.h"
 #include "crypto/keyring.h"
+#include "kvstore/operation/encrypted_prefixes.h"
 
 namespace loyal::client {
 
@@ -24,6 +26,8 @@ class ValueEncryption {
         std::function<void(kvstore::Query, OnRead, const CallOptions&)> read;
         std::function<void(WatchId)> unwatch;
         std::function<void(std::function<void()>)> post;  // Runs a task where callbacks run.
+        // Returns the recorded prefix of a key, unless the scope spans organizations. It runs where callbacks run.
+        std::function<std::optional<kvstore::EncryptedPrefix>(ByteView, const Scope&)> recorded_prefix_of = {};
         std::function<std::uint64_t()> now_ms;
         std::uint64_t timeout_ms = 0;  // The timeout of a call that does not set one.
     };
@@ -41,7 +45,7 @@ class ValueEncryption {
     [[nodiscard]] bool prepare_read(const kvstore::Query& query, OnRead& done, const CallOptions& call);
     // Returns a callback that decrypts the notifications of a watch and passes them to `on_watch`. A value that cannot
     // be decrypted ends the watch of one key. The watch of a range follows set_undecryptable().
-    [[nodiscard]] OnWatch decrypting(WatchId id, OnWatch on_watch, bool is_range = false);
+    [[nodiscard]] OnWatch decrypting(WatchId id, OnWatch on_watch, std::optional<Scope> scope = {});
 
  private:
     class ComparingWrite;
@@ -51,9 +55,10 @@ class ValueEncryption {
     [[nodiscard]] std::shared_ptr<const crypto::Keyring> keyring_with(const crypto::EncryptionKeyId& id);
     // Returns a function that decrypts the values of one response. Another process may rotate the key and write with
     // it before this one has reloaded the keyring, so the function looks for an unknown key in the keyring's file.
-    [[nodiscard]] DecryptValue decrypter(bool is_range = false);
+    [[nodiscard]] DecryptValue decrypter(const std::optional<Scope>& scope = {});
     // Returns a function that treats the values that `decrypt` rejects as set_undecryptable() has chosen.
-    [[nodiscard]] DecryptValue for_range(DecryptValue decrypt) const;
+    [[nodiscard]] DecryptValue for_range(DecryptValue decrypt, const Scope& scope) const;
+    [[nodiscard]] bool may_replace_value_of(ByteView key, const Scope& scope) const;  // See Undecryptable::automatic.
     void reject(OnWrite done, WriteResult result) const;
 
     const Store store_;
@@ -61,7 +66,7 @@ class ValueEncryption {
     std::atomic<std::size_t> comparing_{0};  // Number of pending writes that compare encrypted values.
     mutable std::mutex mutex_;               // Guards the members below.
     std::shared_ptr<const crypto::Keyring> keyring_ = std::make_shared<const crypto::Keyring>();
-    Undecryptable undecryptable_ = Undecryptable::placeholder;
+    Undecryptable undecryptable_ = Undecryptable::automatic;
     std::shared_ptr<const OnPlaceholder> report_;  // Shared, because a copy would duplicate the callback's state.
 };
 

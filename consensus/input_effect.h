@@ -282,7 +282,8 @@ struct Recovered {
     // If the state was installed by state transfer (protocol rule S6): the header of the last block that this state
     // includes. The log may lack that block and all earlier ones.
     std::optional<Header> installed;
-    std::string state_lost;  // The reason why the state store is unusable; empty if it is usable.
+    Bytes encrypted_prefixes = {};  // The state's encoded list (protocol rule G26). The core does not use it.
+    std::string state_lost;         // The reason why the state store is unusable; empty if it is usable.
     // Why the state store is unusable, as a category. Meaningless if the store is usable.
     StateLoss state_loss = StateLoss::damaged;
     // If the startup checks found that this replica has lost its record of its own votes, this text gives the reason.

@@ -21,7 +21,7 @@ inline constexpr std::array<std::uint8_t, 7> encrypted_value_marker{0x89, 'L', '
 // An encrypted value is this much longer than its plaintext.
 inline constexpr std::size_t encrypted_value_overhead_bytes = 68;
 
-// A read or watch of a range returns this in place of each value that cannot be decrypted, so that one writer's value
+// A read or watch of a range can return this in place of a value that cannot be decrypted, so that one writer's value
 // cannot block the other keys. Clients refuse to write it, so it cannot replace the stored value by accident.
 inline constexpr std::string_view undecryptable_placeholder = "\x89LKVENC-UNDECRYPTABLE";
 [[nodiscard]] inline bool is_undecryptable_placeholder(ByteView value) {
@@ -37,8 +37,8 @@ enum class ValueOf : std::uint8_t { key, lock };
 [[nodiscard]] std::optional<EncryptionKeyId> encryption_key_of(ByteView stored);
 
 // Checks that `value` can be written under `key`. Fails with Errc::invalid_argument if the key is under an encrypted
-// prefix and the value is too large to encrypt, if it is not and the value starts with the marker, or if the value is
-// undecryptable_placeholder.
+// prefix and the value is too large or the active key is retired, if it is not and the value starts with the marker, or
+// if the value is undecryptable_placeholder.
 [[nodiscard]] Result<void> check_plain_value(const Keyring& keyring, ByteView key, ByteView value,
                                              ValueOf kind = ValueOf::key);
 

@@ -37,7 +37,7 @@ struct Arguments {
     std::string key;
     std::string keyring;
     bool raw_values = false;
-    std::string undecryptable = "placeholder";
+    std::string undecryptable = "auto";
     std::string users_file;
     std::string token_ttl = "5m";
     bool hashes_password = false;
@@ -91,8 +91,9 @@ void define(CLI::App& app, Arguments& arguments) {
                                 "Pass encrypted values through as ciphertext, instead of failing the request"));
     app.add_option("--undecryptable", arguments.undecryptable,
                    "Whether a read or watch of a range fails on a value that cannot be decrypted, or returns a "
-                   "placeholder for it. Use fail unless several parties write under the same prefix")
-        ->check(CLI::IsMember({"fail", "placeholder"}))
+                   "placeholder for it. With auto, it fails below a recorded prefix, unless the keyring covers the "
+                   "prefix and several parties write there")
+        ->check(CLI::IsMember({"auto", "fail", "placeholder"}))
         ->excludes("--raw-values");
     CLI::Option* users =
         app.add_option(
@@ -305,8 +306,9 @@ void serve(const Arguments& arguments) {
     shared.progress_ms = duration_ms("--progress-interval", arguments.progress);
     shared.timeout_ms = clients.options.timeout_ms;
     shared.etcd_version = arguments.etcd_version;
-    shared.undecryptable =
-        arguments.undecryptable == "fail" ? client::Undecryptable::fail : client::Undecryptable::placeholder;
+    shared.undecryptable = arguments.undecryptable == "auto"   ? client::Undecryptable::automatic
+                           : arguments.undecryptable == "fail" ? client::Undecryptable::fail
+                                                               : client::Undecryptable::placeholder;
     shared.ignores_compact = arguments.ignores_compact;
     if (shared.ignores_compact) {
         spdlog::info("event=ignoring_compact text={:?}",

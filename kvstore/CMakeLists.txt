@@ -25,7 +25,7 @@ loyal_library(loyal_kvstore
         state/state_machine.cpp state/state_view.cpp state/state_writer.cpp state/txn_applier.cpp state/governor.cpp
         state/key_layout.cpp format3/tree_engine.cpp state/free_locks.cpp
         format3/tree_layout.cpp state/tree_records.cpp state/conversion.cpp state/proposal_rules.cpp
-        state/proposal_index.cpp state/journal_shares.cpp
+        state/proposal_index.cpp state/journal_shares.cpp state/encryption_records.cpp
         store/data_lock.cpp store/disk_calls.cpp store/free_pages.cpp store/lmdb_environment.cpp store/lmdb_store.cpp
         store/lmdb_transactions.cpp store/map_size.cpp store/page_walk.cpp store/readable_map.cpp
         store/lmdb_version.cpp store/reader_table.cpp store/store_check.cpp state/storage_ledger.cpp

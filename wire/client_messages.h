@@ -114,6 +114,8 @@ struct Welcome {
     // The cluster's time: the timestamp of the last executed block. If that is more than a second old, the replica
     // sends its own clock reading instead.
     consensus::Hlc hlc;
+    // The encoded list of kvstore/operation/encrypted_prefixes.h. The message is repeated when that list changes.
+    Bytes encrypted_prefixes = {};
 };
 // The outcome of one operation, either in full or only as a digest that the client matches against other replicas'
 // responses.

@@ -87,7 +87,7 @@ ONLY_NUMBERS(ClientFrame, unwatch, Unwatch, id, nonce)
 NUMBERS(Read, nonce, min_executed, want_result, stale, epochs, result_bytes_max, takes_versions)
 NUMBERS(Watch, id, nonce, want_previous, want_authors, want_organizations, keys_only)
 
-ONLY_NUMBERS(ReplicaFrame, welcome, Welcome, replica, view, primary, hlc)
+NUMBERS(Welcome, replica, view, primary, hlc)
 NUMBERS(Reply, replica, session, view, hlc, wants_copy)
 NUMBERS(Outcome, height, view, hlc, revision)
 NUMBERS(Refusal, replica, is_read, session, nonce, takes_deletes)

@@ -5,6 +5,7 @@
 #include <array>
 #include <numeric>
 
+#include "kvstore/operation/encrypted_prefixes.h"
 #include "wire/codec.h"
 #include "wire/codec_numbers.h"
 #include "wire/codec_recovery.h"
@@ -43,6 +44,11 @@ void fill(v1::OutcomeReply& out, const OutcomeReply& reply) {
     if (!reply.outcome->result.empty()) {
         assign(outcome.mutable_result(), reply.outcome->result);
     }
+}
+
+void fill(v1::ReplicaFrame& out, const Welcome& message) {
+    put_numbers(*out.mutable_welcome(), message);
+    assign(out.mutable_welcome()->mutable_encrypted_prefixes(), message.encrypted_prefixes);
 }
 
 void fill(v1::ReplicaFrame& out, const Reply& message) {
@@ -174,6 +180,15 @@ Result<ReplicaMessage> reply_from(const v1::Reply& in) {
         reply.outcomes.push_back(std::move(outcome));
     }
     return reply;
+}
+
+Result<ReplicaMessage> welcome_from(const v1::Welcome& in) {
+    Welcome welcome = TRY(numbers_from<Welcome>("WELCOME", in));
+    if (in.encrypted_prefixes().size() > kvstore::encrypted_list_bytes_max) {
+        return malformed("WELCOME", "the list of encrypted prefixes is too long");
+    }
+    welcome.encrypted_prefixes = bytes_of(in.encrypted_prefixes());
+    return welcome;
 }
 
 Result<ReplicaMessage> refusal_from(const v1::Refusal& in) {
@@ -356,7 +371,7 @@ Result<ReplicaMessage> decode_replica(ByteView bytes) {
     switch (frame.message_case()) {
         case v1::ReplicaFrame::kReply: return reply_from(frame.reply());
         case v1::ReplicaFrame::kReadReply: return read_reply_from(frame.read_reply());
-        case v1::ReplicaFrame::kWelcome: return numbers_from<Welcome>("WELCOME", frame.welcome());
+        case v1::ReplicaFrame::kWelcome: return welcome_from(frame.welcome());
         case v1::ReplicaFrame::kRefusal: return refusal_from(frame.refusal());
         case v1::ReplicaFrame::kStatusReply: return status_reply_from(frame.status_reply());
         case v1::ReplicaFrame::kControlReply: return control_reply_from(frame.control_reply());

@@ -1,5 +1,6 @@
 // `loyal keyring`: creates, rotates and shares the keyring that encrypts values (docs/develop/encryption.md).
 #include <algorithm>
+#include <filesystem>
 #include <memory>
 
 #include <fmt/format.h>
@@ -8,6 +9,7 @@
 
 #include "base/files.h"
 #include "cli/command.h"
+#include "cli/keyring/prefix_records.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/unlocked_keys.h"
@@ -24,7 +26,7 @@ struct KeyringArguments {
     std::string prefix, key_id, public_key, file, fingerprint;
     TextForm form = TextForm::plain;
     client::ReencryptOptions reencrypt;
-    bool stage = false, yes = false, retire = false, with_retired = false;
+    bool stage = false, yes = false, retire = false, with_retired = false, no_record = false;
 };
 
 template <std::size_t N>
@@ -100,11 +102,32 @@ Answer<Exit> change_keyring(const Globals& globals, const KeyringArguments& argu
     return print_keyring(globals, keyring, arguments.form);
 }
 
+Answer<void> check_selected_cluster(const Globals& globals, const crypto::Keyring& keyring) {
+    const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
+    return keyring.check_cluster(cluster.cluster_id).map_error(failure_of);
+}
+
+// The record comes before the keyring, so that an interrupted command leaves no keyring whose prefix takes plaintext.
+Answer<void> record_new_prefix(const Globals& globals, const KeyringArguments& arguments, const Bytes& prefix) {
+    if (arguments.no_record) {
+        return {};
+    }
+    return record_prefixes(globals, {prefix}).map_error([](Failure failure) {
+        failure.message +=
+            ". The keyring was not written; with --no-record it is, but clients without it can then store plaintext";
+        return failure;
+    });
+}
+
 Answer<Exit> new_keyring(const Globals& globals, const KeyringArguments& arguments) {
     const Bytes prefix = TRY(decode_text(arguments.prefix, arguments.form, "prefix"));
     const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
     crypto::Keyring keyring = crypto::Keyring::generate(cluster.cluster_id);
     TRY(keyring.add_prefix(prefix).map_error(failure_of));
+    // A wrong path must not leave a recorded prefix without a keyring.
+    TRY(crypto::write_keyring_file(globals.keyring, keyring).map_error(input_failure_of));
+    std::filesystem::remove(globals.keyring);
+    TRY(record_new_prefix(globals, arguments, prefix));
     TRY(crypto::write_keyring_file(globals.keyring, keyring).map_error(input_failure_of));
     if (globals.format != OutputFormat::json) {
         print_error("note: keep a copy of this file; without it, neither the cluster nor a backup can be decrypted\n");
@@ -119,7 +142,29 @@ Answer<Exit> show_keyring(const Globals& globals, const KeyringArguments& argume
 
 Answer<Exit> add_keyring_prefix(const Globals& globals, const KeyringArguments& arguments) {
     const Bytes prefix = TRY(decode_text(arguments.prefix, arguments.form, "prefix"));
+    crypto::Keyring trial = TRY(crypto::read_keyring_file(globals.keyring).map_error(input_failure_of));
+    TRY(trial.add_prefix(prefix).map_error(failure_of));
+    TRY(arguments.no_record ? Answer<void>() : check_selected_cluster(globals, trial));
+    TRY(record_new_prefix(globals, arguments, prefix));
     return change_keyring(globals, arguments, [&](crypto::Keyring& keyring) { return keyring.add_prefix(prefix); });
+}
+
+Answer<Exit> record_keyring(const Globals& globals, const KeyringArguments& arguments) {
+    const crypto::Keyring keyring = TRY(load_keyring(globals));
+    TRY(check_selected_cluster(globals, keyring));
+    TRY(record_prefixes(globals, keyring.prefixes()));
+    return print_keyring(globals, keyring, arguments.form);
+}
+
+Answer<Exit> unrecord_keyring_prefix(const Globals& globals, const KeyringArguments& arguments) {
+    const Bytes prefix = TRY(decode_text(arguments.prefix, arguments.form, "prefix"));
+    TRY(unrecord_prefix(globals, prefix));
+    if (globals.format == OutputFormat::json) {
+        print_json({{"unrecorded", json_of(prefix)}});
+    } else {
+        print("OK\n");
+    }
+    return Exit::done;
 }
 
 Answer<Exit> rotate_keyring(const Globals& globals, const KeyringArguments& arguments) {
@@ -132,7 +177,9 @@ Answer<Exit> rotate_keyring(const Globals& globals, const KeyringArguments& argu
 Answer<Exit> activate_keyring_key(const Globals& globals, const KeyringArguments& arguments) {
     crypto::EncryptionKeyId id;
     TRY(hex_argument(arguments.key_id, "key ID", id.bytes));
-    return change_keyring(globals, arguments, [&](crypto::Keyring& keyring) { return keyring.activate(id); });
+    return change_keyring(globals, arguments, [&](crypto::Keyring& keyring) {
+        return keyring.activate(id).and_then([&] { return keyring.check_active(); });
+    });
 }
 
 Answer<Exit> adopt_cluster(const Globals& globals, const KeyringArguments& arguments) {
@@ -221,6 +268,7 @@ Answer<Exit> share_keyring(const Globals& globals, const KeyringArguments& argum
     crypto::PublicKey recipient;
     TRY(hex_argument(arguments.public_key, "public key", recipient.bytes));
     const crypto::Keyring keyring = TRY(load_keyring(globals));
+    TRY(keyring.check_active().map_error(failure_of));  // The recipient would not know that the key is retired.
     const auto seal = arguments.with_retired ? crypto::seal_keyring_with_retired : crypto::seal_keyring;
     const std::string sealed = TRY(seal(keyring, recipient).map_error(failure_of));
     TRY(write_new_file(arguments.file, view_of(sealed), 0644).map_error(input_failure_of));
@@ -323,7 +371,7 @@ Answer<Exit> accept_keyring(const Globals& globals, const KeyringArguments& argu
     return print_keyring(globals, created, arguments.form);
 }
 
-// Adds the subcommands of `loyal keyring`, which share their arguments and all require --keyring.
+// Adds the subcommands of `loyal keyring` that require --keyring. They share their arguments.
 struct KeyringCommands {
     CLI::App& group;
     CommandContext& context;
@@ -408,6 +456,30 @@ void add_sharing_commands(KeyringCommands& commands) {
                       "Also retire the keys that the sender has retired. Values that use them become unreadable");
 }
 
+void add_record_commands(KeyringCommands& commands) {
+    const std::shared_ptr<KeyringArguments> arguments = commands.arguments;
+    const Globals& globals = commands.context.globals;
+    commands.add("record", record_keyring,
+                 "Record the keyring's prefixes in the cluster\n"
+                 "Clients and replicas then refuse plaintext below them. It needs the admin permission on each",
+                 "loyal keyring record --keyring app.keyring");
+
+    CLI::App* command = add_command(commands.group, "recorded", "List the prefixes that are recorded as encrypted",
+                                    "loyal keyring recorded");
+    add_text_form(command, arguments->form);
+    when_chosen(command, commands.context,
+                [&globals, arguments] { return print_recorded_prefixes(globals, arguments->form); });
+
+    command = add_command(commands.group, "unrecord",
+                          "Remove the record of an encrypted prefix\n"
+                          "Clients without the keyring can then store plaintext there",
+                          "loyal keyring unrecord secret/");
+    command->add_option("prefix", arguments->prefix, "The prefix, as `loyal keyring recorded` lists it")->required();
+    add_text_form(command, arguments->form);
+    when_chosen(command, commands.context,
+                [&globals, arguments] { return unrecord_keyring_prefix(globals, *arguments); });
+}
+
 }  // namespace
 
 void add_keyring_commands(CLI::App& app, CommandContext& context) {
@@ -422,11 +494,14 @@ void add_keyring_commands(CLI::App& app, CommandContext& context) {
         command
             ->add_option("prefix", arguments.prefix, "Encrypt the values of keys with this prefix; '' means all keys")
             ->required();
+        command->add_flag("--no-record", arguments.no_record,
+                          "Do not record the prefix in the cluster, which needs a quorum and the admin permission on "
+                          "the prefix. Clients without the keyring can then store plaintext there");
         add_text_form(command, arguments.form);
     };
     takes_prefix(commands.add("new", new_keyring,
                               "Create a keyring file for this cluster\n"
-                              "It has one prefix and one key",
+                              "It has one key and one prefix, which the cluster records as encrypted",
                               "loyal keyring new secret/ --keyring app.keyring"));
     add_text_form(commands.add("show", show_keyring,
                                "Print the keyring's cluster, prefixes, keys and fingerprint\n"
@@ -437,6 +512,7 @@ void add_keyring_commands(CLI::App& app, CommandContext& context) {
                               "Encrypt another prefix\n"
                               "Its existing values then need `reencrypt --plaintext`",
                               "loyal keyring add-prefix tokens/ --keyring app.keyring"));
+    add_record_commands(commands);
     add_rotation_commands(commands);
     add_sharing_commands(commands);
     commands.add("adopt", adopt_cluster,

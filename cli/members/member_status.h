@@ -39,7 +39,7 @@ struct MemberStatus {
 [[nodiscard]] bool awaits_upgrade(const config::Cluster& cluster, const std::vector<MemberStatus>& members);
 // Like awaits_upgrade(), but for membership changes that set timers or the state format.
 [[nodiscard]] bool timers_await_upgrade(const config::Cluster& cluster, const std::vector<MemberStatus>& members);
-// Returns true if enough members report that a change removes the clients of former approvers (protocol rule G26).
+// Returns true if enough members report that a change removes the clients of former approvers (protocol rule G27).
 [[nodiscard]] bool removes_former_approvers(const config::Cluster& cluster, const std::vector<MemberStatus>& members);
 // Returns the IDs of the reachable members whose release does not support membership changes.
 [[nodiscard]] ReplicaNumbers of_older_releases(const std::vector<MemberStatus>& members);

@@ -71,6 +71,10 @@ struct ActionDescriber {
                                   "idle sessions are deleted too, which is unsafe for clients before 0.3.0",
                                   exact_duration_text(idle.ms));
     }
+    std::string operator()(const kvstore::PrefixEncryption& change) const {
+        return fmt::format("the values of keys that begin with {} {}", key_for(audience, change.prefix),
+                           change.remove ? "are no longer recorded as encrypted" : "must be encrypted");
+    }
     std::string operator()(const kvstore::KeyChange& change) const {
         const std::string key = key_for(audience, change.key);
         if (!change.value) {

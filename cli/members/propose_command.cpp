@@ -1,5 +1,5 @@
-// `loyal propose` (add-client, remove-client, grant, revoke, compact, rule, erase, lock-idle-time, put, del, batch):
-// proposes operations that need the approval of several parties.
+// `loyal propose` (add-client, remove-client, grant, revoke, compact, rule, erase, encryption, lock-idle-time, put,
+// del, batch): proposes operations that need the approval of several parties.
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
@@ -26,7 +26,7 @@ struct TypedAction {
     std::string rights;
     ValueArgument value;
     std::uint64_t revision = present_revision;
-    bool erase = false, once = false, repeat = false, any_revision = false;
+    bool erase = false, remove = false, once = false, repeat = false, any_revision = false;
     TextForm form = TextForm::plain;
     RuleArguments rule;
     GrantOptions keys;
@@ -101,6 +101,12 @@ Answer<void> read_lock_idle_time(const TypedAction& typed, ProposedOperations& o
         }
     }
     operations.on_records.emplace_back(idle);
+    return {};
+}
+
+Answer<void> read_encryption(const TypedAction& typed, ProposedOperations& operations) {
+    const Bytes prefix = TRY(decode_text(typed.subject, typed.form, "prefix"));
+    operations.on_records.emplace_back(kvstore::PrefixEncryption{prefix, typed.remove});
     return {};
 }
 
@@ -228,7 +234,16 @@ std::vector<ActionParser> add_rule_operations(CLI::App& group) {
                             "loyal propose lock-idle-time 24h", read_lock_idle_time);
     idle.command->add_option("duration", idle.typed->subject, "From 1s to 3650d, or `off` to keep such locks forever")
         ->required();
-    return {rule, erase, idle};
+
+    const ActionParser encryption(
+        group, "encryption",
+        "Record that the values below a prefix are encrypted\n"
+        "Use it for a shared prefix, which has no admin that could run `loyal keyring record`",
+        "loyal propose encryption shared/secrets/", read_encryption);
+    encryption.command->add_option("prefix", encryption.typed->subject, "The prefix")->required();
+    encryption.command->add_flag("--remove", encryption.typed->remove, "Remove the record instead");
+    add_text_form(encryption.command, encryption.typed->form);
+    return {rule, erase, idle, encryption};
 }
 
 std::vector<ActionParser> add_key_operations(CLI::App& group) {
@@ -273,10 +288,10 @@ Answer<void> append_batched(const std::string& line, ProposedOperations& operati
     try {
         parse_arguments(parser, words);
     } catch (const CLI::Error& error) {
-        return refuse_input(
-            fmt::format("\"{}\": {}; each operation of a batch is add-client, remove-client, grant, "
-                        "revoke, compact, rule, erase or lock-idle-time, in quotes together with its arguments",
-                        line, error.what()));
+        return refuse_input(fmt::format(
+            "\"{}\": {}; each operation of a batch is add-client, remove-client, grant, "
+            "revoke, compact, rule, erase, encryption or lock-idle-time, in quotes together with its arguments",
+            line, error.what()));
     }
     return std::ranges::find_if(known, [](const ActionParser& each) { return each.command->parsed(); })
         ->append(operations);

@@ -50,29 +50,50 @@ struct WriteEncrypter {
                        kvstore::ClientAdd, kvstore::ClientRemove, kvstore::RightGrant, kvstore::RightRevoke,
                        kvstore::ClientQuery, kvstore::SnapshotTake, kvstore::MembersStep, kvstore::MembersQuery,
                        kvstore::UsageQuery, kvstore::RightSuspend, kvstore::GuestLimit, kvstore::ApprovalQuery,
-                       kvstore::ProposalQuery, kvstore::ShareQuery> auto&) const {
+                       kvstore::ProposalQuery, kvstore::ShareQuery, kvstore::PrefixEncryption> auto&) const {
         return {};
     }
 };
 
 struct RangeFinder {
-    bool operator()(const kvstore::Range& range) const { return range.end && reads_values(range); }
-    bool operator()(const kvstore::Delete& erase) const { return erase.end && erase.want_previous; }
-    bool operator()(const kvstore::Txn& txn) const {
-        const auto has_range = [this](const kvstore::TxnOperation& step) { return std::visit(*this, step); };
-        return std::any_of(txn.then.begin(), txn.then.end(), has_range) ||
-               std::any_of(txn.otherwise.begin(), txn.otherwise.end(), has_range);
+    std::optional<Scope> scope;
+
+    void add(const Bytes& begin, const Bytes& end) {
+        if (!scope) {
+            scope = {begin, end};
+        }
+        if (text_of(begin) < text_of(scope->begin)) {
+            scope->begin = begin;
+        }
+        if (!scope->end.empty() && (end.empty() || text_of(end) > text_of(scope->end))) {
+            scope->end = end;
+        }
     }
-    bool operator()(
+    void operator()(const kvstore::Range& range) {
+        if (range.end && reads_values(range)) {
+            add(range.begin, *range.end);
+        }
+    }
+    void operator()(const kvstore::Delete& erase) {
+        if (erase.end && erase.want_previous) {
+            add(erase.key, *erase.end);
+        }
+    }
+    void operator()(const kvstore::Txn& txn) {
+        for (const auto* branch : {&txn.then, &txn.otherwise}) {
+            for (const kvstore::TxnOperation& step : *branch) {
+                std::visit(*this, step);
+            }
+        }
+    }
+    void operator()(
         const kvstore::OneOf<kvstore::Put, kvstore::CompareAndSet, kvstore::LeaseGrant, kvstore::LeaseRevoke,
                              kvstore::LeaseKeepAlive, kvstore::LockAcquire, kvstore::LockRelease, kvstore::Compact,
                              kvstore::LeaseQuery, kvstore::LockQuery, kvstore::ClientAdd, kvstore::ClientRemove,
                              kvstore::RightGrant, kvstore::RightRevoke, kvstore::ClientQuery, kvstore::SnapshotTake,
                              kvstore::MembersStep, kvstore::MembersQuery, kvstore::UsageQuery, kvstore::RightSuspend,
                              kvstore::GuestLimit, kvstore::ProposalStep, kvstore::ApprovalQuery, kvstore::ProposalQuery,
-                             kvstore::ShareQuery> auto&) const {
-        return false;
-    }
+                             kvstore::ShareQuery, kvstore::PrefixEncryption> auto&) {}
 };
 
 // Returns the items that one step of a transaction has read, or null.
@@ -88,12 +109,10 @@ kvstore::RangeResult* items_in(kvstore::TxnPart& part) {
 
 }  // namespace
 
-bool returns_range(const kvstore::Operation& operation) {
-    return std::visit(RangeFinder{}, operation);
-}
-
-bool returns_range(const kvstore::Txn& txn) {
-    return RangeFinder{}(txn);
+std::optional<Scope> scope_of(const kvstore::Operation& operation) {
+    RangeFinder finder;
+    std::visit(finder, operation);
+    return std::move(finder.scope);
 }
 
 Result<void> check_sort_order(const crypto::Keyring& keyring, const kvstore::Range& range) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 
 #include "crypto/encrypted_value.h"
 #include "kvstore/operation/operation.h"
@@ -12,10 +13,14 @@ namespace loyal::client {
 // Decrypts one value in place, like crypto::decrypt_value().
 using DecryptValue = std::function<Result<void>(ByteView key, Bytes& value, crypto::ValueOf kind)>;
 
-// Returns true if `operation` may return the values of a key range. The caller has not chosen those keys, so such a
-// result may have placeholders, while an operation that names all its keys fails.
-[[nodiscard]] bool returns_range(const kvstore::Operation& operation);
-[[nodiscard]] bool returns_range(const kvstore::Txn& txn);
+// The keys in [begin, end), where an empty `end` means no upper bound.
+struct Scope {
+    Bytes begin, end;
+};
+// Returns a range that contains all the key ranges whose values `operation` may return, or nullopt if there is none.
+// The caller has not chosen those keys, so such a result may have placeholders, while an operation that names all its
+// keys fails.
+[[nodiscard]] std::optional<Scope> scope_of(const kvstore::Operation& operation);
 
 // Fails if the replicas would have to sort by encrypted values.
 [[nodiscard]] Result<void> check_sort_order(const crypto::Keyring& keyring, const kvstore::Range& range);

@@ -39,7 +39,7 @@ struct ProvenValues {
                        kvstore::RightGrant, kvstore::RightRevoke, kvstore::ClientQuery, kvstore::SnapshotTake,
                        kvstore::MembersStep, kvstore::MembersQuery, kvstore::UsageQuery, kvstore::RightSuspend,
                        kvstore::GuestLimit, kvstore::ProposalStep, kvstore::ApprovalQuery, kvstore::ProposalQuery,
-                       kvstore::ShareQuery> auto&) const {
+                       kvstore::ShareQuery, kvstore::PrefixEncryption> auto&) const {
         return {};
     }
 };

@@ -58,7 +58,7 @@ constexpr MemberName member_names[] = {
     MEMBERS(consensus::RecoverAck, nonce, proven, new_view, view_changes)
     MEMBERS(consensus::StateRequest, checkpoint, part, index, names, count)
     MEMBERS(consensus::StateChunk, checkpoint, part, index, available, content)
-    MEMBERS(wire::Welcome, replica, view, primary, hlc)
+    MEMBERS(wire::Welcome, replica, view, primary, hlc, encrypted_prefixes)
     MEMBERS(wire::Reply, replica, session, view, hlc, outcomes, wants_copy)
     MEMBERS(wire::OutcomeReply, seq, outcome)
     MEMBERS(kvstore::Outcome, height, view, hlc, revision, status, result)

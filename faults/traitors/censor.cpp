@@ -46,8 +46,8 @@ struct KeysOf {
                              kvstore::LeaseQuery, kvstore::ClientAdd, kvstore::ClientRemove, kvstore::RightGrant,
                              kvstore::RightRevoke, kvstore::ClientQuery, kvstore::SnapshotTake, kvstore::MembersStep,
                              kvstore::MembersQuery, kvstore::UsageQuery, kvstore::RightSuspend, kvstore::GuestLimit,
-                             kvstore::ProposalStep, kvstore::ApprovalQuery, kvstore::ProposalQuery,
-                             kvstore::ShareQuery> auto&) const {}
+                             kvstore::ProposalStep, kvstore::ApprovalQuery, kvstore::ProposalQuery, kvstore::ShareQuery,
+                             kvstore::PrefixEncryption> auto&) const {}
 };
 
 std::vector<Bytes> keys_of(const kvstore::Operation& operation) {

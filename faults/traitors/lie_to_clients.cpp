@@ -11,6 +11,7 @@
 #include "faults/traitors/behaviours.h"
 #include "faults/traitors/tools.h"
 #include "kvstore/checkpoint/tree_proof_check.h"
+#include "kvstore/operation/encrypted_prefixes.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/tree/read_result.h"
 #include "kvstore/tree/tree_entries.h"
@@ -49,7 +50,14 @@ class LieToClients final : public FaultModel {
     }
 
  private:
-    void distort(wire::Welcome& message) const { mislead(message.view, message.hlc), message.primary = self_; }
+    // Hides the encrypted prefixes in order to get plaintext, or else claims that all keys are encrypted.
+    void distort(wire::Welcome& message) const {
+        mislead(message.view, message.hlc);
+        message.primary = self_;
+        message.encrypted_prefixes = message.encrypted_prefixes.empty()
+                                         ? kvstore::encode_encrypted_prefixes({kvstore::EncryptedPrefix()})
+                                         : Bytes();
+    }
     void distort(wire::Reply& message);
     void distort(wire::ReadReply& message);
     void distort(wire::Refusal&) const {}

@@ -49,7 +49,7 @@ struct SharedState {
     std::string etcd_version;       // The version that the gateway reports, as MAJOR.MINOR.PATCH.
     std::uint64_t progress_ms = 0;  // Interval between progress notifications for watches that request them.
     std::uint64_t timeout_ms = 0;   // How long to wait for the cluster if a request has no deadline.
-    client::Undecryptable undecryptable = client::Undecryptable::placeholder;
+    client::Undecryptable undecryptable = client::Undecryptable::automatic;
     bool ignores_compact = false;  // If true, Compact succeeds and discards nothing.
     OncePerMinute compact_notice;
 

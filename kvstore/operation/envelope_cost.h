@@ -25,6 +25,7 @@ struct EnvelopeCost {
     void operator()(const Delete& erase) { scans = scans || erase.end; }
     // These can name a stored proposal in a few bytes, and a replica then decodes all of it.
     void operator()(const OneOf<ProposalStep, ApprovalQuery> auto&) { scans = true; }
+    void operator()(const PrefixEncryption&) { scans = true; }
     void operator()(const Txn& txn) {
         steps += txn.compares.size() + txn.then.size() + txn.otherwise.size();
         scans = scans || steps > plain_steps_max;

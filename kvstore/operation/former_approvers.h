@@ -1,4 +1,4 @@
-// Decides which clients a membership change removes because they stop being approvers (protocol rule G26).
+// Decides which clients a membership change removes because they stop being approvers (protocol rule G27).
 #pragma once
 
 #include <cstdint>

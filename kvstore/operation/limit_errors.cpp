@@ -46,7 +46,7 @@ struct LimitExposure {
     void operator()(const OneOf<CompareAndSet, Range, LeaseRevoke, LeaseKeepAlive, LockAcquire, LockRelease, Compact,
                                 LeaseQuery, LockQuery, ClientAdd, ClientRemove, RightGrant, RightRevoke, ClientQuery,
                                 SnapshotTake, MembersStep, MembersQuery, UsageQuery, RightSuspend, GuestLimit,
-                                ProposalStep, ApprovalQuery, ProposalQuery, ShareQuery> auto&) {}
+                                ProposalStep, ApprovalQuery, ProposalQuery, ShareQuery, PrefixEncryption> auto&) {}
 };
 
 LimitExposure exposure_of(const Operation& operation) {
@@ -87,7 +87,11 @@ std::string explain_exhausted(const Operation& operation) {
         return "this party is at its limit of " + std::to_string(proposals_per_approver_max) + " proposals or " +
                std::to_string(changes_per_party_max) +
                " proposed changes, which count until they are executed or expire, or the cluster is at its limit of " +
-               std::to_string(prefix_rules_max) + " prefix rules";
+               std::to_string(prefix_rules_max) + " prefix rules or at that of encrypted prefixes";
+    }
+    if (std::holds_alternative<PrefixEncryption>(operation)) {
+        return "the cluster is at its limit of encrypted prefixes, or the organization is at its share of them; "
+               "remove unused ones with `loyal keyring unrecord`, or replace several with a shorter common prefix";
     }
     if (std::holds_alternative<ClientAdd>(operation)) {
         return "the cluster is at its limit of " + std::to_string(limits::known_clients_max) +
@@ -197,7 +201,7 @@ class SuspectKeys {
     void operator()(const OneOf<Range, LeaseGrant, LeaseRevoke, LeaseKeepAlive, LockAcquire, LockRelease, Compact,
                                 LeaseQuery, LockQuery, ClientAdd, ClientRemove, RightGrant, RightRevoke, ClientQuery,
                                 SnapshotTake, MembersStep, MembersQuery, UsageQuery, RightSuspend, GuestLimit,
-                                ProposalStep, ApprovalQuery, ProposalQuery, ShareQuery> auto&) {}
+                                ProposalStep, ApprovalQuery, ProposalQuery, ShareQuery, PrefixEncryption> auto&) {}
 
  private:
     static constexpr std::size_t names_max = 4, shown_bytes_max = 128;  // A gRPC error must fit into a header.

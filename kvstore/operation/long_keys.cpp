@@ -39,7 +39,7 @@ struct LongestKey {
     std::size_t operator()(const RightSuspend& suspend) const { return suspend.prefix.size(); }
     std::size_t operator()(const OneOf<LeaseGrant, LeaseRevoke, LeaseKeepAlive, Compact, ClientAdd, ClientRemove,
                                        ClientQuery, SnapshotTake, MembersStep, MembersQuery, UsageQuery, GuestLimit,
-                                       ProposalStep, ShareQuery> auto&) const {
+                                       ProposalStep, ShareQuery, PrefixEncryption> auto&) const {
         return 0;
     }
 };
@@ -69,7 +69,7 @@ struct BoundShortener {
     void operator()(OneOf<Put, CompareAndSet, LeaseGrant, LeaseRevoke, LeaseKeepAlive, LockAcquire, LockRelease,
                           Compact, LockQuery, ClientAdd, ClientRemove, RightGrant, RightRevoke, ClientQuery,
                           SnapshotTake, MembersStep, MembersQuery, UsageQuery, RightSuspend, GuestLimit, ProposalStep,
-                          ApprovalQuery, ProposalQuery, ShareQuery> auto&) const {}
+                          ApprovalQuery, ProposalQuery, ShareQuery, PrefixEncryption> auto&) const {}
 };
 
 }  // namespace

@@ -233,6 +233,10 @@ struct Encoder {
             out.number(*limit.bytes);
         }
     }
+    void operator()(const PrefixEncryption& change) const {
+        write_head(out, Kind::prefix_encryption, flags_of({{change.remove, encryption_removes}}));
+        write_short(out, change.prefix);
+    }
     void operator()(const ProposalStep& step) const {
         write_head(out, Kind::proposal_step, static_cast<std::uint8_t>(step.kind));
         write_key(out, step.key);

@@ -42,6 +42,7 @@
 //   27 proposal query flags 1: is prefix, 2: has value bytes | rule prefix, as a key | key | after u64 | limit u32
 //                     | [value bytes u32]
 //   28 share query
+//   29 prefix encryption  flags 1: remove | prefix u8+bytes
 //   fence: name | token u64
 // Keys and names must not be empty, except for the bounds of a range that has an end and the prefix of a permission.
 // All functions in this file are pure and thread-safe.
@@ -256,6 +257,14 @@ struct GuestLimit {
     std::string guest;                     // Empty for the clients that belong to no organization.
     std::optional<std::uint64_t> bytes{};  // Nullopt selects the default.
 };
+// Records that the values below a prefix are encrypted, or removes that record (encrypted_prefixes.h). The caller needs
+// the admin permission on the prefix. Of two nested prefixes, only the shorter one is kept. Fails with
+// Status::exhausted if too many prefixes are recorded, and a removal with Status::not_found if this one is not.
+// Requires cluster feature version 10.
+struct PrefixEncryption {
+    Bytes prefix;  // An empty prefix means all keys.
+    bool remove = false;
+};
 // Lists the registered clients for an operator or an auditor. An approver of a governed cluster sees the clients of its
 // own organization and of none, and the permissions that other clients have on its prefixes.
 struct ClientQuery {
@@ -341,7 +350,7 @@ using Operation =
     std::variant<Put, Delete, CompareAndSet, Range, Txn, LeaseGrant, LeaseRevoke, LeaseKeepAlive, LockAcquire,
                  LockRelease, Compact, LeaseQuery, LockQuery, ClientAdd, ClientRemove, RightGrant, RightRevoke,
                  ClientQuery, SnapshotTake, MembersStep, MembersQuery, UsageQuery, RightSuspend, GuestLimit,
-                 ProposalStep, ApprovalQuery, ProposalQuery, ShareQuery>;
+                 ProposalStep, ApprovalQuery, ProposalQuery, ShareQuery, PrefixEncryption>;
 // The read-only operations. A replica can serve them without ordering them through consensus.
 using Query = std::variant<Range, LeaseQuery, LockQuery, ClientQuery, MembersQuery, UsageQuery, ApprovalQuery,
                            ProposalQuery, ShareQuery>;

@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "crypto/identity.h"
 #include "kvstore/operation/branches.h"
+#include "kvstore/operation/encrypted_prefixes.h"
 #include "kvstore/operation/long_keys.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/operation/prefix_rules.h"
@@ -269,6 +270,9 @@ struct Checker {
     Result<void> operator()(const ShareQuery&) const { return {}; }
     Result<void> operator()(const UsageQuery&) const { return {}; }
     Result<void> operator()(const RightSuspend& suspend) const { return check_right(suspend); }
+    Result<void> operator()(const PrefixEncryption& change) const {
+        return check_value(change.prefix, "encrypted prefix", encrypted_prefix_bytes_max);
+    }
     Result<void> operator()(const GuestLimit& limit) const {
         if (!limit.guest.empty() && !crypto::is_valid_key_name(limit.guest)) {
             return out_of_bounds("the organization's name is not valid; `loyal members` lists the organizations");

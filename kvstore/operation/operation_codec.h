@@ -37,6 +37,7 @@ enum class OperationKind : std::uint8_t {
     approval_query = 26,
     proposal_query = 27,
     share_query = 28,
+    prefix_encryption = 29,
 };
 
 inline constexpr std::uint8_t put_has_lease = 1;
@@ -69,6 +70,7 @@ inline constexpr std::uint8_t approval_query_rejections = 1;
 inline constexpr std::uint8_t proposal_query_is_prefix = 1, proposal_query_has_value_bytes = 2;
 inline constexpr std::uint8_t suspend_resumes = 1;
 inline constexpr std::uint8_t guest_limit_has_bytes = 1;
+inline constexpr std::uint8_t encryption_removes = 1;
 
 inline void write_key(crypto::CanonicalWriter& out, ByteView key) {
     LOYAL_ASSERT(key.size() <= limits::tree_key_bytes_max, "a key must be validated before it is encoded");

@@ -46,6 +46,7 @@ struct NeedsNoDiskSpace {
     bool operator()(const UsageQuery&) const { return true; }
     bool operator()(const RightSuspend&) const { return true; }
     bool operator()(const GuestLimit&) const { return true; }
+    bool operator()(const PrefixEncryption&) const { return true; }
     // The cluster's proposals are bounded too, and are needed to compact.
     bool operator()(const ProposalStep& step) const { return !is_change_key(step.key); }
 };

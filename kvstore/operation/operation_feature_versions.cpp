@@ -81,6 +81,7 @@ struct LowestVersion {
     }
     std::uint8_t operator()(const RightSuspend&) const { return consensus::feature_version_organization_limits; }
     std::uint8_t operator()(const GuestLimit&) const { return consensus::feature_version_organization_limits; }
+    std::uint8_t operator()(const PrefixEncryption&) const { return consensus::feature_version_encrypted_prefixes; }
     std::uint8_t operator()(const ProposalStep& step) const {
         return step.kind == ProposalStep::Kind::reject ? feature_version_final_proposals
                                                        : consensus::feature_version_shared_records;

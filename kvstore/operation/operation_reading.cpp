@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "crypto/identity.h"
 #include "kvstore/operation/branches.h"
+#include "kvstore/operation/encrypted_prefixes.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/operation/operation_codec.h"
 #include "kvstore/operation/prefix_rules.h"
@@ -300,6 +301,15 @@ RightSuspend read_right_suspend(CanonicalReader& in, std::uint8_t flags) {
     return suspend;
 }
 
+PrefixEncryption read_prefix_encryption(CanonicalReader& in, std::uint8_t flags) {
+    allow(in, flags, encryption_removes);
+    const ByteView prefix = read_short(in);
+    if (prefix.size() > encrypted_prefix_bytes_max) {
+        in.reject();
+    }
+    return {{prefix.begin(), prefix.end()}, flags != 0};
+}
+
 GuestLimit read_guest_limit(CanonicalReader& in, std::uint8_t flags) {
     GuestLimit limit{read_name(in, true)};
     if (flags != 0) {
@@ -388,6 +398,7 @@ Operation read_operation(CanonicalReader& in) {
         case Kind::usage_query: allow(in, flags, usage_query_guests); return UsageQuery{flags != 0};
         case Kind::right_suspend: allow(in, flags, suspend_resumes); return read_right_suspend(in, flags);
         case Kind::guest_limit: allow(in, flags, guest_limit_has_bytes); return read_guest_limit(in, flags);
+        case Kind::prefix_encryption: return read_prefix_encryption(in, flags);
         default: allow(in, flags, 0); break;
     }
     switch (static_cast<Kind>(kind)) {

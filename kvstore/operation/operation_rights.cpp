@@ -100,6 +100,7 @@ struct Needs {
         return client.affiliation && may(client, below(suspend.prefix), right_admin);
     }
     bool operator()(const GuestLimit&) const { return client.affiliation && client.affiliation->manages; }
+    bool operator()(const PrefixEncryption& change) const { return may(client, below(change.prefix), right_admin); }
     bool operator()(const ProposalStep& step) const {
         return is_change_key(step.key) ? may_anything(client, right_write) : is_operator_or_approver(client);
     }

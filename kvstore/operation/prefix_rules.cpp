@@ -172,6 +172,12 @@ std::string RuleViolation::text() const {
     if (const char* refusal = journal_refusal_text(flag)) {
         return fmt::format("the prefix {} has a journal: {}", shown, refusal);
     }
+    if (flag == prefix_is_encrypted) {
+        return fmt::format(
+            "the prefix {} is encrypted, but the value is plaintext; give the client or gateway the keyring of that "
+            "prefix (--keyring)",
+            shown);
+    }
     if (flag == ClosedPrefix::violation_flag) {
         return fmt::format("an approved proposal is deleting the keys below {} in order to set a rule; retry later",
                            shown);
@@ -197,7 +203,7 @@ Bytes encode_violation(const RuleViolation& violation) {
 std::optional<RuleViolation> decode_violation(ByteView result) {
     const auto is_known = [](std::uint8_t flag) {
         return (std::has_single_bit(flag) && flag <= seal_system) || journal_refusal_text(flag) != nullptr ||
-               flag == ClosedPrefix::violation_flag;
+               flag == ClosedPrefix::violation_flag || flag == prefix_is_encrypted;
     };
     if (result.empty() || !is_known(result.front()) || result.size() > 1 + rule_violation_prefix_bytes_max) {
         return std::nullopt;

@@ -67,6 +67,8 @@ struct RuleBook {
 // The reasons why a journal refuses a put (protocol rule G25). Release 0.4.0 reports them as a missing permission.
 inline constexpr std::uint8_t journal_refuses_lease = 32, journal_refuses_key = 33, journal_refuses_value = 34;
 inline constexpr std::uint8_t journal_needs_signatures = 35, journal_share_is_used = 36;
+// The operation has a plaintext value for an encrypted prefix (G26). Release 0.6.0 reports a missing permission.
+inline constexpr std::uint8_t prefix_is_encrypted = 37;
 
 // A prefix that accepts no puts, because an approved proposal is deleting its keys in several steps.
 struct ClosedPrefix {

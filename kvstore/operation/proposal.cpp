@@ -21,6 +21,7 @@ enum class ActionKind : std::uint8_t {
     rule_with_options = 7,
     erasure_under_any_rule = 8,
     rule_with_share = 9,
+    prefix_encryption = 10,
 };
 
 // A proposal is stored as one value. This leaves space for the longest key and the other fields.
@@ -73,6 +74,11 @@ struct ActionWriter {
         begin(ActionKind::lock_idle_time);
         out.number(idle.ms);
     }
+    void operator()(const PrefixEncryption& change) const {
+        begin(ActionKind::prefix_encryption);
+        write_short(out, change.prefix);
+        out.number(static_cast<std::uint8_t>(change.remove));
+    }
 };
 
 bool read_boolean(crypto::CanonicalReader& in) {
@@ -115,6 +121,8 @@ Action read_action(crypto::CanonicalReader& in) {
         case ActionKind::lock_idle_time: return LockIdleTime{in.number<std::uint64_t>()};
         case ActionKind::rule_with_options: return read_rule_with_options(in, false);
         case ActionKind::rule_with_share: return read_rule_with_options(in, true);
+        case ActionKind::prefix_encryption:
+            return PrefixEncryption{bytes_of(text_of(read_short(in))), read_boolean(in)};
         case ActionKind::erasure_under_any_rule:
             return RecordErasure{read_key(in, false), Revision(in.number<std::uint64_t>()), true, read_boolean(in)};
     }
@@ -140,6 +148,7 @@ struct ActionChecker {
                                 "an erasure of any revision needs `any_rule` and the revision 0");
     }
     Result<void> operator()(const Compact& compact) const { return check_operation(compact); }
+    Result<void> operator()(const PrefixEncryption& change) const { return check_operation(change); }
     Result<void> operator()(const KeyChange& change) const {
         TRY(check_operation(Delete{change.key}));
         TRY(demand_of_action(actions == 1, "a put or delete must be the only action of its proposal"));
@@ -167,7 +176,9 @@ std::uint8_t feature_version_of(const std::vector<Action>& actions) {
         const auto* rule = std::get_if<PrefixRule>(&each);
         return rule != nullptr && rule->journal_share;
     };
-    return std::ranges::any_of(actions, sets_share)                ? feature_version_journal_shares
+    const auto records_encryption = [](const Action& each) { return std::holds_alternative<PrefixEncryption>(each); };
+    return std::ranges::any_of(actions, records_encryption)        ? consensus::feature_version_encrypted_prefixes
+           : std::ranges::any_of(actions, sets_share)              ? feature_version_journal_shares
            : std::ranges::any_of(actions, needs_feature_version_8) ? feature_version_rule_options
                                                                    : std::uint8_t{0};
 }

@@ -15,6 +15,7 @@
 //   7 rule with options        rule | journal u8 | keys to delete u8
 //   8 erasure under any rule   key u16+bytes | revision u64 | any revision u8
 //   9 rule with a share        as 7 | share u64
+//  10 prefix encryption        prefix u8+bytes | remove u8
 //
 // A new meaning needs a new kind. An earlier release then cannot decode the proposal, so it never shows its approver
 // less than the proposal does.
@@ -64,8 +65,9 @@ struct LockIdleTime {
     static constexpr std::uint64_t ms_min = 1'000, ms_max = 3'650 * 86'400'000ULL;
     std::uint64_t ms = 0;  // 0 keeps such records forever.
 };
-// Client actions and compactions need a governed cluster. Compact::keep_changes is not encoded.
-using Action = std::variant<consensus::ClientAction, PrefixRule, RecordErasure, Compact, KeyChange, LockIdleTime>;
+// Client actions, compactions and PrefixEncryption need a governed cluster. Compact::keep_changes is not encoded.
+using Action = std::variant<consensus::ClientAction, PrefixRule, RecordErasure, Compact, KeyChange, LockIdleTime,
+                            PrefixEncryption>;
 [[nodiscard]] bool needs_feature_version_8(const Action& action);
 // Returns the lowest cluster feature version that can decode the actions, or 0 if every one with proposals can.
 [[nodiscard]] std::uint8_t feature_version_of(const std::vector<Action>& actions);

@@ -28,9 +28,10 @@ BlockBudget::Account& BlockBudget::account_of(const consensus::ClientId& id, con
     }
     const auto* step = std::get_if<ProposalStep>(&operation);
     if (client.affiliation->approves &&
-        (step != nullptr ? !is_change_key(step->key)
-                         : is_any_kind_of<MembersStep, MembersQuery, ClientAdd, ClientRemove, ClientQuery, RightGrant,
-                                          RightRevoke, RightSuspend, GuestLimit, UsageQuery>(operation))) {
+        (step != nullptr
+             ? !is_change_key(step->key)
+             : is_any_kind_of<MembersStep, MembersQuery, ClientAdd, ClientRemove, ClientQuery, RightGrant, RightRevoke,
+                              RightSuspend, GuestLimit, UsageQuery, PrefixEncryption>(operation))) {
         return administrative_accounts_.try_emplace(id, Account{.is_administrative = true}).first->second;
     }
     const std::string& organization = client.affiliation->organization;

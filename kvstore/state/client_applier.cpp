@@ -1,4 +1,4 @@
-// Applies the operations that change clients and their permissions (rights.h). The caller's own permission to make the
+// Applies the operations that change clients and what they may do (rights.h). The caller's own permission to make the
 // change has already been checked (operation_rights.cpp), except for the organization of the changed client.
 #include <algorithm>
 
@@ -175,6 +175,40 @@ Result<Applied> OperationApplier::limit_guest(const Caller& caller, const GuestL
         return done(Status::not_found);
     }
     writer_.note_changed_clients();
+    return done(Status::ok);
+}
+
+// Each organization may use an equal share of the list. The authors of existing keys are unknown, so every client that
+// may have written them counts as a writer.
+Result<Applied> OperationApplier::record_encryption(const PrefixEncryption& change) {
+    EncryptionRecords& records = writer_.encryption();
+    WorkMeter& meter = writer_.meter();
+    if (!records.is_changed_by(change)) {
+        return done(change.remove ? Status::not_found : Status::ok);
+    }
+    const consensus::Policy* policy = governor_.policy();
+    const consensus::Organization* owner = policy != nullptr ? policy->owner_of(change.prefix) : nullptr;
+    bool has_keys = false;
+    const auto look = [&]() -> Result<void> {
+        meter.add(price::key_change + records.list().size() * (1 + (owner != nullptr ? owner->prefixes.size() : 0) /
+                                                                       price::entries_per_unit));
+        return writer_.reader().walk(change.prefix, end_of_prefix(change.prefix), false, [&](ByteView, const KeyView&) {
+            has_keys = true;
+            return false;
+        });
+    };
+    if (!TRY(meter.try_read(look))) {
+        return out_of_work();
+    }
+    if (!change.remove && (records.bytes_with(change.prefix) > encrypted_list_bytes_max ||
+                           (owner != nullptr && records.bytes_with(change.prefix, owner) >
+                                                    encrypted_list_bytes_max / policy->organizations.size()))) {
+        return done(Status::exhausted);
+    }
+    records.apply(writer_, change);
+    if (!change.remove && has_keys) {
+        records.assume_writes(writer_, change.prefix);
+    }
     return done(Status::ok);
 }
 

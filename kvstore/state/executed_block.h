@@ -77,6 +77,8 @@ struct ExecutedBlock {
     std::vector<Bytes> executed_proposals = {};
     // True if the state records the last regular checkpoint's root, so that no extra checkpoint replaces it (S8).
     bool records_regular_root = false;
+    // The encoded list of encrypted prefixes, if this block changed it (protocol rule G26).
+    std::optional<Bytes> encrypted_prefixes = {};
 };
 
 // Switches that let tests disable individual protocol rules during execution (StateMachineOptions::rules_off).

@@ -300,7 +300,7 @@ void Governor::end_block() {
     writer_.put(StateTable::meta, view_of(governance_key), encode_governance(*changed_));
 }
 
-// ---- Entering the next epoch (rules G15 and G26)
+// ---- Entering the next epoch (rules G15 and G27)
 
 void Governor::enter_epoch() {
     consensus::Configuration next = governance_->decision->roster;

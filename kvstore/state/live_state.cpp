@@ -149,6 +149,7 @@ Result<LiveState> load_state(StoredRecords& stored, const ClientDirectory::Clien
     live.closed_prefixes = TRY(load_system_key(stored, closed_key, decode_closed_prefixes));
     live.journals = TRY(load_system_key(stored, journals_key, decode_journal_list));
     live.journal_shares = TRY(JournalShares::load(stored));
+    live.encryption = TRY(EncryptionRecords::load(stored));
     live.proposals = TRY(ProposalIndex::load(stored));
     live.free_locks = TRY(FreeLocks::load(stored));
     const auto readings = TRY(stored.find(StateTable::lease_items, upkeep_key(Upkeep::session_times)));

@@ -8,6 +8,7 @@
 #include "kvstore/journal/journal.h"
 #include "kvstore/operation/prefix_rules.h"
 #include "kvstore/operation/rights.h"
+#include "kvstore/state/encryption_records.h"
 #include "kvstore/state/holdings.h"
 #include "kvstore/state/journal_shares.h"
 #include "kvstore/state/locks.h"
@@ -36,6 +37,7 @@ struct LiveState {
     ProposalIndex proposals = {};
     JournalList journals = {};
     JournalShares journal_shares = {};
+    EncryptionRecords encryption = {};
     FreeLocks free_locks = {};
     IdleSessions idle_sessions = {};
     std::optional<std::uint64_t> timestamp_lead_ms = {};  // See StorageLedger::pass_time().

@@ -85,7 +85,11 @@ Result<Applied> OperationApplier::apply(Caller& caller, const Operation& operati
         Result<Applied> operator()(const RightSuspend& each) const { return applier.suspend(caller, each); }
         Result<Applied> operator()(const GuestLimit& each) const { return applier.limit_guest(caller, each); }
         Result<Applied> operator()(const ProposalStep& each) const { return applier.take_step(each); }
+        Result<Applied> operator()(const PrefixEncryption& each) const { return applier.record_encryption(each); }
     };
+    if (const auto violation = writer_.violation_of_encryption(operation)) {
+        return violates(*violation);
+    }
     const std::size_t leases_before = writer_.leases().size();
     auto applied = std::visit(Dispatch{*this, caller}, operation);
     if (applied && writer_.leases().size() > leases_before &&
@@ -481,6 +485,9 @@ Result<Applied> OperationApplier::acquire(const Caller& caller, const LockAcquir
     const auto status = TRY(check_lease(caller, acquire.lease, true));
     if (status != Status::ok) {
         return refused(status);
+    }
+    if (!acquire.value.empty()) {
+        writer_.note_writer(acquire.name);
     }
     return acquire_lock(writer_, acquire, caller.client).map([](const LockAnswer& answer) {
         if (answer.exceeded_quota) {

@@ -64,6 +64,7 @@ class OperationApplier {
     [[nodiscard]] Result<Applied> revoke(const Caller& caller, const RightRevoke& revoke);
     [[nodiscard]] Result<Applied> suspend(const Caller& caller, const RightSuspend& suspend);
     [[nodiscard]] Result<Applied> limit_guest(const Caller& caller, const GuestLimit& limit);
+    [[nodiscard]] Result<Applied> record_encryption(const PrefixEncryption& change);
     // Returns true unless the cluster is governed and the client belongs to another organization than the caller.
     [[nodiscard]] bool may_change(const Caller& caller, const consensus::ClientId& client) const;
 

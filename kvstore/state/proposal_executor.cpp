@@ -268,6 +268,8 @@ Result<Status> ProposalExecutor::plan_actions() {
             continue;
         } else if (policy == nullptr) {
             status = Status::invalid;
+        } else if (const auto* encryption = std::get_if<PrefixEncryption>(&action)) {
+            status = plan_encryption(*encryption);
         } else if (const auto* compact = std::get_if<Compact>(&action)) {
             compaction_ = *compact;
             status = compact->revision > writer_.meta().revision ? Status::future_revision : Status::ok;
@@ -292,8 +294,26 @@ Result<Status> ProposalExecutor::plan_actions() {
     return applies ? Status::ok : Status::no_client;
 }
 
+// The proposal's earlier actions count with the prefixes that they add, and not with those that they remove.
+Status ProposalExecutor::plan_encryption(const PrefixEncryption& change) {
+    const EncryptionRecords& records = writer_.encryption();
+    if (change.remove) {
+        return Status::ok;
+    }
+    writer_.meter().add(records.list().size());
+    const bool fits = records.bytes_with(change.prefix) + encrypted_bytes_ <= encrypted_list_bytes_max;
+    encrypted_bytes_ += change.prefix.size() + encrypted_prefix_overhead_bytes;
+    return fits ? Status::ok : Status::exhausted;
+}
+
 Result<Status> ProposalExecutor::plan_key_change(const KeyChange& change) {
     const auto value_bytes = change.value ? std::optional(change.value->size()) : std::nullopt;
+    // The prefix may have been recorded after the change was proposed.
+    if (const auto violation =
+            writer_.violation_of_encryption(CompareAndSet{.key = change.key, .value = change.value})) {
+        result_ = encode_violation(*violation);
+        return Status::denied;
+    }
     if (const auto violation = TRY(violation_by(writer_, change.key, Intent::approved_change, value_bytes))) {
         result_ = encode_violation(*violation);
         return Status::denied;
@@ -402,6 +422,12 @@ Result<void> ProposalExecutor::execute() {
                               : writer_.delete_key(change->key, approved).map([](bool) {}));
         } else if (const auto* idle = std::get_if<LockIdleTime>(&action)) {
             writer_.free_locks().set_idle_time(writer_, idle->ms);
+        } else if (const auto* encryption = std::get_if<PrefixEncryption>(&action);
+                   encryption != nullptr && writer_.encryption().is_changed_by(*encryption)) {
+            writer_.encryption().apply(writer_, *encryption);
+            if (!encryption->remove) {
+                writer_.encryption().assume_writes(writer_, encryption->prefix);
+            }
         }
     }
     if (book_) {

@@ -92,6 +92,7 @@ class ProposalExecutor {
     [[nodiscard]] Status plan_journal(const PrefixRule& rule);
     [[nodiscard]] Result<Status> plan_empty_prefix(const PrefixRule& rule);
     [[nodiscard]] Result<Status> plan_rule_removal(const Bytes& prefix);
+    [[nodiscard]] Status plan_encryption(const PrefixEncryption& change);
     [[nodiscard]] Result<Status> plan_erasure(const RecordErasure& erasure);
     [[nodiscard]] bool has_left(const Seal& creator) const;
     // Does the work that can take several steps. Returns true if none is left.
@@ -129,6 +130,7 @@ class ProposalExecutor {
     bool leaves_keys_ = false;  // True if a later step has to delete more.
     std::vector<Bytes> journal_erasures_;
     std::optional<std::vector<const ClientRecord*>> colleagues_;  // The clients of the caller's organization.
+    std::size_t encrypted_bytes_ = 0;  // What the actions planned so far add to the list of encrypted prefixes.
 };
 
 }  // namespace loyal::kvstore

@@ -45,14 +45,14 @@ struct DeletesJournaledKey {
     bool operator()(const OneOf<Put, Range, LeaseGrant, LeaseRevoke, LeaseKeepAlive, LockAcquire, LockRelease, Compact,
                                 LeaseQuery, LockQuery, ClientAdd, ClientRemove, RightGrant, RightRevoke, ClientQuery,
                                 SnapshotTake, MembersStep, MembersQuery, UsageQuery, RightSuspend, GuestLimit,
-                                ProposalStep, ApprovalQuery, ProposalQuery, ShareQuery> auto&) const {
+                                ProposalStep, ApprovalQuery, ProposalQuery, ShareQuery, PrefixEncryption> auto&) const {
         return false;
     }
 };
 
 // Returns true if the first block of the next epoch changes clients. New approvers cannot trigger that block with a
 // write of their own (rule G3), and a policy, its actions and removals must take effect in an idle cluster too (G21,
-// G26).
+// G27).
 bool epoch_needs_block(const LiveState& live, const Charter& charter, std::uint8_t feature_version) {
     const auto& decision = live.governance->decision;
     if (!decision || live.meta.height < live.governance->last) {
@@ -211,6 +211,9 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
     }
     if (executor.changed_clients()) {
         executed.clients = clients();
+    }
+    if (live_.encryption.take_change()) {
+        executed.encrypted_prefixes = encrypted_prefixes();
     }
     auto results = std::make_shared<BlockResults>();
     results->height = block.header.height;

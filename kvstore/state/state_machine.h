@@ -134,6 +134,7 @@ class StateMachine {
     }
 
     [[nodiscard]] const std::shared_ptr<const consensus::Governance>& governance() const { return live_.governance; }
+    [[nodiscard]] Bytes encrypted_prefixes() const { return encode_encrypted_prefixes(live_.encryption.list()); }
     // Returns the usage of every storage quota and guest limit, from memory. Empty unless the cluster is governed.
     [[nodiscard]] std::vector<QuotaUse> quota_use() const { return live_.ledger.quota_use(); }
     [[nodiscard]] std::uint64_t lock_idle_ms() const { return live_.free_locks.idle_ms(); }

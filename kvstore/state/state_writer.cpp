@@ -66,6 +66,17 @@ ChangeId StateWriter::next_change() {
     return {meta_.revision, next_part_++};
 }
 
+std::optional<RuleViolation> StateWriter::violation_of_encryption(const Operation& operation) const {
+    const EncryptedPrefix* exposed = enforces_encryption() ? exposed_by(live_.encryption.list(), operation) : nullptr;
+    return exposed != nullptr ? std::optional(RuleViolation{prefix_is_encrypted, exposed->prefix}) : std::nullopt;
+}
+
+void StateWriter::note_writer(ByteView key) {
+    if (const ClientRecord* client = enforces_encryption() ? clients_.find(author_seal_.client) : nullptr) {
+        live_.encryption.note_write(*this, key, *client);
+    }
+}
+
 // ---- Keys
 
 Result<std::optional<ByteView>> StateWriter::read_previous(ChangeView& change) {
@@ -78,6 +89,9 @@ Result<std::optional<ByteView>> StateWriter::read_previous(ChangeView& change) {
 
 Result<void> StateWriter::put_key(ByteView key, ByteView value, LeaseId lease, const Seal& extra) {
     const KeyView now = TRY(put_version(key, value, lease, &extra));
+    if (!extra.has(seal_system)) {
+        note_writer(key);
+    }
     return journals().prefixes.empty() ? Result<void>() : journal_.record_change(key, now);
 }
 

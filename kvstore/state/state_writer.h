@@ -80,6 +80,13 @@ class StateWriter {
     [[nodiscard]] Result<void> put_journal_key(ByteView key, ByteView value);
     [[nodiscard]] Result<bool> delete_without_entry(ByteView key, const Seal& extra);
 
+    // ---- Methods for encrypted prefixes (protocol rule G26)
+    [[nodiscard]] EncryptionRecords& encryption() { return live_.encryption; }
+    // Returns the violation if `operation` has a plaintext value for an encrypted prefix.
+    [[nodiscard]] std::optional<RuleViolation> violation_of_encryption(const Operation& operation) const;
+    // Counts the author of the current operation as a writer of the encrypted prefix of `key`.
+    void note_writer(ByteView key);
+
     // ---- Methods that read and modify leases
     [[nodiscard]] Result<std::optional<LeaseRecord>> lease(LeaseId id);
     // Creates a lease with the ID `chosen`, which must be free, or with the next free sequential ID if `chosen` is 0.
@@ -193,6 +200,10 @@ class StateWriter {
     [[nodiscard]] StorageLedger& ledger() { return ledger_; }
 
  private:
+    // A restored cluster can have encrypted prefixes before it has activated their feature version.
+    [[nodiscard]] bool enforces_encryption() const {
+        return feature_version_ >= consensus::feature_version_encrypted_prefixes && !live_.encryption.list().empty();
+    }
     [[nodiscard]] ChangeId next_change();
     // Reads the key's record into `change.previous`, and returns the record's content.
     [[nodiscard]] Result<std::optional<ByteView>> read_previous(ChangeView& change);

@@ -23,6 +23,7 @@ enum class Upkeep : std::uint8_t {
     rule_change = 13,
     journal_share = 14,
     journal_use = 15,
+    encrypted_prefix = 16,
 };
 
 [[nodiscard]] inline Bytes upkeep_key(Upkeep kind, ByteView rest = {}) {

@@ -15,6 +15,9 @@ constexpr std::size_t routes_max = std::size_t{64} << 10U;
 constexpr std::size_t outcome_overhead_bytes = 64;  // The approximate size of an outcome without its result.
 // If the last block's timestamp is older than this, Welcome and Reply messages carry the local clock instead.
 constexpr std::uint64_t stale_hlc_ms = 1'000;
+// An admin must not be able to flood all clients with lists of encrypted prefixes. A burst of changes is announced at
+// once, and further ones together after each interval.
+constexpr std::uint64_t announcement_interval_ms = 1'000, announcement_burst = 32;
 // While writes are refused, the refusal is also sent after each Welcome. The client then does not submit the write at
 // all, and can report that it was definitely not applied.
 constexpr const char* no_writes_now = "this replica is not accepting writes; `loyal status` shows why";
@@ -124,7 +127,7 @@ consensus::Hlc ClientRequests::current_hlc() const {
 
 std::vector<wire::ReplicaMessage> ClientRequests::greeting() const {
     std::vector<wire::ReplicaMessage> messages;
-    messages.emplace_back(wire::Welcome{state_.self, state_.view, state_.primary, current_hlc()});
+    messages.emplace_back(wire::Welcome{state_.self, state_.view, state_.primary, current_hlc(), announced_});
     if (writes_refused_) {
         const char* why = takes_deletes_ ? only_deletes_now : no_writes_now;
         messages.emplace_back(wire::Refusal{state_.self, *writes_refused_, false, {}, 0, why, takes_deletes_});
@@ -141,6 +144,19 @@ void ClientRequests::welcome(LinkId link, const consensus::ClientId& client) {
 void ClientRequests::welcome_all() {
     for (const LinkId link : routes_.all_links()) {
         welcome(link, *routes_.client_of(link));
+    }
+}
+
+void ClientRequests::announce(Bytes encrypted_prefixes) {
+    unannounced_ = encrypted_prefixes != announced_ ? std::optional(std::move(encrypted_prefixes)) : std::nullopt;
+    announce_if_due();
+}
+
+void ClientRequests::announce_if_due() {
+    if (unannounced_ && announced_until_ms_ < monotonic_ms_ + announcement_burst * announcement_interval_ms) {
+        announced_until_ms_ = std::max(announced_until_ms_, monotonic_ms_) + announcement_interval_ms;
+        announced_ = *std::exchange(unannounced_, std::nullopt);
+        welcome_all();
     }
 }
 
@@ -462,6 +478,9 @@ void ClientRequests::watch(LinkId link, const consensus::ClientId& client, wire:
 // ---- What happens at the replica
 
 void ClientRequests::reply(const kvstore::ExecutedBlock& block) {
+    if (block.encrypted_prefixes) {  // Before the replies and watch events, which clients judge by this list.
+        announce(*block.encrypted_prefixes);
+    }
     receipts_.add(block.results);
     for (const kvstore::Replies& replies : block.replies) {
         reply(replies);
@@ -486,6 +505,7 @@ void ClientRequests::tick(std::uint64_t monotonic_ms) {
         admission_progress_ms_ = monotonic_ms;
     }
     routes_.tick(monotonic_ms);
+    announce_if_due();
     reads_.tick();
     watches_.tick(monotonic_ms);
 }

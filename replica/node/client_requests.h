@@ -55,6 +55,9 @@ class ClientRequests final : private ReadView, private WatchPort {
     [[nodiscard]] std::vector<wire::ReplicaMessage> greeting() const;
     // Sends a new Welcome message to every connected client. Call it when the view or the primary changes.
     void welcome_all();
+    // Announces the encoded list of encrypted prefixes to all clients, if it has changed (protocol rule G26).
+    void announce(Bytes encrypted_prefixes);
+    [[nodiscard]] bool has_encrypted_prefixes() const { return !announced_.empty(); }
     // Makes the replica refuse client writes with the error `code`. Passing nullopt makes it accept writes again. If
     // `takes_deletes` is true, writes that need no additional disk space, such as deletes, are still accepted.
     void refuse_writes(std::optional<wire::RefusalCode> code, bool takes_deletes);
@@ -141,6 +144,7 @@ class ClientRequests final : private ReadView, private WatchPort {
 
     void send(LinkId link, const consensus::ClientId& client, const wire::ReplicaMessage& message);
     void welcome(LinkId link, const consensus::ClientId& client);
+    void announce_if_due();
     void refuse(LinkId link, const consensus::Envelope& envelope, wire::RefusalCode code, std::string why);
     void refuse_read(LinkId link, const wire::Read& request, const char* why);
     void read_now(LinkId link, wire::Read&& request, consensus::Height lock);
@@ -180,6 +184,9 @@ class ClientRequests final : private ReadView, private WatchPort {
     // A backup replica asks for a copy of an envelope at most once per heartbeat interval, whatever the number of
     // clients (protocol rule C2). This is the time from which it may ask again.
     std::uint64_t next_copy_ms_ = 0;
+    Bytes announced_;                   // The encrypted prefixes that every WELCOME carries.
+    std::optional<Bytes> unannounced_;  // A newer list that waits for the rate limit.
+    std::uint64_t announced_until_ms_ = 0;
 };
 
 }  // namespace loyal::replica

@@ -33,7 +33,7 @@ struct ContentOf {
                              kvstore::RightGrant, kvstore::RightRevoke, kvstore::ClientQuery, kvstore::SnapshotTake,
                              kvstore::MembersStep, kvstore::MembersQuery, kvstore::UsageQuery, kvstore::RightSuspend,
                              kvstore::GuestLimit, kvstore::ProposalStep, kvstore::ApprovalQuery, kvstore::ProposalQuery,
-                             kvstore::ShareQuery> auto&) const {
+                             kvstore::ShareQuery, kvstore::PrefixEncryption> auto&) const {
         return {"other"};
     }
 };

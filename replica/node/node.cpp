@@ -51,6 +51,7 @@ Node::Node(const consensus::Recovered& recovered, const NodeOptions& options,
       entry_check_(state_.quorum) {
     state_.checking_epoch_entry = recovered.new_in_epoch && !recovered.voting.amnesiac && !state_.rule_off("G8-echo");
     state_.begin(recovered, core_->state());
+    clients_.announce(recovered.encrypted_prefixes);
 }
 
 void Node::remember(const std::vector<consensus::Evidence>& evidence) {
@@ -85,6 +86,7 @@ void Node::restart(const consensus::Recovered& recovered, const std::vector<cons
                   in_epoch(recovered, state_.membership, state_.options));
     remember(evidence);
     state_.begin(recovered, core_->state());
+    clients_.announce(recovered.encrypted_prefixes);
     if (state_.checking_epoch_entry) {
         entry_check_ = EpochEntryCheck(state_.quorum);  // The echoes received so far went to the old core.
     } else {

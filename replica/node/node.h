@@ -108,7 +108,10 @@ class Node {
 
     // ---- Methods that handle client connections and client requests
     void client_connected(LinkId link, const consensus::ClientId& client) { clients_.connected(link, client); }
-    [[nodiscard]] std::vector<wire::ReplicaMessage> client_greeting() const { return clients_.greeting(); }
+    // Returns the messages for a caller that has not proved its key yet, which must not learn the encrypted prefixes.
+    [[nodiscard]] std::vector<wire::ReplicaMessage> client_greeting() const {
+        return clients_.has_encrypted_prefixes() ? std::vector<wire::ReplicaMessage>() : clients_.greeting();
+    }
     void client_disconnected(LinkId link) { clients_.disconnected(link); }
     void client_envelope(LinkId link, crypto::Verified<consensus::Envelope> envelope) {
         clients_.envelope(link, std::move(envelope));

@@ -47,7 +47,8 @@ constexpr std::string_view operation_names[] = {"put",
                                                 "proposal",
                                                 "approval_query",
                                                 "proposal_query",
-                                                "share_query"};
+                                                "share_query",
+                                                "prefix_encryption"};
 static_assert(std::size(operation_names) == std::variant_size_v<kvstore::Operation>);
 
 // `denied` can result from any operation. The other statuses are audited only for administrative operations.
@@ -110,6 +111,8 @@ void add_object(AuditFields& fields, const Operation& operation) {
     } else if constexpr (std::is_same_v<Operation, kvstore::GuestLimit>) {
         fields["subject"] = operation.guest;
         fields["limit_bytes"] = operation.bytes ? AuditFields(*operation.bytes) : AuditFields();
+    } else if constexpr (std::is_same_v<Operation, kvstore::PrefixEncryption>) {
+        add_bytes(fields, "prefix", operation.prefix);
     } else if constexpr (requires { operation.rights; }) {
         fields["subject"] = operation.client;
         add_bytes(fields, "prefix", operation.prefix);
@@ -139,6 +142,9 @@ std::string_view event_of(const kvstore::Operation& operation) {
             [](const kvstore::RightRevoke&) { return "right_revoked"; },
             [](const kvstore::RightSuspend& suspend) { return suspend.resume ? "right_resumed" : "right_suspended"; },
             [](const kvstore::GuestLimit&) { return "guest_limit_set"; },
+            [](const kvstore::PrefixEncryption& change) {
+                return change.remove ? "encryption_unrecorded" : "encryption_recorded";
+            },
             [](const kvstore::MembersStep& step) {
                 return step.kind == Kind::propose   ? "change_proposed"
                        : step.kind == Kind::approve ? "change_approved"
@@ -239,6 +245,9 @@ struct ProposedActionFields {
         }
     }
     void operator()(const kvstore::LockIdleTime& idle) const { begin("lock_idle_time")["ms"] = idle.ms; }
+    void operator()(const kvstore::PrefixEncryption& change) const {
+        add_bytes(begin(change.remove ? "unrecord_encryption" : "record_encryption"), "prefix", change.prefix);
+    }
     void operator()(const kvstore::KeyChange& change) const {
         AuditFields& action = begin(change.value ? "put" : "delete");
         add_bytes(action, "key", change.key);

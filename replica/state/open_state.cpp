@@ -98,6 +98,7 @@ Result<consensus::Recovered> recover_with(const OpenState& state, const kvstore:
     recovered->executed_digests = state.machine->recent_digests();
     recovered->executed_hlc = state.machine->hlc();
     recovered->governance = state.machine->governance();
+    recovered->encrypted_prefixes = state.machine->encrypted_prefixes();
     recovered->extra_checkpoint = state.machine->extra_checkpoint();
     recovered->regular_checkpoint = state.machine->regular_checkpoint();
     if (state.checkpoints) {

@@ -66,7 +66,8 @@ struct KeysTouched {
                              kvstore::ClientAdd, kvstore::ClientRemove, kvstore::RightGrant, kvstore::RightRevoke,
                              kvstore::ClientQuery, kvstore::SnapshotTake, kvstore::MembersStep, kvstore::MembersQuery,
                              kvstore::UsageQuery, kvstore::RightSuspend, kvstore::GuestLimit, kvstore::ProposalStep,
-                             kvstore::ApprovalQuery, kvstore::ProposalQuery, kvstore::ShareQuery> auto&) const {
+                             kvstore::ApprovalQuery, kvstore::ProposalQuery, kvstore::ShareQuery,
+                             kvstore::PrefixEncryption> auto&) const {
         return any;
     }
 

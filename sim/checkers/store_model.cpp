@@ -178,10 +178,70 @@ void StoreModel::end_block(const consensus::Actions& actions) {
     data_.end_block();
 }
 
+StoreModel::Refusal StoreModel::refusal_of_plaintext(const Bytes& key, const Bytes& value) const {
+    for (const Bytes& prefix : encrypted_) {
+        if (text_of(key).starts_with(text_of(prefix)) && !text_of(value).starts_with("\x89LKVENC")) {
+            return Answer{Status::denied, kvstore::encode_violation({kvstore::prefix_is_encrypted, prefix})};
+        }
+    }
+    return std::nullopt;
+}
+
+StoreModel::Refusal StoreModel::refusal_of_plaintext(const kvstore::Operation& operation) const {
+    Refusal refusal;
+    const auto check = [&](const Bytes& key, const std::optional<Bytes>& value, bool may_be_empty) {
+        if (!refusal && value && !(may_be_empty && value->empty())) {
+            refusal = refusal_of_plaintext(key, *value);
+        }
+    };
+    if (const auto* put = std::get_if<kvstore::Put>(&operation)) {
+        check(put->key, put->value, put->keep_value);
+    } else if (const auto* cas = std::get_if<kvstore::CompareAndSet>(&operation)) {
+        check(cas->key, cas->expect, true);
+        check(cas->key, cas->value, false);
+    } else if (const auto* acquire = std::get_if<kvstore::LockAcquire>(&operation)) {
+        check(acquire->name, acquire->value, true);
+    } else if (const auto* step = std::get_if<kvstore::ProposalStep>(&operation)) {
+        if (const auto proposal = kvstore::decode_proposal(step->proposal); proposal && proposal->key_change()) {
+            check(proposal->key_change()->key, proposal->key_change()->value, false);
+        }
+    } else if (const auto* txn = std::get_if<kvstore::Txn>(&operation)) {
+        for (const kvstore::Compare& compare : txn->compares) {
+            check(compare.key, compare.value, true);
+            for (const Bytes& prefix : encrypted_) {
+                check(prefix, kvstore::covers(compare.key, compare.end, prefix) ? compare.value : Bytes(), true);
+            }
+        }
+        for (const auto* branch : {&txn->then, &txn->otherwise}) {
+            for (auto each = branch->begin(); each != branch->end() && !refusal; ++each) {
+                refusal = std::visit([this](const auto& part) { return refusal_of_plaintext(part); }, *each);
+            }
+        }
+    }
+    return refusal;
+}
+
+Status StoreModel::record(const kvstore::PrefixEncryption& change) {
+    if (change.remove) {
+        return encrypted_.erase(change.prefix) > 0 ? Status::ok : Status::not_found;
+    }
+    if (!refusal_of_plaintext(change.prefix, {})) {
+        std::erase_if(encrypted_, [&](const Bytes& each) { return text_of(each).starts_with(text_of(change.prefix)); });
+        encrypted_.insert(change.prefix);
+    }
+    return Status::ok;
+}
+
 StoreModel::Answer StoreModel::apply(const kvstore::Operation& operation, const consensus::ClientId& client,
                                      const crypto::Signature& signature) {
     if (kvstore::is_query(operation)) {
         return query(kvstore::to_query(operation), client);
+    }
+    if (Refusal refusal = encrypted_.empty() ? std::nullopt : refusal_of_plaintext(operation)) {
+        return *refusal;
+    }
+    if (const auto* change = std::get_if<kvstore::PrefixEncryption>(&operation)) {
+        return {record(*change), {}};
     }
     const kvstore::ClientRecord& author = clients_.at(client);
     data_.act_for({client, author.name, author.affiliation.value_or(kvstore::Affiliation()).organization, signature});

@@ -4,6 +4,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "consensus/policy.h"
@@ -47,7 +48,7 @@ class StoreModel {
     void begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, const consensus::Actions& actions,
                      std::uint8_t feature_version);
     void end_block(const consensus::Actions& actions);
-    // Removes the former approvers before the first block of an epoch (rule G26).
+    // Removes the former approvers before the first block of an epoch (rule G27).
     void remove_clients(const std::vector<consensus::ClientId>& ids);
 
     // Returns how often a client has removed another client from a lock's queue.
@@ -67,6 +68,10 @@ class StoreModel {
     [[nodiscard]] kvstore::Status change_rights(const std::string& name, const Bytes& prefix, std::uint8_t granted,
                                                 std::uint8_t revoked);
     [[nodiscard]] kvstore::Status suspend(const kvstore::RightSuspend& suspend);
+    // These two return the response that refuses a plaintext value below an encrypted prefix, or nullopt.
+    [[nodiscard]] std::optional<Answer> refusal_of_plaintext(const Bytes& key, const Bytes& value) const;
+    [[nodiscard]] std::optional<Answer> refusal_of_plaintext(const kvstore::Operation& operation) const;
+    [[nodiscard]] kvstore::Status record(const kvstore::PrefixEncryption& change);
     // Returns false if the action does not apply, or adds a client whose name or key was taken.
     bool apply_action(const consensus::ClientAction& action, const std::string& sponsor);
 
@@ -134,6 +139,7 @@ class StoreModel {
     ReferenceModel data_;
     std::map<consensus::ClientId, kvstore::ClientRecord> clients_;
     std::uint64_t evictions_ = 0;
+    std::set<Bytes> encrypted_;
     std::uint8_t feature_version_ = 0;
 };
 

@@ -300,6 +300,9 @@ bool StoreModel::may_organization_look(const Plan& plan, const Bytes& key) const
 
 StoreModel::Refusal StoreModel::check_key_change(const kvstore::KeyChange& change, const Pending& pending) {
     using Write = ReferenceModel::Write;
+    if (Refusal refusal = change.value ? refusal_of_plaintext(change.key, *change.value) : std::nullopt) {
+        return refusal;
+    }
     if (Refusal refusal = data_.violation(change.key, change.value ? Write::approved_put : Write::approved_erase, {})) {
         return refusal;
     }
@@ -510,6 +513,8 @@ void StoreModel::execute(const Plan& plan) {
             data_.write_approved(change->key, change->value);
         } else if (const auto* idle = std::get_if<kvstore::LockIdleTime>(&action)) {
             data_.set_lock_idle_time(idle->ms);
+        } else if (const auto* encryption = std::get_if<kvstore::PrefixEncryption>(&action)) {
+            (void)record(*encryption);
         } else if (std::holds_alternative<kvstore::Compact>(action)) {
             compact = &std::get<kvstore::Compact>(action);
         }

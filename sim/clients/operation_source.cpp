@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "crypto/encrypted_value.h"
 
 namespace loyal::sim {
 
@@ -60,7 +61,8 @@ Bytes OperationSource::value() {
     if (extreme()) {
         return Bytes(random_.one_in(2) ? 0 : limits::lock_value_bytes_max, 0xFF);
     }
-    return bytes_of(std::to_string(random_.below(4)));
+    const std::uint64_t number = random_.below(4);  // One of the values looks encrypted.
+    return number == 3 ? bytes_of(text_of(crypto::encrypted_value_marker)) : bytes_of(std::to_string(number));
 }
 
 kvstore::Revision OperationSource::revision() {
@@ -271,6 +273,8 @@ kvstore::Operation OperationSource::administration(std::uint64_t favourite) {
         case 1: return kvstore::RightGrant{name, prefix, rights};
         case 2: return kvstore::RightRevoke{name, prefix, rights};
         case 3:
+            return kvstore::PrefixEncryption{bytes_of(std::array{"h0", "h1", "h0\xFF"}.at(drawn % 3)),
+                                             random_.one_in(3)};
         case 4:
             return kvstore::ClientQuery{random_.one_in(2) ? name : "", static_cast<std::uint32_t>(random_.below(3))};
         case 5:

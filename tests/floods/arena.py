@@ -33,6 +33,7 @@ SETUP = {  # The admin commands that floods need.
     **{f"submit.journal_{what}": JOURNAL for what in ("batch", "keys", "values")},
     "state_proof_ask.journal": JOURNAL,
     "submit.rules": "auth grant flood admin",
+    "submit.encryption": "auth grant flood admin",
     "read.shares": JOURNAL,
     **dict.fromkeys(("read.approvals", "read.proposals", "submit.rejections"), APPROVED),
 }

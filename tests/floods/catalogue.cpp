@@ -184,6 +184,19 @@ Operations refused_rules(const Sender& sender) {
     return operations;
 }
 
+// Returns operations that change the list of encrypted prefixes, which the replicas announce to every client.
+Operations changing_encryption() {
+    Operations operations;
+    for (const bool remove : {false, true}) {
+        for (char name = 'a'; name <= 'z'; ++name) {
+            operations.emplace_back(
+                kvstore::PrefixEncryption{bytes_of("d/encrypted/" + std::string(100, name)), remove});
+        }
+    }
+    operations.pop_back();
+    return operations;
+}
+
 // Returns puts of `count` keys below the journal that arena.py starts, and their deletion. Each key costs six changes.
 Operations journaled_writes(const Sender& sender, std::size_t count, std::size_t key_bytes, std::size_t value_bytes) {
     const Bytes prefix = bytes_of("d/journal/");
@@ -663,6 +676,7 @@ Variants variants(Of<wire::Submit> /*type*/) {
              {"proposals", [](const Sender& s) { return envelopes<Submit>(s, large_proposal(s), 100); }},
              {"actions", [](const Sender& s) { return envelopes<Submit>(s, many_actions(s), 200); }},
              {"rules", [](const Sender& s) { return envelopes<Submit>(s, refused_rules(s), 1000); }},
+             {"encryption", [](const Sender& s) { return envelopes<Submit>(s, changing_encryption(), 1000); }},
              {"rejections", [](const Sender& s) { return envelopes<Submit>(s, repeated_rejections(s), 200); }},
              {"journal_batch", journal_batch},
              {"journal_keys", journal_keys},

@@ -196,9 +196,8 @@ def test_cached_values_become_undecryptable_when_the_gateway_keyring_is_replaced
     fill(gateway)
     assert values(cached(gateway, **ALL)) == dict.fromkeys(KEYS, "old")
     (tmp_path / "other").rename(tmp_path / "keyring")
-    placeholder = base64.b64encode(b"\x89LKVENC-UNDECRYPTABLE").decode()
-    soon(lambda: {each["value"] for each in gateway.post("kv/range", **ALL)["kvs"]} == {placeholder})
-    assert "error" in gateway.post("kv/range", key=gateway.post("kv/range", **ALL)["kvs"][0]["key"])
+    soon(lambda: "not in the keyring" in gateway.post("kv/range", **ALL).get("message", ""))
+    assert "error" in gateway.post("kv/range", key=b64("app/0"))
 
 
 def test_an_undecryptable_value_evicts_its_cached_prefix_and_does_not_raise_the_placeholder_metric(cluster, gateway):

@@ -165,7 +165,9 @@ def test_reads_fail_without_the_encryption_key_and_for_plaintext_or_moved_cipher
     assert "failed authentication" in gateway.etcdctl("get secret/moved", code=1)
     gateway.etcdctl("del secret/moved")
 
+    cluster.loyal("keyring unrecord secret/")
     plain_gateway.put("secret/plain", "p")
+    owner("keyring record")
     assert "is plaintext" in gateway.etcdctl("get secret/plain", code=1)
     watch = gateway.http("/v3/watch", json.dumps({"create_request": {"key": b64("secret/plain"), "start_revision": 1}}))
     assert json.loads(watch.readline())["result"]["created"]
@@ -193,8 +195,10 @@ def test_reads_fail_without_the_encryption_key_and_for_plaintext_or_moved_cipher
 def test_a_malformed_ciphertext_does_not_block_reading_or_watching_other_keys(cluster, keyring, tmp_path, has_keyring):
     option = f"--keyring={keyring}" if has_keyring else ""
     gateway, placeholder = cluster.gateway(*option.split()), base64.b64encode(b"\x89LKVENC-UNDECRYPTABLE").decode()
+    if not has_keyring:  # These writers do not encrypt.
+        cluster.loyal("keyring unrecord secret/")
     cluster.loyal(f"put secret/a before {option}")
-    cluster.loyal(f"put --raw-values --hex {b'secret/b'.hex()} 894c4b56454e43")
+    cluster.loyal(f"put --as writer --raw-values --hex {b'secret/b'.hex()} 894c4b56454e43")
     cluster.loyal(f"put secret/c after {option}")
 
     def loyal(line, code):
@@ -238,7 +242,7 @@ def test_an_undecryptable_range_fails_in_strict_mode_and_otherwise_returns_logge
     owner("keyring rotate")
     owner("put secret/a v")
     owner("put secret/b v")
-    strict, lenient = cluster.gateway(*options, "--undecryptable=fail"), cluster.gateway(*options)
+    strict, lenient = (cluster.gateway(*options, f"--undecryptable={mode}") for mode in ("fail", "placeholder"))
     secrets = prefix("secret/")
 
     def watched(gateway):

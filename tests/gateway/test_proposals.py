@@ -354,7 +354,7 @@ def test_a_cross_origin_browser_request_cannot_approve_a_proposal_even_with_a_va
 
 
 def test_proposed_values_are_encrypted_and_approval_requires_the_keyring(cluster, users):
-    cluster.loyal("keyring new pay/ --keyring app.keyring")
+    cluster.loyal("keyring new pay/ --keyring app.keyring --no-record")
     with_keyring = ON + 'keyring = "app.keyring"'
     alice, bob, carol = users(alice=with_keyring, bob=with_keyring, carol=ON)
     made = alice("propose", **PAYMENT)

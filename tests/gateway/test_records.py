@@ -88,9 +88,9 @@ def test_the_journal_is_read_in_bounded_pages_from_the_same_positions_as_in_the_
 
 
 def test_a_value_that_cannot_be_decrypted_hides_no_other_record(cluster, parties, users):  # noqa: F811
+    parties[1].post("kv/put", key=b64("inv/1"), value=b64("plain"))
     cluster.loyal("keyring new inv/ --keyring app.keyring")
     alice, = users(alice='keyring = "app.keyring"')
-    parties[1].post("kv/put", key=b64("inv/1"), value=b64("plain"))
     alice.post("kv/put", key=b64("inv/2"), value=b64("secret"))
     for plain, secret in (read(alice, "range", **prefix("inv/"))["records"],
                           read(alice, "journal", prefix=b64("inv/"))["entries"][1:]):

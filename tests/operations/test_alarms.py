@@ -196,7 +196,7 @@ def test_a_rollback_of_all_replicas_raises_an_alert_that_the_runbook_clears(clus
 def test_a_gateway_without_its_keyring_raises_an_alert_that_the_runbook_clears(cluster, tmp_path, at_end):
     app, address = cluster.app, "127.0.0.1:2379"  # In the test's own network namespace, where Prometheus scrapes it.
     keyring = f"--keyring {tmp_path}/keyring"
-    app.loyal(f"keyring new a/secret/ {keyring}")
+    app.loyal(f"keyring new a/secret/ {keyring} --no-record")
     app.loyal(f"--timeout 60s put a/secret/k v {keyring}")
 
     def list_through(name, options=""):

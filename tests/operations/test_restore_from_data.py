@@ -141,11 +141,11 @@ def test_a_restore_includes_an_uncertified_block_that_all_survivors_voted_for(cl
     primary = next(number for number, each in cluster.status().items() if each["role"] == "primary")
     left = [primary, (primary + 1) % 4]
     kill(cluster, *(set(range(4)) - set(left)))
-    cluster.loyal("--timeout 3s put last 2", 4)
+    cluster.loyal("--timeout 3s del first", 4)  # A new client would not send a value without a quorum.
     cluster.loyal("cluster down")
     report = restore(cluster, left)
     assert report["certified_sequence"] < report["from"]["sequence"]
-    assert restored(cluster, at_end).loyal("get last") == "2"
+    assert restored(cluster, at_end).loyal("get --prefix first --count") == "0\n"
 
 
 def test_a_restore_loses_no_write_if_one_of_two_survivors_lagged(tmp_path, at_end):

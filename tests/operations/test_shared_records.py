@@ -132,7 +132,7 @@ def test_organizations_approve_proposed_writes_and_an_auditor_sees_the_outcomes(
     assert "is withdrawn" in as_client(b, "b-app", f"members withdraw {rival}")
     assert "expired" in as_client(a, "a-app", f"propose del {key} --within 3s", 1)
 
-    as_client(a, "a-app", f"--keyring app.keyring keyring new {PAYMENTS}secret/")
+    as_client(a, "a-app", f"--keyring app.keyring keyring new {PAYMENTS}secret/ --no-record")
     shutil.copy(a.folder / "app.keyring", b.folder)
     line = f"--keyring app.keyring propose put {PAYMENTS}secret/1 900-EUR"
     secret = change_in(as_client(a, "a-app", f"{line} --no-wait", 4))

@@ -300,8 +300,8 @@ def test_markup_and_control_characters_in_keys_and_values_are_escaped(page, clus
 
 def test_the_console_marks_encrypted_values_and_decrypts_them_only_with_the_keyring(page, cluster, console):
     keyring = cluster.directory / "app.keyring"
-    cluster.run("keyring", "new", "secret/", "--keyring", keyring)
     cluster.run("put", "secret/token", "written without the keyring")
+    cluster.run("keyring", "new", "secret/", "--keyring", keyring)
     visit(page, console, keys_route(b"secret/", b"secret/token"))
     shows(page, "#listing", "Live")
     cluster.run("put", "secret/token", "open sesame", "--keyring", keyring)

@@ -131,6 +131,7 @@ OPERATIONS = [
     [u(1, 25, 0), KEY, VALUE], [u(1, 25, 2), KEY], [u(1, 4, 200), KEY, u(4, 0)], [u(1, 26, 0), KEY, u(8, 1)],
     [u(1, 25, 3), KEY], [u(1, 26, 1), KEY, u(8, 1)], [u(1, 27, 1), KEY, KEY, u(8, 0), u(4, 1000)],
     [u(1, 27, 2), sized(2, bytes(128)), KEY, u(8, 1), u(4, 0, 7)], u(1, 28, 0),
+    [u(1, 29, 0), sized(1, bytes(128))], [u(1, 29, 1), sized(1, b"")],
 ]
 AUTHORS = [b"app" + seal for seal in (b"", b"\0\0\1A", b"\0\2\1A" + bytes(16), b"\0\5\1A\2\1A\1B", b"\0\x09\0",
                                       b"\0\x10\0" + bytes(16), b"\0\x21\1A")]

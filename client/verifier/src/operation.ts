@@ -105,6 +105,7 @@ const OTHERS: Record<number, [string, number, ((r: Reader, flags: number) => unk
     (r, flags) => [valid(readKey(r).length <= 128), readKey(r), r.u64(), r.uint(4, 1000), flags & 2 && r.uint(4)],
   ],
   28: ['query the shares of journals', 0],
+  29: ['record or unrecord an encrypted prefix', 1, (r) => r.sized(1, 128)],
 };
 
 function readRead(r: Reader, flags: number): Read {

@@ -11,12 +11,13 @@ crypto::Identity key_pair_of(std::uint8_t number) {
     return crypto::Identity::from_seed(seed);
 }
 
-SessionOptions options_of(std::vector<std::string> rules_off, std::uint64_t probe_every_ms) {
+SessionOptions options_of(std::vector<std::string> rules_off, std::uint64_t probe_every_ms, bool screens_plaintext) {
     SessionOptions options;
     options.key.bytes.fill(0xC1);
     options.session = consensus::SessionId(4711);
     options.rules_off = std::move(rules_off);
     options.probe_every_ms = probe_every_ms;
+    options.screens_plaintext = screens_plaintext;
     return options;
 }
 
@@ -43,11 +44,11 @@ kvstore::Range key_range(std::string_view key) {
 }
 
 ScriptedCluster::ScriptedCluster(std::size_t n, FaultModel model, std::vector<std::string> rules_off,
-                                 std::uint64_t probe_every_ms, const crypto::Signer* signer)
+                                 std::uint64_t probe_every_ms, const crypto::Signer* signer, bool screens_plaintext)
     : membership(membership_of(n, model)),
       identity(key_pair_of(99)),
       session(membership, model == FaultModel::crash ? nullptr : (signer != nullptr ? signer : &identity),
-              options_of(std::move(rules_off), probe_every_ms)) {}
+              options_of(std::move(rules_off), probe_every_ms, screens_plaintext)) {}
 
 std::size_t ScriptedCluster::write(kvstore::Operation operation) {
     const std::size_t index = writes.size();

@@ -361,7 +361,7 @@ TEST(ClientValueEncryption, a_range_read_without_the_decryption_key_fails_or_ret
                   fails ? Verdict::maybe_applied : Verdict::success);
         EXPECT_TRUE(client.read(kvstore::Range{.begin = all.begin, .end = all.end, .keys_only = true}).ok);
         const auto told = [&](const WatchNews& each) { EXPECT_EQ(each.changes.empty(), fails); };
-        client.layer.decrypting(WatchId(7), told, true)(news);
+        client.layer.decrypting(WatchId(7), told, Scope())(news);
         EXPECT_NE(client.unwatched.empty(), fails);
         EXPECT_EQ(reports, std::vector(fails ? 0U : 5U, client.read(kvstore::Range{secret_key}).why));
     };

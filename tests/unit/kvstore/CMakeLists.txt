@@ -56,7 +56,7 @@ loyal_test(tree_test
 loyal_test(shared_records_test
     SOURCES operation/proposal_test.cpp state/prefix_rules_test.cpp state/proposal_executor_test.cpp
             state/proposal_ends_test.cpp state/proposal_rules_test.cpp state/protection_property_test.cpp
-            journal/journal_writer_test.cpp
+            journal/journal_writer_test.cpp state/encryption_records_test.cpp
     LINK loyal_kvstore
     LABELS unit memory)
 

@@ -448,7 +448,8 @@ ReplicaMessage any_replica_message() {
         case 11:
             return WatchEnd{WatchId(number()), number(), number(), static_cast<WatchEndReason>(pick<int>(1, 4)),
                             kvstore::Revision(number())};
-        case 0: return Welcome{any_replica(), any_view(), any_replica(), Hlc(number())};
+        case 0:
+            return Welcome{any_replica(), any_view(), any_replica(), Hlc(number()), Bytes(pick<std::size_t>(0, 3), 7)};
         case 1:
             return Reply{
                 any_replica(),
@@ -584,7 +585,8 @@ bool equal(const Control& a, const Control& b) {
 }
 
 bool equal(const Welcome& a, const Welcome& b) {
-    return a.replica == b.replica && a.view == b.view && a.primary == b.primary && a.hlc == b.hlc;
+    return a.replica == b.replica && a.view == b.view && a.primary == b.primary && a.hlc == b.hlc &&
+           a.encrypted_prefixes == b.encrypted_prefixes;
 }
 bool equal(const Reply& a, const Reply& b) {
     return a.replica == b.replica && a.session == b.session && a.view == b.view && a.hlc == b.hlc &&

@@ -253,7 +253,10 @@ Operation BlockGenerator::admin_operation() {
         case 3:
         case 4: return ClientRemove{client_name()};
         case 5: return RightRevoke{client_name(), prefix, rights};
-        case 6: return ClientQuery{};
+        case 6:
+            return feature_version_ >= consensus::feature_version_encrypted_prefixes && rights % 2 == 0
+                       ? Operation(PrefixEncryption{bytes_of(prefix.empty() ? "ab" : "ba"), rights % 3 == 0})
+                       : Operation(ClientQuery{});
         case 7: return dice_.one_in(3) ? Operation(SnapshotTake{}) : Operation(MembersQuery{});
         default: return RightGrant{client_name(), prefix, rights};
     }

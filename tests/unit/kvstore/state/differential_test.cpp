@@ -182,8 +182,9 @@ class DifferentialRun {
         coverage_.feature_versions.insert(block->header.execution_rules);
         for (const ExecutedOperationRef& each : chain_.back().second.results->operations) {
             coverage_.statuses.insert(each.outcome.status);
-            coverage_.events["violation"] +=
-                each.outcome.status == Status::denied && !each.outcome.result.empty() ? 1 : 0;
+            if (each.outcome.status == Status::denied && !each.outcome.result.empty()) {
+                ++coverage_.events[each.outcome.result.front() == prefix_is_encrypted ? "plaintext" : "violation"];
+            }
         }
         note_successes(chain_.back().second);
     }
@@ -316,7 +317,8 @@ TEST(DifferentialExecution, restarts_and_state_transfers_do_not_change_execution
     for (std::uint8_t number = 0; is_status(number); ++number) {
         EXPECT_TRUE(coverage.statuses.contains(Status(number))) << "no outcome was: " << to_string(Status(number));
     }
-    for (const char* event : {"restart", "transfer", "thaw", "checkpoint root", "snapshot root", "membership change"}) {
+    for (const char* event :
+         {"restart", "transfer", "thaw", "checkpoint root", "snapshot root", "membership change", "plaintext"}) {
         EXPECT_GT(coverage.events[event], 0U) << event;
     }
 }
