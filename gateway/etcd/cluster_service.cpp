@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <set>
 
-#include <spdlog/spdlog.h>
+#include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "base/untrusted_json.h"
@@ -67,11 +67,14 @@ class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
         }
         switch (outcome()) {
             case Outcome::pending: return;
-            case Outcome::finished: return succeed();
+            case Outcome::finished:
+                return backend_.finish(*call_, backend_.response_at<etcd::HeaderResponse>(backend_.newest()));
             case Outcome::refused:
-                // Programs written for release 0.2.0 expect success, with any key and from replicas of that release.
-                spdlog::warn("event=defragment_skipped why=\"it needs an admin key and replicas of release 0.3.0\"");
-                return succeed();
+                return backend_.fail(
+                    *call_, Ending{Code::permission_denied,
+                                   "the replicas refuse to defragment; that needs an admin's key, or an approver's in "
+                                   "a governed cluster, and replicas of release 0.3.0 or later. Run `loyal defragment` "
+                                   "with such a key"});
             case Outcome::failed:
                 return backend_.fail(
                     *call_, Ending{Code::unavailable, "too few replicas can defragment their state: " + last_failure_});
@@ -88,8 +91,6 @@ class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
         // A replica that is down often fails before the others have responded, and they may still refuse.
         return refused_ + (quorum_.n - responded_.size()) >= quorum_.w ? Outcome::pending : Outcome::failed;
     }
-
-    void succeed() { backend_.finish(*call_, backend_.response_at<etcd::HeaderResponse>(backend_.newest())); }
 
     Backend& backend_;
     CallPtr call_;

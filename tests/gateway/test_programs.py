@@ -39,7 +39,7 @@ def test_etcdctl_lease_and_maintenance_commands_work(troubled):
     assert json.loads(ctl("endpoint health -w json"))[0]["health"]
     assert json.loads(ctl("endpoint status -w json"))[0]["Status"]["dbSize"] > 0
     assert ctl("alarm list") == ctl("alarm disarm") == ""
-    assert "Finished" in ctl("defrag")
+    assert "needs an admin's key" in ctl("defrag", code=1)
     hashes = [json.loads(ctl(f"endpoint hashkv -w json --rev={each}"))[0]["HashKV"]["hash"] for each in (1, 2, 3, 0)]
     assert hashes[0] == hashes[2] == hashes[3] != hashes[1]
     assert "`loyal auth`" in ctl("user list", code=1)
@@ -72,8 +72,8 @@ def test_etcdctl_make_mirror_works_to_and_from_etcd(etcd, troubled, way):
 
 
 @pytest.mark.skipif("LOYAL_LONG" not in os.environ, reason="a minute each; LOYAL_LONG=1 runs it")
-def test_etcdctl_check_perf_runs_against_the_gateway(troubled):
-    said = troubled.etcdctl("check perf --auto-compact --auto-defrag", code=None)
+def test_etcdctl_check_perf_runs_against_the_gateway(cluster, troubled):
+    said = cluster.gateway("--as=admin").etcdctl("check perf --auto-compact --auto-defrag", code=None)
     print(*(line for line in said.splitlines() if "%" not in line), sep="\n")
     assert "Throughput" in said and "errors" not in said
     assert troubled.etcdctl("get --prefix /") == ""

@@ -46,7 +46,7 @@ def test_delete_and_compact_free_disk_space(tmp_path: Path, at_end: contextlib.E
     soon(lambda: sizes(gateway)[1] < 3 * MIB)
     assert sizes(gateway)[0] > 7 * MIB
 
-    assert "header" in cluster.gateway().post("maintenance/defragment"), "without the permission, it does nothing"
+    assert "`loyal defragment`" in cluster.gateway().post("maintenance/defragment")["message"]
     assert "admin permission" in cluster.loyal("defragment --as writer", code=5)
     assert "Finished" in gateway.etcdctl("defrag")
     soon(lambda: sizes(gateway)[0] < 3 * MIB)
@@ -64,7 +64,7 @@ def test_defragment_tolerates_one_replica_that_is_down(cluster: Cluster) -> None
     admin, unprivileged = cluster.gateway("--as=admin"), cluster.gateway()
     cluster.loyal("cluster down --only 3")
     for _ in range(20):  # The failure of replica 3 and the responses of the others arrive in any order.
-        assert "header" in unprivileged.post("maintenance/defragment")
+        assert unprivileged.post("maintenance/defragment")["http"] == 403
     assert "header" in admin.post("maintenance/defragment")
     cluster.loyal("cluster down --only 2")
     assert "too few replicas can defragment" in admin.post("maintenance/defragment")["message"]
