@@ -397,6 +397,9 @@ int main(int argc, char** argv) {
         loyal::crypto::initialize();
         loyal::crypto::use_bulk_cipher(loyal::crypto::openssl_cipher);
         if (arguments.hashes_password) {
+            if (argc > 2) {  // CLI11's excludes() would also count the environment variables.
+                loyal::fatal(loyal::FatalCode::config, "--hash-password takes no other options; omit them");
+            }
             loyal::gateway::print_password_hash();
             return 0;
         }

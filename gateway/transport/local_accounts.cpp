@@ -10,11 +10,12 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstdint>
 #include <fstream>
 
 #include <fmt/format.h>
+
+#include "base/arguments/decimal.h"
 
 namespace loyal::gateway {
 
@@ -81,10 +82,8 @@ std::optional<uid_t> unmapped_user_id() {
 }
 
 Result<uid_t> user_id_of(const std::string& account) {
-    uid_t id = 0;
-    const char* const end = account.data() + account.size();
-    if (const auto parsed = std::from_chars(account.data(), end, id); parsed.ec == std::errc() && parsed.ptr == end) {
-        return id;
+    if (const std::optional<uid_t> id = parse_decimal<uid_t>(account)) {
+        return *id;
     }
     // NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread looks up accounts
     if (const passwd* const entry = ::getpwnam(account.c_str())) {

@@ -393,3 +393,4 @@ def test_an_invalid_users_file_stops_the_gateway_with_its_cause(cluster, start):
         assert said in refusal("--listen=127.0.0.1:0", code=code)
     for password in ("", "\n", "x" * 1025):
         assert "1 to 1024 bytes" in run(GATEWAY, "--hash-password", stdin=password, code=2)
+    assert "no other options" in run(GATEWAY, "--hash-password", "--users-file=users.toml", stdin="secret\n", code=2)
