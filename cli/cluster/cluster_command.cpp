@@ -415,7 +415,7 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
     up_command
         ->add_option("--gateway-allow-accounts", up_arguments->gateway_settings.accounts,
                      "Comma-separated names or user IDs of the accounts that may call the gateway, besides yours and "
-                     "root, or `all`")
+                     "root, or `all` (default: the value of LOYAL_ALLOW_ACCOUNTS)")
         ->needs(gateway);
     add_init_options(up_command, up_arguments->init);
     when_chosen(up_command, context, [&context, up_arguments] { return up(context.globals, *up_arguments); });

@@ -32,6 +32,10 @@ using GatewayOptions = std::map<std::string, std::string>;
 // Returns the options that the user has chosen, except the key.
 GatewayOptions chosen_gateway_options(const Globals& globals, const GatewayArguments& arguments) {
     GatewayOptions options{{"--listen", arguments.listen}, {"--allow-accounts", arguments.accounts}};
+    if (const char* const variable = std::getenv("LOYAL_ALLOW_ACCOUNTS");
+        arguments.accounts.empty() && variable != nullptr) {
+        options["--allow-accounts"] = variable;
+    }
     if (!globals.keyring.empty()) {
         options["--keyring"] = std::filesystem::absolute(globals.keyring).lexically_normal();
     }

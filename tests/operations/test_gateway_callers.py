@@ -133,6 +133,7 @@ def test_cluster_up_refuses_settings_that_the_running_cluster_does_not_have(shar
     for other in ("--as default", "--keyring other", "--gateway-listen 127.0.0.1:1", "--gateway-allow-accounts all"):
         assert "already running with" in cluster.loyal(f"{up} {other}", 2)
     assert "another key" in run(f"env LOYAL_KEY={cluster.folder}/keys/client-admin.key {cluster.command} {up}", 2)
+    assert "without --allow-accounts 8" in run(f"env LOYAL_ALLOW_ACCOUNTS=8 {cluster.command} {up}", 2)
     for other in ("--base-port 1", "--hosts a,b,c,d", "--client app=read", "--raw-values"):
         assert other.split()[0] in cluster.loyal(f"{up} {other}", 2)
 
