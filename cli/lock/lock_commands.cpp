@@ -183,7 +183,8 @@ EnvironmentVariables selection_variables(const Globals& globals, const config::C
     if (globals.cluster != Globals().cluster || std::getenv("LOYAL_CLUSTER") != nullptr) {
         variables.emplace_back("LOYAL_CLUSTER", std::filesystem::absolute(cluster_path_of(globals.cluster)));
     }
-    if (!globals.key.empty() || !globals.as.empty()) {
+    if (const char* const variable = std::getenv("LOYAL_KEY");
+        !globals.key.empty() || !globals.as.empty() || (variable != nullptr && *variable != '\0')) {
         const std::filesystem::path key = key_path_of(globals, cluster, "default");
         variables.emplace_back("LOYAL_KEY", crypto::is_token_uri(key.native()) ? key : std::filesystem::absolute(key));
     }

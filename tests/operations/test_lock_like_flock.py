@@ -89,6 +89,9 @@ def test_the_command_inherits_the_selected_cluster_key_and_keyring(jobs):
     assert run(f"loyal {selection} --timeout 90s lock inherits --ttl 5m -- {job}", cwd=cluster.folder.parent) == "OK\n"
     assert cluster.loyal("get secret/k --keyring job.keyring").strip() == "plaintext"
     assert cluster.loyal("history secret/k --authors --keys-only").startswith("job\t")
+    variables = "LOYAL_CLUSTER=cluster LOYAL_KEY=cluster/keys/client-job.key LOYAL_KEYRING=job.keyring"
+    assert run(f"env {variables} loyal --timeout 90s elect inherits me --ttl 5m -- {job}",
+               cwd=cluster.folder.parent) == "OK\n"
 
 
 def reads_a_password_despite_redirected_input(terminal, wrap, jobs):
