@@ -366,6 +366,9 @@ void add_export_command(CLI::App& app, CommandContext& context) {
                                                              {"json", FileFormat::json}}));
     add_leased_options(command, options->leased);
     add_text_form(command, options->form);
+    for (const char* name : {"--hex", "--base64"}) {
+        command->get_option(name)->needs("--prefix")->description("The value of --prefix has this encoding");
+    }
     when_chosen(command, context, [&context, options] { return export_records(context.globals, *options); });
 }
 

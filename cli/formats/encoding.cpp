@@ -166,7 +166,14 @@ class EncodingDoubts {
                                                             }) != decoded.end();
     }
 
-    void report(std::vector<std::string>& warnings) const {
+    // Fails if the input is probably garbled, unless the user insists with a name that ends in //.
+    [[nodiscard]] Answer<void> report(std::vector<std::string>& warnings) const {
+        if (was_utf8_.value_or(false) && !named_.ends_with("//")) {
+            return refuse_input(
+                fmt::format("the input looks like UTF-8, which {0} would garble; omit --encoding, or give --encoding "
+                            "{0}// if it is {0}",
+                            used_));
+        }
         if (differs_) {
             warnings.push_back(
                 fmt::format("{0} is read as {1}, which is what programs save under that name; give "
@@ -178,15 +185,13 @@ class EncodingDoubts {
                                            "sign; cp932 (Japanese) and cp949 (Korean) keep them",
                                            used_));
         }
-        if (was_utf8_.value_or(false)) {
-            warnings.push_back(
-                fmt::format("the input looks like UTF-8, which {} garbles; try without --encoding", used_));
-        } else if (has_controls_) {
+        if (has_controls_) {
             warnings.push_back(
                 fmt::format("read as {}, the text contains control characters; it may be in a Windows "
                             "code page, such as windows-1250 or windows-1252",
                             used_));
         }
+        return {};
     }
 
  private:
@@ -221,7 +226,7 @@ Answer<FileHandle> copy_decoded_as(const TextFile& text, const std::string& enco
         TRY(copy.append(
             std::string_view(decoded).substr(first && decoded.starts_with(utf8_mark) ? utf8_mark.size() : 0)));
     }
-    doubts.report(reading.warnings);
+    TRY(doubts.report(reading.warnings));
     reading.as.push_back("encoded as " + used);
     return copy.finish();
 }

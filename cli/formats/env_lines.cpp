@@ -49,6 +49,7 @@ class EnvReader {
                                       "expected NAME=VALUE or a # comment; put quotes around a value that has several "
                                       "lines, or give --format if this is not a .env file");
             }
+            is_property_ = std::ranges::any_of(name, [](char c) { return c >= 'a' && c <= 'z'; });
             const std::string value = TRY(value_from(line->substr(line->find('=') + 1)));
             const Answer<void> taken = checked_record(bytes_of(name), bytes_of(value)).and_then(on_record);
             TRY(taken.map_error([&](const Failure& failure) { return in_line(start_, failure); }));
@@ -85,10 +86,11 @@ class EnvReader {
         }
         for (std::size_t at = 0; at < text.size(); ++at) {
             look_for_variable(text.substr(at));
-            if (dialect_.escapes.value_or(true) && starts_with_java_escape(text.substr(at))) {
+            if (dialect_.escapes.value_or(true) &&
+                (is_property_ ? text[at] == '\\' : starts_with_java_escape(text.substr(at)))) {
                 return refuse_in_line(start_,
-                                      "the value has an escape as in a Java .properties file, which is not supported; "
-                                      "convert the file to JSON, or give --no-escapes if the backslash is data");
+                                      "the backslash could be an escape of a Java .properties file, which is not "
+                                      "supported; convert the file to JSON, or give --no-escapes if it is data");
             }
         }
         return std::string(without_blanks(text));
@@ -168,7 +170,8 @@ class EnvReader {
 
     LineReader lines_;
     const Dialect& dialect_;
-    std::uint64_t start_ = 0;  // the line on which the current assignment starts
+    std::uint64_t start_ = 0;   // the line on which the current assignment starts
+    bool is_property_ = false;  // true if its name has lowercase letters, unlike most environment variables
     LineTally comments_, escapes_, variables_;
 };
 

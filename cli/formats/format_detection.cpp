@@ -111,6 +111,11 @@ Answer<FileFormat> guessed_format(const TextFile& text, const std::string& name,
 }
 
 Answer<void> check_options_apply(FileFormat format, const Dialect& specified) {
+    if (format == FileFormat::etcdctl && specified.leased == LeasedKeys::skip) {
+        return refuse_input(
+            "--skip-leased cannot work, because the plain output of etcdctl shows no leases; import the output of "
+            "`etcdctl get -w json`");
+    }
     const bool needs_table = format == FileFormat::env ? rules_out_env(specified) : specified.speaks_of_table();
     if (needs_table && format != FileFormat::tsv && format != FileFormat::csv) {
         return refuse_input(

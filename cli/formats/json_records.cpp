@@ -237,7 +237,8 @@ class JsonRecords {
             if (const JsonNode* more = node.find("more");
                 more != nullptr && more->text == "true" && !dialect_.partial) {
                 return refuse_input(
-                    R"(the output has "more": true, so some keys are missing; get them again without --limit, or give --partial to import only these)");
+                    R"(the output has "more": true, so some keys are missing; get them again without --limit, )"
+                    "or give --partial to import only these");
             }
             return {};
         }

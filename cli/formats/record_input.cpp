@@ -135,15 +135,16 @@ void take_as_it_is(RecordInput& input, RecordFormat format) {
     input.reading.as = {format == RecordFormat::tsv ? "TSV in the format of `loyal export`" : "JSON lines"};
 }
 
+// Stops without an error at an invalid line, which the reader of the records reports.
 Answer<void> check_repeated_keys(const RecordInput& input) {
     RecordReader reader = TRY(RecordReader::open(input));
     RepeatedKeys repeated(input.specified);
     for (;;) {
-        const std::optional<Record> record = TRY(reader.next());
-        if (!record) {
+        const Answer<std::optional<Record>> record = reader.next();
+        if (!record || !*record) {
             return {};
         }
-        if (const Answer<void> checked = repeated.check(*record, reader.lines().number()); !checked) {
+        if (const Answer<void> checked = repeated.check(**record, reader.lines().number()); !checked) {
             return tl::unexpected(in_line(reader.lines().number(), checked.error()));
         }
     }

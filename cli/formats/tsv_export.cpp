@@ -58,7 +58,9 @@ bool is_ambiguous_start(std::span<const Record> records, bool more) {
     // The importer of a pipe judges after each line.
     HeaderSigns signs;
     for (const Record& record : records.first(std::min(records.size(), HeaderSigns::rows_to_suspect))) {
-        signs.take(exported_field(text_of(record.key), false), exported_field(text_of(record.value), false));
+        const std::string line = write_tsv_line(record, false);
+        const std::size_t tab = line.find('\t');
+        signs.take(std::string_view(line).substr(0, tab), std::string_view(line).substr(tab + 1));
         if (signs.may_be_header(KeyOrder::ascending)) {
             return true;
         }

@@ -9,8 +9,9 @@ from rig import PATIENCE_S, SEED, environment, run, soon
 
 FORMATS = ("tsv", "csv", "jsonl", "json")
 PIECES = [b'"', b'""', b"'", b"\r", b"\n", b"\r\n", b"\t", b"\\", b" ", b",", b";", b"#", b"# ", b"=", b"-", b"\0",
-          b"a", b"1", b"key", b"Value", b"id", b"City", b"C:", b"emp", b"sep=", b"{", b"}", b"[", b"\\x{41}", b"base64:",
-          b"\xfc", "ü".encode(), b"\xef\xbb\xbf", b"\xff\xfe", b'{"key":"a","value":"b"}', b'{"base64":"YQ=="}']
+          b"a", b"1", b"key", b"Value", b"id", b"City", b"C:", b"emp", b"sep=", b"{", b"}", b"[", b"\\x{41}",
+          b"base64:", b"\xfc", "ü".encode(), b"\xef\xbb\xbf", b"\xff\xfe", b'{"key":"a","value":"b"}',
+          b'{"base64":"YQ=="}']
 # Each store looks like the file of another program if it is written without escapes.
 MISLEADING = [
     {b"host": b"db\r", b"port": b"5432\r"}, {b'"a"': b'"1"', b'"b"': b'"2"'}, {b"a": b'"x', b"b": b'y"'},
@@ -18,7 +19,7 @@ MISLEADING = [
     {b"city": b"size", b"paris": b"2", b"rome": b"3"}, {b"\xef\xbb\xbfa": b"1"}, {b"\xff\xfea\0": b"\0b\0"},
     {b"a\0b\0c\0d\0": b"\0e\0"}, {b"M\xfcnchen": b"K\xf6ln"}, {b"p": b"C:\temp"}, {b"p": b"a:\nb1"}, {b"sep=": b""},
     {b'{"key":"a",': b'"value":"b"}'}, {b"{}": b""}, {b"LKVBACK1": b"1"}, {b"PK\x03\x04": b""}, {b"# a, b": b""},
-    {b"A=1": b"'=2"}, {}]
+    {b"A=1": b"'=2"}, {}, {b"Ab": b"c", b"key": b"value"}]
 
 
 def loyal(cluster, *words, stdin=b""):
@@ -34,9 +35,9 @@ def stored(cluster):
 
 
 def replace_all(cluster, store):
-    loyal(cluster, "del", "--hex", "00", "--to", "ff" * 100)
-    records = [{"key": {"base64": base64.b64encode(key).decode()}, "value": {"base64": base64.b64encode(value).decode()}}
-               for key, value in store.items()]
+    loyal(cluster, "del", "--all")
+    records = [{name: {"base64": base64.b64encode(data).decode()} for name, data in zip(("key", "value"), record)}
+               for record in store.items()]
     loyal(cluster, "import", "-", stdin=json.dumps(records).encode())
 
 
@@ -99,6 +100,7 @@ def test_an_import_fails_at_a_leased_key_until_an_option_skips_or_keeps_it(share
         assert "--skip-leased" in dry_run(tmp_path, "in", text, code=2)
         assert dry_run(tmp_path, "in", text, "--skip-leased") == {}
         assert dry_run(tmp_path, "in", text, "--keep-leased") == {"a": "1"}
+    assert "shows no leases" in dry_run(tmp_path, "in", "a/1\nx\n", "--skip-leased", 2)
 
 
 @pytest.mark.parametrize("name, text, option, records", [
@@ -164,3 +166,4 @@ def test_a_shell_script_does_not_delete_after_its_export_has_failed(shared_clust
     assert "--keep-going" in shared_cluster.loyal("shell", 2, script) and stored(shared_cluster)
     shared_cluster.loyal("shell --keep-going", 2, script)
     assert not stored(shared_cluster)
+    assert "takes no arguments" in shared_cluster.loyal("shell", 2, "exit 1\n")

@@ -67,6 +67,10 @@ TEST(CliImportThirdPartyFiles, env_files_are_imported_as_keys_and_values) {
     EXPECT_THAT(read("A=1 # c\n", env), warns("<A|1>", "--no-comments"));
     EXPECT_THAT(read("A=${B}\n", env), warns("<A|${B}>", "not expanded"));
     EXPECT_THAT(read("A=1\nB=\"2\n", env), asks(2, "not closed"));
+    for (const char* property : {"a.b=1\\n2\n", "a.b=1&\\\n  c=2\n", "URL=http\\://a\n"}) {
+        EXPECT_THAT(read(property), asks(1, ".properties")) << property;
+    }
+    EXPECT_EQ(read("DIR=C:\\temp\n", env), "<DIR|C:\\temp>");
     EXPECT_THAT(read("A=1\nB\n", env), asks(2, "NAME=VALUE"));
     EXPECT_THAT(read("A=\"1\"2\n", env), asks(1, "--no-quotes"));
 }
@@ -117,7 +121,8 @@ TEST(CliImportThirdPartyFiles, encodings_such_as_latin1_are_decoded_as_their_win
     EXPECT_EQ(as("utf8", "ü"), "<k|ü>");
     EXPECT_THAT(as("shift_jis//", "\\"), warns("<k|¥>", "cp932"));
     EXPECT_THAT(as("iso-8859-2", "\x80"), HasSubstr("control characters"));
-    EXPECT_THAT(as("windows-1252", "ü"), HasSubstr("looks like UTF-8"));
+    EXPECT_THAT(as("latin1", "ü"), AllOf(StartsWith("the input looks like UTF-8"), HasSubstr("windows-1252//")));
+    EXPECT_EQ(as("windows-1252//", "ü"), "<k|Ã¼>");
 }
 
 TEST(CliImportThirdPartyFiles, bytes_undefined_in_the_windows_code_page_fall_back_to_the_iso_encoding) {
@@ -179,7 +184,7 @@ TEST(CliExportFormats, import_by_default_undoes_spreadsheet_formula_escaping_onl
 
 RC_GTEST_PROP(CliExportFormats, every_export_format_round_trips_through_import, ()) {
     const auto text = [](std::size_t least) {
-        return made_of({"'", "=", "-", "1", "#", " ", "base64:"}, 0, 3) + misleading_text(least, 2);
+        return made_of({"'", "=", "-", "1", "#", " ", "base64:", "A"}, 0, 3) + misleading_text(least, 2);
     };
     std::map<std::string, std::string> store;
     for (int count = *rc::gen::inRange(0, 8); count > 0; --count) {

@@ -164,11 +164,8 @@ TEST_F(CliImportExportResumePointTest, csv_and_json_exports_resume_from_any_byte
         {bytes_of("a"), bytes_of("1\n\"2\",\r\n")}, {bytes_of("b"), bytes_of("=1")}, {bytes_of("c"), bytes_of("\xFF")}};
     for (const FileFormat format : {FileFormat::csv, FileFormat::json}) {
         const auto from = [&](std::size_t first) {
-            std::string text;
-            for (std::size_t i = first; i < records.size(); ++i) {
-                text += export_entry(records[i].key, records[i].value, format, i == 0);
-            }
-            return text + std::string(export_closing(format, false));
+            return export_entries(std::span(records).subspan(first), format, first == 0, false) +
+                   std::string(export_closing(format, false));
         };
         const std::string whole = std::string(export_opening(format)) + "\n" + from(0);
         for (std::size_t cut = whole.find('\n') + 1; cut <= whole.size(); ++cut) {
