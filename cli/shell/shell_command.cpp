@@ -59,6 +59,9 @@ class Shell {
             return 0;
         }
         if (words->front() == "exit" || words->front() == "quit") {
+            if (words->size() > 1) {
+                return refuse_line(refuse_input(words->front() + " takes no arguments; remove them").value(), where);
+            }
             over_ = true;
             return 0;
         }

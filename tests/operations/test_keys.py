@@ -70,7 +70,7 @@ def test_a_membership_change_can_be_approved_with_a_key_held_in_a_pkcs11_token(t
     uri = f"pkcs11:token=office;object=officer?module-path={MODULE}"
     assert "LOYAL_PIN_FILE" in token.run(f"{loyal} --key {uri} {approve}", 5)
     assert "failed to log in" in token.run(f"{loyal} --key {uri}&pin-value=wrong-pin {approve}", 5)
-    script = token.run(f"{loyal} --key {uri}&pin-value=wrong-pin shell", 5, "get a\nget b\nget c\n")
+    script = token.run(f"{loyal} --key {uri}&pin-value=wrong-pin shell --keep-going", 5, "get a\nget b\nget c\n")
     assert (script.count("failed to log in"), script.count("was not tried again")) == (1, 2)
     assert cluster.json("members")["changes"]
     token.run(f"{loyal} --key {uri}&pin-source=file:{token.pin_file} {approve}")
@@ -78,8 +78,9 @@ def test_a_membership_change_can_be_approved_with_a_key_held_in_a_pkcs11_token(t
     assert token.private_key_flags(monkeypatch) == [True, True, True]
 
     # While a client is connected, the key disappears and returns, and then the token disappears.
-    with subprocess.Popen(["loyal", "--cluster", cluster.folder, "--key", tmp_path / "officer.key", "shell"], text=True,
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+    with subprocess.Popen(["loyal", "--cluster", cluster.folder, "--key", tmp_path / "officer.key", "shell",
+                           "--keep-going"],
+                          text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                           env=environment() | {"SOFTHSM2_CONF": token.settings, "LOYAL_PIN_FILE": token.pin_file}
                           ) as shell:
         print("put first 1", file=shell.stdin, flush=True)

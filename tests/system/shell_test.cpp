@@ -97,7 +97,7 @@ TEST_F(CliShellTest, a_script_prints_only_results_and_returns_the_exit_code_of_i
                                    "loyal get missing\n"
                                    "put b 'two words'\n"
                                    "cas b x\n"
-                                   "put c -\n"
+                                   "put c --value-file -\n"
                                    "get --prefix ''\n"
                                    "exit\n"
                                    "put never v\n");
