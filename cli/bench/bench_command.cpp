@@ -158,7 +158,7 @@ Answer<void> check_no_other_keys(const WorkloadShape& shape, client::Client& cli
     for (;;) {
         const client::ReadResult page = client::read_page_sync(client, range);
         if (Answer<void> read = check_result(page); !read) {
-            read.error().message.insert(0, "cannot check that --prefix holds no other data: ");
+            read.error().message.insert(0, "cannot read --prefix to check that it holds no other data: ");
             return read;
         }
         for (const kvstore::Item& item : page.range.items) {

@@ -109,8 +109,13 @@ std::string bench_text(const BenchPlan& plan, const BenchReport& report) {
         add("all", total);
     }
     text += table(rows);
-    return text + fmt::format("the keys begin with {}; remove them with: loyal del --prefix {}\n", plan.shape.prefix,
-                              quote_word(padded_prefix(plan.shape)));
+    // Without padding, the prefix would also cover the keys that an application writes after the run.
+    const std::string padded = padded_prefix(plan.shape);
+    const std::string keys = padded != plan.shape.prefix
+                                 ? "--prefix " + quote_word(padded)
+                                 : fmt::format("{} --to {}", quote_word(key_text(plan.shape, 0)),
+                                               quote_word(key_text(plan.shape, plan.shape.keys - 1) + "0"));
+    return text + fmt::format("the keys begin with {}; remove them with: loyal del {}\n", plan.shape.prefix, keys);
 }
 
 }  // namespace loyal::cli

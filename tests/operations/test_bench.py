@@ -23,3 +23,10 @@ def test_bench_neither_overwrites_other_keys_below_its_prefix_nor_advises_deleti
     advice = cluster.loyal(bench).splitlines()[-1]
     cluster.loyal(advice.partition("remove them with: loyal ")[2])
     assert cluster.loyal("get --prefix shop/") == "shop/07\tpaid\n"
+
+
+def test_the_advice_for_keys_without_padding_spares_keys_that_are_written_later(cluster):
+    report = cluster.loyal("--timeout 60s bench --prefix shop/ --keys 10 --key-bytes 6 --clients 2 --seconds 0.2")
+    cluster.loyal("put shop/orders/1 paid")
+    cluster.loyal(report.partition("remove them with: loyal ")[2])
+    assert cluster.loyal("get --prefix shop/") == "shop/orders/1\tpaid\n"
