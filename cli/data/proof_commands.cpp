@@ -178,7 +178,8 @@ Answer<void> decrypt_proven_silently(const Globals& globals, proof::Proven& prov
         return {};
     }
     const crypto::Keyring keyring = TRY(keyring_of(globals));
-    if (const Result<void> decrypted = proof::decrypt_values(keyring, proven); !decrypted) {
+    const Result<void> decrypted = proof::decrypt_values(keyring, proven, client::Undecryptable::placeholder);
+    if (!decrypted) {
         return refuse(Exit::integrity, "cannot_decrypt", "the proof is valid, but " + decrypted.error().message);
     }
     return {};

@@ -65,7 +65,7 @@ Result<void> decrypt_values(const crypto::Keyring& keyring, Proven& proven, clie
             return {};
         }
         Result<void> decrypted = crypto::decrypt_value(keyring, key, value);
-        if (decrypted || !is_range || mode == client::Undecryptable::fail) {
+        if (decrypted || !is_range || mode != client::Undecryptable::placeholder) {
             return decrypted;
         }
         value = bytes_of(crypto::undecryptable_placeholder);

@@ -15,9 +15,9 @@ using ValueVisitor = std::function<Result<void>(ByteView key, Bytes& value)>;
 // not visit the values of a transaction.
 [[nodiscard]] Result<void> for_each_value(Proven& proven, const ValueVisitor& visit);
 
-// Decrypts those values in place. Fails like decrypt_value() in crypto/encrypted_value.h, except that in the proof of a
-// range, `mode` decides about a value that cannot be decrypted.
+// Decrypts those values in place. Fails like decrypt_value() in crypto/encrypted_value.h. Only with
+// Undecryptable::placeholder, and in the proof of a range, a value that cannot be decrypted is replaced instead.
 [[nodiscard]] Result<void> decrypt_values(const crypto::Keyring& keyring, Proven& proven,
-                                          client::Undecryptable mode = client::Undecryptable::placeholder);
+                                          client::Undecryptable mode = client::Undecryptable::fail);
 
 }  // namespace loyal::proof

@@ -296,7 +296,9 @@ TEST(MerkleTreeProofFile, an_undecryptable_value_in_a_range_proof_gives_an_error
     Bytes& value = std::get<proof::ProvenRecord>(proven.what).range->items.at(0).value;
     value.assign(crypto::encrypted_value_marker.begin(), crypto::encrypted_value_marker.end());
     EXPECT_FALSE(proof::decrypt_values(crypto::Keyring(), proven, client::Undecryptable::fail));
-    EXPECT_TRUE(proof::decrypt_values(crypto::Keyring(), proven));
+    EXPECT_FALSE(proof::decrypt_values(crypto::Keyring(), proven, client::Undecryptable::automatic));
+    EXPECT_FALSE(proof::decrypt_values(crypto::Keyring(), proven));
+    EXPECT_TRUE(proof::decrypt_values(crypto::Keyring(), proven, client::Undecryptable::placeholder));
     EXPECT_TRUE(crypto::is_undecryptable_placeholder(value));
 }
 
