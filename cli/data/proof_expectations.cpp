@@ -16,14 +16,16 @@ namespace loyal::cli {
 
 namespace {
 
-// Returns true if the operation succeeded, and wrote or read exactly this key.
+// Returns true if the operation succeeded, and wrote exactly this key, or read its value or its history.
 bool receipt_shows_key(const proof::ProvenOperation& proven, const Bytes& key) {
-    const Overloaded names_key{
-        [&](const kvstore::Put& put) { return put.key == key; },
-        [&](const kvstore::CompareAndSet& cas) { return cas.key == key; },
-        [&](const kvstore::Delete& erase) { return erase.key == key && !erase.end; },
-        [&](const kvstore::Range& read) { return read.begin == key && !read.end && !read.selection; },
-        [](const auto&) { return false; }};
+    const Overloaded names_key{[&](const kvstore::Put& put) { return put.key == key; },
+                               [&](const kvstore::CompareAndSet& cas) { return cas.key == key; },
+                               [&](const kvstore::Delete& erase) { return erase.key == key && !erase.end; },
+                               [&](const kvstore::Range& read) {
+                                   return read.begin == key && !read.end && !read.selection && !read.count_only &&
+                                          (read.history || !read.keys_only);
+                               },
+                               [](const auto&) { return false; }};
     return proven.outcome.status == kvstore::Status::ok && std::visit(names_key, proven.operation);
 }
 
@@ -51,7 +53,9 @@ Result<void> check_expectations(const ProofExpectations& expected, const proof::
     const auto* receipt = std::get_if<proof::ProvenOperation>(&proven.what);
     const auto* record = std::get_if<proof::ProvenRecord>(&proven.what);
     if (const std::optional<Bytes>& key = expected.key) {
-        const auto is_history = [&](const proof::ProvenJournal& each) { return each.key == key && each.to_end; };
+        const auto is_history = [&](const proof::ProvenJournal& each) {
+            return each.key == key && each.from_start && each.to_end;
+        };
         const bool shows_key = receipt != nullptr ? receipt_shows_key(*receipt, *key)
                                                   : record_covers(*record, *key, kvstore::bound_after(*key)) ||
                                                         std::ranges::any_of(journals, is_history);
@@ -69,6 +73,11 @@ Result<void> check_expectations(const ProofExpectations& expected, const proof::
     const auto* read = receipt != nullptr ? std::get_if<kvstore::Range>(&receipt->operation) : nullptr;
     if (read != nullptr && (read->revision || read->at)) {
         return fail(Errc::conflict, "it shows a read at a chosen revision or time, which cannot satisfy --max-age");
+    }
+    if (!std::ranges::all_of(journals, &proof::ProvenJournal::to_end)) {
+        return fail(Errc::conflict,
+                    "it may omit the newest entries of its journal, which cannot satisfy --max-age; ask for a proof "
+                    "that was made without --limit");
     }
     return check_proof_age(receipt != nullptr ? receipt->outcome.hlc : record->facts.hlc, *expected.max_age_ms);
 }

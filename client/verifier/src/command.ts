@@ -60,7 +60,7 @@ function main(): number {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
-      cluster: { type: 'string' },
+      cluster: list,
       json: { type: 'boolean' },
       help: { type: 'boolean', short: 'h' },
       'expect-key': list,
@@ -68,7 +68,8 @@ function main(): number {
       'max-age': list,
     },
   });
-  if (values.help || !values.cluster || positionals.length === 0) {
+  const clusterFile = only('--cluster', values.cluster, String);
+  if (values.help || !clusterFile || positionals.length === 0) {
     (values.help ? console.log : console.error)(USAGE);
     return values.help ? 0 : 2;
   }
@@ -79,9 +80,9 @@ function main(): number {
   };
   let cluster;
   try {
-    cluster = parseCluster(readFileSync(values.cluster, 'utf8'));
+    cluster = parseCluster(readFileSync(clusterFile, 'utf8'));
   } catch (error) {
-    return report(values.cluster, error, values.json);
+    return report(clusterFile, error, values.json);
   }
   let exit = 0;
   for (const file of positionals) {

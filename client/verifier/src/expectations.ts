@@ -34,14 +34,19 @@ function covers(proof: StateProof, begin: Bytes, end: Bytes): boolean {
 function showsKey(proof: Receipt | StateProof, key: Bytes): boolean {
   if (proof.kind === 'state')
     return (
-      covers(proof, key, after(key)) || proof.journal.some((each) => each.key && equal(each.key, key) && each.toEnd)
+      covers(proof, key, after(key)) ||
+      proof.journal.some((each) => each.key && equal(each.key, key) && each.fromStart && each.toEnd)
     );
   const { operation } = proof;
   const isList = ('end' in operation && operation.end) || (operation.kind === 'read' && operation.selection);
-  return proof.status === 0 && 'key' in operation && equal(operation.key, key) && !isList;
+  const hidesValue = operation.kind === 'read' && (operation.countOnly || (operation.keysOnly && !operation.history));
+  return proof.status === 0 && 'key' in operation && equal(operation.key, key) && !isList && !hidesValue;
 }
 
-export function checkExpectations(proof: Receipt | StateProof, { key, prefix, maxAgeMs }: Expectations): void {
+export function checkExpectations(proof: Receipt | StateProof, expected: Expectations): void {
+  const { key, prefix, maxAgeMs, ...others } = expected;
+  const [unknown] = Object.keys(others);
+  if (unknown !== undefined) throw new TypeError(`unknown expectation ${unknown}; use key, prefix or maxAgeMs`);
   if (key !== undefined) expect(showsKey(proof, key), `it does not show the state of the key ${quoteKey(key)}`);
   if (prefix !== undefined)
     expect(
@@ -53,6 +58,10 @@ export function checkExpectations(proof: Receipt | StateProof, { key, prefix, ma
   expect(
     read?.revision === undefined && read?.hlc === undefined,
     'it shows a read at a chosen revision or time, which cannot satisfy a maximum age',
+  );
+  expect(
+    proof.kind === 'receipt' || proof.journal.every((each) => each.toEnd),
+    'it may omit the newest entries of its journal, which cannot satisfy a maximum age',
   );
   expect(
     Math.abs(Date.now() - Number(proof.hlc >> 16n)) <= maxAgeMs,
