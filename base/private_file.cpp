@@ -17,7 +17,12 @@ Result<void> make_private_file(const std::filesystem::path& path) {
     if (!file.valid()) {
         return fail_errno("cannot write", path, errno);
     }
-    return ::fchmod(file.get(), 0600) == 0 ? Result<void>() : fail_errno("cannot set mode 0600 on", path, errno);
+    if (::fchmod(file.get(), 0600) != 0) {
+        auto failure = fail_errno("cannot set mode 0600 on", path, errno);
+        failure.value().message += "; choose a file that you own";
+        return failure;
+    }
+    return {};
 }
 
 }  // namespace loyal

@@ -22,6 +22,7 @@
 #include <fmt/format.h>
 
 #include "base/files.h"
+#include "base/private_file.h"
 
 namespace loyal::config {
 
@@ -254,12 +255,13 @@ Result<ProcessHandle> start_daemon(const fs::path& program, const Daemon& daemon
     if (error) {
         return system_refusal(log.parent_path().string(), error.value());
     }
+    (void)make_private_file(log);  // It holds audit entries. If it cannot be opened, the spawn reports that.
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
     ::posix_spawn_file_actions_init(&actions);
     ::posix_spawnattr_init(&attributes);
     ::posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    ::posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, log.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0644);
+    ::posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, log.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600);
     ::posix_spawn_file_actions_adddup2(&actions, STDOUT_FILENO, STDERR_FILENO);
     // The daemon must not keep the caller's other descriptors (a pipe, for example) open.
     ::posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
@@ -344,7 +346,7 @@ Result<ClusterLock> ClusterLock::take(const Cluster& cluster) {
     std::error_code error;
     fs::create_directories(directory, error);
     const fs::path path = directory / "lock";
-    const int fd = error ? -1 : ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+    const int fd = error ? -1 : ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0) {
         return system_refusal(path.string(), error ? error.value() : errno);
     }

@@ -72,7 +72,7 @@ Result<lab::AttackReport> search_with_progress(const AttackArguments& arguments,
 Answer<void> save_attack(const lab::AttackReport& report, const std::filesystem::path& directory) {
     TRY(make_out_directory(directory));
     for (const auto& [name, content] : report.files) {
-        TRY(write_text(directory / name, content));
+        TRY(write_private_text(directory / name, content));
     }
     return {};
 }

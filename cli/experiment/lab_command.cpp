@@ -14,6 +14,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/private_file.h"
 #include "cli/command.h"
 #include "cli/experiment/lab_commands.h"
 #include "cli/experiment/lab_text.h"
@@ -139,7 +140,7 @@ Answer<void> store(const fs::path& directory, const std::string& scenario_toml, 
         files.emplace_back(file_of(directory, "history", "jsonl", i), lab::history_jsonl(runs[i].record.operations));
     }
     for (const auto& [path, text] : files) {
-        if (auto written = write_text(path, text); !written) {
+        if (auto written = write_private_text(path, text); !written) {
             return written;
         }
     }
@@ -302,7 +303,7 @@ Answer<Exit> report_again(const fs::path& directory) {
         run.verdict = lab::evaluate_run(run.scenario, run.record);
         runs.push_back(std::move(run));
     }
-    TRY(write_text(directory / "report.html", lab::render_report(runs)));
+    TRY(write_private_text(directory / "report.html", lab::render_report(runs)));
     print(fmt::format("{}\n", (directory / "report.html").string()));
     return Exit::done;
 }
@@ -373,6 +374,13 @@ Answer<void> write_text(const fs::path& path, const std::string& text) {
         return refuse(Exit::internal, "io", fmt::format("cannot write {}", path.string()));
     }
     return {};
+}
+
+Answer<void> write_private_text(const fs::path& path, const std::string& text) {
+    if (const Result<void> made = make_private_file(path); !made) {
+        return refuse(Exit::internal, "io", made.error().message);
+    }
+    return write_text(path, text);
 }
 
 CLI::Option* complete_scenarios(CLI::Option* option) {

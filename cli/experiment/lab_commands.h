@@ -13,6 +13,8 @@ namespace loyal::cli {
 
 [[nodiscard]] Answer<void> make_out_directory(const std::filesystem::path& directory);
 [[nodiscard]] Answer<void> write_text(const std::filesystem::path& path, const std::string& text);
+// Like write_text(), but with mode 0600, for a file that can hold values or requests.
+[[nodiscard]] Answer<void> write_private_text(const std::filesystem::path& path, const std::string& text);
 
 void add_attack_command(CLI::App& group, CommandContext& context);
 void add_live_command(CLI::App& group, CommandContext& context);

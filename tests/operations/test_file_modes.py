@@ -1,4 +1,4 @@
-"""Every file that can hold values or requests has mode 0600, whatever the umask is.
+"""Every file that can hold values or requests has mode 0600, even if the umask lets others read new files.
 
 The first test walks the tree of commands in --help, so it fails for a new output file until that is listed here.
 """
@@ -8,7 +8,7 @@ import stat
 
 import pytest
 from local import Local
-from rig import soon
+from rig import run, soon
 from test_every_command import REFERENCE, leaf_commands
 
 # The arguments that name an output, and a command line that writes it below {out}.
@@ -30,7 +30,7 @@ OUTPUTS = {
     "loyal backup --directory": "backup --directory {out}/backups",
     "loyal bench --history": "bench --seconds 1 --clients 1 --rate 10 --keys 1 --history {out}/file",
     "loyal lab run --out": "lab run {scenario} --sim --messages --shiviz --out {out}",
-    "loyal lab attack --out": "lab attack quorum=1 --jobs 1 --out {out}",
+    "loyal lab attack --out": "lab attack quorum=2 --jobs 1 --time 2m --out {out}",
 }
 # Command lines that overwrite or continue the given file.
 OVERWRITES = [
@@ -41,7 +41,8 @@ OVERWRITES = [
 # The other arguments that seem to name an output, as regular expressions, and why they are not in OUTPUTS.
 NOT_TESTED = {
     r"loyal (evidence verify|restore) file|loyal cluster assemble --client|loyal members set setting"
-    r"|loyal export --format|loyal backup --keep|loyal members \S+ --(add-)?count": "It names no output.",
+    r"|loyal export --format|loyal backup --keep|loyal members \S+ --(add-)?count"
+    r"|loyal members (add|replace) file|loyald --start-after": "It names no output.",
     r"loyal backup --metrics-file|loyal-gateway --url-file|loyal lab site directory|loyal keyring share file"
     r"|loyal members export file|loyal lab sweep --(csv|runs-csv|plot)|loyal import --resume":
         "The file holds neither values nor requests.",
@@ -68,8 +69,8 @@ def test_every_output_file_is_either_tested_or_has_a_reason_not_to_be():
 
 
 @pytest.fixture(scope="module", autouse=True)
-def without_umask():
-    before = os.umask(0)
+def usual_umask():
+    before = os.umask(0o022)
     yield
     os.umask(before)
 
@@ -97,16 +98,23 @@ def shared_files(directory):
     return {str(path.relative_to(directory)) for path in files if stat.S_IMODE(path.stat().st_mode) != 0o600}
 
 
+def write(cluster, line):
+    if line.startswith("lab "):
+        run(f"loyal {line}")
+    else:
+        cluster.into_file(f"--timeout 60s {line}")
+
+
 @pytest.mark.parametrize("argument", OUTPUTS)
 def test_a_new_file_is_private(shared_cluster, subjects, tmp_path, argument):
-    shared_cluster.into_file("--timeout 60s " + OUTPUTS[argument].format(out=tmp_path, **subjects), None)
+    write(shared_cluster, OUTPUTS[argument].format(out=tmp_path, **subjects))
     assert shared_files(tmp_path) == set()
 
 
 @pytest.mark.parametrize("name, line", OVERWRITES)
 def test_an_overwritten_file_becomes_private(shared_cluster, subjects, tmp_path, name, line):
     (tmp_path / name).touch(0o666)
-    shared_cluster.loyal("--timeout 60s " + line.format(out=tmp_path, **subjects))
+    write(shared_cluster, line.format(out=tmp_path, **subjects))
     assert (tmp_path / name).stat().st_size > 0 and shared_files(tmp_path) == set()
 
 
