@@ -2,6 +2,7 @@
 
 The tests share two clusters. A conviction is permanent, so that test is the last one on the fixture `cluster`.
 """
+import base64
 import contextlib
 import json
 import os
@@ -483,6 +484,8 @@ def test_a_non_admin_client_sees_cluster_health_and_only_the_keys_it_may_read(pa
         shows(page, "#history", "balance 777", "by b-app")
         page.click("button[name=prove]")
         shows(page, "#history", "The file proves")
+        absent = base64.b64decode(server.post("proof", {"key": b"b/ledge".hex()})["base64"])
+        assert b"b/ledge" in absent and b"b/ledger" not in absent
         assert server.post("proof", {"key": b"a/private".hex()})["failure"]["denied"]
         assert server.post("history", {"key": b"a/private".hex()})["failure"]["denied"]
         assert server.post("keys", {"prefix": b"a/".hex()})["failure"]["denied"]
