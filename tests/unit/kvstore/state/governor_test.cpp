@@ -2,7 +2,6 @@
 #include <gtest/gtest.h>
 
 #include "crypto/canonical.h"
-#include "kvstore/operation/former_approvers.h"
 #include "tests/unit/kvstore/plain_signatures.h"
 #include "tests/unit/kvstore/support.h"
 
@@ -412,16 +411,31 @@ TEST(MembershipChangeExecution, new_approvers_are_operators_from_the_first_block
 }
 
 TEST(MembershipChangeExecution, a_former_approver_is_removed_from_feature_version_10_on_unless_the_change_keeps_it) {
-    for (const bool keeps : {false, true}) {
+    struct Case {
+        std::uint8_t feature_version = 0;
+        std::uint16_t counter = 0;
+        bool stays = false;
+    };
+    for (const Case each : {Case{9, 0, true}, Case{10, 0, false}, Case{10, 1, true}, Case{10, 3, false}}) {
         Governed cluster;
         Configuration configuration = cluster.next();
-        configuration.expires.packed += keeps ? 1U : 0U;
+        configuration.expires = consensus::Hlc(configuration.expires.wall_ms(), each.counter);
         configuration.approvers.pop_back();
         cluster.agree_on(configuration);
         ASSERT_TRUE(cluster.are_ready("012", configuration));
         cluster.fill_the_window();
-        EXPECT_TRUE(dismissed_clients(*cluster.machine->clients(), cluster.next(), configuration, 9).empty());
-        EXPECT_EQ(cluster.by('x', ClientRemove{"z"}), keeps ? Status::ok : Status::no_client);
+        const consensus::BlockPtr last = cluster.machine.chain().back();
+        EXPECT_EQ(cluster.machine->due(consensus::Recovered()) == last->header.hlc, each.counter != 1);
+        const auto restart = [&cluster] {
+            cluster.machine.flush();
+            cluster.machine.reopen();
+        };
+        restart();
+        cluster.machine.execute(test::block_on(last, {}, cluster.machine.now_ms() + 1, {}, each.feature_version));
+        restart();
+        EXPECT_EQ(cluster.state().epoch().value, 1U);
+        EXPECT_EQ(cluster.machine->clients()->find(test::client_of('z')) != nullptr, each.stays);
+        EXPECT_NE(cluster.machine->clients()->find(test::client_of('x')), nullptr);
     }
 }
 
