@@ -359,9 +359,11 @@ Answer<Exit> take_right(const Globals& globals, const AuthOptions& options, std:
     left = clients ? left : reported_access(done->outcome.result, options);
     const std::string what = access_text(grant, options.form);
     if (!left.empty()) {
-        return refuse(Exit::negative, "still_granted",
-                      fmt::format("the grant of {} is {}, but {}. End that access too, or pass --narrow if it may stay",
-                                  what, verb, left));
+        return refuse(
+            Exit::negative, "still_granted",
+            fmt::format("the grant of {} is {}, but {}. If the access must end, change every grant that gives it; "
+                        "if it may stay, nothing is left to do, and --narrow avoids this error",
+                        what, verb, left));
     }
     return print_auth_result(globals, *done, fmt::format("{}: {} {}", options.client, verb, what));
 }

@@ -541,9 +541,11 @@ Answer<Exit> unless_access_remains(const Answer<Exit>& outcome, const std::strin
     if (left.empty() || (!outcome && outcome.error().exit != Exit::maybe_applied)) {
         return outcome;
     }
-    return refuse(Exit::negative, "still_granted",
-                  fmt::format("{}. However, {}. Revoke that too, or pass --narrow to `revoke` if it may stay",
-                              outcome ? "the change has taken effect" : outcome.error().message, left));
+    return refuse(
+        Exit::negative, "still_granted",
+        fmt::format(
+            "{}. However, {}. Revoke that too if the access must end; if it may stay, --narrow avoids this error",
+            outcome ? "the change has taken effect" : outcome.error().message, left));
 }
 
 }  // namespace
