@@ -26,7 +26,6 @@ namespace loyal::cli {
 namespace {
 
 constexpr std::size_t change_id_digits_min = 4;
-constexpr std::size_t safe_id_digits = 32;  // Finding two changes that share these takes 2^64 hashes.
 
 bool has_approved(const consensus::Proposal& proposal, const crypto::PublicKey& key) {
     return std::any_of(proposal.approvals.begin(), proposal.approvals.end(),
@@ -132,8 +131,17 @@ Answer<void> check_releases(const Outlook& outlook, const consensus::Configurati
 Answer<void> check_permissions_end(const Outlook& outlook, const std::vector<consensus::Approver>& in_office,
                                    const consensus::Configuration& next) {
     const std::vector<std::string> names = former_approvers(in_office, outlook.configuration, next);
-    if (names.empty() || kvstore::keeps_permissions(next) ||
-        removes_former_approvers(outlook.cluster, outlook.members)) {
+    if (names.empty() || kvstore::keeps_permissions(next)) {
+        return {};
+    }
+    if (outlook.configuration.approver(in_office.front().key) == nullptr) {
+        return refuse_input(
+            fmt::format("{0} approves in place of the approvers of cluster.toml, so this change cannot end its "
+                        "permissions; propose it with --keep-permissions, and afterwards run `loyal auth "
+                        "remove-client {0}`",
+                        names.front()));
+    }
+    if (removes_former_approvers(outlook.cluster, outlook.members)) {
         return {};
     }
     return refuse(Exit::negative, "upgrade_first",
@@ -143,19 +151,20 @@ Answer<void> check_permissions_end(const Outlook& outlook, const std::vector<con
                               fmt::join(names, ", "), next.policy ? "propose" : "auth"));
 }
 
-// Fails if all approvers leave, and nothing shows that any successor's key exists.
+// Fails if nothing shows that any future approver's key exists. A current approver may yet show it by approving.
 Answer<void> check_an_approver_is_proven(const Outlook& outlook, const consensus::Configuration& next,
                                          const crypto::PublicKey& own) {
     const auto is_known = [&](const consensus::Approver& each) {
-        return each.key == own || outlook.configuration.approver(each.key) != nullptr;
+        return each.key == own ||
+               (outlook.configuration.approvals_needed() > 1 && outlook.configuration.approver(each.key) != nullptr);
     };
     if (std::ranges::any_of(next.approvers, is_known) || !approver_keys_here(outlook.cluster, next).empty()) {
         return {};
     }
     return refuse(
         Exit::negative, "unproven_approvers",
-        "none of the new approvers has shown that it holds its key, and without one the membership could never "
-        "be changed again. Add a new approver first and let it remove the old ones, or use "
+        "none of the future approvers has shown that it holds its key, and without one the membership could never "
+        "be changed again. Let one of them propose this change, after adding it if it is not an approver yet, or use "
         "--unproven-approvers");
 }
 
@@ -386,12 +395,6 @@ Answer<Exit> refuse_ended_change(const Globals& globals, ApproverClient& approve
 Answer<void> confirm_approval(const Globals& globals, const ChangeChoice& choice, const std::string& id,
                               const std::string& text) {
     if (choice.yes) {
-        if (choice.id.size() < safe_id_digits) {
-            print_error(
-                fmt::format("warning: a proposer can prepare two changes that share a short ID; pass at least {} "
-                            "digits of the ID that you reviewed. This change has the ID {}\n",
-                            safe_id_digits, id));
-        }
         return {};
     }
     if (!input_is_terminal()) {
@@ -507,7 +510,8 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
     if (choice.yes && choice.id.size() < client::short_id_digits) {
         return refuse_input(
             fmt::format("nothing was approved: --yes needs the ID of the change that you reviewed, with at least {} "
-                        "digits, as in `loyal members approve ID --yes`; `loyal members` shows the pending changes",
+                        "digits, because a proposer can prepare two changes that share fewer. Run `loyal members "
+                        "approve ID --yes` with the ID that `loyal members` or `loyal proposals` shows",
                         client::short_id_digits));
     }
     ApproverClient approver = TRY(ApproverClient::open(globals));

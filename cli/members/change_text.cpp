@@ -12,6 +12,7 @@
 #include "cli/members/change_risks.h"
 #include "cli/members/conversion_request.h"
 #include "cli/terminal/replica_numbers.h"
+#include "client/proposals/proposal_records.h"
 #include "config/approvers.h"
 #include "config/epochs.h"
 #include "config/validate.h"
@@ -131,7 +132,7 @@ std::string tolerance_line(consensus::FaultModel model, const consensus::Configu
 }  // namespace
 
 std::string change_id(const consensus::Configuration& configuration) {
-    return configuration.id().hex().substr(0, 16);
+    return configuration.id().hex().substr(0, client::short_id_digits);
 }
 
 std::string key_prefix(const crypto::PublicKey& key) {

@@ -10,8 +10,7 @@
 
 namespace loyal::cli {
 
-// Returns the short ID that labels a membership change: the first 16 hexadecimal digits of the hash of the new
-// configuration (`configuration`). Printed commands have the whole hash, because a proposer can make short IDs collide.
+// Returns the short ID of a membership change: the first digits of the hash of the new configuration.
 [[nodiscard]] std::string change_id(const consensus::Configuration& configuration);
 // Returns the first 16 hexadecimal digits of a public key.
 [[nodiscard]] std::string key_prefix(const crypto::PublicKey& key);

@@ -101,7 +101,7 @@ std::vector<std::string> departure_lines(client::Client& client, const Outlook& 
     if (!former_approvers(now.approvers, now, next).empty() && !kvstore::keeps_permissions(next)) {
         lines.emplace_back(
             removes_former_approvers(outlook.cluster, outlook.members)
-                ? "a client that can approve now, but not afterwards, is removed with all its permissions"
+                ? "a listed approver that can approve now, but not afterwards, is removed with all its permissions"
                 : "before feature version 10, a former approver keeps its permissions");
     }
     const auto stays = [&](const consensus::Organization& each) { return next.policy->named(each.name) != nullptr; };

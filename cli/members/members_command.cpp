@@ -209,7 +209,7 @@ class ChangeParser {
                           "Let an approver that this change removes stay a client with its permissions (default: its "
                           "client is removed with the change)");
         command->add_flag("--unproven-approvers", typed->unproven_approvers,
-                          "Proceed even if all approvers are replaced, and this machine has none of the new keys");
+                          "Proceed even if no future approver takes part in the change or has its key on this machine");
     }
     void offer_skip_client_ports() const { add_skip_client_ports(command, typed->skips_client_ports); }
     void offer_fewer_faults() const {

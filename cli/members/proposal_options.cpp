@@ -13,7 +13,7 @@ void add_within(CLI::App* command, std::string& within) {
 void add_yes(CLI::App* command, bool& yes) {
     command->add_flag(
         "--yes", yes,
-        "Approve without asking for confirmation; required if standard input is not a terminal. It needs at least 16 "
+        "Approve without asking for confirmation; required if standard input is not a terminal. It needs at least 32 "
         "digits of the ID");
 }
 

@@ -11,8 +11,8 @@
 
 namespace loyal::client {
 
-// A short ID only labels a change, because its proposer can find two changes that share one in 2^32 hashes.
-inline constexpr std::size_t short_id_digits = 16, proposal_id_digits = 64;
+// A short ID is safe to approve by: a proposer needs 2^64 hashes to find two changes that share one.
+inline constexpr std::size_t short_id_digits = 32, proposal_id_digits = 64;
 
 enum class ProposalState : std::uint8_t {
     proposed,

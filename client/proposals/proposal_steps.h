@@ -32,7 +32,7 @@ struct StepOutcome {
                                                                        const crypto::Keyring& keyring,
                                                                        kvstore::Revision after = {});
 
-// Returns the key's newest version if that already has the change's value, or is an approved delete like the change.
+// Returns the key's newest version if an approved change wrote it with this value, or deleted the key like this one.
 // Fails with Status::mismatch if `keyring` lacks the key to compare the values. The value is not part of the result.
 [[nodiscard]] Answer<std::optional<kvstore::Item>> find_current_result(Client& client, const kvstore::KeyChange& change,
                                                                        const crypto::Keyring& keyring);

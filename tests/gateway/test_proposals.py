@@ -183,7 +183,7 @@ def test_a_payment_does_not_read_the_values_of_another_partys_proposals(cluster,
     assert bob("list", limit=1, after_revision=newest) == {"proposals": [made]}
     assert bob("list", prefix=b64("pay/2")) == {}
     assert "no proposal" in cluster.loyal("proposals --prefix pay/2 --as bob")
-    assert "done" in cluster.loyal(f"proposals approve {made['id'][:16]} --yes --as bob")
+    assert "done" in cluster.loyal(f"proposals approve {made['id'][:32]} --yes --as bob")
     assert settled_count() - before < junk_bytes
 
 

@@ -129,7 +129,7 @@ def test_a_restore_keeps_erasure_markers_and_makes_pending_proposals_stale(ruled
     rule, payment = "rule set pay/ approved --approvals 2 --parties default,admin", "propose put pay/1 x"
     ruled.loyal(rule)
     ruled.loyal("propose erase once/a")
-    change = re.search(r"^change (\w{16})", ruled.loyal(f"{payment} --no-wait", code=4), re.M)[1]
+    change = re.search(r"^change (\w+)", ruled.loyal(f"{payment} --no-wait", code=4), re.M)[1]
     ruled.loyal(f"compact {json.loads(ruled.loyal('put other 1 -w json'))['revision']}")
     ruled.loyal(f"backup {tmp_path / 'backup'}")
     run("loyal", "restore", tmp_path / "backup", tmp_path / "restored", "--base-port=0")

@@ -137,4 +137,6 @@ def test_a_membership_change_warns_of_a_dead_member_and_of_an_approver_without_a
     (tmp_path / "lost.key").unlink()
     assert "--unproven-approvers" in cluster.loyal(f"members set approvers={tmp_path}/lost.toml", 1)
     assert "hold their keys" not in plan("set approvers=heir.toml,lost.toml")
-    assert "(not shown: lost)" in plan("set approvers=lost --key heir.key")
+    to_lost = f"set approvers=lost --key {tmp_path}/heir.key"
+    assert "--unproven-approvers" in cluster.loyal(f"members {to_lost}", 1)
+    assert "(not shown: lost)" in plan(f"{to_lost} --unproven-approvers")

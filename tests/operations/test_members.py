@@ -364,6 +364,7 @@ def test_an_admin_added_later_can_change_the_membership_only_after_the_original_
     cluster.loyal("auth add-client heir --rights rwa")
     cluster.loyal("members set window=16 --as heir", 5)
     cluster.loyal("auth remove-client admin --as heir")
+    assert "--keep-permissions" in cluster.loyal("members set approvers=default --as heir", 2)
     assert approvers(cluster.json(f"members set window=16 --as heir {WAIT}")) == ["heir"]
     cluster.loyal("members export now.toml --as heir")
     run(f"loyal put a 1 --cluster now.toml --key {cluster.folder}/keys/client-default.key", cwd=tmp_path)

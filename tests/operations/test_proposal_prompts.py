@@ -116,11 +116,14 @@ def test_a_write_proposed_with_the_once_option_is_not_applied_twice_even_after_a
     assert "is erased" in pay.loyal("propose put j/1 x --once --no-wait", 1)
 
 
-def test_approving_a_proposal_by_an_id_prefix_shorter_than_128_bits_prints_a_warning(pay):
+def test_approving_a_proposal_by_an_id_prefix_shorter_than_128_bits_needs_a_prompt(pay):
     change = propose(pay, "put p/1 x")
     assert f"loyal members approve {change}" in pay.loyal("proposals")
-    for digits in (16, 31, 32):
-        assert ("warning" in pay.loyal(f"members approve {change[:digits]} --yes --no-wait", 4)) == (digits < 32)
+    for group, digits in ("members", 16), ("proposals", 31):
+        assert "at least 32 digits" in pay.loyal(f"{group} approve {change[:digits]} --yes --as default", 2)
+    [listed] = pay.json("proposals")["proposals"]
+    assert (listed["change"], listed["approved_by"]) == (change[:32], ["admin"])
+    assert pay.json(f"proposals approve {listed['change']} --yes --as default")["state"] == "done"
 
 
 def test_proposing_and_approving_a_write_needs_no_extra_read_per_unrelated_pending_proposal(pay):

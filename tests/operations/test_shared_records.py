@@ -23,7 +23,7 @@ def orgs(tmp_path, at_end):
 
 
 def change_in(shown):
-    return re.search(r"^change (\w{16})", shown, re.M)[1]
+    return re.search(r"^change (\w{32})\b", shown, re.M)[1]
 
 
 def propose(party, line):
@@ -83,7 +83,7 @@ def test_parties_approve_reject_withdraw_and_wait_with_loyal_proposals(cluster, 
     waiting.says("approvals 1 of 2")
     for command in "approve", "reject", "withdraw", "wait":
         cluster.loyal(f"proposals {command} ''", 2)
-    assert list(outcomes(cluster.loyal("-w json proposals --prefix p/2"))) == [rejected[:16]]
+    assert list(outcomes(cluster.loyal("-w json proposals --prefix p/2"))) == [rejected[:32]]
 
     assert "rejected; approved by default; rejected by admin" in cluster.loyal(f"proposals reject {rejected}")
     assert waiting.wait() == 1 and cluster.json(f"proposals reject {rejected}")["rejected_by"] == ["admin"]
@@ -93,7 +93,7 @@ def test_parties_approve_reject_withdraw_and_wait_with_loyal_proposals(cluster, 
     assert "done" in cluster.loyal(f"proposals approve {approved} --yes")
     assert cluster.loyal(f"proposals wait {approved}")
     assert '"too_late"' in cluster.loyal(f"-w json proposals reject {approved}", 1)
-    assert outcomes(cluster.loyal("-w json proposals")) == {rejected[:16]: "rejected"}
+    assert outcomes(cluster.loyal("-w json proposals")) == {rejected[:32]: "rejected"}
 
 
 def test_an_erasure_with_the_gateways_revision_fails_when_it_is_proposed_and_a_full_quota_names_journals(orgs):
@@ -193,7 +193,7 @@ def test_a_member_withdraws_only_its_own_approval_and_approving_without_a_prompt
     assert "is withdrawn" in a.loyal("members withdraw")
 
     swapped = propose(d, f"propose grant org-d-admin read {path}")
-    for short in ("", swapped[:15]):
+    for short in ("", swapped[:31]):
         assert "--yes needs the ID" in b.loyal(f"members approve {short} --yes", 2)
     assert c.json("members")["changes"][0]["approved_by"] == ["org-d-admin"]
     shown = b.loyal(f"members approve {swapped} --yes --no-wait", 4)

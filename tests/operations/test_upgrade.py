@@ -322,7 +322,7 @@ def test_new_clients_keep_working_without_version_7_features_until_the_cluster_a
 
     def agree_with_old_approvers(operation):
         shown = as_client(new, "org-a-admin", f"propose {operation} --no-wait", 4)
-        change = re.search(r"^change (\w{16})", shown, re.M)[1]
+        change = re.search(r"^change (\w+)", shown, re.M)[1]
         as_client(old, "org-b-admin", f"members approve {change} --yes --no-wait", 4)
         as_client(old, "org-c-admin", f"members approve {change} --yes")
 
