@@ -228,6 +228,22 @@ Result<void> replace_file(const std::filesystem::path& path, ByteView content, m
     return sync_directory_of(path);
 }
 
+Result<void> make_private_file(const std::filesystem::path& path) {
+    if (std::error_code ignored; std::filesystem::is_other(path, ignored)) {
+        return {};
+    }
+    const FileHandle file(::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+    if (!file.valid()) {
+        return fail_errno("cannot write", path, errno);
+    }
+    if (::fchmod(file.get(), 0600) != 0) {
+        auto failure = fail_errno("cannot set mode 0600 on", path, errno);
+        failure.value().message += "; choose a file that you own";
+        return failure;
+    }
+    return {};
+}
+
 Result<std::size_t> read_file(const std::filesystem::path& path, std::span<std::uint8_t> buffer, Secrecy secrecy) {
     // O_NONBLOCK keeps open() from waiting for a writer if the path is a named pipe. The checks below use the
     // descriptor, so they apply to the target of a symbolic link, even if the link is redirected in the meantime.

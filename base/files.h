@@ -62,6 +62,10 @@ class FileHandle {
 // Like write_new_file, but atomically replaces an existing file.
 [[nodiscard]] Result<void> replace_file(const std::filesystem::path& path, ByteView content, mode_t mode);
 
+// Creates `path` if it is missing, and gives it mode 0600. It keeps the content, and leaves a pipe or device alone.
+// Call it for an output file that is written in place, and can hold values or requests.
+[[nodiscard]] Result<void> make_private_file(const std::filesystem::path& path);
+
 enum class Secrecy { open_to_all, owner_only };
 
 // Reads a whole file into `buffer` and returns its size. The errors include:

@@ -22,7 +22,6 @@
 #include <fmt/format.h>
 
 #include "base/files.h"
-#include "base/private_file.h"
 
 namespace loyal::config {
 

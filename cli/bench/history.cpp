@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/private_file.h"
+#include "base/files.h"
 #include "cli/terminal/output.h"
 
 namespace loyal::cli {

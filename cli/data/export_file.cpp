@@ -10,7 +10,7 @@
 
 #include <fmt/format.h>
 
-#include "base/private_file.h"
+#include "base/files.h"
 #include "cli/formats/export_format.h"
 #include "cli/formats/line_reader.h"
 

@@ -14,7 +14,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
-#include "base/private_file.h"
+#include "base/files.h"
 #include "cli/command.h"
 #include "cli/experiment/lab_commands.h"
 #include "cli/experiment/lab_text.h"

@@ -7,7 +7,7 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
-#include "base/private_file.h"
+#include "base/files.h"
 #include "base/safe_text.h"
 #include "sim/cue.h"
 
