@@ -19,7 +19,7 @@ loyal_library(loyal_kvstore
         log/log_inspection.cpp log/log_takeover.cpp log/record_format.cpp log/record_places.cpp log/record_reader.cpp
         log/store_log_records.cpp log/file_system.cpp
         state/erasure.cpp state/journal_writer.cpp state/reclaimer.cpp
-        state/block_budget.cpp state/empty_spans.cpp state/holdings.cpp state/proposal_executor.cpp state/protection.cpp
+        state/block_budget.cpp state/holdings.cpp state/proposal_executor.cpp state/protection.cpp
         state/block_executor.cpp state/changed_records.cpp state/client_applier.cpp state/key_reader.cpp
         state/live_state.cpp state/locks.cpp state/operation_applier.cpp state/overlay.cpp state/queries.cpp
         state/state_machine.cpp state/state_view.cpp state/state_writer.cpp state/txn_applier.cpp state/governor.cpp
@@ -28,7 +28,7 @@ loyal_library(loyal_kvstore
         state/proposal_index.cpp state/journal_shares.cpp state/encryption_records.cpp
         store/data_lock.cpp store/disk_calls.cpp store/free_pages.cpp store/lmdb_environment.cpp store/lmdb_store.cpp
         store/lmdb_transactions.cpp store/map_size.cpp store/page_walk.cpp store/readable_map.cpp
-        store/lmdb_version.cpp store/reader_table.cpp store/store_check.cpp state/storage_ledger.cpp
+        store/lmdb_version.cpp store/reader_table.cpp store/store_check.cpp store/empty_spans.cpp state/storage_ledger.cpp
     PUBLIC loyal_data
     PRIVATE loyal_lmdb PkgConfig::xxhash)
 # This file redefines C library functions. In a unity build, the headers of other files could define them inline first.

@@ -11,15 +11,15 @@ void PrefixReports::report(consensus::ReplicaIndex from, ByteView encoded) {
     if (!list) {
         return;
     }
-    nonempty_ = list->empty() ? nonempty_ & ~bit_of(from) : nonempty_ | bit_of(from);
+    nonempty_.set(from.value, !list->empty());
     lists_[from.value] = std::move(*list);
-    reporting_ |= bit_of(from);
-    is_current_ = is_current_ || count_of(reporting_) >= quorum_.q;
+    reporting_.set(from.value);
+    is_current_ = is_current_ || reporting_.count() >= quorum_.q;
 }
 
 void PrefixReports::disconnected(consensus::ReplicaIndex replica) {
-    reporting_ &= ~bit_of(replica);
-    is_current_ = is_current_ && count_of(reporting_) >= quorum_.w;
+    reporting_.reset(replica.value);
+    is_current_ = is_current_ && reporting_.count() >= quorum_.w;
 }
 
 PrefixReports::Screening PrefixReports::screen(const kvstore::Operation& operation) const {
@@ -27,24 +27,25 @@ PrefixReports::Screening PrefixReports::screen(const kvstore::Operation& operati
     if (kvstore::exposed_by({kvstore::EncryptedPrefix()}, operation) == nullptr) {
         return {.may_send = true};
     }
-    ReplicaSet objecting = 0;
-    for (const consensus::ReplicaIndex replica : members_of(nonempty_)) {
-        if (const kvstore::EncryptedPrefix* exposed = kvstore::exposed_by(lists_[replica.value], operation)) {
-            objecting |= bit_of(replica);
-            if (count_of(objecting & reporting_) >= quorum_.w) {
+    Replicas objecting;
+    for (std::size_t replica = 0; replica < lists_.size(); ++replica) {
+        if (const kvstore::EncryptedPrefix* exposed = kvstore::exposed_by(lists_[replica], operation)) {
+            objecting.set(replica);
+            if ((objecting & reporting_).count() >= quorum_.w) {
                 return {.refused_for = exposed->prefix};
             }
         }
     }
-    return {.may_send = objecting == 0 ? is_current_ : count_of(reporting_ & ~objecting) >= quorum_.q};
+    return {.may_send = objecting.none() ? is_current_ : (reporting_ & ~objecting).count() >= quorum_.q};
 }
 
 // A read from a single replica can finish before f+1 have reported. Its caller trusts that replica anyway.
 std::optional<kvstore::EncryptedPrefix> PrefixReports::prefix_of(ByteView key) const {
-    const std::size_t needed = std::clamp<std::size_t>(count_of(reporting_), 1, quorum_.w);
+    const std::size_t needed = std::clamp<std::size_t>(reporting_.count(), 1, quorum_.w);
     std::vector<const kvstore::EncryptedPrefix*> found;
-    for (const consensus::ReplicaIndex replica : members_of(reporting_ & nonempty_)) {
-        if (const kvstore::EncryptedPrefix* each = kvstore::encrypted_prefix_of(lists_[replica.value], key)) {
+    for (std::size_t replica = 0; replica < lists_.size(); ++replica) {
+        const kvstore::EncryptedPrefix* each = kvstore::encrypted_prefix_of(lists_[replica], key);
+        if (each != nullptr && reporting_.test(replica)) {
             found.push_back(each);
         }
     }
@@ -60,8 +61,11 @@ std::vector<AnnouncedPrefix> PrefixReports::announced() const {
         std::size_t reports = 0, with_several_writers = 0;
     };
     std::map<std::string_view, Count> counts;
-    for (const consensus::ReplicaIndex replica : members_of(reporting_)) {
-        for (const kvstore::EncryptedPrefix& each : lists_[replica.value]) {
+    for (std::size_t replica = 0; replica < lists_.size(); ++replica) {
+        if (!reporting_.test(replica)) {
+            continue;
+        }
+        for (const kvstore::EncryptedPrefix& each : lists_[replica]) {
             Count& count = counts[text_of(each.prefix)];
             ++count.reports;
             count.with_several_writers += each.has_several_writers ? 1 : 0;

@@ -7,11 +7,12 @@
 // current while f+1 replicas are connected.
 #pragma once
 
+#include <bitset>
 #include <optional>
 #include <vector>
 
+#include "base/limits.h"
 #include "client/encryption/announced_prefix.h"
-#include "client/replica_set.h"
 #include "consensus/quorum.h"
 #include "kvstore/operation/encrypted_prefixes.h"
 
@@ -24,10 +25,10 @@ class PrefixReports {
     // A malformed list counts as no report.
     void report(consensus::ReplicaIndex from, ByteView encoded);
     void disconnected(consensus::ReplicaIndex replica);
-    void note_ordered_operation() { is_current_ = count_of(reporting_) >= quorum_.w; }
+    void note_ordered_operation() { is_current_ = reporting_.count() >= quorum_.w; }
     [[nodiscard]] bool is_current() const { return is_current_; }
     // Returns true if every operation may be sent, which is the usual case.
-    [[nodiscard]] bool allows_all() const { return is_current_ && nonempty_ == 0; }
+    [[nodiscard]] bool allows_all() const { return is_current_ && nonempty_.none(); }
 
     struct Screening {
         bool may_send = false;
@@ -41,11 +42,13 @@ class PrefixReports {
     [[nodiscard]] std::vector<AnnouncedPrefix> announced() const;
 
  private:
+    using Replicas = std::bitset<limits::replicas_max>;
+
     consensus::Quorum quorum_;
     // By replica index. A list outlives its connection, because it may be the only one from a correct replica.
     std::vector<kvstore::EncryptedPrefixes> lists_;
-    ReplicaSet reporting_ = 0;  // The replicas that have reported on their present connection.
-    ReplicaSet nonempty_ = 0;
+    Replicas reporting_;  // The replicas that have reported on their present connection.
+    Replicas nonempty_;
     bool is_current_ = false;
 };
 

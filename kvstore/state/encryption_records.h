@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "consensus/policy.h"
+#include "consensus/governance.h"
 #include "kvstore/operation/encrypted_prefixes.h"
 #include "kvstore/state/stored_records.h"
 

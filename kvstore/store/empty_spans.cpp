@@ -1,4 +1,4 @@
-#include "kvstore/state/empty_spans.h"
+#include "kvstore/store/empty_spans.h"
 
 #include <algorithm>
 
