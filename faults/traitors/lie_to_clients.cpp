@@ -11,7 +11,6 @@
 #include "faults/traitors/behaviours.h"
 #include "faults/traitors/tools.h"
 #include "kvstore/checkpoint/tree_proof_check.h"
-#include "kvstore/operation/encrypted_prefixes.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/tree/read_result.h"
 #include "kvstore/tree/tree_entries.h"
@@ -50,13 +49,11 @@ class LieToClients final : public FaultModel {
     }
 
  private:
-    // Hides the encrypted prefixes in order to get plaintext, or else claims that all keys are encrypted.
+    // Also hides the encrypted prefixes, in order to get plaintext.
     void distort(wire::Welcome& message) const {
         mislead(message.view, message.hlc);
         message.primary = self_;
-        message.encrypted_prefixes = message.encrypted_prefixes.empty()
-                                         ? kvstore::encode_encrypted_prefixes({kvstore::EncryptedPrefix()})
-                                         : Bytes();
+        message.encrypted_prefixes.clear();
     }
     void distort(wire::Reply& message);
     void distort(wire::ReadReply& message);
