@@ -739,7 +739,10 @@ void Client::State::welcomed(ReplicaIndex replica, const wire::Welcome& welcome)
     FarEnd& far = far_ends[replica.value];
     const consensus::Epoch named = consensus::epoch_of(welcome.view);
     if (far.welcome && named <= consensus::epoch_of(far.welcome->view)) {
-        return;  // Only the view changed: a new epoch always comes with a new connection.
+        // A new epoch always comes with a new connection. The session may get `far.welcome` later, and must not get an
+        // outdated list with it.
+        far.welcome->encrypted_prefixes = welcome.encrypted_prefixes;
+        return;
     }
     far.welcome = welcome;
     if (named > membership.epoch()) {

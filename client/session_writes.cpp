@@ -133,19 +133,19 @@ PrefixReports::Screening SessionWrites::screen(const SubmittedOperation& submitt
         return {.may_send = true};
     }
     const auto decoded = kvstore::decode_operations(submitted.encoded, 1);
-    LOYAL_ASSERT(decoded, "an operation that has passed check_operation() can be decoded");
-    return cluster_.encrypted.screen(decoded->front().operation);
+    // check_operation() does not notice an enumerator that is out of range. The replicas reject such an operation.
+    return decoded ? cluster_.encrypted.screen(decoded->front().operation) : PrefixReports::Screening{.may_send = true};
 }
 
 // A client that reaches fewer replicas than a quorum can still write. It first gives the others one retry interval.
-bool SessionWrites::ask_for_current_reports() {
-    if (cluster_.encrypted.is_current() || is_asking_for_reports_ ||
+bool SessionWrites::request_current_reports() {
+    if (cluster_.encrypted.is_current() || is_requesting_reports_ ||
         cluster_.now_ms() < first_connected_ms_ + options_.retry_ms) {
         return false;
     }
-    is_asking_for_reports_ = true;
+    is_requesting_reports_ = true;
     const auto done = [this](const WriteResult& result) {
-        is_asking_for_reports_ = false;
+        is_requesting_reports_ = false;
         if (!result.replicas.empty()) {
             cluster_.encrypted.note_ordered_operation();
         }
@@ -302,7 +302,7 @@ void SessionWrites::launch() {
         } else if (screening.refused_for) {
             outbox_.answer(std::move(waiting_.front().done), refused_as_plaintext(*screening.refused_for));
             waiting_.pop_front();
-        } else if (!ask_for_current_reports() && !let_another_pass()) {
+        } else if (!request_current_reports() && !let_another_pass()) {
             return;
         }
     }
@@ -447,8 +447,10 @@ void SessionWrites::tick() {
             if (is_over(submitted)) {
                 const bool is_disputed = cluster_.encrypted.is_current() && !screen(submitted).may_send;
                 const std::string cause =
-                    is_disputed ? "a replica reports that the key's prefix is encrypted, and too few others deny that"
-                                : cluster_.connection_text();
+                    cluster_.connection_text() +
+                    (is_disputed ? "; a replica reports that the key's prefix is encrypted, and fewer than a quorum "
+                                   "deny that; check `loyal keyring recorded` and `loyal status`"
+                                 : "");
                 outbox_.answer(std::move(submitted.done),
                                not_applied("the operation could not be sent to the replicas " +
                                            submitted.patience.within() + " (" + cause + ")"));
