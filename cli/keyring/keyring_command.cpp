@@ -126,7 +126,8 @@ Answer<Exit> new_keyring(const Globals& globals, const KeyringArguments& argumen
     TRY(keyring.add_prefix(prefix).map_error(failure_of));
     // A wrong path must not leave a recorded prefix without a keyring.
     TRY(crypto::write_keyring_file(globals.keyring, keyring).map_error(input_failure_of));
-    std::filesystem::remove(globals.keyring);
+    std::error_code ignored;  // The second write reports a file that is left.
+    std::filesystem::remove(globals.keyring, ignored);
     TRY(record_new_prefix(globals, arguments, prefix));
     TRY(crypto::write_keyring_file(globals.keyring, keyring).map_error(input_failure_of));
     if (globals.format != OutputFormat::json) {

@@ -131,7 +131,9 @@ class Reencryption {
 
 Answer<ReencryptReport> reencrypt(Client& client, const crypto::Keyring& keyring, const ReencryptOptions& options,
                                   CallOptions call) {
-    if (const Result<void> fits = keyring.check_cluster(client.cluster().cluster_id); !fits) {
+    // Values under a retired active key would otherwise count as up to date.
+    const auto may_encrypt = [&] { return options.dry_run ? Result<void>() : keyring.check_active(); };
+    if (const Result<void> fits = keyring.check_cluster(client.cluster().cluster_id).and_then(may_encrypt); !fits) {
         return tl::unexpected(Failure{Verdict::refused, kvstore::Status::invalid, fits.error().message});
     }
     Reencryption run(client, keyring, options, std::move(call));

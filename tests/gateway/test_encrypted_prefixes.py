@@ -108,6 +108,7 @@ def test_an_older_keyring_does_not_encrypt_with_a_retired_key(cluster, keyring, 
     assert refusal in owner("put secret/a v", code=2)
     assert refusal in cluster.gateway(f"--keyring={keyring}").post("kv/put", key=b64("secret/a"))["message"]
     assert refusal in owner(f"keyring share {tmp_path}/sealed --to {'0' * 64}", code=2)
+    assert refusal in owner("keyring reencrypt", code=2)
     owner("put public v")
     owner("keyring rotate")
     owner("put secret/a v")
