@@ -80,9 +80,9 @@ void HostileClient::attempt_proposal(std::uint64_t number) {
     const auto read = [&store = *outside_.store](const kvstore::Range& range) {
         return store.read(range, store.revision()).items;
     };
-    ProposalSource source(
-        random, is_shared ? records_prefix : "h",
-        {outside_.membership.context.cluster_id, outside_.membership.configuration(), outside_.present(), read});
+    ProposalSource source(random, is_shared ? records_prefix : "h",
+                          {outside_.membership.context.cluster_id, outside_.membership.configuration(),
+                           outside_.present(), read, outside_.scenario.seed % 4 == 0});
     auto [sender, operations] = source.next();
     const auto episode =
         std::make_shared<Episode>(Episode{Random(random.next()), number / proposals_per_episode, sender});

@@ -124,7 +124,7 @@ std::vector<kvstore::Action> ProposalSource::actions() {
         } else if (choice == 1) {  // An idle time of 500 ms is invalid.
             made.emplace_back(
                 kvstore::LockIdleTime{random_.pick(std::array<std::uint64_t, 5>{1'000, 1'000, 2'500, 0, 500})});
-        } else if (choice == 2 && random_.one_in(3)) {
+        } else if (cluster_.records_encryption && choice == 2 && random_.one_in(3)) {
             made.emplace_back(kvstore::PrefixEncryption{key(), random_.one_in(2)});
         } else if (choice < 5 || covering == nullptr) {
             made.emplace_back(rule());

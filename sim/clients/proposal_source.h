@@ -25,6 +25,8 @@ class ProposalSource {
         const consensus::Configuration& configuration;
         OperationSource::Present present;
         std::function<std::vector<kvstore::Item>(const kvstore::Range&)> read;
+        // Off by default, because a recorded prefix refuses most values, so that rare outcomes become rarer.
+        bool records_encryption = false;
     };
     struct Request {
         SimSigner sender;

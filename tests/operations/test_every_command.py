@@ -146,6 +146,7 @@ def test_a_subcommand_refuses_the_options_of_its_parent(tmp_path):
 
 
 @pytest.mark.parametrize("line, cause", [
+    ("loyal del '' --prefix p", "exactly one"), ("loyal del '' --all", "cannot be combined"),
     ("loyal del k ++", "++"), ("loyal cluster down --only 1,,2", "is empty"), ("loyal get k --rev 1 --rev 2", "--rev"),
     ("loyal import f --header --no-header", "--header"), ("loyal elect e --query --ttl 5s", "--ttl"),
     ("loyal lock l --evict -E 3", "--conflict-exit-code"), ("loyal watch job/5 --to job/20", "the range is empty"),
@@ -165,10 +166,10 @@ def test_an_argument_that_would_have_no_effect_is_refused(tmp_path, line, cause)
 @pytest.mark.parametrize("program", REFERENCE["PROGRAMS"])
 def test_every_number_is_decimal_and_not_negative(tmp_path, program):
     """The parser converts the numbers before it refuses the unknown option -Z, so no command runs."""
-    options = {(name, rest.split()[0]): command for command, text in leaf_commands(program).items()
-               for name, rest in arguments_in(text, "Options").items() if re.match(r" [A-Z]+\b", rest)}
+    options = [(command, name, rest.split()[0]) for command, text in leaf_commands(program).items()
+               for name, rest in arguments_in(text, "Options").items() if re.match(r" [A-Z]+\b", rest)]
     tried = 0
-    for (name, kind), command in options.items():
+    for command, name, kind in options:
         def error(number):
             return refusal(tmp_path, command, [name, number, "-Z"])
 
@@ -186,6 +187,8 @@ def test_every_number_is_decimal_and_not_negative(tmp_path, program):
 @pytest.mark.parametrize("line, script", [
     ("get k --rev {}", ""), ("history k --rev {}", ""), ("export --rev {}", ""), ("compact {}", ""),
     ("lease grant {}", ""), ("lease ttl {}", ""), ("put k v --lease {}", ""), ("put k v --fence l={}", ""),
+    ("members remove {}", ""), ("members set history_revisions={}", ""), ("propose compact {}", ""),
+    ("fault clear {}", ""), ("cluster logs cluster {}", ""),
     ("txn", "mod(k) = {}\n\nget k"), ("txn", "\nget k --limit {}"), ("shell", "watch k --rev {}")])
 def test_commands_and_scripts_that_parse_a_number_refuse_other_notations(shared_cluster, line, script):
     for number in "-1", "0x10":
@@ -258,6 +261,11 @@ def test_a_transaction_takes_the_escapes_of_go_and_the_surrogate_pairs_of_json(s
         assert "invalid escape" in shared_cluster.loyal("txn", 2, f'\nput go "{escape}"')
 
 
+def test_a_transaction_prints_every_key_of_a_range_that_exceeds_a_page(shared_cluster):
+    shared_cluster.loyal("import -", stdin="".join(f"paged/{number}\tv\n" for number in range(1_200)))
+    assert shared_cluster.loyal("txn", stdin="\nput paged/new v\nget --prefix paged/").count("paged/") == 1_201
+
+
 def test_only_the_option_all_deletes_every_key(cluster):
     cluster.loyal("put k v")
     for words in "--prefix ''", "--all k", "--all --prefix k", "--all --to z":
@@ -311,6 +319,7 @@ NOT_TESTED = {
     r"loyal (put|get|cas|history|verify|status|usage|version|complete|inspect|traitor|clock|disk|pause)"
     r"|loyal (auth|net|fault|evidence|key) \S+|loyal lease (grant|revoke|ttl|list)|loyal lab (list|rules|site|report)"
     r"|loyal keyring (new|show|add-prefix|rotate|activate|share|accept|adopt)|loyal rule list"
+    r"|loyal keyring (record|recorded|unrecord)"
     r"|loyal proposals (reject|withdraw)"
     r"|loyal members( export| withdraw)?|loyal cluster (init|assemble|check|status|down|reset|wipe|logs)":
         "It ends within its timeout, and leaves the signals as it has inherited them.",

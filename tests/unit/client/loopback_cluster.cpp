@@ -71,6 +71,7 @@ struct LoopbackCluster::State {
     std::map<Bytes, Bytes> data;
     std::map<std::pair<std::uint64_t, std::uint64_t>, kvstore::Outcome> outcomes;  // by session and sequence number
     std::uint64_t height = 0;
+    std::size_t usage_queries = 0;  // A client sends one by itself while it reaches fewer replicas than a quorum (G26).
     std::thread thread;
 
     // Runs `task` on the cluster's thread and waits.
@@ -217,6 +218,7 @@ struct LoopbackCluster::State {
             } else if (const auto* range = std::get_if<kvstore::Range>(&(*operations)[i].operation)) {
                 answer = read(*range, revision);  // on a busy machine reads end up in order
             }
+            usage_queries += std::holds_alternative<kvstore::UsageQuery>((*operations)[i].operation) ? 1U : 0U;
             outcomes[key] = {seq,           Height(height),          View(0), Hlc(1'700'000'000'001, 0), revision,
                              answer.status, std::move(answer.result)};
         }
@@ -332,7 +334,7 @@ void LoopbackCluster::serve_ranges(RangeServer answer) {
 }
 std::size_t LoopbackCluster::executed() const {
     std::size_t count = 0;
-    state_->run([&] { count = state_->outcomes.size(); });
+    state_->run([&] { count = state_->outcomes.size() - state_->usage_queries; });
     return count;
 }
 
