@@ -129,9 +129,6 @@ void print_part(const kvstore::TxnPart& part, const kvstore::TxnOperation& reque
     for (const kvstore::Item& item : range->items) {
         print(item_line(item, form, range_request.keys_only) + "\n");
     }
-    if (range->more) {
-        print_error("note: this range has more keys than the response includes\n");
-    }
 }
 
 void print_result(const kvstore::TxnResult& result, const kvstore::Txn& txn, TextForm form) {
@@ -148,10 +145,10 @@ void print_result(const kvstore::TxnResult& result, const kvstore::Txn& txn, Tex
     }
 }
 
-// Returns true for a partial count, and for a read that the replicas had no work budget or no reply space left for.
-bool is_unanswered(const kvstore::TxnPart& part) {
+// Returns false for a read that has more than a page, or that the replicas had no work budget or reply space left for.
+bool is_answered_in_full(const kvstore::TxnOperation& request, const kvstore::TxnPart& part) {
     const auto* range = std::get_if<kvstore::RangeResult>(&part);
-    return range != nullptr && range->more && (range->items.empty() || range->count != range->items.size());
+    return range == nullptr || client::is_whole(kvstore::range_of(request), *range);
 }
 
 bool changed_keys(const kvstore::TxnPart& part) {
@@ -159,11 +156,12 @@ bool changed_keys(const kvstore::TxnPart& part) {
     return deleted != nullptr ? deleted->keys > 0 : std::holds_alternative<kvstore::PutDone>(part);
 }
 
-// Repeats unanswered reads at the transaction's revision, and rebuilds results that a retry has lost. Without a TxnPath
+// Repeats incomplete reads at the transaction's revision, and rebuilds results that a retry has lost. Without a TxnPath
 // from the replicas, one is derived from the results. A script has no nested transactions.
 Answer<kvstore::TxnResult> complete_results(client::Client& client, const kvstore::Txn& txn, kvstore::TxnResult result,
                                             kvstore::Revision revision) {
-    if (result.parts ? std::none_of(result.parts->begin(), result.parts->end(), is_unanswered) : !result.path) {
+    const auto& branch = result.succeeded ? txn.then : txn.otherwise;
+    if (result.parts ? std::ranges::equal(branch, *result.parts, is_answered_in_full) : !result.path) {
         return result;
     }
     if (!result.path) {
@@ -251,8 +249,8 @@ void add_txn_command(CLI::App& app, CommandContext& context) {
         "  get K [END] [--prefix] [--to B] [--limit N] [--rev R]\n        [--keys-only] [--count] [--reverse]\n"
         "  del K [END] [--prefix] [--to B]\n  del --all\n\n"
         "Words may be quoted: \"...\" with the escapes of Go strings, such as \\n, \\xHH and \\uHHHH, or '...'.\n"
-        "In a put or a comparison, --value-file FILE stands for the contents of that file. A value that is - or starts "
-        "with @ needs quotes or --literal.");
+        "A quoted word is never an option. In a put or a comparison, --value-file FILE stands for the contents of that "
+        "file. A value that is - or starts with @ needs quotes or --literal.");
     command->add_option("--file", options->file, "Read the transaction script from this file (default: standard input)")
         ->type_name("FILE")
         ->check(standard_stream());

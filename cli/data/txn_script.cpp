@@ -181,6 +181,9 @@ struct Request {
     bool reverse = false;
 };
 
+// Hides a quoted word from the option parser, so that `del "--all"` names a key. No unquoted word begins with a quote.
+constexpr char quoted_mark = '"';
+
 struct RequestParser {
     RequestParser() {
         app.require_subcommand(1);
@@ -206,6 +209,12 @@ struct RequestParser {
         get->add_flag("--keys-only", request.keys_only);
         get->add_flag("--reverse", request.reverse);
         get->add_flag("--count,--count-only", request.count)->excludes("--limit", "--keys-only", "--reverse");
+        for (CLI::App* command : {put, get, del}) {
+            for (CLI::Option* option : command->get_options()) {
+                option->transform(
+                    [](const std::string& word) { return word.substr(word.starts_with(quoted_mark) ? 1 : 0); });
+            }
+        }
     }
 
     Request request;
@@ -344,9 +353,14 @@ Answer<kvstore::Compare> parse_compare(std::string_view line, TextForm form) {
 }
 
 Answer<kvstore::TxnOperation> parse_request(std::string_view line, TextForm form) {
-    const auto [words, quoted] = TRY(words_of_request(line));
+    auto [words, quoted] = TRY(words_of_request(line));
     if (words.empty() || (words.front() != "put" && words.front() != "get" && words.front() != "del")) {
         return refuse_input("expected a request: put KEY VALUE, get KEY or del KEY, followed by any options");
+    }
+    for (std::string& word : words) {
+        if (quoted.contains(word) && (word.starts_with('-') || word.starts_with(quoted_mark) || word == "++")) {
+            word.insert(word.begin(), quoted_mark);
+        }
     }
     const auto parser = std::make_unique<RequestParser>();
     try {

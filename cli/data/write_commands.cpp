@@ -208,6 +208,7 @@ struct DelOptions {
     std::string prefix;
     std::string to;
     std::string fence;
+    bool by_key = false;
     bool by_prefix = false;
     bool by_range = false;
     bool all = false;
@@ -219,9 +220,9 @@ Answer<kvstore::Delete> delete_of(const DelOptions& options) {
     const bool by_prefix = options.by_prefix || options.all;
     kvstore::Delete erase;
     erase.key = TRY(decode_text(options.prefix, options.form, "prefix"));
-    TRY(check_delete_all(by_prefix && erase.key.empty(), !erase.key.empty() || !options.key.empty() || options.by_range,
+    TRY(check_delete_all(by_prefix && erase.key.empty(), !erase.key.empty() || options.by_key || options.by_range,
                          options.all));
-    if (by_prefix == !options.key.empty() || (by_prefix && options.by_range)) {
+    if (by_prefix == options.by_key || (by_prefix && options.by_range)) {
         return refuse_input("del requires exactly one of KEY, --prefix PREFIX, or KEY --to END");
     }
     erase.fence = TRY(optional_fence(options.fence));
@@ -242,8 +243,7 @@ Answer<Exit> del(const Globals& globals, const DelOptions& options) {
     if (erase.end && !options.proof.empty()) {
         return refuse_input(
             "--proof cannot be combined with --prefix, --to or --all, because deleting a range may take several "
-            "operations, "
-            "each with its own receipt");
+            "operations, each with its own receipt");
     }
     return erase.end ? delete_range(globals, std::move(erase))
                      : write_one(globals, std::move(erase), "1\n", options.proof);
@@ -326,8 +326,9 @@ void add_write_commands(CLI::App& app, CommandContext& context) {
                     "A range of up to {} keys is deleted atomically. A range with more keys, or with too much data "
                     "for one operation, is deleted in several batches.",
                     limits::delete_keys_max));
-    del_command->add_option("key", del_options->key,
-                            "Key to delete (exit code 1 if it does not exist) or, with --to, the first key of a range");
+    CLI::Option* key = del_command->add_option(
+        "key", del_options->key,
+        "Key to delete (exit code 1 if it does not exist) or, with --to, the first key of a range");
     CLI::Option* prefix = del_command->add_option("--prefix", del_options->prefix,
                                                   "Delete all keys with this prefix. An empty prefix needs --all");
     CLI::Option* to = del_command->add_option(
@@ -336,7 +337,8 @@ void add_write_commands(CLI::App& app, CommandContext& context) {
     add_fence(del_command, del_options->fence);
     add_proof_option(del_command, del_options->proof);
     add_text_form(del_command, del_options->form);
-    when_chosen(del_command, context, [&context, del_options, prefix, to] {
+    when_chosen(del_command, context, [&context, del_options, key, prefix, to] {
+        del_options->by_key = key->count() > 0;
         del_options->by_prefix = prefix->count() > 0;
         del_options->by_range = to->count() > 0;
         return del(context.globals, *del_options);

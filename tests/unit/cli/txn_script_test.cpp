@@ -124,6 +124,15 @@ TEST(CliTxnParser, put_get_and_del_accept_their_command_line_options) {
     EXPECT_EQ(request_of<kvstore::Delete>("del a --prefix").end, bytes_of("b"));
 }
 
+TEST(CliTxnParser, a_quoted_word_is_never_an_option) {
+    const auto erase = request_of<kvstore::Delete>(R"(del "--all")");
+    EXPECT_EQ(erase.key, bytes_of("--all"));
+    EXPECT_EQ(erase.end, std::nullopt);
+    for (const std::string value : {"--value-file=x", "--literal", "-h", "--", "-", "++", "\"", "\"-"}) {
+        EXPECT_EQ(request_of<kvstore::Put>("put k '" + value + "' --lease '7'").value, bytes_of(value));
+    }
+}
+
 TEST(CliTxnParser, a_syntax_error_names_its_line) {
     EXPECT_THAT(refusal("mod(\"a\") > \"0\"\nnonsense\n"), HasSubstr("line 2: expected a comparison"));
     EXPECT_THAT(refusal("size(\"a\") > \"0\"\n"), HasSubstr("line 1: unknown comparison target \"size\""));
