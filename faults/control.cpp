@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 
+#include "base/arguments/decimal.h"
 #include "base/limits.h"
 
 namespace loyal::faults {
@@ -15,24 +15,22 @@ tl::unexpected<Error> refuse_line(std::string message) {
 
 Result<ControlCommand> parse_trace(const Words& words) {
     constexpr std::string_view since = "since=";
-    std::uint64_t us = 0;
     const std::string_view text = words.size() == 1 && words[0].starts_with(since) ? words[0].substr(since.size()) : "";
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), us);
-    if (error != std::errc() || end != text.data() + text.size()) {
+    const auto us = parse_decimal<std::uint64_t>(text);
+    if (!us) {
         return refuse_line(
             "\"trace\" takes one argument, since=US, where US is a CLOCK_MONOTONIC time in microseconds");
     }
-    return TraceSince{us};
+    return TraceSince{*us};
 }
 
 Result<ControlCommand> parse_defragment(const Words& words) {
-    std::uint64_t id = 0;
     const std::string_view text = words.size() == 1 ? words[0] : "";
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id);
-    if (error != std::errc() || end != text.data() + text.size()) {
+    const auto id = parse_decimal<std::uint64_t>(text);
+    if (!id) {
         return refuse_line("\"defragment\" takes one argument, a number that identifies the request");
     }
-    return Defragment{id};
+    return Defragment{*id};
 }
 
 Result<ControlCommand> parse_unban(const Words& words, std::size_t replicas) {

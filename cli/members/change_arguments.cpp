@@ -1,11 +1,11 @@
 #include "cli/members/change_arguments.h"
 
 #include <algorithm>
-#include <charconv>
 #include <set>
 
 #include <fmt/format.h>
 
+#include "base/arguments/decimal.h"
 #include "cli/cluster/policy_settings.h"
 #include "cli/members/conversion_request.h"
 #include "cli/terminal/replica_numbers.h"
@@ -26,12 +26,10 @@ WordHalves halves_of(const std::string& word, char between) {
 
 template <class Number>
 Answer<Number> typed_number(const std::string& word, const std::string& what) {
-    Number number = 0;
-    const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), number);
-    if (error != std::errc() || end != word.data() + word.size()) {
-        return refuse_input(fmt::format("\"{}\" is not a valid {}", word, what));
+    if (const auto number = parse_decimal<Number>(word)) {
+        return *number;
     }
-    return number;
+    return refuse_input(fmt::format("\"{}\" is not a valid {}", word, what));
 }
 
 Answer<MemberNumber> typed_replica(const std::string& word) {

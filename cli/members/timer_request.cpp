@@ -1,17 +1,11 @@
 #include "cli/members/timer_request.h"
 
-#include <charconv>
-
 #include <fmt/format.h>
+
+#include "base/arguments/decimal.h"
 
 namespace loyal::cli {
 namespace {
-
-template <class Number>
-bool is_read_whole(const std::string& text, Number& number) {
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    return error == std::errc() && end == text.data() + text.size();
-}
 
 Answer<void> read_timer_reset(TimerRequest& request, const std::string& value) {
     if (request.reset != TimerRequest::Reset::none) {
@@ -48,14 +42,14 @@ bool is_timer_setting(const std::string& name) {
 
 std::optional<std::uint64_t> timer_value_of(const consensus::TimerSetting& setting, const std::string& text) {
     if (setting.kind == consensus::TimerSetting::Kind::integer) {
-        std::uint64_t value = 0;
-        return is_read_whole(text, value) ? std::optional(value) : std::nullopt;
+        return parse_decimal<std::uint64_t>(text);
     }
     consensus::Timers timers;
     timers.adaptive = text == "adaptive";
-    const bool is_valid = setting.kind == consensus::TimerSetting::Kind::detector
-                              ? timers.adaptive || text == "fixed"
-                              : is_read_whole(text, timers.phi_threshold);
+    const std::optional<double> threshold = parse_decimal<double>(text);
+    timers.phi_threshold = threshold.value_or(0);
+    const bool is_valid = setting.kind == consensus::TimerSetting::Kind::detector ? timers.adaptive || text == "fixed"
+                                                                                  : threshold.has_value();
     return is_valid ? std::optional(setting.get(timers)) : std::nullopt;
 }
 

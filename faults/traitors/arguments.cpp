@@ -1,10 +1,10 @@
 #include "faults/traitors/arguments.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <vector>
 
+#include "base/arguments/decimal.h"
 #include "faults/fault.h"
 
 namespace loyal::faults {
@@ -28,14 +28,13 @@ std::vector<std::string_view> between_commas(std::string_view text) {
 Result<std::set<ReplicaIndex>> parse_ids(std::string_view text) {
     std::set<ReplicaIndex> ids;
     for (const std::string_view word : between_commas(text)) {
-        std::uint16_t number = 0;
-        const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), number);
+        const auto number = parse_decimal<std::uint16_t>(word);
         const bool canonical = !word.empty() && (word.size() == 1 || word.front() != '0');
-        if (error != std::errc() || end != word.data() + word.size() || !canonical) {
+        if (!number || !canonical) {
             return fail(Errc::invalid_argument,
                         quoted(word) + " is not a replica ID; give comma-separated IDs such as 1,2");
         }
-        if (!ids.insert(ReplicaIndex(number)).second) {
+        if (!ids.insert(ReplicaIndex(*number)).second) {
             return fail(Errc::invalid_argument, "replica " + std::string(word) + " is listed twice");
         }
     }
@@ -80,9 +79,8 @@ Result<void> check_share(const std::string& argument) {
 }
 
 Result<std::uint64_t> parse_share_percent(std::string_view text) {
-    double share = 0.8;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), share);
-    if (!text.empty() && (error != std::errc() || end != text.data() + text.size() || !(share >= 0 && share <= 10))) {
+    const double share = text.empty() ? 0.8 : parse_decimal<double>(text).value_or(-1);
+    if (share < 0 || share > 10) {
         return fail(Errc::invalid_argument,
                     quoted(text) + " is not a valid fraction of the timeout; give a number from 0 to 10, such as 0.8");
     }
@@ -125,9 +123,8 @@ Result<std::int64_t> parse_offset_ms(std::string_view text) {
 }
 
 Result<double> parse_probability(std::string_view text) {
-    double value = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-    if (error != std::errc() || end != text.data() + text.size() || !(value > 0.0 && value <= 1.0)) {
+    const double value = parse_decimal<double>(text).value_or(0);
+    if (value <= 0 || value > 1) {
         return fail(
             Errc::invalid_argument,
             quoted(text) + " is not a valid probability; give a number greater than 0 and at most 1, such as 0.001");
