@@ -415,8 +415,8 @@ Answer<Exit> restore_cluster(const Globals& globals, RestoreArguments& arguments
     }
     if (!keeps_clients && arguments.keep_permissions) {
         return refuse_input(
-            "restore: --keep-permissions applies only if the clients are kept; omit it, or keep them with "
-            "--keep-clients");
+            "restore: --keep-permissions applies only if a LoyalKV cluster's clients are kept; omit it, or " +
+            std::string(arguments.data.empty() ? "add --keep-clients" : "omit --new-clients"));
     }
     if (const auto file = arguments.data.empty() ? etcd_database_at(arguments.file) : std::nullopt) {
         return restore_etcd_file(globals, arguments, *file);
@@ -509,8 +509,8 @@ void add_restore_command(CLI::App& app, CommandContext& context) {
             ->allow_extra_args(false);
     command
         ->add_flag("--keep-permissions", arguments->keep_permissions,
-                   "Keep the former approvers as clients, unless a member's new admin has their name (default: the new "
-                   "admins take the place of all approvers)")
+                   "Keep the former approvers as clients, except those who have a new admin's name or managed an "
+                   "organization of a governed cluster (default: the new admins take the place of all approvers)")
         ->needs(member);
     command
         ->add_option("--lease-owner", arguments->etcd.lease_owner,

@@ -114,8 +114,11 @@ class RestoreChanges {
             changes_.push_back({"clients_dropped", "the old clients and their permissions are not kept"});
         } else if (!parameters_.drops_approvers && !parameters_.member_admins.empty()) {
             const consensus::Membership membership = old.membership();
-            for (const consensus::Approver& each : membership.configuration().approvers) {
-                if (std::ranges::count(parameters_.member_admins, each.name) == 0) {
+            const consensus::Configuration& former = membership.configuration();
+            for (const consensus::Approver& each : former.approvers) {
+                // An organization's admin is removed as soon as it no longer approves.
+                const bool manages = former.policy && former.policy->managed_by(each.name) != nullptr;
+                if (!manages && std::ranges::count(parameters_.member_admins, each.name) == 0) {
                     changes_.push_back({"approver_kept",
                                         fmt::format("the former approver {} may keep its permissions", each.name),
                                         each.name});

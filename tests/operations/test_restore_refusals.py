@@ -88,13 +88,14 @@ def test_a_restore_with_new_members_removes_the_former_approvers_unless_told_to_
     described = members("keys", "org-a", "org-b", "org-c", "org-d")
     dropped, kept = restored("dropped"), restored("kept", "--keep-permissions", "setting,approver_kept")
     assert kept - dropped == {"admin"} and "default" in dropped
+    check = "loyal cluster check-restore kept --old-cluster cluster --from-file b.lkv --accept setting"
+    assert "--accept approver_kept:admin" in run(check, 1)
 
 
-def test_a_member_notices_that_the_restorer_kept_a_former_approver(governed):
+@pytest.mark.parametrize("option", ["", "--keep-permissions"])
+def test_a_restore_never_keeps_the_former_admin_of_an_organization(governed, option):
     described = members("keys", "org-a", "org-b", "org-c", "org-e")
     data = "--from-data data-a --from-data data-b"
-    check = f"--old-cluster cluster.toml {data} --own-data data-a --accept setting,policy"
-    governed(f"restore {data} {described} dropped")
-    governed(f"cluster check-restore dropped {check}")
-    governed(f"restore {data} {described} kept --keep-permissions")
-    assert "--accept approver_kept:org-d-admin" in governed(f"cluster check-restore kept {check}", 1)
+    governed(f"restore {data} {described} new {option}")
+    governed(f"cluster check-restore new --old-cluster cluster.toml {data} --own-data data-a --accept setting,policy")
+    assert "org-d-admin" not in Path("new/cluster.toml").read_text()
