@@ -43,7 +43,7 @@ def test_plaintext_for_an_encrypted_prefix_reaches_no_replica_on_any_route(clust
     assert PUBLIC.encode() in content and SECRET.encode() not in content
 
     restored = ["loyal", "--cluster", tmp_path / "restored"]
-    run("loyal", "restore", tmp_path / "backup.lkv", "--base-port=0", tmp_path / "restored")
+    cluster.loyal(f"restore {tmp_path}/backup.lkv --base-port=0 {tmp_path}/restored")
     cluster.at_end.callback(run, *restored, "cluster", "down")
     run(*restored, "cluster", "up")
     assert REFUSED in run(*restored, "put", "secret/a", SECRET, code=5)

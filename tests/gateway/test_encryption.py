@@ -83,7 +83,7 @@ def test_plaintext_reaches_no_replica_and_is_readable_after_a_key_rotation_and_a
     assert SECRET.encode() not in content_of(cluster.folder)
 
     restored = ["loyal", "--cluster", tmp_path / "restored", "--keyring", keyring]
-    run("loyal", "restore", backup, "--base-port=0", tmp_path / "restored")
+    cluster.loyal(f"restore {backup} --base-port=0 {tmp_path}/restored")
     at_end.callback(run, *restored, "cluster", "down")
     assert "loyal keyring adopt" in run(*restored, "get", "secret/a", code=2)
     run(*restored, "keyring", "adopt")

@@ -68,7 +68,8 @@ class Moved(Cluster):
 
 
 @pytest.fixture
-def folder(tmp_path, at_end):
+def folder(tmp_path, monkeypatch, at_end):
+    monkeypatch.chdir(tmp_path)  # A ./loyal-cluster in the checkout would be the selected cluster.
     at_end.callback(shutil.rmtree, tmp_path)
     return tmp_path
 

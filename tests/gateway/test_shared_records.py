@@ -115,7 +115,7 @@ def test_an_auditor_can_watch_keys_and_get_proofs_but_sees_no_values(ruled, tmp_
 def test_backup_and_restore_preserve_write_once_rules_and_record_authorship(ruled, tmp_path, at_end):
     restored = f"loyal --cluster {tmp_path / 'restored'}".split()
     ruled.loyal(f"backup {tmp_path / 'backup'}")
-    run("loyal", "restore", tmp_path / "backup", tmp_path / "restored", "--base-port=0")
+    ruled.loyal(f"restore {tmp_path}/backup {tmp_path}/restored --base-port=0")
     at_end.callback(run, *restored, "cluster", "down")
     run(*restored, "cluster", "up")
     assert "rule write-once" in run(*restored, "put", "once/a", "2", code=5)
@@ -132,7 +132,7 @@ def test_a_restore_keeps_erasure_markers_and_makes_pending_proposals_stale(ruled
     change = re.search(r"^change (\w+)", ruled.loyal(f"{payment} --no-wait", code=4), re.M)[1]
     ruled.loyal(f"compact {json.loads(ruled.loyal('put other 1 -w json'))['revision']}")
     ruled.loyal(f"backup {tmp_path / 'backup'}")
-    run("loyal", "restore", tmp_path / "backup", tmp_path / "restored", "--base-port=0")
+    ruled.loyal(f"restore {tmp_path}/backup {tmp_path}/restored --base-port=0")
     at_end.callback(restored, "cluster down")
     restored("cluster up")
 

@@ -220,7 +220,8 @@ def test_check_restore_detects_changed_member_keys_and_governance_policy(tmp_pat
 
     assert checked(new[:4]) == ""
     assert "does not list org-b" in check(f"{data} --member {old[1].description}", 6)
-    assert "governed was true, and is now false" in checked(new[:4], "--new-clients", f"{NEW_CLIENTS},setting")
+    assert "governed was true, and is now false" in checked(new[:4], "--new-clients --ungoverned",
+                                                            f"{NEW_CLIENTS},setting")
     assert "setting:governed" in check(f"--own-data org-a/data {data} {NEW_CLIENTS}", 1)
     changes = checked(new[1:], accept="--accept setting,policy")
     assert "approvers was" in changes and "org-a" in changes.splitlines()[-1]

@@ -130,7 +130,7 @@ def test_inspect_reads_the_directories_of_founding_new_and_removed_members(story
 
 
 def test_a_restored_backup_begins_in_epoch_0_and_can_change_members(story, tmp_path, at_end):
-    run(f"loyal restore {story.here}/backup-2 {tmp_path}/new --base-port 0")
+    run(f"loyal restore {story.here}/backup-2 {tmp_path}/new --base-port 0", cwd=tmp_path)
     new = Cluster(tmp_path / "new", at_end)
     assert (new.loyal("get epoch"), new.json("members")["epoch"]) == ("2", 0)
     assert new.json(f"{WAIT} members set history_revisions=5000")["epoch"] == 1

@@ -76,7 +76,7 @@ def check_restores(tmp_path, parties, backup, at_end):
 
     def restore(name, *options):
         done = subprocess.run(["loyal", "restore", backup, tmp_path / name, *options], env=environment(),
-                              capture_output=True, text=True, check=True)
+                              cwd=tmp_path, capture_output=True, text=True, check=True)
         skipped = re.search(r"--skipped .*", done.stdout)[0]
         run(f"loyal backup verify {backup} --cluster {old} --restored {tmp_path / name} {skipped}")
         return done.stderr

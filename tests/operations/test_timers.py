@@ -42,7 +42,7 @@ def test_timers_set_by_consensus_override_cluster_toml_until_they_are_reset(clus
     cluster.loyal("cluster up")
     await_timers(cluster, agreed, True)
     cluster.loyal(f"{WAIT} backup {tmp_path}/backup")
-    run(f"loyal restore {tmp_path}/backup {tmp_path}/new --base-port 0")
+    run(f"loyal restore {tmp_path}/backup {tmp_path}/new --base-port 0", cwd=tmp_path)
     assert tomllib.loads((tmp_path / "new/cluster.toml").read_text())["timers"] == agreed
 
     cluster.loyal(f"members set timers=file {WAIT}")

@@ -119,7 +119,7 @@ def content_of(folder):
     return {path: (path.stat().st_size, path.stat().st_mtime_ns) for path in folder.rglob("*")}
 
 
-def use(cluster, name):
+def use(cluster, name, backup_options=""):
     """What applications and operators do, with the client of `cluster`."""
     files = cluster.folder.parent / name
     files.mkdir()
@@ -135,7 +135,7 @@ def use(cluster, name):
     cluster.loyal(f"get {name} --proof {files}/read")
     cluster.loyal(f"verify {files}/read")
     cluster.loyal(f"lock {name} -- true")
-    cluster.loyal(f"backup {files}/backup")
+    cluster.loyal(f"backup {files}/backup {backup_options}")
     cluster.loyal(f"backup verify {files}/backup")
     rig.soon(lambda: cluster.json("status", None)["healthy"], "health")
     return files
@@ -152,7 +152,9 @@ def test_a_rolling_upgrade_with_downgrades_and_a_byzantine_replica_loses_no_writ
     assert new.json("status", None)["upgrade"] is None
     load = Load(tmp_path / "load", f"loyal --cluster {new.folder}", at_end, rate=40)
     rig.soon(lambda: new.status()[0]["stable_checkpoint"], "a checkpoint")
-    use(new, "new-client-old-replicas")
+    if old_version == FIRST:  # It takes no snapshots.
+        assert "--checkpoint" in new.loyal("backup current.lkv", 3)
+    use(new, "new-client-old-replicas", "--checkpoint" if old_version == FIRST else "")
 
     def replace(number, release, options="", crash=False):
         machines.running[number].kill() if crash else machines.stop(number)
