@@ -28,6 +28,7 @@ struct AssembleArguments {
     std::optional<unsigned> approvals;
     config::InitOptions options;
     const CLI::Option* state_format = nullptr;
+    bool fewer_faults = false;
 };
 
 // Formats the cluster ID in groups of eight digits, so that people can compare it by reading it aloud.
@@ -107,6 +108,8 @@ Answer<Exit> assemble(const Globals& globals, const AssembleArguments& arguments
         options.state_format = there->first_state_format();
     }
     const config::Cluster cluster = TRY(config::assemble_cluster(parties, options).map_error(failure_of));
+    TRY(check_tolerates_a_fault(cluster.fault_model, cluster.replicas.size(), arguments.fewer_faults)
+            .map_error(failure_of));
     const std::string text = config::render_cluster(cluster);
     if (!there || config::render_cluster(there->founded()) != text) {
         TRY(make_directories(directory).map_error(input_failure_of));
@@ -301,6 +304,7 @@ void add_assemble_commands(CLI::App& cluster, CommandContext& context) {
                    "Let any one admin key read or delete all data, discard its history and remove any client. Either "
                    "this option or --governed is required")
         ->excludes("--governed");
+    add_fewer_faults(command, parts->fewer_faults);
     (void)add_rule_options(command, parts->options);
     parts->state_format = command->get_option("--state-format");
     when_chosen(command, context, [&context, parts] { return assemble(context.globals, *parts); });

@@ -52,6 +52,8 @@ fs::path file_of(const fs::path& path) {
 
 Answer<config::Cluster> create(const fs::path& directory, InitArguments& arguments) {
     TRY(take_clients(arguments));
+    TRY(check_tolerates_a_fault(arguments.options.fault_model, arguments.options.replicas, arguments.fewer_faults)
+            .map_error(failure_of));
     config::InitReport report = TRY(config::init_cluster(directory, arguments.options).map_error(failure_of));
     for (const std::string& warning : report.warnings) {
         print_error("warning: " + warning + "\n");

@@ -11,6 +11,7 @@
 #include "config/assemble.h"
 #include "config/fault_model_names.h"
 #include "config/log_quota.h"
+#include "config/validate.h"
 
 namespace loyal::cli {
 namespace {
@@ -120,6 +121,22 @@ std::vector<CLI::Option*> add_rule_options(CLI::App* command, config::InitOption
             ->capture_default_str()};
 }
 
+CLI::Option* add_fewer_faults(CLI::App* command, bool& fewer_faults) {
+    return command->add_flag("--fewer-faults", fewer_faults,
+                             "Accept 3 replicas under the Byzantine fault model, which tolerate no faulty one");
+}
+
+Result<void> check_tolerates_a_fault(consensus::FaultModel model, std::size_t replicas, bool fewer_faults) {
+    if (fewer_faults || !config::check_replica_count(model, replicas) || consensus::Quorum::of(model, replicas).f > 0) {
+        return {};
+    }
+    return fail(
+        Errc::invalid_argument,
+        fmt::format(
+            "{} replicas tolerate no Byzantine fault; use 4, or --fault-model crash, or --fewer-faults to accept this",
+            replicas));
+}
+
 void add_init_options(CLI::App* command, InitArguments& init) {
     config::InitOptions& options = init.options;
     // List options take one argument per occurrence, because the next argument may be the directory.
@@ -140,7 +157,8 @@ void add_init_options(CLI::App* command, InitArguments& init) {
                          "Create a client in addition to \"default\" and \"admin\", with comma-separated permissions "
                          "(read, write, admin, auditor, backup), such as app=read,write; repeatable")
             ->type_name("NAME=PERMS")
-            ->allow_extra_args(false)};
+            ->allow_extra_args(false),
+        add_fewer_faults(command, init.fewer_faults)};
     const std::vector<CLI::Option*> rules = add_rule_options(command, options);
     init.given.insert(init.given.end(), rules.begin(), rules.end());
 }

@@ -23,6 +23,7 @@ struct InitArguments {
     // All cluster creation options, as registered with the command-line parser. After parsing, they show which options
     // the user gave.
     std::vector<CLI::Option*> given;
+    bool fewer_faults = false;
 
     // Returns true if any cluster creation option was given on the command line.
     [[nodiscard]] bool any() const;
@@ -41,6 +42,11 @@ CLI::Option* add_fault_model_option(CLI::App* command, config::InitOptions& opti
 void add_init_options(CLI::App* command, InitArguments& init);
 // Parses the values of --client and appends the clients to `arguments.options`.
 [[nodiscard]] Answer<void> take_clients(InitArguments& arguments);
+
+CLI::Option* add_fewer_faults(CLI::App* command, bool& fewer_faults);
+// Fails if a new cluster of this size would tolerate no fault, unless --fewer-faults was given.
+[[nodiscard]] Result<void> check_tolerates_a_fault(consensus::FaultModel model, std::size_t replicas,
+                                                   bool fewer_faults);
 
 struct PolicyArguments {
     bool governed = false;

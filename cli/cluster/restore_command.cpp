@@ -57,6 +57,17 @@ void settle_as(const config::Cluster& old, const InitArguments& given, config::I
     }
 }
 
+// A size that is taken over from the old cluster was accepted before.
+Result<void> check_chosen_size(const RestoreArguments& arguments, consensus::FaultModel old_model) {
+    const InitArguments& given = arguments.init;
+    if (!given.has("--replicas") && arguments.members.empty()) {
+        return {};
+    }
+    return check_tolerates_a_fault(given.has("--fault-model") ? given.options.fault_model : old_model,
+                                   arguments.members.empty() ? given.options.replicas : arguments.members.size(),
+                                   given.fewer_faults);
+}
+
 std::optional<consensus::StateFormat> requested_format(const InitArguments& given) {
     return given.has("--state-format") ? std::optional(given.options.state_format) : std::nullopt;
 }
@@ -198,7 +209,9 @@ Answer<Exit> restore_file(const Globals& globals, const RestoreArguments& argume
     options.file = arguments.file;
     options.decryption = TRY(decryption_of(arguments.decrypt_with));
     options.check_origin = [&](const backup::BackupFacts& from) {
-        return check_backup_origin(globals, arguments.origin, arguments.file, from);
+        return check_backup_origin(globals, arguments.origin, arguments.file, from).and_then([&] {
+            return check_chosen_size(arguments, from.cluster.fault_model);
+        });
     };
     options.keep_clients = arguments.keep_clients;
     options.ungoverned = arguments.ungoverned;
@@ -251,6 +264,7 @@ Answer<Exit> restore_etcd_file(const Globals& globals, const RestoreArguments& a
             "restore: --keep-clients, --decrypt-with and --state-format 2 do not apply to an etcd snapshot; omit them");
     }
     TRY(check_etcd_origin(globals, arguments.origin, arguments.file).map_error(origin_failure_of));
+    TRY(check_chosen_size(arguments, consensus::FaultModel::byzantine).map_error(failure_of));
     const auto members = TRY(described_members(arguments));
     const auto has_admin = [](const config::Description& member) { return member.admin_key.has_value(); };
     if (std::ranges::count_if(members, has_admin) > 1 && !arguments.etcd.policy.governed && !arguments.ungoverned) {
@@ -355,6 +369,7 @@ Answer<Exit> restore_directories(const Globals& globals, const RestoreArguments&
     ProgressLine progress;
     backup::DataRestoreOptions options;
     options.cluster = TRY(cluster_of_data(globals, arguments.data.front()));
+    TRY(check_chosen_size(arguments, options.cluster.fault_model).map_error(failure_of));
     options.directories.assign(arguments.data.begin(), arguments.data.end());
     options.directory = arguments.directory;
     options.init = arguments.init.options;

@@ -17,6 +17,14 @@ def test_the_text_output_names_the_crash_model_and_the_json_fields_keep_their_va
     assert status["verdict"] == status["summary"].replace(model, "crash")
 
 
+def test_three_replicas_that_tolerate_no_byzantine_fault_need_an_option(tmp_path, cluster):
+    cluster.loyal(f"backup {tmp_path}/old.lkv")
+    for command in "cluster init", "cluster up", f"restore {tmp_path}/old.lkv":
+        assert "--fewer-faults" in cluster.loyal(f"{command} {tmp_path}/new --replicas 3", 2)
+        assert not (tmp_path / "new").exists()
+    assert "tolerates 0 faulty" in run(f"loyal cluster init {tmp_path}/new --replicas 3 --fewer-faults")
+
+
 @pytest.mark.parametrize("remedy", ["replace", "edit"])
 def test_a_crash_stop_replica_refuses_to_restart_in_one_sentence_whose_remedies_work(tmp_path, at_end, remedy):
     cluster = Cluster(tmp_path / "cluster", at_end, "--replicas 3 --fault-model crash-stop")

@@ -62,8 +62,8 @@ def test_an_interrupted_key_new_can_be_repeated(tmp_path):
 
 
 def test_an_interrupted_cluster_init_can_be_repeated(tmp_path):
-    run("loyal cluster init whole --replicas 3", cwd=tmp_path)
-    line = "loyal cluster init c --replicas 3"
+    run("loyal cluster init whole --replicas 3 --fewer-faults", cwd=tmp_path)
+    line = "loyal cluster init c --replicas 3 --fewer-faults"
     for _ in interruptions(line, tmp_path):
         if not (tmp_path / "c/cluster.toml").exists():
             run(line, cwd=tmp_path)
@@ -76,7 +76,7 @@ def test_an_interrupted_cluster_wipe_never_leaves_the_identity_file_in_a_partly_
     """Without its log and the marker `opened`, a directory that kept its identity file would look unused."""
     def cluster_that_ran():
         shutil.rmtree(tmp_path / "c", ignore_errors=True)
-        run("loyal cluster init c --replicas 3", cwd=tmp_path)
+        run("loyal cluster init c --replicas 3 --fewer-faults", cwd=tmp_path)
         for name in ("opened", "nonce", "running", "state", "clock"):
             (data / name).touch()
 

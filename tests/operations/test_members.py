@@ -150,6 +150,7 @@ def test_regenerating_cluster_toml_keeps_its_state_format_version(tmp_path: Path
 
 def test_cluster_assemble_rejects_tampered_or_duplicate_member_description_files(tmp_path, parties):
     assert "twice" in assemble(tmp_path / "x", parties + parties[:1], code=2)
+    assert "--fewer-faults" in assemble(tmp_path / "x", parties[1:], code=2)
     assert "1 to 4" in assemble(tmp_path / "x", parties, "--approvals 5", 2)
     assert "describes a replica" in assemble(tmp_path / "x", parties[1:], f"--client {parties[0].description}=read", 2)
     assert "FILE=RIGHTS" in assemble(tmp_path / "x", parties, "--client alice.toml", 2)
