@@ -14,6 +14,7 @@
 #include "base/duration.h"
 #include "cli/terminal/choice.h"
 #include "cli/terminal/unknown_word.h"
+#include "cli/terminal/value_argument.h"
 #include "crypto/identity.h"
 
 namespace loyal::cli {
@@ -296,6 +297,9 @@ int run(const std::vector<std::string>& arguments, const ShellScope* scope) {
                 parse_arguments(*app, arguments);
             }
         } catch (const CLI::Success& help_request) {
+            if (const Answer<void> checked = check_help_request(*app); !checked) {
+                return report(checked.error(), as_json, scope);
+            }
             std::ostringstream text;
             app->exit(help_request, text, text);
             return print_help(text.str(), scope);

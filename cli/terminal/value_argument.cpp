@@ -79,4 +79,16 @@ Answer<Bytes> ValueArgument::read(TextForm form, const std::string& file_option)
     return value;
 }
 
+Answer<void> check_help_request(const CLI::App& app) {
+    if (const std::vector<CLI::App*> below = app.get_subcommands(); !below.empty()) {
+        return check_help_request(*below.front());
+    }
+    const auto is_given = [](const CLI::Option* each) { return each->get_positional() && each->count() > 0; };
+    if (app.get_option_no_throw("--value-file") != nullptr && !app.get_options(is_given).empty()) {
+        return refuse(Exit::usage, "bad_usage",
+                      "after a key, this option could be meant as the value; omit the key, or put -- before the value");
+    }
+    return {};
+}
+
 }  // namespace loyal::cli

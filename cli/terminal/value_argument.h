@@ -28,4 +28,8 @@ struct ValueArgument {
     bool literal = false;
 };
 
+// Fails if the option that asks for help follows the key of a command that takes a value. Otherwise `put KEY "$value"`
+// would store nothing for the value `-h`, and exit with 0.
+[[nodiscard]] Answer<void> check_help_request(const CLI::App& app);
+
 }  // namespace loyal::cli

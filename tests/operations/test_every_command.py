@@ -224,6 +224,7 @@ def test_every_value_is_refused_if_it_could_name_a_file(tmp_path):
                     words[index] = value
                     error = refusal(tmp_path, command, words)
                     assert option in error and remedy in error, f"{command} {words}"
+                assert "put -- before the value" in refusal(tmp_path, command, ["k", "-h"])
                 tried.add(command)
     assert tried >= {"loyal put", "loyal cas", "loyal elect", "loyal propose put"}
 
