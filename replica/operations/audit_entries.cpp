@@ -10,6 +10,7 @@
 #include "base/overloaded.h"
 #include "config/cluster.h"
 #include "crypto/identity.h"
+#include "kvstore/operation/former_approvers.h"
 #include "kvstore/operation/one_of.h"
 #include "kvstore/operation/operation_codec.h"
 #include "kvstore/operation/proposal.h"
@@ -298,6 +299,9 @@ void add_configuration_change(AuditFields& fields, const consensus::Configuratio
         if (from.at(setting.key()) != setting.value()) {
             fields["settings"][setting.key()] = {{"from", from.at(setting.key())}, {"to", setting.value()}};
         }
+    }
+    if (kvstore::keeps_permissions(next)) {
+        fields["keeps_permissions"] = true;
     }
     add_actions(fields, next.actions);
     if (next.timers) {

@@ -79,6 +79,14 @@ def test_a_key_rotation_is_audited_and_resets_the_key_age(audited):
     assert not first.entries("login_refused")
 
 
+def test_the_audit_log_shows_that_a_former_approver_keeps_its_permissions(audited):
+    cluster, first = audited[0].cluster, audited[0]
+    cluster.loyal("members set approvers=admin,default")
+    cluster.loyal("members set approvers=admin --keep-permissions")
+    assert first.entry("epoch_entered", epoch=2)["keeps_permissions"] is True
+    assert "keeps_permissions" not in first.entry("epoch_entered", epoch=1)
+
+
 def test_audit_entries_for_denied_requests_are_escaped_and_rate_limited(audited, tmp_path):
     cluster, first = audited[0].cluster, audited[0]
 
