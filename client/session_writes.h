@@ -103,7 +103,7 @@ class SessionWrites {
     [[nodiscard]] PrefixReports::Screening screen(const SubmittedOperation& submitted) const;
     // Puts a query at the front of the queue, whose outcome makes the reports of encrypted prefixes current. Returns
     // false if that is not needed yet.
-    [[nodiscard]] bool ask_for_current_reports();
+    [[nodiscard]] bool request_current_reports();
     // Moves an operation that stores nothing, such as a lease's renewal, ahead of a write that has long been waiting
     // for those reports. Returns false if there is none.
     [[nodiscard]] bool let_another_pass();
@@ -153,7 +153,7 @@ class SessionWrites {
     ClusterView& cluster_;
     SessionOutbox& outbox_;
     bool closed_ = false;
-    bool is_asking_for_reports_ = false;
+    bool is_requesting_reports_ = false;
     std::deque<SubmittedOperation> waiting_;
     // The state of each session ID that the client is using. New operations use the first entry that has room. A stuck
     // entry remains until its pending operations finish.

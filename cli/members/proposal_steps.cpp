@@ -141,8 +141,7 @@ Answer<void> check_proposal_step(const client::WriteResult& result, const kvstor
         const std::uint8_t version = kvstore::feature_version_of(proposal.actions);
         return refuse_input(fmt::format(
             "the replicas rejected the proposal as invalid; {}check that this machine's clock is correct. "
-            "Operations on "
-            "clients and compactions can be proposed only in a governed cluster",
+            "Operations on clients, compactions and encrypted prefixes can be proposed only in a governed cluster",
             version != 0
                 ? fmt::format("it needs feature version {}, so finish upgrading the replicas; or else ", version)
                 : ""));
@@ -559,7 +558,8 @@ Answer<Exit> propose_operations(const Globals& globals, const ProposedOperations
     const Waiting waiting = waiting_of(globals, operations.no_wait);
     const std::uint64_t lifetime_ms = TRY(lifetime_ms_of(operations));
     if (operations.new_epoch && !operations.on_records.empty()) {
-        return refuse_input("--new-epoch cannot be used with the operations rule, erase, lock-idle-time, put and del");
+        return refuse_input(
+            "--new-epoch cannot be used with the operations rule, erase, encryption, lock-idle-time, put and del");
     }
     if (operations.on_records.empty() && operations.words.actions == consensus::Actions()) {
         return refuse_input("nothing to propose: a compaction needs a revision of at least 1");

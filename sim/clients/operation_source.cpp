@@ -62,7 +62,7 @@ Bytes OperationSource::value() {
         return Bytes(random_.one_in(2) ? 0 : limits::lock_value_bytes_max, 0xFF);
     }
     const std::uint64_t number = random_.below(4);  // One of the values looks encrypted.
-    return number == 3 ? bytes_of(text_of(crypto::encrypted_value_marker)) : bytes_of(std::to_string(number));
+    return number == 3 ? bytes_of(loyal::text_of(crypto::encrypted_value_marker)) : bytes_of(std::to_string(number));
 }
 
 kvstore::Revision OperationSource::revision() {
