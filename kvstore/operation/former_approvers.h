@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <set>
 
-#include "consensus/configuration.h"
 #include "consensus/envelope.h"
+#include "consensus/governance.h"
 #include "kvstore/operation/rights.h"
 
 namespace loyal::kvstore {

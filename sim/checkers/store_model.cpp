@@ -280,10 +280,10 @@ StoreModel::Answer StoreModel::apply(const kvstore::Operation& operation, const 
     if (const auto* grant = std::get_if<kvstore::RightGrant>(&operation)) {
         return {change_rights(grant->client, grant->prefix, grant->rights, 0), {}};
     }
-    const bool is_told =
+    const bool is_reported =
         feature_version_ >= consensus::feature_version_replaced_approvers && !kvstore::may_inspect(author);
     const auto restricted = [&](Status status, const auto& change) -> Answer {
-        return {status, status == Status::ok && is_told
+        return {status, status == Status::ok && is_reported
                             ? first_remaining(*named(change.client), change.prefix, change.rights)
                             : Bytes()};
     };
