@@ -294,8 +294,8 @@ void add_get_proof_options(CLI::App* command, ProofFiles& files) {
         "--proof-state", files.state,
         "Save to this new file a proof of the key's current value or absence, or of all keys in the range");
     state->excludes(receipt);
-    auto* snapshot =
-        command->add_flag("--snapshot", "Prove the current state from a snapshot, which f+1 replicas sign (default)");
+    auto* snapshot = command->add_flag("--snapshot")
+                         ->description("Prove the current state from a snapshot, which f+1 replicas sign (default)");
     snapshot->needs(state);
     command
         ->add_flag("--checkpoint", files.from_checkpoint,
