@@ -104,4 +104,4 @@ def test_parties_that_all_propose_the_same_change_apply_it_once(payments):
     all_propose("del p/1")
     assert "--repeat" in payments.loyal("propose put p/1 x --no-wait --as d", 1)
     assert "not found" in payments.loyal("propose del p/2 --as d", 1)
-    assert changes() == ["put", "put", "put", "delete"]
+    assert changes() == ["put", "put", "put", "del"]
