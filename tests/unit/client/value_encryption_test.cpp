@@ -326,7 +326,7 @@ TEST(ClientValueEncryption, a_range_read_returns_an_undecryptable_value_as_a_pla
         news.changes[0].now.value = marker;
         std::vector<WatchNews> told;
         client.layer.decrypting(
-            WatchId(7), [&](const WatchNews& each) { told.push_back(each); }, true)(news);
+            WatchId(7), [&](const WatchNews& each) { told.push_back(each); }, Scope())(news);
         ASSERT_EQ(told.size(), 1U);
         EXPECT_EQ(told[0].changes.at(0).now.value, placeholder);
         EXPECT_TRUE(told[0].undecryptable);
