@@ -301,7 +301,7 @@ TEST_F(CliArgumentsTest, values_over_the_limits_are_refused_before_anything_is_s
 
 TEST_F(CliArgumentsTest, a_bad_line_of_an_import_is_found_before_the_cluster_is_asked) {
     const fs::path file = directory_ / "bad.tsv";
-    std::ofstream(file) << "good\tline\nbad line\n";
+    std::ofstream(file) << "good/1\tline 1\nbad line\n";
     const Ran ran = loyal({"--cluster", cluster(), "import", file.string()});
     EXPECT_EQ(ran.exit, 2);
     EXPECT_THAT(ran.error, HasSubstr("line 2"));
