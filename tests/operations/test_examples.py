@@ -96,7 +96,7 @@ def test_the_commands_on_the_containers_page_work(tmp_path, at_end):
     assert "hello" in [compose.type(words) for words in lines]
     # The new approver gets its permissions even though no client writes after the change.
     count = compose.line("org-e", "loyal get --prefix e/ --count --as org-e-admin".split())
-    rig.soon(lambda: rig.run(count, None) == "0")
+    rig.soon(lambda: rig.run(count, None) == "0\n")
 
     # With org-c gone and org-d stopped, org-a and org-e must both restart to form a quorum with org-b.
     for name in ("org-a", "org-e", "org-d"):

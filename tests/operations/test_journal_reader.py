@@ -252,6 +252,6 @@ def test_a_range_proof_is_printed_with_one_summary_that_counts_existing_and_eras
     for number in range(4):
         cluster.loyal(f"put r/{number} x")
     cluster.loyal("propose erase r/3")
-    notes = run(f"sh -c '{cluster.command} get --prefix r/ --proof-state a.proof --snapshot 2>&1'", cwd=tmp_path)
-    assert notes.count("note:") == 2 and "3 records and 1 erased" in notes
+    notes = run(f"sh -c '{cluster.command} get --prefix r/ --proof-state a.proof 2>&1'", cwd=tmp_path)
+    assert notes.count("note:") == 1 and "3 records and 1 erased" in notes
     assert "3 records and 1 erased" in cluster.loyal("verify a.proof").split("r/0")[0]
