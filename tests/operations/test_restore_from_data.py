@@ -83,7 +83,11 @@ def ended_once(tmp_path_factory, request):
         cluster.loyal("cluster down")
         subprocess.run(["cp", "-a", data(cluster, 1), data(cluster, "old-copy")], check=True)
         cluster.loyal("cluster up")
-        write_blocks(cluster, 75)
+        write_blocks(cluster, 70)
+        # Only replica 1's vote in the last certificates shows that the copy is outdated, so the quorum must need it.
+        kill(cluster, 3)
+        write_blocks(cluster, 5, "late")
+        cluster.loyal("cluster up")
         settle(cluster)
         items = everything(cluster)
     return cluster.folder, items
