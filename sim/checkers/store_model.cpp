@@ -180,7 +180,8 @@ void StoreModel::end_block(const consensus::Actions& actions) {
 
 StoreModel::Refusal StoreModel::refusal_of_plaintext(const Bytes& key, const Bytes& value) const {
     for (const Bytes& prefix : encrypted_) {
-        if (text_of(key).starts_with(text_of(prefix)) && !text_of(value).starts_with("\x89LKVENC")) {
+        if (loyal::text_of(key).starts_with(loyal::text_of(prefix)) &&
+            !loyal::text_of(value).starts_with("\x89LKVENC")) {
             return Answer{Status::denied, kvstore::encode_violation({kvstore::prefix_is_encrypted, prefix})};
         }
     }
@@ -226,7 +227,9 @@ Status StoreModel::record(const kvstore::PrefixEncryption& change) {
         return encrypted_.erase(change.prefix) > 0 ? Status::ok : Status::not_found;
     }
     if (!refusal_of_plaintext(change.prefix, {})) {
-        std::erase_if(encrypted_, [&](const Bytes& each) { return text_of(each).starts_with(text_of(change.prefix)); });
+        std::erase_if(encrypted_, [&](const Bytes& each) {
+            return loyal::text_of(each).starts_with(loyal::text_of(change.prefix));
+        });
         encrypted_.insert(change.prefix);
     }
     return Status::ok;
