@@ -60,7 +60,7 @@ def run(line: str, code: int | None = 0, cwd: Path | None = None, stdin: str = "
 
 def approval_of(shown: str) -> str:
     """The arguments that approve the change whose ID a proposing command has printed."""
-    return f"members approve {re.search('loyal members wait ([0-9a-f]{64})', shown)[1]} --yes"
+    return f"members approve {re.findall('loyal members wait ([0-9a-f]{64})', shown)[0]} --yes"
 
 
 def kill(*pids: int) -> None:
