@@ -139,6 +139,12 @@ void RandomChanges::change() {
             next.expires = consensus::Hlc(next.expires.wall_ms(), kvstore::keeps_permissions_counter);
         }
     }
+    // A new name is a change of the approvers, and the next change undoes it. Proposals must stay stale after that.
+    if (!next.policy && world_.scenario().approvals > 0 && world_.scenario().seed % 5 < 2) {
+        for (consensus::Approver& each : next.approvers) {
+            each.name = each.name == "operator" ? "overseer" : each.name == "overseer" ? "operator" : each.name;
+        }
+    }
     world_.propose(next);
 }
 

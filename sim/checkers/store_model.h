@@ -37,6 +37,9 @@ class StoreModel {
                            std::uint64_t retention_ms = 0) {
         retention_ms_ = retention_ms;
         cluster_id_ = cluster_id;
+        has_new_approvers_ = configuration_ && configuration &&
+                             (configuration->approvers != configuration_->approvers ||
+                              configuration->approvals != configuration_->approvals);
         configuration_ = std::move(configuration);
     }
     // Records the rules that the real store wrote at `revision`. They decide only whether a removed rule stays listed
@@ -54,9 +57,11 @@ class StoreModel {
     // Returns how often a client has removed another client from a lock's queue.
     [[nodiscard]] std::uint64_t evictions() const { return evictions_; }
     [[nodiscard]] std::uint64_t executed_proposals() const { return executed_proposals_; }
-    // These two count the approvals that were refused only because their proposals had ended.
+    // These count the steps that were refused only because their proposals had ended.
     [[nodiscard]] std::uint64_t refused_revivals() const { return refused_revivals_; }
     [[nodiscard]] std::uint64_t refused_after_rejection() const { return refused_after_rejection_; }
+    [[nodiscard]] std::uint64_t refused_after_withdrawal() const { return refused_after_withdrawal_; }
+    [[nodiscard]] std::uint64_t refused_after_new_approvers() const { return refused_after_new_approvers_; }
     [[nodiscard]] ReferenceModel& data() { return data_; }
     [[nodiscard]] const ReferenceModel& data() const { return data_; }
 
@@ -88,6 +93,7 @@ class StoreModel {
         kvstore::LeaseId lease = {};
         std::map<std::string, Signer> signers = {};  // By party.
         bool is_overtaken = false;                   // True once its key was written, from feature version 9 on.
+        bool has_outlived_approvers = false;  // True once the cluster's approvers changed, from feature version 10 on.
     };
     // What one approval would do.
     struct Plan {
@@ -105,7 +111,7 @@ class StoreModel {
     [[nodiscard]] Answer list_proposals(const kvstore::ProposalQuery& query) const;
     [[nodiscard]] kvstore::ProposalEnd end_of(const Pending& pending, const Bytes& rule_prefix) const;
     [[nodiscard]] std::size_t approvals_needed(const kvstore::Proposal& proposal) const;
-    [[nodiscard]] bool is_rejected(const Pending& pending) const;
+    [[nodiscard]] bool has_too_few_parties(const Pending& pending) const;
     [[nodiscard]] Answer reject(const Bytes& key, const consensus::ClientId& client);
     [[nodiscard]] Answer take_step(const kvstore::ProposalStep& step, const consensus::ClientId& client);
     [[nodiscard]] Answer withdraw(const Bytes& key, const consensus::ClientId& client);
@@ -130,12 +136,14 @@ class StoreModel {
 
     crypto::Digest cluster_id_;
     std::shared_ptr<const consensus::Configuration> configuration_;
+    bool has_new_approvers_ = false;  // True if the previous block had other approvers, or needed another number.
     std::uint64_t retention_ms_ = 0;
     consensus::Hlc now_;
     std::map<Bytes, Pending> pending_;
     std::map<kvstore::Revision, kvstore::RuleBook> observed_rules_;
     std::map<Bytes, kvstore::Revision> rules_set_at_;  // When each `approved` rule last changed.
     std::uint64_t executed_proposals_ = 0, refused_revivals_ = 0, refused_after_rejection_ = 0;
+    std::uint64_t refused_after_withdrawal_ = 0, refused_after_new_approvers_ = 0;
     ReferenceModel data_;
     std::map<consensus::ClientId, kvstore::ClientRecord> clients_;
     std::uint64_t evictions_ = 0;

@@ -89,16 +89,14 @@ std::size_t StoreModel::approvals_needed(const kvstore::Proposal& proposal) cons
                : configuration_->approvals_needed();
 }
 
-bool StoreModel::is_rejected(const Pending& pending) const {
+bool StoreModel::has_too_few_parties(const Pending& pending) const {
     const kvstore::KeyChange* change = pending.proposal.key_change();
     std::size_t undecided =
         change != nullptr ? data_.rule_of(change->key)->parties.size() : configuration_->approvers.size();
-    bool has_rejection = false;
     for (const auto& [party, signer] : pending.signers) {
         undecided -= signer.has_withdrawn && undecided > 0 ? 1 : 0;
-        has_rejection = has_rejection || signer.has_rejected;
     }
-    return has_rejection && undecided < approvals_needed(pending.proposal);
+    return undecided < approvals_needed(pending.proposal);
 }
 
 StoreModel::Answer StoreModel::reject(const Bytes& key, const consensus::ClientId& client) {
@@ -147,6 +145,10 @@ StoreModel::Answer StoreModel::take_step(const kvstore::ProposalStep& step, cons
     if ((change != nullptr && (rule == nullptr || !rule->has(kvstore::seal_approved))) ||
         proposal->approvers !=
             (rule != nullptr ? kvstore::approvers_digest(*rule) : kvstore::approvers_digest(*configuration_))) {
+        return {Status::mismatch, {}};
+    }
+    if (!is_new && known->second.has_outlived_approvers) {
+        ++refused_after_new_approvers_;
         return {Status::mismatch, {}};
     }
     const std::string directory =
@@ -208,11 +210,18 @@ StoreModel::Answer StoreModel::approve(const kvstore::ProposalStep& step, Pendin
     const bool is_new = pending.signers.empty();
     const bool is_closed =
         !is_new && std::ranges::all_of(pending.signers, [](const auto& each) { return each.second.has_withdrawn; });
-    if (is_rejected(pending)) {
+    const bool has_rejection =
+        std::ranges::any_of(pending.signers, [](const auto& each) { return each.second.has_rejected; });
+    if (has_rejection && has_too_few_parties(pending)) {
         ++refused_after_rejection_;
         return {Status::not_found, {}};
     }
     if (is_closed && step.kind != kvstore::ProposalStep::Kind::propose) {
+        return {Status::not_found, {}};
+    }
+    if (feature_version_ >= kvstore::feature_version_dead_proposals && approvals_needed(proposal) > 1 &&
+        has_too_few_parties(pending)) {
+        ++refused_after_withdrawal_;
         return {Status::not_found, {}};
     }
     if (pending.signers.contains(party) && pending.signers.at(party).has_withdrawn) {

@@ -82,7 +82,7 @@ void HostileClient::attempt_proposal(std::uint64_t number) {
     };
     ProposalSource source(random, is_shared ? records_prefix : "h",
                           {outside_.membership.context.cluster_id, outside_.membership.configuration(),
-                           outside_.present(), read, outside_.scenario.seed % 4 == 0});
+                           outside_.present(), read, outside_.scenario.seed % 4 == 0, outside_.scenario.seed % 7 == 0});
     auto [sender, operations] = source.next();
     const auto episode =
         std::make_shared<Episode>(Episode{Random(random.next()), number / proposals_per_episode, sender});

@@ -81,6 +81,9 @@ kvstore::PrefixRule ProposalSource::rule() {
             made.parties.erase(made.parties.begin() + static_cast<std::ptrdiff_t>(random_.below(4)));
         }
         made.approvals = random_.pick(std::array<std::uint8_t, 4>{1, 2, 2, 3});
+        if (cluster_.withdraws_often && random_.one_in(2)) {
+            made.approvals = static_cast<std::uint8_t>(made.parties.size());
+        }
     }
     made.journal = random_.one_in(2);
     if (made.journal && random_.one_in(4)) {
@@ -187,10 +190,10 @@ kvstore::Operation ProposalSource::step() {
         return propose(actions());
     }
     using Kind = kvstore::ProposalStep::Kind;
-    const Kind kind = random_.one_in(8)   ? Kind::withdraw
-                      : random_.one_in(8) ? Kind::reject
-                      : random_.one_in(4) ? Kind::propose
-                                          : Kind::approve;
+    const Kind kind = random_.one_in(cluster_.withdraws_often ? 3 : 8) ? Kind::withdraw
+                      : random_.one_in(8)                              ? Kind::reject
+                      : random_.one_in(4)                              ? Kind::propose
+                                                                       : Kind::approve;
     return kvstore::ProposalStep{kind, chosen->key, kind == Kind::propose ? chosen->value : Bytes()};
 }
 

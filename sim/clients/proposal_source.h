@@ -27,6 +27,8 @@ class ProposalSource {
         std::function<std::vector<kvstore::Item>(const kvstore::Range&)> read;
         // Off by default, because a recorded prefix refuses most values, so that rare outcomes become rarer.
         bool records_encryption = false;
+        // Makes withdrawals, and rules that need all their parties, frequent. Fewer proposals are then executed.
+        bool withdraws_often = false;
     };
     struct Request {
         SimSigner sender;

@@ -266,8 +266,37 @@ def test_propose_and_withdraw_find_the_callers_approval_among_duplicate_proposal
     assert carol("get", id=second)["approved_by"] == ["bob"]
 
 
-def test_a_proposal_lists_valid_withdrawn_and_no_longer_authorized_approvals_separately(cluster, users):
+def test_nobody_joins_a_proposal_that_a_withdrawal_has_ended(cluster, users):
     cluster.loyal("rule set pay/ approved --approvals 3 --parties alice,bob,carol")
+    alice, bob, carol = users(alice=ON, bob=ON, carol=ON)
+    dead = alice("propose", **PAYMENT)["id"]
+    assert bob("propose", **PAYMENT)["id"] == dead
+    gone = alice("withdraw", id=dead)
+    assert (gone["state"], gone["approved_by"]) == ("withdrawn", ["bob"]) and carol.pending() == []
+    assert "was withdrawn" in carol("approve", 412, id=dead)
+    assert "has withdrawn" in alice("propose", 412, **PAYMENT)
+
+    again = alice("propose", **PAYMENT, after_revision=gone["withdrawn_revision"])["id"]
+    assert bob("propose", **PAYMENT)["id"] == again != dead
+    assert carol("propose", **PAYMENT)["state"] == "done" and bob("get", id=dead) == gone
+
+
+def test_a_retry_does_not_renew_the_approval_of_a_withdrawn_proposal_that_then_lost_to_a_rival(cluster, users):
+    cluster.loyal("rule set pay/ approved --approvals 3 --parties alice,bob,carol")
+    alice, bob, _ = everyone = users(alice=ON, bob=ON, carol=ON)
+
+    def agree(**request):
+        return [user("propose", key=PAYMENT["key"], **request) for user in everyone][-1]["revision"]
+
+    dead = bob("propose", **PAYMENT)["id"]
+    alice("approve", id=dead)
+    alice("withdraw", id=dead)
+    agree(delete=True, mod_revision=agree(value=b64("400 EUR")))
+    assert "came first" in bob("propose", 412, **PAYMENT) and bob("get", id=dead)["state"] == "withdrawn"
+
+
+def test_a_proposal_lists_valid_withdrawn_and_no_longer_authorized_approvals_separately(cluster, users):
+    cluster.loyal("rule set pay/ approved --approvals 3 --parties alice,bob,carol,default")
     alice, bob, carol = users(alice=ON, bob=ON, carol=ON)
     change = alice("propose", **PAYMENT)["id"]
     bob("approve", id=change)

@@ -96,6 +96,40 @@ def test_parties_approve_reject_withdraw_and_wait_with_loyal_proposals(cluster, 
     assert outcomes(cluster.loyal("-w json proposals")) == {rejected[:32]: "rejected"}
 
 
+def test_nobody_joins_a_proposal_that_a_withdrawal_has_ended(cluster):
+    cluster.loyal("auth add-client app --rights read,write --prefix p/")
+    cluster.loyal("rule set p/ approved --approvals 3 --parties admin,app,default")
+
+    def proposed(party):
+        return change_in(cluster.loyal(f"propose put p/1 x --no-wait --as {party}", 4))
+
+    dead = proposed("app")
+    assert proposed("default") == dead
+    assert cluster.json(f"proposals withdraw {dead} --as app")["state"] == "withdrawn"
+    assert "was withdrawn" in cluster.loyal(f"proposals wait {dead} --as default", 1)
+    assert "not pending" in cluster.loyal(f"proposals approve {dead} --yes", 1)
+    assert cluster.json("proposals")["proposals"] == []
+    assert proposed("app") == proposed("default") != dead
+    assert cluster.json("propose put p/1 x")["state"] == "done"
+    assert outcomes(cluster.loyal("-w json proposals --past"))[dead] == "withdrawn"
+
+
+def test_a_proposal_stays_stale_when_the_approvers_change_back(orgs):
+    a, b, c, d = orgs
+    line = "rule set shared/invoices/ write-once"
+    stale = propose(a, line)
+    assert propose(b, line) == stale
+    agree(orgs, "members set approvals=4")
+    back = propose(a, "members set approvals=3")
+    b.loyal(f"members approve {back} --yes --no-wait", 4)
+    approve(back, c, d)
+    assert outcomes(d.loyal("-w json proposals")) == {stale: "stale"}
+    assert "is stale" in d.loyal(f"members approve {stale} --yes", 1)
+    assert "no longer has your approval, and is stale" in b.loyal(f"members withdraw {stale}")
+    again = propose(d, line)
+    assert again != stale and "done" in approve(again, b, c)
+
+
 def test_an_erasure_with_the_gateways_revision_fails_when_it_is_proposed_and_a_full_quota_names_journals(orgs):
     a = orgs[0]
     share(orgs, "rule shared/invoices/ write-once --journal")
@@ -189,8 +223,9 @@ def test_a_member_withdraws_only_its_own_approval_and_approving_without_a_prompt
     assert f"change {change} of epoch 0, open until" in a.loyal(f"{harmless} --no-wait", 4)  # As in release 0.3.0.
     assert "stays pending with the approval of org-a-admin" in d.loyal("members withdraw")
     b.loyal(f"members approve {change} --yes --no-wait", 4)
-    b.loyal("members withdraw")
-    assert "is withdrawn" in a.loyal("members withdraw")
+    # Only a membership change can get the approvals of D and B again.
+    assert ("stays pending" if path else "is withdrawn") in b.loyal("members withdraw")
+    assert "is withdrawn" in a.loyal(f"members withdraw {change}")
 
     swapped = propose(d, f"propose grant org-d-admin read {path}")
     for short in ("", swapped[:31]):

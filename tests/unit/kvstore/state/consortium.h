@@ -109,12 +109,15 @@ class Consortium {
         EXPECT_EQ(status('x', proposal('x', configuration)), Status::ok);
         EXPECT_EQ(status('y', proposal('y', configuration)), Status::ok);
     }
-    // Reports the replicas ready, and executes empty blocks until the epoch would have begun.
-    void enter(const consensus::Configuration& configuration) {
+    void report_ready(const consensus::Configuration& configuration) {
         for (const char replica : {'0', '1', '2'}) {
             machine.submit(
                 {test::key_of(replica), 1, 1, {MembersStep{MembersStep::Kind::ready, {}, configuration.id()}}, soon()});
         }
+    }
+    // Reports the replicas ready, and executes empty blocks until the epoch would have begun.
+    void enter(const consensus::Configuration& configuration) {
+        report_ready(configuration);
         wait(1);
         wait(1);
     }

@@ -243,6 +243,20 @@ TEST(MembershipChangeExecution,
     EXPECT_TRUE(cluster.state().replaces_another(cluster.state().proposals.at(0), cluster.in_ms(0)));
 }
 
+TEST(MembershipChangeExecution, a_membership_change_can_get_all_approvals_after_a_withdrawal_but_not_in_a_later_epoch) {
+    Governed cluster(3);
+    const Configuration configuration = cluster.next(), rival = cluster.next(100'000);
+    EXPECT_EQ(cluster.propose('z', rival), Status::ok);
+    cluster.agree_on(configuration);
+    EXPECT_EQ(cluster.withdraw('x', configuration), Status::ok);
+    EXPECT_EQ(cluster.propose('x', configuration), Status::ok);
+    EXPECT_EQ(cluster.approve('z', configuration), Status::ok);
+    ASSERT_TRUE(cluster.are_ready("012", configuration));
+    cluster.fill_the_window();
+    EXPECT_EQ(cluster.approve('y', rival), Status::not_found);
+    EXPECT_EQ(cluster.propose('z', rival), Status::mismatch);
+}
+
 TEST(MembershipChangeExecution, an_approver_that_floods_proposals_evicts_only_its_own) {
     Governed cluster(3);
     const Configuration own = cluster.next(50'000);

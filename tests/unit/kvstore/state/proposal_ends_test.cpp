@@ -24,6 +24,19 @@ class EndedProposals : public testing::Test {
         cluster.enact({cluster.changing(key, "400")});
         cluster.enact({cluster.changing(key, std::nullopt)});
     }
+    // Starts an epoch, whose first block has `feature_version`.
+    void set_approvals(std::uint8_t approvals, std::uint8_t feature_version = consensus::feature_version_newest) {
+        consensus::Configuration next = cluster.next();
+        next.approvals = approvals;
+        for (const char approver : {'x', 'y', 'z'}) {
+            EXPECT_EQ(cluster.status(approver, cluster.proposal(approver, next)), Status::ok);
+        }
+        cluster.report_ready(next);
+        cluster.wait(1);
+        EXPECT_NE(cluster.machine->governance()->epoch(), next.epoch);
+        cluster.by('x', test::get("a"), feature_version);
+        EXPECT_EQ(cluster.machine->governance()->epoch(), next.epoch);
+    }
     void compact_and_restart() {
         cluster.enact({Compact{cluster.machine->revision()}});
         cluster.tick(2'000);
@@ -180,6 +193,70 @@ TEST_F(EndedProposals, approvers_can_reject_a_proposal_of_the_cluster) {
     EXPECT_EQ(cluster.status('y', test::rejection_of(step)), Status::ok);
     EXPECT_EQ(cluster.status('x', test::rejection_of(step)), Status::ok);
     EXPECT_EQ(cluster.status('z', step), Status::not_found);
+}
+
+TEST_F(EndedProposals, a_proposal_ends_once_withdrawals_leave_too_few_parties) {
+    cluster.enact({PrefixRule{bytes_of("s/"), seal_approved, 3, {"a", "b", "c"}}});
+    set_approvals(3);
+    const auto expect_end = [this](const Action& action) {
+        const ProposalStep dead = cluster.proposing({action}), again = cluster.proposing({action});
+        EXPECT_EQ(cluster.missing_after('x', dead), 2U);
+        EXPECT_EQ(cluster.missing_after('y', dead), 1U);
+        EXPECT_EQ(cluster.status('x', test::withdrawal_of(dead)), Status::ok);
+        for (const char party : {'x', 'y', 'z'}) {
+            EXPECT_EQ(cluster.status(party, test::approval_of(dead)), Status::not_found);
+            EXPECT_EQ(cluster.status(party, dead), Status::not_found);
+            EXPECT_EQ(cluster.missing_after(party, again), static_cast<std::uint64_t>('z' - party));
+        }
+        EXPECT_EQ(cluster.status('y', test::withdrawal_of(dead)), Status::ok);
+        EXPECT_EQ(cluster.status('z', dead), Status::not_found) << "it cannot be reopened either";
+    };
+    expect_end(cluster.changing("s/k", "1"));
+    expect_end(test::rule_on("s/", 0));
+}
+
+TEST_F(EndedProposals, a_change_that_a_withdrawal_has_ended_is_deleted_after_an_hour_from_feature_version_10_on) {
+    cluster.enact({PrefixRule{bytes_of("s/"), seal_approved, 3, {"a", "b", "c"}}});
+    const ProposalStep kept = pending('x', "s/1"), deleted = pending('x', "s/2");
+    EXPECT_EQ(cluster.missing_after('y', kept), 1U);
+    EXPECT_EQ(cluster.missing_after('y', deleted), 1U);
+    EXPECT_EQ(cluster.by('y', test::withdrawal_of(kept), 9).status, Status::ok);
+    EXPECT_EQ(cluster.status('y', test::withdrawal_of(deleted)), Status::ok);
+    EXPECT_EQ(cluster.status('z', kept), Status::not_found);
+    cluster.tick(3'700'000);
+    EXPECT_THAT(listed({bytes_of("s/"), bytes_of("s/"), true}), ElementsAre(string_of(kept.key)));
+}
+
+TEST_F(EndedProposals, a_proposal_of_the_cluster_stays_stale_when_the_approvers_change_back) {
+    const ProposalStep stale = cluster.proposing({test::rule_on("s/", 0)}, limits::proposal_ms_max);
+    const ProposalStep payment = pending('x', "s/k");
+    EXPECT_EQ(cluster.missing_after('x', stale), 1U);
+    set_approvals(3);
+    set_approvals(2);
+    const ProposalStep fresh = cluster.proposing({test::rule_on("s/", 0)}, limits::proposal_ms_max);
+    EXPECT_EQ(cluster.missing_after('x', fresh), 1U);
+    for (int pass = 0; pass < 2; ++pass, compact_and_restart()) {
+        for (const ProposalStep& step : {stale, test::approval_of(stale), test::rejection_of(stale)}) {
+            EXPECT_EQ(cluster.status('y', step), Status::mismatch);
+        }
+    }
+    EXPECT_EQ(cluster.status('x', test::withdrawal_of(stale)), Status::ok);
+    EXPECT_EQ(cluster.status('y', stale), Status::mismatch);
+    EXPECT_EQ(cluster.missing_after('y', payment), 0U) << "a key change depends only on its rule";
+    set_approvals(2);
+    EXPECT_EQ(cluster.missing_after('y', fresh), 0U) << "an epoch with the same approvers ends nothing";
+}
+
+TEST_F(EndedProposals, a_stale_proposal_of_the_cluster_returns_only_if_the_approvers_change_back_before_version_10) {
+    const ProposalStep step = cluster.proposing({test::rule_on("s/", 0)});
+    EXPECT_EQ(cluster.missing_after('x', step), 1U);
+    set_approvals(3, 9);
+    set_approvals(2, 9);
+    EXPECT_FALSE(has_record(Upkeep::rule_change, ""));
+    EXPECT_EQ(cluster.by('x', step, 9).status, Status::ok);
+    set_approvals(3, 9);
+    set_approvals(2);
+    EXPECT_EQ(cluster.status('y', step), Status::mismatch);
 }
 
 TEST_F(EndedProposals, the_proposals_of_a_removed_organization_end_even_if_another_party_has_approved) {

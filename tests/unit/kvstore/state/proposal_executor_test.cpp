@@ -99,12 +99,13 @@ TEST_F(GovernanceProposals, a_withdrawal_is_final_and_removes_only_one_approval)
     const Outcome withdrawn = cluster.by('x', test::withdrawal_of(step));
     EXPECT_EQ(withdrawn.status, Status::ok);
     EXPECT_TRUE(withdrawn.result.empty());
-    EXPECT_EQ(cluster.status('x', step), Status::exists);
-    EXPECT_EQ(cluster.missing_after('z', step), 1U);
-    EXPECT_EQ(cluster.status('y', test::withdrawal_of(step)), Status::ok);
-    EXPECT_EQ(cluster.status('z', test::withdrawal_of(step)), Status::ok);
-    EXPECT_EQ(cluster.status('z', test::approval_of(step)), Status::not_found);
-    EXPECT_EQ(cluster.status('z', step), Status::exists);
+    // Version 9 keeps the proposal open, although it cannot get its approvals.
+    EXPECT_EQ(cluster.by('x', step, 9).status, Status::exists);
+    EXPECT_EQ(cluster.by('z', step, 9).result, encode_count(1));
+    EXPECT_EQ(cluster.by('y', test::withdrawal_of(step), 9).status, Status::ok);
+    EXPECT_EQ(cluster.by('z', test::withdrawal_of(step), 9).status, Status::ok);
+    EXPECT_EQ(cluster.by('z', test::approval_of(step), 9).status, Status::not_found);
+    EXPECT_EQ(cluster.by('z', step, 9).status, Status::exists);
 }
 
 TEST_F(GovernanceProposals, a_party_cannot_block_a_proposal_by_submitting_it_first_and_withdrawing) {
@@ -113,6 +114,7 @@ TEST_F(GovernanceProposals, a_party_cannot_block_a_proposal_by_submitting_it_fir
     for (const ProposalStep& step : {change, removal}) {
         EXPECT_EQ(cluster.missing_after('x', step), 1U);
         EXPECT_EQ(cluster.status('x', test::withdrawal_of(step)), Status::ok);
+        EXPECT_EQ(cluster.status('x', step), Status::exists);
         EXPECT_EQ(cluster.status('y', test::approval_of(step)), Status::not_found);
         EXPECT_EQ(cluster.missing_after('y', step), 1U) << "the withdrawn approval must not count";
     }

@@ -38,6 +38,9 @@ class JournalRun {
             founders_->policy = {consensus::retention_ms_min, {{"guests", sim::guest_names.front(), {"h"}}}};
         }
         sim::add_approvers(*founders_, options_.clients);
+        for (std::uint16_t& number = founders_->unused_number; number < 4; ++number) {
+            founders_->members.push_back({number, "", replica_key(number).public_key(), {}});
+        }
         options_.charter = {model, founders_, &signatures_};
         options_.formats = StateFormats::always(StateFormat::tree);
         const ClientDirectory listed(options_.clients);
@@ -50,13 +53,13 @@ class JournalRun {
         machine_ = must(StateMachine::open(*store_, options_));
     }
 
-    void run(int blocks) {
+    void run(int blocks, bool withdraws_often = false) {
         for (int block = 0; block < blocks && !testing::Test::HasFailure(); ++block) {
+            const consensus::Configuration current = configuration();
+            const auto reader = [this](const Range& range) { return read(range); };
             sim::ProposalSource source(
                 random_, sim::records_prefix,
-                {founders_->previous, *founders_, {machine_->revision(), now_ms_}, [this](const Range& range) {
-                     return read(range);
-                 }});
+                {founders_->previous, current, {machine_->revision(), now_ms_}, reader, false, withdraws_often});
             std::vector<sim::ProposalSource::Request> requests{source.next()};
             while (random_.one_in(4)) {
                 requests.push_back(source.next());
@@ -76,12 +79,14 @@ class JournalRun {
         const bool is_signed = options_.charter.fault_model == consensus::FaultModel::byzantine;
         std::vector<consensus::Envelope> envelopes;
         for (const auto& [sender, operations] : requests) {
+            const bool is_replica = founders_->member(sender.public_key()) != nullptr;
+            const consensus::Seq seq = is_replica ? consensus::Seq(1) : next_seq_;
             const consensus::EnvelopeContent content{sender.public_key(),
                                                      consensus::SessionId(1),
-                                                     next_seq_,
+                                                     seq,
                                                      static_cast<std::uint16_t>(operations.size()),
                                                      consensus::Hlc(now_ms_, 0),
-                                                     next_seq_,
+                                                     seq,
                                                      encode_operations(operations)};
             next_seq_ = next_seq_.plus(operations.size());
             envelopes.push_back(
@@ -119,6 +124,26 @@ class JournalRun {
             meanwhile();
             execute({{sim::approver_key(i), {ProposalStep{ProposalStep::Kind::approve, key}}}});
         }
+    }
+
+    // Makes a membership change that sets the number of approvals, and executes blocks until its epoch has begun.
+    void set_approvals(std::uint8_t approvals) {
+        consensus::Configuration next = configuration().successor();
+        next.approvals = approvals;
+        next.expires = consensus::Hlc(now_ms_ + 60'000, 0);
+        for (std::size_t i = 0; i < sim::record_approvers; ++i) {
+            const sim::SimSigner approver = sim::approver_key(i);
+            signatures_.learn(approver);
+            const crypto::Signature approval = approver.sign(consensus::approval_bytes(founders_->id(), next.id()));
+            execute({{approver, {MembersStep{MembersStep::Kind::propose, encode_configuration(next), {}, approval}}}});
+        }
+        std::vector<sim::ProposalSource::Request> reports;
+        for (const consensus::Member& member : next.members) {
+            reports.push_back({replica_key(member.number), {MembersStep{MembersStep::Kind::ready, {}, next.id()}}});
+        }
+        execute(reports);
+        run(static_cast<int>(next.window) + 1);
+        EXPECT_EQ(machine_->governance()->epoch(), next.epoch);
     }
 
     // Continues with a new cluster, whose state has passed through the same conversion as in `loyal restore`.
@@ -192,6 +217,9 @@ class JournalRun {
     }
 
  private:
+    static sim::SimSigner replica_key(std::uint64_t number) { return sim::SimSigner(9'000 + number); }
+    consensus::Configuration configuration() const { return machine_->governance()->roster.value_or(*founders_); }
+
     std::vector<Item> read(Range range) const {
         std::vector<Item> items;
         for (;; range.begin = key_after(items.back().key)) {
@@ -381,6 +409,33 @@ TEST(AuditJournalProperty, no_approval_counts_for_a_proposal_that_a_rival_or_a_r
     for (const char* event : {"revival", "approval after rejection", "violation 36"}) {
         EXPECT_GT(reached[event], 0) << event;
     }
+}
+
+TEST(AuditJournalProperty, no_approval_counts_for_a_proposal_that_withdrawals_have_ended) {
+    Reached reached;
+    std::uint64_t refused = 0;
+    for (std::uint64_t seed = 201; seed <= 208 && !HasFailure(); ++seed) {
+        SCOPED_TRACE("seed " + std::to_string(seed));
+        JournalRun run(seed, reached);
+        run.run(500, true);
+        refused += run.model().refused_after_withdrawal();
+    }
+    EXPECT_GT(refused, 0U);
+}
+
+TEST(AuditJournalProperty, no_approval_counts_for_a_stale_proposal_after_the_approvers_have_changed_back) {
+    Reached reached;
+    std::uint64_t refused = 0;
+    for (std::uint64_t seed = 302; seed <= 316 && !HasFailure(); seed += 2) {
+        SCOPED_TRACE("seed " + std::to_string(seed));
+        JournalRun run(seed, reached);
+        for (const std::uint8_t approvals : std::array<std::uint8_t, 8>{3, 2, 3, 3, 2, 3, 2, 3}) {
+            run.run(50);
+            run.set_approvals(approvals);
+        }
+        refused += run.model().refused_after_new_approvers();
+    }
+    EXPECT_GT(refused, 0U);
 }
 
 TEST(AuditJournalProperty, erasing_a_key_with_a_long_history_removes_the_salts_of_all_its_value_hashes) {
