@@ -84,7 +84,8 @@ enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, f
 //   or a change of its rule ends a proposal, and parties can reject one (G24). A journal's rule can limit each party's
 //   share (G25). This is the version of release 0.6.0.
 // - 10: The cluster records which prefixes are encrypted, and refuses plaintext values under them (G26). A replaced
-//   approver or organization loses its permissions with the membership change.
+//   approver or organization loses its permissions with the membership change. Withdrawals that leave too few parties
+//   end a proposal, and so does a change of its approvers (G24).
 inline constexpr std::uint8_t feature_version_newest = 10;
 inline constexpr std::uint8_t feature_version_fast_commits = 2;
 inline constexpr std::uint8_t feature_version_lean_results = 3;

@@ -106,10 +106,15 @@ struct Proposal {
 [[nodiscard]] consensus::ClientId proposal_lease_owner(const std::string& party, bool changes_key);
 
 // Returns true if so many of the parties have rejected a proposal or withdrawn from it that it cannot get the approvals
-// that it needs. Withdrawals alone never end a proposal, because released clients rely on that.
+// that it needs, and at least one has rejected it.
 [[nodiscard]] inline bool is_rejected(std::size_t rejections, std::size_t withdrawals, std::size_t parties,
                                       std::size_t needed) {
     return rejections > 0 && rejections + withdrawals + needed > parties;
+}
+// Returns true if the withdrawals alone leave too few parties. That never holds if one approval is enough, because an
+// operator that is not among the `parties` may then be able to give it.
+[[nodiscard]] inline bool is_ended_by_withdrawals(std::size_t withdrawals, std::size_t parties, std::size_t needed) {
+    return needed > 1 && withdrawals + needed > parties;
 }
 
 [[nodiscard]] crypto::Digest approvers_digest(const consensus::Configuration& configuration);

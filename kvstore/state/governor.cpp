@@ -310,6 +310,9 @@ void Governor::enter_epoch() {
         sponsor = change != nullptr ? sponsor_for(writer_.clients(), consensus::client_id_of(change->author)) : "";
         note_departures(*next.policy);
     }
+    if (approvers_digest(next) != approvers_digest(configuration())) {
+        writer_.proposals().note_new_approvers(writer_);
+    }
     // The removal comes before the new approvers are added, so that they can take over the names.
     for (const auto& id : dismissed_clients(writer_.clients(), configuration(), next, writer_.feature_version())) {
         writer_.remove_client(id);

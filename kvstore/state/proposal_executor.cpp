@@ -17,8 +17,8 @@ std::uint64_t cluster_proposal_ttl_ms_min(std::size_t bytes) {
     return 600'000 * (1 + bytes / 4'096);
 }
 
-// The longest time for which a key change stays stored after it is rejected or loses all its approvals. Until then, it
-// is still charged to the quota, and clients can see its votes.
+// The longest time for which a key change stays stored after it has too few parties left, or no approvals. Until then,
+// it is still charged to the quota, and clients can see its votes.
 constexpr std::uint64_t withdrawn_change_ttl_ms = 3'600'000;
 
 template <class Kind>
@@ -116,6 +116,9 @@ Status ProposalExecutor::check_approvers() {
     if (proposal_.approvers != (rule_ ? approvers_digest(*rule_) : approvers_digest(governor_.configuration()))) {
         return Status::mismatch;
     }
+    if (!is_new && !rule_ && writer_.proposals().have_approvers_changed_since(proposed_at_)) {
+        return Status::mismatch;
+    }
     const bool has_its_key =
         !is_new || step_.key == proposal_key(proposal_id(step_.proposal), rule_ ? &*rule_ : nullptr);
     return has_its_key ? Status::ok : Status::invalid;
@@ -150,14 +153,15 @@ std::string ProposalExecutor::party_of(const consensus::ClientId& id) const {
     return sets_rules || governor_.may_approve(client->key) ? client->name : "";
 }
 
-bool ProposalExecutor::is_rejected() const {
+bool ProposalExecutor::has_too_few_parties() const {
     const auto rejections = static_cast<std::size_t>(std::ranges::count(approvals_, true, &Approval::is_rejection));
     // `refusals` counts withdrawals and rejections together, because a rejection also sets is_withdrawn.
     const auto refusals = static_cast<std::size_t>(std::ranges::count(approvals_, true, &Approval::is_withdrawn));
-    return are_proposals_final() &&
-           kvstore::is_rejected(rejections, refusals - rejections,
-                                rule_ ? rule_->parties.size() : governor_.configuration().approvers.size(),
-                                approvals_needed());
+    const std::size_t withdrawals = refusals - rejections, needed = approvals_needed();
+    const std::size_t parties = rule_ ? rule_->parties.size() : governor_.configuration().approvers.size();
+    return (are_proposals_final() && is_rejected(rejections, withdrawals, parties, needed)) ||
+           (writer_.feature_version() >= feature_version_dead_proposals &&
+            is_ended_by_withdrawals(withdrawals, parties, needed));
 }
 
 Result<Status> ProposalExecutor::plan_approval() {
@@ -169,7 +173,7 @@ Result<Status> ProposalExecutor::plan_approval() {
     // A proposal does not name its proposer, so another party can copy the request, get it ordered first and withdraw.
     // The original request must then reopen the proposal.
     reopens_ = !is_new && std::ranges::all_of(approvals_, &Approval::is_withdrawn);
-    if (is_rejected() || (reopens_ && step_.kind != ProposalStep::Kind::propose)) {
+    if (has_too_few_parties() || (reopens_ && step_.kind != ProposalStep::Kind::propose)) {
         return Status::not_found;
     }
     for (const Approval& each : approvals_) {
@@ -207,7 +211,7 @@ Result<Status> ProposalExecutor::plan_approval() {
     return status;
 }
 
-// A party can withdraw even if the approvers have changed, in case they change back.
+// A party can withdraw even from a stale proposal, which earlier feature versions revive if its approvers return.
 Status ProposalExecutor::plan_withdrawal(bool has_same_approvers) {
     const Seal& caller = writer_.author();
     const KeyChange* change = proposal_.key_change();
@@ -224,7 +228,7 @@ Status ProposalExecutor::plan_withdrawal(bool has_same_approvers) {
     party_ = own->party;
     own->is_withdrawn = true;
     closes_change_ = change != nullptr && (std::ranges::all_of(approvals_, &Approval::is_withdrawn) ||
-                                           (has_same_approvers && is_rejected()));
+                                           (has_same_approvers && has_too_few_parties()));
     return Status::ok;
 }
 
@@ -241,7 +245,7 @@ Status ProposalExecutor::plan_rejection() {
     }
     std::erase_if(approvals_, [this](const Approval& each) { return each.party == party_; });
     approvals_.push_back({party_, writer_.author(), true, true});
-    closes_change_ = rule_ && (std::ranges::all_of(approvals_, &Approval::is_withdrawn) || is_rejected());
+    closes_change_ = rule_ && (std::ranges::all_of(approvals_, &Approval::is_withdrawn) || has_too_few_parties());
     return Status::ok;
 }
 

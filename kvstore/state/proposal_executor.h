@@ -15,8 +15,8 @@
 //   invalid     the proposal is malformed, is for another cluster, has a bad expiry time, or does not suit the cluster
 //   mismatch    the approvers or the rule have changed, the key was written since the proposal, has another revision or
 //               cannot be erased, or a journal is proposed in a crash fault model
-//   not_found   there is no such proposal, approval or rule; the proposal has expired or is rejected; or all its
-//               approvals are withdrawn, and the step does not propose it again
+//   not_found   there is no such proposal, approval or rule; the proposal has expired, or too few parties remain
+//               to approve it; or all its approvals are withdrawn, and the step does not propose it again
 //   exists      the caller's party has withdrawn or rejected, or a new rule overlaps another rule or journal, or has
 //               keys below its prefix that the proposal does not delete
 //   no_client   a client action does not apply, or a rule's party is unknown
@@ -64,8 +64,9 @@ class ProposalExecutor {
     [[nodiscard]] Result<Status> plan_approval();
     [[nodiscard]] Status plan_withdrawal(bool has_same_approvers);
     [[nodiscard]] Status plan_rejection();
-    // Returns true if the parties in `approvals_` have rejected the proposal. Requires a successful check_approvers().
-    [[nodiscard]] bool is_rejected() const;
+    // Returns true if the rejections and withdrawals in `approvals_` have ended the proposal. Requires a successful
+    // check_approvers().
+    [[nodiscard]] bool has_too_few_parties() const;
     // Returns the party for which the client may approve the proposal now, or an empty string.
     [[nodiscard]] std::string party_of(const consensus::ClientId& id) const;
     [[nodiscard]] std::size_t approvals_needed() const;
@@ -117,7 +118,7 @@ class ProposalExecutor {
     std::vector<std::string> approvers_;  // The parties whose approvals count after this step.
     bool executes_ = false;
     bool resumes_ = false;        // True if the proposal had all its approvals before this step.
-    bool closes_change_ = false;  // True if this step withdraws the last approval of a key change, or rejects one.
+    bool closes_change_ = false;  // True if this step withdraws the last approval of a key change, or ends one.
     bool reopens_ = false;        // True if this step proposes again what has lost all its approvals.
     std::vector<consensus::ClientAction> client_actions_;
     std::optional<RuleBook> book_;  // The rules after the actions, if they change any.

@@ -42,6 +42,11 @@ void erase_revision(StateWriter& writer, Upkeep kind, const Bytes& name, std::ma
     }
 }
 
+bool is_stored_after(const std::map<Bytes, Revision>& revisions, const Bytes& name, Revision created) {
+    const auto found = revisions.find(name);
+    return found != revisions.end() && found->second > created;
+}
+
 bool ends_proposals(const StateWriter& writer) {
     return writer.feature_version() >= feature_version_final_proposals;
 }
@@ -114,7 +119,17 @@ void ProposalIndex::note_rules(StateWriter& writer, const RuleBook& before, cons
     }
 }
 
+void ProposalIndex::note_new_approvers(StateWriter& writer) {
+    if (writer.has_seals() && writer.feature_version() >= feature_version_dead_proposals) {
+        store_revision(writer, Upkeep::rule_change, Bytes(), rule_changes_);
+    }
+}
+
 // ---- Lookups
+
+bool ProposalIndex::have_approvers_changed_since(Revision created) const {
+    return is_stored_after(rule_changes_, Bytes(), created);
+}
 
 bool ProposalIndex::has_proposals(const Bytes& name) const {
     const auto first = entries_.lower_bound({name, Revision()});
@@ -123,12 +138,8 @@ bool ProposalIndex::has_proposals(const Bytes& name) const {
 
 ProposalEnd ProposalIndex::end_of(const Position& position, const Entry& entry) const {
     const auto& [name, created] = position;
-    const auto is_later = [created = created](const std::map<Bytes, Revision>& revisions, const Bytes& of) {
-        const auto found = revisions.find(of);
-        return found != revisions.end() && found->second > created;
-    };
-    return is_later(key_writes_, name) ? ProposalEnd::key_written
-           : is_later(rule_changes_, bytes_of(text_of(name).substr(0, entry.rule_prefix_bytes)))
+    return is_stored_after(key_writes_, name, created) ? ProposalEnd::key_written
+           : is_stored_after(rule_changes_, bytes_of(text_of(name).substr(0, entry.rule_prefix_bytes)), created)
                ? ProposalEnd::rule_changed
                : ProposalEnd::none;
 }

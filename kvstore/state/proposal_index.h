@@ -3,7 +3,8 @@
 //
 // Its entries are built from the proposals' keys when the state is opened, so they also cover the proposals of earlier
 // feature versions. Only two kinds of upkeep record are stored, from feature version 9 on: the revision that last wrote
-// a key, while that key has proposals, and the revision that last changed an `approved` rule.
+// a key, while that key has proposals, and the revision that last changed an `approved` rule. From version 10
+// on, a change of the cluster's approvers is stored like that of a rule with the empty prefix, which no rule has.
 #pragma once
 
 #include <map>
@@ -28,7 +29,11 @@ class ProposalIndex {
     // These two end the proposals for a key that the current operation writes, and those under a rule that it changes.
     void note_write(StateWriter& writer, ByteView key);
     void note_rules(StateWriter& writer, const RuleBook& before, const RuleBook& after);
+    // Ends all proposals other than key changes. Must be called before the first operation of the new approvers' epoch.
+    void note_new_approvers(StateWriter& writer);
 
+    // `created` is the revision that wrote a proposal.
+    [[nodiscard]] bool have_approvers_changed_since(Revision created) const;
     // Returns what has ended the proposal with this lease.
     [[nodiscard]] ProposalEnd end_of(LeaseId lease) const;
     [[nodiscard]] ProposalReport list(const ProposalQuery& query, WorkMeter& meter) const;
