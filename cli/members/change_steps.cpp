@@ -411,11 +411,14 @@ Answer<void> confirm_approval(const Globals& globals, const ChangeChoice& choice
     return {};
 }
 
-Exit report_withdrawal(const Globals& globals, const std::string& id, const std::vector<std::string>& approvers) {
+Exit report_withdrawal(const Globals& globals, const std::string& id, ProposalState state,
+                       const std::vector<std::string>& approvers) {
     if (globals.format == OutputFormat::json) {
-        print_json({{"change", id}, {"state", approvers.empty() ? "withdrawn" : "proposed"}});
-    } else if (approvers.empty()) {
+        print_json({{"change", id}, {"state", state_name(state)}});
+    } else if (state == ProposalState::withdrawn) {
         print(fmt::format("change {} is withdrawn\n", id));
+    } else if (state != ProposalState::proposed) {
+        print(fmt::format("change {} no longer has your approval, and is {}\n", id, state_name(state)));
     } else {
         print(fmt::format("change {} no longer has your approval, and stays pending with the approval of {}\n", id,
                           fmt::join(approvers, ", ")));
@@ -611,8 +614,9 @@ Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice)
                                   left->withdrawals.size(), after.configuration.approvals_needed(), id,
                                   proposal->roster.id().hex()));
     }
-    return report_withdrawal(
-        globals, id, left != nullptr ? progress_of(approver, after, *left).approved_by : std::vector<std::string>());
+    return left != nullptr ? report_withdrawal(globals, id, ProposalState::proposed,
+                                               progress_of(approver, after, *left).approved_by)
+                           : report_withdrawal(globals, id, ProposalState::withdrawn, {});
 }
 
 }  // namespace loyal::cli

@@ -5,6 +5,7 @@
 #include "cli/members/change_arguments.h"
 #include "cli/members/change_progress.h"
 #include "cli/terminal/connection.h"
+#include "client/proposals/proposal_records.h"
 
 namespace loyal::cli {
 
@@ -45,8 +46,8 @@ struct ChangeChoice {
 // Asks the user to confirm the approval of the change with the full `id`, which `text` describes, unless --yes has.
 [[nodiscard]] Answer<void> confirm_approval(const Globals& globals, const ChangeChoice& choice, const std::string& id,
                                             const std::string& text);
-// `approvers` are the parties whose approvals keep the change pending.
-[[nodiscard]] Exit report_withdrawal(const Globals& globals, const std::string& id,
+// `state` is that of the change after the withdrawal, and `approvers` are the parties whose approvals remain.
+[[nodiscard]] Exit report_withdrawal(const Globals& globals, const std::string& id, client::ProposalState state,
                                      const std::vector<std::string>& approvers);
 [[nodiscard]] tl::unexpected<Failure> refuse_decided_change();
 

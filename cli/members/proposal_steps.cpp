@@ -134,7 +134,7 @@ Answer<void> check_proposal_step(const client::WriteResult& result, const kvstor
     };
     const auto causes = [&](const std::string& of_approval, const std::string& of_rule) {
         const bool has_rule = has_action<kvstore::PrefixRule>(proposal);
-        return is_new ? of_rule : has_rule ? of_approval + "; or " + of_rule : of_approval;
+        return !has_rule ? of_approval : is_new ? of_rule : of_approval + "; or " + of_rule;
     };
     const kvstore::Status status = result.outcome.status;
     if (status == kvstore::Status::invalid) {
@@ -640,7 +640,7 @@ Answer<Exit> withdraw_proposal(const Globals& globals, ApproverClient& approver,
     for (const std::string& party : latest.parties(kvstore::ApprovalState::lapsed)) {
         left.push_back(party + " (void)");
     }
-    return report_withdrawal(globals, record.id(), left);
+    return report_withdrawal(globals, record.id(), latest.state, left);
 }
 
 Answer<Exit> reject_proposal(const Globals& globals, ApproverClient& approver, const ProposalList& list,

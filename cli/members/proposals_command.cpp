@@ -101,7 +101,7 @@ void add_decisions(CLI::App& group, CommandContext& context) {
 
     command = add("withdraw",
                   "Retract your party's approval of a proposal\nThis is final for your party. The proposal is canceled "
-                  "once it has no approvals left");
+                  "once it has no approvals left, or too few parties remain to approve it");
     when_chosen(command, context, [&context, choice] { return withdraw_change(context.globals, *choice); });
 
     command = add("wait",

@@ -150,18 +150,36 @@ ProposalState outcome_of_deletion(const std::string& author) {
     return author.empty() ? ProposalState::expired : ProposalState::done;
 }
 
-bool is_rejected(const ProposalRecord& record, const consensus::Configuration& configuration,
-                 const kvstore::RuleBook& rules) {
+// Returns `rejected` or `withdrawn` if the votes have ended the proposal. Both kinds of vote are final at every feature
+// version, so the proposal cannot be executed even if the replicas still accept approvals for it.
+std::optional<ProposalState> end_by_votes(const ProposalRecord& record, const consensus::Configuration& configuration,
+                                          const kvstore::RuleBook& rules) {
     const bool changes_key = kvstore::is_change_key(record.key);
     const kvstore::PrefixRule* rule = changes_key ? rules.covering(record.rule_prefix()) : nullptr;
     const bool has_same_approvers =
         !record.content || record.content->approvers == (rule != nullptr ? kvstore::approvers_digest(*rule)
                                                                          : kvstore::approvers_digest(configuration));
-    return has_same_approvers && changes_key == (rule != nullptr) &&
-           kvstore::is_rejected(record.parties(kvstore::ApprovalState::rejected).size(),
-                                record.parties(kvstore::ApprovalState::withdrawn).size(),
-                                rule != nullptr ? rule->parties.size() : configuration.approvers.size(),
-                                approvals_needed(record, configuration, rules));
+    const bool knows_parties = has_same_approvers && changes_key == (rule != nullptr);
+    const std::size_t rejections = record.parties(kvstore::ApprovalState::rejected).size(),
+                      withdrawals = record.parties(kvstore::ApprovalState::withdrawn).size(),
+                      parties = rule != nullptr ? rule->parties.size() : configuration.approvers.size(),
+                      needed = approvals_needed(record, configuration, rules);
+    if (knows_parties && kvstore::is_rejected(rejections, withdrawals, parties, needed)) {
+        return ProposalState::rejected;
+    }
+    if ((!record.approvals.empty() && rejections + withdrawals == record.approvals.size()) ||
+        (knows_parties && kvstore::is_ended_by_withdrawals(withdrawals, parties, needed))) {
+        return ProposalState::withdrawn;
+    }
+    return std::nullopt;
+}
+
+// Returns true if the proposal needs the cluster's approvers, and any epoch that began after it had other ones.
+bool has_outlived_approvers(const ProposalRecord& record, const consensus::Membership& membership) {
+    return record.content->key_change() == nullptr && std::ranges::any_of(membership.handovers, [&](const auto& each) {
+               return each->last.hlc > record.created_at &&
+                      kvstore::approvers_digest(each->decision.roster) != record.content->approvers;
+           });
 }
 
 void settle_proposal(ProposalRecord& record, const consensus::Configuration& configuration,
@@ -178,11 +196,8 @@ void settle_proposal(ProposalRecord& record, const consensus::Configuration& con
     if (record.state == ProposalState::done) {
         return;
     }
-    if (is_rejected(record, configuration, rules)) {
-        record.state = ProposalState::rejected;
-    } else if (!record.approvals.empty() && record.parties().empty() &&
-               record.parties(kvstore::ApprovalState::lapsed).empty()) {
-        record.state = ProposalState::withdrawn;
+    if (const std::optional<ProposalState> end = end_by_votes(record, configuration, rules)) {
+        record.state = *end;
     } else if (record.ended.value != 0 || (record.content && record.content->expires_ms <= now_ms)) {
         record.state = ProposalState::expired;
     } else if (record.content) {
@@ -236,7 +251,11 @@ Answer<void> settle_key_changes(Client& client, std::vector<ProposalRecord>& rec
     std::vector<Reads> all;
     for (ProposalRecord& record : records) {
         const kvstore::KeyChange* change = record.content ? record.content->key_change() : nullptr;
-        if ((record.state != ProposalState::proposed && record.state != ProposalState::stale) || change == nullptr) {
+        // A repeated request must not renew an overtaken approval, even if another party has withdrawn.
+        const bool keeps_approvals =
+            record.state == ProposalState::withdrawn && record.ended.value == 0 && !record.parties().empty();
+        if ((record.state != ProposalState::proposed && record.state != ProposalState::stale && !keeps_approvals) ||
+            change == nullptr) {
             continue;
         }
         const bool has_index = all.empty() || all.front().summary.get().status != kvstore::Status::invalid;
@@ -258,7 +277,8 @@ Answer<void> settle_key_changes(Client& client, std::vector<ProposalRecord>& rec
                                                            (exists ? newest.front().revision : kvstore::Revision());
         record.is_overtaken =
             has_its_revision && (end == kvstore::ProposalEnd::key_written || revision_in(key.get()) > record.created);
-        if (!has_its_revision || record.is_overtaken || end != kvstore::ProposalEnd::none) {
+        if (record.state == ProposalState::proposed &&
+            (!has_its_revision || record.is_overtaken || end != kvstore::ProposalEnd::none)) {
             record.state = ProposalState::stale;
         }
     }
@@ -274,12 +294,13 @@ Answer<std::vector<ProposalRecord>> settled_proposals(Client& client, const kvst
         TRY(settle_approvals(client, records, are_events, false));
     }
     const config::Cluster cluster = client.cluster();
-    const consensus::Configuration configuration = cluster.membership().configuration();
+    const consensus::Membership membership = cluster.membership();
     for (ProposalRecord& record : records) {
-        settle_proposal(record, configuration, rules, now_ms);
+        settle_proposal(record, membership.configuration(), rules, now_ms);
+        // A restore keeps the proposals of the old cluster.
         if (record.state == ProposalState::proposed && record.content &&
-            record.content->cluster != cluster.cluster_id) {
-            record.state = ProposalState::stale;  // A restore keeps the proposals of the old cluster.
+            (record.content->cluster != cluster.cluster_id || has_outlived_approvers(record, membership))) {
+            record.state = ProposalState::stale;
         }
     }
     TRY(settle_key_changes(client, records));
@@ -643,6 +664,7 @@ ProposalRecord* ProposalAssembler::take_version(const Scope& scope, const Bytes&
         ProposalRecord& record = records_[name];
         record.key = key;
         record.created = version.id.revision;  // The proposal may have overwritten an imitation.
+        record.created_at = version.timestamp;
         record.lease = version.lease;
         record.content = content ? std::optional(std::move(*content)) : std::nullopt;
         return &record;

@@ -18,7 +18,7 @@ enum class ProposalState : std::uint8_t {
     proposed,
     stale,  // The proposal is open, but cannot be executed, because its approvers, key or cluster have changed.
     done,
-    withdrawn,
+    withdrawn,  // The proposal has no approvals left, or withdrawals have left too few parties to approve it.
     expired,
     rejected,  // So many parties have rejected the proposal that it cannot get its approvals.
 };
@@ -43,8 +43,9 @@ struct ProposalRecord {
     std::map<std::string, Approval> approvals = {};  // By party.
     // Any party can send an executed proposal again. This is then the revision that executed it, and otherwise 0.
     kvstore::Revision executed_before = {};
-    // True if the proposal is stale although its key is absent again, because the key was created and deleted since.
+    // True if the proposal's key was created and deleted since. Not set for a proposal that has no approvals left.
     bool is_overtaken = false;
+    consensus::Hlc created_at = {};  // The timestamp of the revision `created`.
 
     // Returns the approval, withdrawal or rejection of the client's party, or null if Approval::is_own shows none.
     [[nodiscard]] const Approval* own_vote() const;
