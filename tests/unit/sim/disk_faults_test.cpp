@@ -280,5 +280,28 @@ TEST(SimDiskFaultRegressionSeeds,
     expect_repair_in_format_3(2339);
 }
 
+// ---- Regression seeds of `loyal-sim run --disk-faults --members 1`
+
+void expect_pass_with_membership_changes(std::uint64_t seed) {
+    crypto::initialize();
+    Mix mix;
+    mix.disk_faults = true;
+    mix.members_every = 1;
+    mix.geography = Mix::geography_some;
+    const RunResult result = run_scenario(make_scenario(seed, mix));
+    EXPECT_TRUE(result.passed) << "seed " << seed << ": " << result.failure;
+}
+
+TEST(SimDiskFaultRegressionSeeds, a_removed_member_that_has_lost_its_state_requests_none) {
+    for (const std::uint64_t seed : {31U, 103U, 324U}) {
+        expect_pass_with_membership_changes(seed);
+    }
+}
+
+// A lease keeps blocks coming, and each erasure takes about as long as the next truncation needs to come due.
+TEST(SimDiskFaultRegressionSeeds, logs_that_are_truncated_and_erased_continually_do_not_count_as_corrupt) {
+    expect_pass_with_membership_changes(970'009'493);
+}
+
 }  // namespace
 }  // namespace loyal::sim
