@@ -414,9 +414,7 @@ void Replica::on_keeper_event(KeeperEvent event) {
     } else if (const auto* damaged = std::get_if<StateDamaged>(&event)) {
         storage_.state_damaged(damaged->why);
     } else if (auto* to_peer = std::get_if<RequestToPeer>(&event)) {
-        if (!node_.state().has_left()) {  // Members do not serve a removed member (G10).
-            send(to_peer->to, node_.frame_for(to_peer->to, std::move(to_peer->request)));
-        }
+        node_.request_state(to_peer->to, std::move(to_peer->request));
     } else if (auto* answer = std::get_if<AnswerPeer>(&event)) {
         const consensus::ReplicaIndex requester = answer->to;
         in_turn_of(requester, [this, served = std::move(*answer)]() mutable {

@@ -251,8 +251,7 @@ bool SimReplica::step_recovery() {
 }
 
 void SimReplica::request_part(consensus::ReplicaIndex peer, consensus::StateRequest request) {
-    sent(request, peer.value);
-    context_.world.peer_send(id_, {peer}, node_->frame_for(peer, std::move(request)));
+    node_->request_state(peer, std::move(request));
 }
 
 void SimReplica::peer_dropped(const kvstore::DroppedPeer& dropped) {

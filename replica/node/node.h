@@ -89,10 +89,9 @@ class Node {
     void served(consensus::ReplicaIndex to, consensus::Blocks blocks) { peers_.send(to, std::move(blocks)); }
     void log_begins_at(consensus::Height first) { core_->log_begins_at(first); }
     void state_served(consensus::ReplicaIndex to, consensus::StateChunk chunk) { peers_.send(to, std::move(chunk)); }
-    // Returns the frame that carries a state transfer request to replica `to`, without sending it. The caller sends the
-    // frame itself, because these requests come from the background thread rather than from the consensus core.
-    [[nodiscard]] OutgoingFrame frame_for(consensus::ReplicaIndex to, consensus::StateRequest request) const {
-        return peers_.frame_for(to, std::move(request));
+    // Sends a request of the running state transfer. A removed member sends none (G10).
+    void request_state(consensus::ReplicaIndex to, consensus::StateRequest request) {
+        peers_.send(to, std::move(request));
     }
 
     // ---- Methods that report the results of log writes and block execution, and corrupt data

@@ -39,9 +39,6 @@ class PeerSender {
     // Sends the messages that an injected Byzantine behavior has fabricated. They are not checked for contradictions
     // with earlier messages, and do not wait for log writes.
     void send_lies(std::vector<faults::PeerSend> lies);
-    // Returns the frame for sending `message` to replica `to`. In an experiment, an injected Byzantine behavior may
-    // have tampered with the frame's bytes.
-    [[nodiscard]] OutgoingFrame frame_for(consensus::ReplicaIndex to, consensus::PeerMessage message) const;
     // Drops the messages that are still waiting for log writes. Call it when the consensus core restarts.
     void restart() { gate_ = SendGate(); }
 
@@ -56,6 +53,9 @@ class PeerSender {
 
  private:
     void leave(consensus::Send send);
+    // Returns the frame for sending `message` to replica `to`. In an experiment, an injected Byzantine behavior may
+    // have tampered with the frame's bytes.
+    [[nodiscard]] OutgoingFrame frame_for(consensus::ReplicaIndex to, consensus::PeerMessage message) const;
 
     const NodeState& state_;
     const crypto::Signer& key_;
