@@ -127,6 +127,8 @@ class SimReplica final : private replica::NodePort,
     // Sets or clears the replica's Byzantine behavior. The setting persists across restarts.
     void behave(const faults::Fault& new_fault);
     void slow_disk(std::uint64_t factor) { slow_factor_ = factor == 0 ? 1 : factor; }
+    // Sets whether a truncation starts a new erasure (DiskShape::erases_log). An erasure in progress continues.
+    void request_erasures(bool requests) { requests_erasures_ = requests; }
     void delay_disk(TimeUs by) { disk_delay_us_ = by; }
     void refuse_writes(bool refuse);  // Simulates a full disk. The setting persists across restarts.
     // Limits the disk to `free_bytes` more than it holds now, beside `foreign_bytes` of other programs' data. 0 removes
@@ -197,8 +199,10 @@ class SimReplica final : private replica::NodePort,
     // Returns true if every key, with its value and metadata, matches the reference model.
     [[nodiscard]] bool holds(const ReferenceModel& model) const;
     [[nodiscard]] consensus::Height executed() const;
-    // Returns true if all known corruption in the log has been repaired.
-    [[nodiscard]] bool log_is_whole() const { return log_->damaged_blocks().empty() && !log_->wants_append(); }
+    // Returns true if no committed block in the log is known to be corrupt.
+    [[nodiscard]] bool log_is_whole() const { return log_->damaged_blocks().empty(); }
+    // Returns true while the log has a truncation, an erasure or a local repair to finish.
+    [[nodiscard]] bool log_has_upkeep() const { return log_->wants_append(); }
     [[nodiscard]] std::string log_trouble() const;
 
  private:
@@ -427,6 +431,7 @@ class SimReplica final : private replica::NodePort,
     const replica::ActionRecorder* recorder_ = nullptr;  // Wraps that behavior in the node, or is null.
     std::optional<std::uint64_t> actions_before_;
     bool writes_refused_ = false;
+    bool requests_erasures_ = true;
     bool disk_fails_ = false;  // True if a failure of the next disk sync has been injected.
     bool full_ = false;        // True if the last write failed because the disk was full.
     bool ended_itself_ = false;

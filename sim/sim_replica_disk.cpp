@@ -122,7 +122,7 @@ Result<void> SimReplica::append(const std::vector<consensus::Persist>& group) {
 
 // Does what LogWriter does after each append.
 Result<void> SimReplica::prepare_log() {
-    if (context_.scenario.disk.erases_log) {
+    if (context_.scenario.disk.erases_log && requests_erasures_) {
         log_->erase_up_to(log_->first_height().minus(1));
     }
     return log_->erase_step().and_then([this] { return log_->prepare(); });

@@ -195,8 +195,8 @@ std::string SimReplica::log_trouble() const {
     for (const consensus::BlockRef& block : log_->damaged_blocks()) {
         heights += fmt::format(" {}", block.height.value);
     }
-    return fmt::format("the log of replica {}, which begins at height {}, is corrupt: {}{}", id_.value,
-                       log_->first_height().value, heights.empty() ? "holes" : "blocks", heights);
+    return fmt::format("the log of replica {}, which begins at height {}, has corrupt blocks:{}", id_.value,
+                       log_->first_height().value, heights);
 }
 
 // ---- Serving

@@ -556,7 +556,8 @@ void World::poll() {
                                                           [](const auto& client) { return client->finished(); });
     const bool must_recover = scenario_.ending == Ending::recover;
     const bool awaits_step = awaits_clock_step();
-    if (clients_done && (!must_recover || (converged() && !awaits_step)) && !awaits_hostile_envelopes()) {
+    const bool has_recovered = clients_done && must_recover && converged() && drain_log_upkeep() && !awaits_step;
+    if (clients_done && (!must_recover || has_recovered) && !awaits_hostile_envelopes()) {
         return must_recover && scenario_.has_calm_tail ? begin_calm_tail() : stop();
     }
     if (scheduler_.now() > scenario_.faults_end_us + scenario_.recovery_max_us) {
@@ -581,6 +582,7 @@ void World::begin_calm_tail() {
             host.process.behave(faults::Mend{});
         }
         host.gone = false;
+        host.process.request_erasures(true);
         host.start();
     }
     tail_.emplace(scenario_, highest_view_, now());
@@ -641,6 +643,17 @@ bool World::has_converged(const Host& host) const {
     return !status.amnesiac && status.state_lost.empty() && replica.log_is_whole() && replica.holds(chain_.model());
 }
 
+// Requests no further erasures, and returns true once the correct replicas' logs have finished their upkeep. While a
+// lease keeps blocks coming, each truncation would otherwise start an erasure before the last one has ended.
+bool World::drain_log_upkeep() {
+    bool is_drained = true;
+    for (Host& host : hosts_) {
+        host.process.request_erasures(false);
+        is_drained = is_drained && !(host.is_correct() && host.up() && !host.gone && host.process.log_has_upkeep());
+    }
+    return is_drained;
+}
+
 // The first line says what has not recovered, and the others give the state of the replicas and clients.
 std::string World::describe_stall(bool awaits_step) const {
     std::vector<std::string> causes;
@@ -651,10 +664,14 @@ std::string World::describe_stall(bool awaits_step) const {
             details += "\n  " + clients_[i]->waiting_for();
         }
     }
+    bool has_upkeep = false;
     for (const Host& host : hosts_) {
         if (host.up() && !host.process.log_is_whole()) {
             causes.push_back(fmt::format(
                 "the log of replica {} is still corrupt, so it cannot serve those blocks to peers", host.number));
+        } else if (host.up() && host.process.log_has_upkeep()) {
+            has_upkeep = true;
+            details += fmt::format("\n  replica {} is still truncating, erasing or repairing its log", host.number);
         }
     }
     if (awaits_step) {
@@ -663,7 +680,8 @@ std::string World::describe_stall(bool awaits_step) const {
             "timestamps");
     }
     if (causes.empty()) {
-        causes.emplace_back("the replicas have not converged");
+        causes.emplace_back(has_upkeep && converged() ? "a log has not finished its upkeep"
+                                                      : "the replicas have not converged");
     }
     return fmt::format("LIVENESS: {} s after the last fault, {}{}", scenario_.recovery_max_us / (1'000 * ms),
                        fmt::join(causes, ", and "), details);

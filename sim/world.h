@@ -240,6 +240,7 @@ class World final : private ClientWorld {
     void stop();
     [[nodiscard]] bool converged() const;
     [[nodiscard]] bool has_converged(const Host& host) const;
+    [[nodiscard]] bool drain_log_upkeep();
     [[nodiscard]] bool awaits_hostile_envelopes() const;
     [[nodiscard]] bool is_deceived() const;  // True if a correct replica has a wrong state and has not noticed.
     void check_histories(RunNumbers& numbers);
