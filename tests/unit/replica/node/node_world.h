@@ -77,6 +77,9 @@ struct Port final : NodePort {
         Height lock;
     };
     void send(ReplicaIndex to, const OutgoingFrame& frame) override { sent.emplace_back(to, frame.message()); }
+    std::size_t backlog(ReplicaIndex, wire::SendClass send_class) override {
+        return send_class == wire::SendClass::bulk ? bulk_backlog : 0;
+    }
     void to_client(LinkId link, const wire::ReplicaMessage& message) override { told.emplace_back(link, message); }
     void persist(consensus::Persist persist) override { persists.push_back(std::move(persist)); }
     void execute(consensus::BlockPtr block) override { blocks.push_back(std::move(block)); }
@@ -130,6 +133,7 @@ struct Port final : NodePort {
     std::deque<Admit> admits;
     std::deque<Read> reads;
     std::vector<consensus::ServeCommitted> serves;
+    std::size_t bulk_backlog = 0;    // The unsent bytes of blocks and state chunks, the same for every peer.
     std::string organization = "a";  // The organization that all clients belong to.
     std::vector<std::pair<consensus::Principal, consensus::Resource>> throttles;
     std::vector<std::string> notes;
