@@ -36,7 +36,6 @@
 #include "replica/links/http_server.h"
 #include "replica/links/peer_transport.h"
 #include "replica/node/node.h"
-#include "replica/node/serve_committed.h"
 #include "replica/operations/host_services.h"
 #include "replica/peer_log.h"
 #include "replica/report.h"
@@ -267,7 +266,6 @@ class Replica final : private NodePort, private WatchScheduler {
     std::array<std::atomic<bool>, consensus::places_max> is_linked_{};
     // For each replica index, the charge of the last proposal that went to the verifier. It expires with the result.
     std::array<std::weak_ptr<const Charge>, consensus::places_max> last_proposals_;
-    AnswersUnderWay answers_;
     Result<std::unique_ptr<ActionRecorder>> first_fault_;
     Node node_;
     const std::unique_ptr<Experiments> experiments_;  // The fault injector. Null unless the cluster allows experiments.

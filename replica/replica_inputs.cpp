@@ -393,18 +393,16 @@ void Replica::on_read_done(ReadDone&& done) {
 }
 
 void Replica::on_served(ServedRange range) {
+    begin_input();
     node_.log_begins_at(range.log_first);
-    if (!answers_.read(range.to)) {
-        return;
+    if (range.blocks) {
+        return node_.served(range.to, std::move(*range.blocks));
     }
-    if (!range.blocks && range.blocks.error().code == Errc::corrupted) {
-        return;  // The log is being repaired, and the peer retries with another replica.
-    }
-    if (!range.blocks) {
+    // A corrupt log is being repaired. In either case the peer retries with another replica.
+    if (range.blocks.error().code != Errc::corrupted) {
         alarms_.set("log", "cannot read the consensus log: " + range.blocks.error().message);
-        return;
     }
-    node_.served(range.to, std::move(*range.blocks));
+    node_.served(range.to, std::nullopt);
 }
 
 void Replica::on_keeper_event(KeeperEvent event) {

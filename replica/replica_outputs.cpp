@@ -59,9 +59,7 @@ bool is_short(const consensus::Persist& persist) {
 }  // namespace
 
 void Replica::send(consensus::ReplicaIndex to, const OutgoingFrame& frame) {
-    if (std::holds_alternative<consensus::Blocks>(frame.message())) {
-        answers_.queued(to, frame.bytes());
-    } else if (const auto* relay = std::get_if<consensus::Relay>(&frame.message())) {
+    if (const auto* relay = std::get_if<consensus::Relay>(&frame.message())) {
         charge_client(relay->envelope.client, 0, relay_cost);
     }
     transport_.send(to, frame);
@@ -297,9 +295,7 @@ bool Replica::has_space_for_events(LinkId link) {
 }
 
 void Replica::serve_committed(const consensus::ServeCommitted& request) {
-    if (answers_.begin(request)) {
-        workers_.background.submit(request, charge_peer(request.to, scan_cost));
-    }
+    workers_.background.submit(request, charge_peer(request.to, scan_cost));
 }
 
 void Replica::stable(const consensus::Stable& checkpoint) {

@@ -554,6 +554,7 @@ void SimReplica::serve_committed(const consensus::ServeCommitted& request) {
     }
     auto answer = replica::read_committed(*log_, request);
     if (!answer) {
+        post([this, to = request.to] { node_->served(to, std::nullopt); });
         return log_unreadable(answer.error());
     }
     after(context_.scenario.execute_us,

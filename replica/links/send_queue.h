@@ -35,8 +35,7 @@ class SendQueue {
     // Queues a frame, which must not be empty. A RELAY, VIEW-CHANGE or NEW-VIEW is skipped if an equal frame is waiting
     // or partly sent. Passing the same object twice queues it twice, which is how an injected fault duplicates it.
     void push(SharedBytes frame, wire::PeerFrameKind kind);
-    // Removes and returns the next piece. has_ready() must be true. The queue keeps its reference to a frame until
-    // the last piece is taken, which AnswersUnderWay relies on.
+    // Removes and returns the next piece. has_ready() must be true.
     [[nodiscard]] Piece pop(bool may_fragment);
     // Drops the oldest frame, but a control frame only if no other can be dropped. A partly sent frame is never
     // dropped, because the receiver expects its rest. Returns false if there is nothing to drop.

@@ -134,6 +134,11 @@ void Node::on(consensus::Send& effect) {
     peers_.submit(std::move(effect));
 }
 
+void Node::on(consensus::ServeCommitted& effect) {
+    block_requests_.begin_read(effect.to);
+    port_.serve_committed(effect);
+}
+
 void Node::on(consensus::Readmit& effect) {
     const auto own = verifier_.own(consensus::Relay{std::move(effect.envelope)});
     port_.admit(from_pool, consensus::MessageVerifier::relayed(own).value());
@@ -192,6 +197,7 @@ void Node::tick() {
         core_->report_outage();
     }
     step(consensus::Tick{port_.is_verifying_proposal(state_.primary)});
+    admit_block_requests();
     clients_.tick(monotonic_ms_);
     tick_reconfiguration();
     // Releases up to 0.4.0 reject a learner's probes, so a learner first needs a block that shows the feature version.
@@ -246,11 +252,34 @@ void Node::peer_message(consensus::ReplicaIndex from, crypto::Verified<consensus
     if (on_clock_message(from, *message) || on_state_message(from, *message)) {
         return;
     }
+    const auto* fetch = std::get_if<consensus::Fetch>(&*message);
     if (auto relayed = consensus::MessageVerifier::relayed(message)) {
         clients_.relayed(from, std::move(*relayed));
-    } else {
+    } else if (fetch == nullptr || fetch->what != consensus::Fetch::What::committed) {
         step(consensus::Received{from, std::move(message)});
+    } else if (block_requests_.add({from, std::move(message)})) {
+        admit_block_requests();
+    } else {
+        rejected_.add("too many block requests");
     }
+}
+
+// During the epoch entry check, step() would hold the requests and later release them all at once.
+void Node::admit_block_requests() {
+    if (state_.checking_epoch_entry) {
+        return;
+    }
+    while (auto request = block_requests_.take(port_)) {
+        step(std::move(*request));
+    }
+}
+
+void Node::served(consensus::ReplicaIndex to, std::optional<consensus::Blocks> blocks) {
+    block_requests_.end_read(to);
+    if (blocks) {
+        peers_.send(to, std::move(*blocks));
+    }
+    admit_block_requests();
 }
 
 void Node::refused_peer_message(const consensus::Evidence& evidence) {
@@ -469,7 +498,7 @@ bool Node::is_at_rest() const {
     const consensus::CoreState now = core_->state();
     return !fault_ && !state_.checking_epoch_entry && core_->serving() && !now.in_view_change &&
            now.pending_envelopes == 0 && now.committed.height == now.executed && peers_.waiting() == 0 &&
-           !peers_.holds_proposals() && clients_.waiting_reads() == 0;
+           !peers_.holds_proposals() && clients_.waiting_reads() == 0 && !block_requests_.has_waiting();
 }
 
 NodeCounters Node::counters() const {

@@ -18,6 +18,7 @@
 #include "consensus/core.h"
 #include "faults/fault_model.h"
 #include "kvstore/state/state_machine.h"
+#include "replica/node/block_requests.h"
 #include "replica/node/client_requests.h"
 #include "replica/node/clock_sync.h"
 #include "replica/node/commit_samples.h"
@@ -84,10 +85,11 @@ class Node {
     //   forgotten them (protocol rule A1).
     void peer_up(consensus::ReplicaIndex peer);
     void peer_down(consensus::ReplicaIndex peer);
-    // These two methods send a lagging replica the data that it requested, once that has been read from disk: committed
-    // blocks, or a chunk of a checkpoint.
-    void served(consensus::ReplicaIndex to, consensus::Blocks blocks) { peers_.send(to, std::move(blocks)); }
+    // Sends a lagging replica the committed blocks that it requested. Call it once for each
+    // NodePort::serve_committed(), with nullopt if the log could not be read.
+    void served(consensus::ReplicaIndex to, std::optional<consensus::Blocks> blocks);
     void log_begins_at(consensus::Height first) { core_->log_begins_at(first); }
+    // Sends a lagging replica the chunk of a checkpoint that it requested.
     void state_served(consensus::ReplicaIndex to, consensus::StateChunk chunk) { peers_.send(to, std::move(chunk)); }
     // Sends a request of the running state transfer. A removed member sends none (G10).
     void request_state(consensus::ReplicaIndex to, consensus::StateRequest request) {
@@ -220,7 +222,7 @@ class Node {
     void on(consensus::Persist& effect);
     void on(consensus::Send& effect);
     void on(consensus::Execute& effect) { port_.execute(std::move(effect.block)); }
-    void on(consensus::ServeCommitted& effect) { port_.serve_committed(effect); }
+    void on(consensus::ServeCommitted& effect);
     void on(consensus::Stable& effect) { port_.stable(effect); }
     void on(consensus::FetchState& effect) { port_.fetch_state(effect); }
     void on(consensus::Accuse& effect) { port_.accuse(effect); }
@@ -231,6 +233,7 @@ class Node {
     void on(consensus::Trace& effect) { port_.log(effect.text); }
 
     void submit(crypto::Verified<consensus::Envelope> envelope, std::optional<consensus::ReplicaIndex> relayed_by);
+    void admit_block_requests();
     void misbehave();
     void compare_clocks();
     // These two methods handle the peer messages that bypass the consensus core: clock probes and state transfer
@@ -244,6 +247,7 @@ class Node {
     std::unique_ptr<faults::FaultModel> fault_;
     Rejections rejected_;
     PeerSender peers_;
+    BlockRequests block_requests_;
     // The consensus core. Always set; optional only so that restart() can rebuild it in place.
     std::optional<consensus::Core> core_;
     ClientRequests clients_;

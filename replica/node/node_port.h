@@ -72,7 +72,7 @@ class NodePort : public ProposalQueues {
     // Reports that a request or holding of this principal was refused or evicted, because it exceeded its share.
     virtual void throttled(const consensus::Principal& /*principal*/, consensus::Resource /*resource*/) {}
     // Reads committed blocks from the log for a lagging peer that requested them. If the response has space left, the
-    // uncommitted blocks listed in `request` are appended. The resulting BLOCKS message goes to Node::served().
+    // uncommitted blocks listed in `request` are appended. The result, or the failure, goes to Node::served().
     virtual void serve_committed(const consensus::ServeCommitted& request) = 0;
     // Signals that a checkpoint has become stable, so the blocks and checkpoints below it may be deleted.
     virtual void stable(const consensus::Stable& stable) = 0;

@@ -81,38 +81,4 @@ Result<consensus::Blocks> read_committed(const kvstore::ConsensusLog& log, const
     return blocks;
 }
 
-bool AnswersUnderWay::begin(const consensus::ServeCommitted& request) {
-    Peer& peer = peers_[request.to];
-    const std::size_t bytes = peer.queued_bytes();
-    const std::size_t count_max = request.bytes_max == 0 ? 1 : responses_max;
-    if (peer.being_read + peer.frames.size() >= count_max || bytes >= queued_bytes_max) {
-        return false;
-    }
-    ++peer.being_read;
-    return true;
-}
-
-bool AnswersUnderWay::read(consensus::ReplicaIndex to) {
-    Peer& peer = peers_[to];
-    peer.being_read -= std::min<std::size_t>(peer.being_read, 1);
-    return peer.queued_bytes() < queued_bytes_max;
-}
-
-void AnswersUnderWay::queued(consensus::ReplicaIndex to, const SharedBytes& frame) {
-    Peer& peer = peers_[to];
-    if (peer.queued_bytes() < queued_bytes_max && peer.frames.size() < responses_max) {
-        peer.frames.emplace_back(frame);
-    }
-}
-
-std::size_t AnswersUnderWay::Peer::queued_bytes() {
-    std::size_t bytes = 0;
-    std::erase_if(frames, [&](const std::weak_ptr<const Bytes>& each) {
-        const SharedBytes frame = each.lock();
-        bytes += frame == nullptr ? 0 : frame->size();
-        return frame == nullptr;
-    });
-    return bytes;
-}
-
 }  // namespace loyal::replica

@@ -89,7 +89,7 @@ class Background {
     // with their ServeState and ServeClient tasks, and the Scheduler limits their number. A peer's chunk is dropped if
     // too many of its chunks are queued; the transfer then retries or uses another peer.
     void submit(BackgroundTask task, ChargePtr charge = nullptr);
-    // Queues a peer's request for blocks. The caller limits their number (AnswersUnderWay).
+    // Queues a peer's request for blocks. The caller limits their number (BlockRequests).
     void submit(const consensus::ServeCommitted& request, ChargePtr charge = nullptr) {
         block_requests_.push({request, std::move(charge)});
     }

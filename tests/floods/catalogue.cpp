@@ -515,7 +515,7 @@ Variants variants(Of<Heartbeat> /*type*/) {
 }
 
 Variants variants(Of<Fetch> /*type*/) {
-    const Prepare large = [](const Sender&) {  // A request without limits would get only one response at a time.
+    const Prepare large = [](const Sender&) {
         return only(Fetch{Fetch::What::committed, Height(1), {}, limits::fetch_blocks_max, limits::fetch_bytes_max},
                     large_response);
     };

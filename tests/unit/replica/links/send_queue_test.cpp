@@ -9,7 +9,6 @@
 
 #include "replica/links/peer_receiver.h"
 #include "replica/links/unsent_limit.h"
-#include "replica/node/serve_committed.h"
 #include "tests/unit/replica/links/sample_frames.h"
 
 namespace loyal::replica::links_test {
@@ -127,24 +126,6 @@ TEST(PeerSendQueue, drops_the_oldest_data_then_control_frames_and_never_a_partly
     EXPECT_EQ(queue.bytes(wire::SendClass::bulk), 0U);
     EXPECT_EQ(queue.bytes(wire::SendClass::proposal), 1U);
     EXPECT_FALSE(queue.drop_oldest());
-}
-
-TEST(PeerSendQueue, a_new_catch_up_request_is_not_served_until_the_previous_response_is_fully_dequeued) {
-    const consensus::ReplicaIndex peer(1);
-    SendQueue queue;
-    AnswersUnderWay answers;
-    consensus::ServeCommitted request;
-    request.to = peer;
-    {
-        const SharedBytes response = sample_frame(Tag::blocks, 100'000);
-        answers.queued(peer, response);
-        enqueue(queue, response);
-    }
-    while (!queue.empty()) {
-        EXPECT_FALSE(answers.begin(request));
-        (void)queue.pop(true);
-    }
-    EXPECT_TRUE(answers.begin(request));
 }
 
 // Random pushes, pops and drops, with the peer's offer arriving at a random moment.

@@ -74,7 +74,7 @@ TEST_F(BlockResponseMemory, the_requests_that_wait_are_limited) {
 TEST_F(BlockResponseMemory, a_failed_read_releases_its_reservation) {
     fetch(1, 1, 4);
     const std::size_t before = reads_begun();
-    node().served(test::replica(1), {});
+    node().served(test::replica(1), std::nullopt);
     EXPECT_EQ(reads_begun(), before + 1);
     EXPECT_TRUE(port().sent_of<consensus::Blocks>().empty());
 }
