@@ -8,7 +8,6 @@
 #include <chrono>
 #include <csignal>
 #include <cstdio>
-#include <map>
 #include <random>
 #include <thread>
 
@@ -31,7 +30,7 @@ namespace {
 
 struct Arguments {
     std::uint64_t seed = 1;
-    bool trace = false, verbose = false;
+    bool trace = false, verbose = false, dry_run = false;
     std::string keep, messages_file, shiviz_file;
     Reduction reduction;
     SwarmOptions swarm;
@@ -101,6 +100,10 @@ int report_unwritten(const MessageLog& log) {
 }
 
 int run(const Arguments& arguments) {
+    if (arguments.dry_run) {
+        fmt::print("{}", describe(arguments.reduction.apply(arguments.seed)));
+        return 0;
+    }
     MessageLog log(arguments.messages_file, arguments.shiviz_file);
     if (log.failure()) {
         return report_unwritten(log);
@@ -270,7 +273,8 @@ void add_reduction(CLI::App& app, Arguments& arguments) {
     app.add_option("--operations", arguments.reduction.operations,
                    "Number of operations per client during the fault phase (default: chosen by the seed)");
     app.add_option("--outstanding", arguments.reduction.outstanding,
-                   "Maximum number of concurrent operations per client (default: chosen by the seed)");
+                   "Maximum number of concurrent operations per client (default: chosen by the seed)")
+        ->check(CLI::Range(std::size_t{1}, std::size_t{INT64_MAX}).description(""));
     app.add_flag("--calm", arguments.reduction.calm_network,
                  "Keep the network fast and reliable, except for the planned faults");
 }
@@ -323,42 +327,52 @@ void add_load_options(CLI::App& app, LoadShape& load) {
         ->needs(fault);
 }
 
-void add_mix(CLI::App& app, Arguments& arguments) {
-    static const std::map<std::string, Timing> timings{
-        {"synchronous", Timing::synchronous}, {"partial", Timing::partial}, {"asynchronous", Timing::asynchronous}};
-    static const std::map<std::string, Failures> failures{{"crash-stop", Failures::crash_stop},
-                                                          {"crash-recovery", Failures::crash_recovery},
-                                                          {"byzantine", Failures::byzantine}};
-    Mix& mix = arguments.reduction.mix;
+// Adds an option whose value is the name of one of `choices`. The error for any other value lists the names, and
+// tests/simulator/pairs reads them there.
+template <class Target, class Choice>
+void add_choice(CLI::App& app, const char* option, Target& target, const std::vector<Choice>& choices,
+                const std::string& help) {
     std::vector<std::string> names;
-    names.reserve(mix_names.size());
-    for (const MixName& each : mix_names) {
-        names.emplace_back(each.name);
+    names.reserve(choices.size());
+    for (const Choice choice : choices) {
+        names.emplace_back(name_of(choice));
     }
-    const auto choose = [&mix](const std::string& name) {
-        for (const MixName& each : mix_names) {
-            mix.kind = each.name == name ? each.kind : mix.kind;
+    const auto choose = [&target, choices](const std::string& name) {
+        for (const Choice choice : choices) {
+            if (name == name_of(choice)) {
+                target = choice;
+            }
         }
     };
-    app.add_option_function<std::string>(
-           "--mix", choose,
-           fmt::format("Family of scenarios: {}. The default, ordinary, injects faults of all kinds; steady adds a "
-                       "steady load after the faults; hostile-client adds a client that breaks the protocol; "
-                       "bad-primary makes the primary propose invalid blocks; mutate "
-                       "makes Byzantine replicas send mutated messages; load measures throughput, latency and traffic; "
-                       "erasure adds frequent erasures and snapshots; slow-disks makes all disks slow or stall; "
-                       "rounds chooses the receivers of each round of each view; "
-                       "calm-tail checks that all penalties and retries end after the faults; "
-                       "leases checks that leases expire on time in long, mostly idle runs",
-                       fmt::join(names, ", ")))
-        ->check(CLI::IsMember(names).description(""));
-    app.add_option(
-           "--timing", mix.timing,
-           "Timing model: synchronous, partial (partial synchrony) or asynchronous (default: chosen by the seed)")
-        ->transform(CLI::CheckedTransformer(timings).description(""));
-    app.add_option("--failure-model", mix.failures,
-                   "Failure model: crash-stop, crash-recovery or byzantine (default: chosen by the seed)")
-        ->transform(CLI::CheckedTransformer(failures).description(""));
+    app.add_option_function<std::string>(option, choose, help)->check(CLI::IsMember(names).description(""));
+}
+
+void add_mix(CLI::App& app, Arguments& arguments) {
+    Mix& mix = arguments.reduction.mix;
+    std::vector<MixKind> kinds;
+    std::vector<std::string> names;
+    kinds.reserve(mix_names.size());
+    names.reserve(mix_names.size());
+    for (const MixName& each : mix_names) {
+        kinds.push_back(each.kind);
+        names.emplace_back(each.name);
+    }
+    add_choice(
+        app, "--mix", mix.kind, kinds,
+        fmt::format("Family of scenarios: {}. The default, ordinary, injects faults of all kinds; steady adds a "
+                    "steady load after the faults; hostile-client adds a client that breaks the protocol; "
+                    "bad-primary makes the primary propose invalid blocks; mutate "
+                    "makes Byzantine replicas send mutated messages; load measures throughput, latency and traffic; "
+                    "erasure adds frequent erasures and snapshots; slow-disks makes all disks slow or stall; "
+                    "rounds chooses the receivers of each round of each view; "
+                    "calm-tail checks that all penalties and retries end after the faults; "
+                    "leases checks that leases expire on time in long, mostly idle runs",
+                    fmt::join(names, ", ")));
+    add_choice(app, "--timing", mix.timing, std::vector{Timing::synchronous, Timing::partial, Timing::asynchronous},
+               "Timing model: synchronous, partial (partial synchrony) or asynchronous (default: chosen by the seed)");
+    add_choice(app, "--failure-model", mix.failures,
+               std::vector{Failures::crash_stop, Failures::crash_recovery, Failures::byzantine},
+               "Failure model: crash-stop, crash-recovery or byzantine (default: chosen by the seed)");
     app.add_flag("--uniform", mix.uniform,
                  "Use the same cluster size, timers and workload for all seeds, as `loyal lab matrix` does");
     app.add_flag("--too-many-traitors", mix.too_many_traitors,
@@ -454,6 +468,7 @@ int main_of(int argc, char** argv) {
     add_reduction(*run_command, arguments);
     add_without(*run_command, arguments);
     add_mix(*run_command, arguments);
+    run_command->add_flag("--dry-run", arguments.dry_run, "Print the scenario without running it");
     run_command->add_flag("--trace", arguments.trace, "Print every event");
     run_command->add_option("--messages-file", arguments.messages_file,
                             "Write every message to this file, as JSON lines with vector clocks");
