@@ -9,10 +9,13 @@ void World::follow(const Cue& cue) {
         return splits_.push_back(*split);
     }
     const auto& scripted = std::get<ScriptedOperation>(cue);
+    if (scripted.client >= clients_.size()) {
+        return;  // The scenario was shrunk.
+    }
     if (scripted.kind == ScriptedOperation::Kind::lock) {
         witness_.follow_lock(scripted.key);
     }
-    clients_.at(scripted.client)->run_scripted(scripted);
+    clients_[scripted.client]->run_scripted(scripted);
 }
 
 // Creates the twins in Scenario::twins. Unlike those of add_twin(), each shares the network address of its original, so
