@@ -236,6 +236,13 @@ void Disturbances::update(Lapse& lapse, bool is_active, consensus::Height execut
     }
 }
 
+// Returns true if too few correct replicas have requested the member's view to make the others join (V1).
+bool Disturbances::lacks_support(const Member& member, const std::vector<Member>& members) const {
+    const auto agree = std::ranges::count_if(
+        members, [&](const Member& other) { return !other.is_byzantine && other.promised >= member.promised; });
+    return std::cmp_less_equal(agree, consensus::Quorum::of(scenario_.fault_model, members.size()).f);
+}
+
 // A fault can leave a replica without a vote until the next view: it has completed a state transfer, or it has
 // requested a view change that too few others want (V1).
 bool Disturbances::abstains(const Member& member, const std::vector<Member>& members) const {
@@ -243,12 +250,8 @@ bool Disturbances::abstains(const Member& member, const std::vector<Member>& mem
     if (replica.installed_in && member.entered <= *replica.installed_in) {
         return true;
     }
-    if (member.promised == member.entered || (!replica.lapse.is_open && !cluster_.is_open)) {
-        return false;
-    }
-    const auto agree = std::ranges::count_if(
-        members, [&](const Member& other) { return !other.is_byzantine && other.promised >= member.promised; });
-    return std::cmp_less_equal(agree, consensus::Quorum::of(scenario_.fault_model, members.size()).f);
+    return member.promised != member.entered && (replica.lapse.is_open || cluster_.is_open) &&
+           lacks_support(member, members);
 }
 
 // Updates each member's lapse, then the cluster's. A member counts as faulty if it is Byzantine or its lapse is open.
@@ -261,6 +264,11 @@ void Disturbances::observe(const std::vector<Member>& members, consensus::Height
         if (!member.is_byzantine && member.wall_ms != 0) {
             earliest_ms = std::min(earliest_ms, member.wall_ms);
             latest_ms = std::max(latest_ms, member.wall_ms);
+        }
+        if (!member.is_byzantine && member.promised > changed_to_) {
+            const bool is_backup = &member != &members[consensus::primary_of(member.entered, members.size()).value];
+            const bool is_alone = is_backup && lacks_support(member, members);
+            changed_to_ = std::max(changed_to_, is_alone ? member.entered : member.promised);
         }
         Replica& replica = replicas_[member.host];
         replica.was_hit = replica.was_hit || !replica.causes.empty() || cluster_.ended;

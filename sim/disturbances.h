@@ -64,6 +64,8 @@ class Disturbances {
     [[nodiscard]] bool had_faulty_replica(TimeUs since) const { return faulty_until_ && *faulty_until_ >= since; }
     [[nodiscard]] const std::map<std::size_t, std::vector<FaultyTurn>>& faulty_turns() const { return turns_; }
     [[nodiscard]] consensus::View requested() const { return requested_; }
+    // Like requested(), but ignores backup replicas that have left their view alone, because the primary stays (V1).
+    [[nodiscard]] consensus::View changed_to() const { return changed_to_; }
     // Returns the longest time that a write of `bytes` needs under a correct primary.
     [[nodiscard]] TimeUs write_us(std::size_t bytes) const;
     [[nodiscard]] TimeUs round_trip_us() const { return round_trip_us_; }
@@ -110,6 +112,7 @@ class Disturbances {
     void set(Cause cause, bool is_active);
     void set(Cause cause, bool is_active, const std::vector<std::size_t>& hosts);
     void delay(Cause cause, TimeUs by, const std::vector<std::size_t>& hosts);
+    [[nodiscard]] bool lacks_support(const Member& member, const std::vector<Member>& members) const;
     [[nodiscard]] bool abstains(const Member& member, const std::vector<Member>& members) const;
     void update(Lapse& lapse, bool is_active, consensus::Height executed, consensus::Height chain, TimeUs now) const;
     [[nodiscard]] bool clocks_disagree(std::uint64_t earliest_ms, std::uint64_t latest_ms);
@@ -130,7 +133,7 @@ class Disturbances {
     std::optional<TimeUs> faulty_until_;
     TimeUs clients_ended_ = 0;
     TimeUs peers_silent_until_ = 0, clients_silent_until_ = 0;  // Silence outlasts healed(), until W4 ends it.
-    consensus::View requested_;
+    consensus::View requested_, changed_to_;
     std::uint64_t doublings_ = 0;
     TimeUs decayed_ = 0;
 };

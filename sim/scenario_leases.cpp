@@ -45,30 +45,88 @@ void add_corrections(Scenario& s, Random& random) {
     }
 }
 
+// Returns the rules of a traitor file that falsify the reports in heartbeats (H7). Each field has its own lie, its own
+// recipients and its own frequency, because one lie can mask another: a primary defers no block while too many peers
+// claim to be stalled.
+std::string false_reports(const Scenario& s, Random& random) {
+    std::string rules;
+    const auto add_rule = [&](const std::string& action) {
+        rules += fmt::format("[[rule]]\nkind = 'heartbeat'\n{}\n", action);
+        if (random.one_in(3)) {
+            const std::uint64_t one = random.below(s.n), other = (one + random.between(1, s.n - 1)) % s.n;
+            rules += random.one_in(2) ? fmt::format("to = {}\n", one) : fmt::format("to = [{}, {}]\n", one, other);
+        }
+        rules += random.one_in(4) ? "probability = 0.5\n" : "";
+    };
+    for (const char* field : {"credit_ms", "witnessed_ms"}) {
+        const std::uint64_t by_ms = random.between(1, random.one_in(2) ? 5'000 : 600'000);
+        const std::array<std::string, 5> lies{fmt::format("set.{} = 0", field), fmt::format("set.{} = 1", field),
+                                              fmt::format("set.{} = {}", field, by_ms),
+                                              fmt::format("add.{} = {}", field, by_ms),
+                                              fmt::format("add.{} = -{}", field, by_ms)};
+        if (!random.one_in(4)) {
+            add_rule(random.pick(lies));
+        }
+    }
+    if (random.one_in(2)) {
+        add_rule(fmt::format("set.is_stalled = {}", random.below(2)));
+    }
+    if (random.one_in(6)) {
+        add_rule(random.one_in(2) ? "add.committed = 1" : "add.committed = -1");
+    }
+    if (random.one_in(6)) {
+        add_rule("drop = true");
+    }
+    return rules;
+}
+
+// Gives the traitor the `rules` of a traitor file. It also gets the behavior `usurp` if `usurps` or there are no rules.
+void add_byzantine_fault(Scenario& s, Random& random, bool usurps, const std::string& rules) {
+    const std::string script = rules.empty() ? "" : " " + faults::pack_traitor_file({"time", rules}).value();
+    add_order(s, random.below(20 * second), "fault",
+              fmt::format("{} byzantine{}{}", s.traitors.front(), usurps || rules.empty() ? " usurp" : "", script));
+}
+
 // An added count raises the elapsed time that a block states by as many units (consensus/elapsed_time.h).
 void add_traitor(Scenario& s, Random& random) {
-    const auto traitor = static_cast<std::uint16_t>(random.below(s.n));
-    s.traitors = {traitor};
+    s.traitors = {static_cast<std::uint16_t>(random.below(s.n))};
     if (random.one_in(4)) {
         s.core.recovery_rotation_ms = random.between(1'000, 10'000);
     }
     s.traitors_withhold_time = random.one_in(2);
     s.traitors_clock_percent = s.traitors_withhold_time ? 100 : random.between(50, 300);
-    const std::array<std::string, 4> rules{
-        fmt::format("kind = 'propose'\nadd.block.header.hlc = {}", random.between(1, random.one_in(2) ? 200 : 60'000)),
-        fmt::format("kind = 'heartbeat'\nadd.credit_ms = {0}\nadd.witnessed_ms = {0}", random.between(1, 600'000)),
-        "kind = 'heartbeat'\nset.credit_ms = 0\nset.witnessed_ms = 0\nset.is_stalled = 1",
-        "kind = 'heartbeat'\ndrop = true"};
-    const std::string script = faults::pack_traitor_file({"time", "[[rule]]\n" + random.pick(rules)}).value();
-    const std::array<std::string, 3> faults{"byzantine usurp", script, "byzantine usurp " + script};
-    const std::string& fault = random.pick(faults);
-    add_order(s, random.below(20 * second), "fault", fmt::format("{} {}", traitor, fault));
+    std::string rules = random.one_in(3) ? "" : false_reports(s, random);
+    if (random.one_in(6)) {
+        rules += fmt::format("[[rule]]\nkind = 'propose'\nadd.block.header.hlc = {}\n",
+                             random.between(1, random.one_in(2) ? 200 : 60'000));
+    }
+    add_byzantine_fault(s, random, !random.one_in(3), rules);
 }
 
-void add_interruptions(Scenario& s, Random& random) {
+// The traitor gets one correct replica to leave the view alone, without any other fault, so the bound on leases still
+// applies. Two correct replicas receive its RECOVER and ask for the next view, but only the victim also receives its
+// complaint, which completes a quorum (A4). The victim must remain a backup replica, because a primary that leaves its
+// view is ranked as failed (L3), so the complaints stop at its first turn. Every commit then needs the traitor's vote,
+// so the traitor keeps running, and its clocks and its blocks are correct.
+void add_isolating_traitor(Scenario& s, Random& random) {
+    const std::uint64_t victim = random.between(1, s.n - 1), shift = random.below(3);
+    const auto other = [&](std::uint64_t nth) { return (victim + 1 + (shift + nth) % 3) % s.n; };
+    s.traitors = {static_cast<std::uint16_t>(other(0))};
+    if (random.one_in(2)) {
+        s.core.tenure_ms = 0;
+    }
+    const std::string rules = fmt::format(
+        "[[rule]]\nkind = 'recover'\nto = {0}\ndrop = true\n"
+        "[[rule]]\nkind = 'pre-vote'\nto = [{0}, {1}]\ndrop = true\n"
+        "[[rule]]\nkind = 'pre-vote'\nview = '{2}..'\ndrop = true\n",
+        other(1), other(2), victim + 1);
+    add_byzantine_fault(s, random, true, rules + false_reports(s, random));
+}
+
+void add_interruptions(Scenario& s, Random& random, bool spares_traitor) {
     for (TimeUs at = random.below(s.faults_end_us / 2); at < s.faults_end_us; at += random.between(30, 200) * second) {
         const std::uint64_t victim = random.below(s.n), lasts_ms = random.between(200, 12'000);
-        if (random.one_in(3)) {
+        if (random.one_in(3) || (spares_traitor && victim == s.traitors.front())) {
             const auto side = static_cast<std::uint32_t>(random.between(1, (1U << s.n) - 2));
             s.plan.push_back({at, SimFault{SimFault::Kind::partition, 0, 0, side}});
             add_order(s, at + lasts_ms * ms, "net", "heal");
@@ -106,7 +164,8 @@ Scenario make_lease_scenario(std::uint64_t seed, const Mix& mix) {
         s.clocks.push_back({0, static_cast<std::int64_t>(random.below(201)) - 100});
     }
     WorkloadShape& w = s.workload;
-    const bool has_writer = random.one_in(3);
+    const bool isolates = is_byzantine && random.one_in(4);
+    const bool has_writer = isolates ? !random.one_in(3) : random.one_in(3);
     w.people = holders;
     w.clients = holders + (has_writer ? 1 : 0);
     w.operations = has_writer ? SIZE_MAX : 0;
@@ -115,14 +174,16 @@ Scenario make_lease_scenario(std::uint64_t seed, const Mix& mix) {
     w.think_us = random.between(200, 8'000) * ms;
     w.mix.ranges = 0;
     add_leases(s, random);
-    if (random.one_in(2)) {
+    if (!isolates && random.one_in(2)) {
         add_corrections(s, random);
     }
-    if (is_byzantine && !random.one_in(3)) {
+    if (isolates) {
+        add_isolating_traitor(s, random);
+    } else if (is_byzantine && !random.one_in(4)) {
         add_traitor(s, random);
     }
     if (random.one_in(3)) {
-        add_interruptions(s, random);
+        add_interruptions(s, random, isolates);
     } else if (s.failures != Failures::crash_stop && !s.steps_clocks && random.one_in(3)) {
         add_upgrade(s, random);
     }

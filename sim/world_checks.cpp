@@ -354,10 +354,13 @@ void World::check_bound() {
 void World::check_waits() {
     note_disturbances();
     check_bound();
-    const LeaseChecker::Conditions conditions{
-        disturbances_.requested(),          disturbances_.has_outage(),
-        disturbances_.has_faulty_primary(), disturbances_.aftermath(),
-        disturbances_.write_us(0),          disturbances_.write_us(scenario_.workload.bytes_in_flight())};
+    const LeaseChecker::Conditions conditions{disturbances_.changed_to(),
+                                              disturbances_.requested(),
+                                              disturbances_.has_outage(),
+                                              disturbances_.has_faulty_primary(),
+                                              disturbances_.aftermath(),
+                                              disturbances_.write_us(0),
+                                              disturbances_.write_us(scenario_.workload.bytes_in_flight())};
     report_slow(leases_.check(chain_.model(), conditions, now()));
     const TimeUs throttled_until = options_.throttles ? scenario_.faults_end_us : 0;
     for (std::size_t i = 0; i < clients_.size() && !failure_; ++i) {

@@ -62,8 +62,8 @@ Finding LeaseChecker::check(const ReferenceModel& model, const Conditions& condi
         ++account_.views;
     }
     if (conditions.has_faulty_primary) {
-        account_.faulty_turns += faulty_view_ != view_ ? 1 : 0;
-        faulty_view_ = view_;
+        account_.faulty_turns += faulty_view_ != conditions.requested ? 1 : 0;
+        faulty_view_ = conditions.requested;
     } else if (!outage_at_) {
         account_.counted += passed;
     }

@@ -22,7 +22,8 @@ class LeaseChecker {
 
     // What the faults do to the run at one moment (see sim/disturbances.h).
     struct Conditions {
-        consensus::View view;  // The highest view that a correct replica has requested.
+        consensus::View view;       // The highest view to which the cluster has begun to change.
+        consensus::View requested;  // The highest view that a correct replica has requested, if only alone.
         bool has_outage = false, has_faulty_primary = false;
         TimeUs aftermath = 0;
         TimeUs small_write = 0, largest_write = 0;  // How long such a write can take.
