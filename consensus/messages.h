@@ -286,7 +286,7 @@ struct Heartbeat {
     // arrived (protocol rule H2).
     crypto::Digest proposed = {};
     // The sender's credit and witnessed time for the block at height `committed`, and 1 if the sender is stalled
-    // (protocol rule H7). Releases up to 0.5.0 leave all three 0.
+    // (protocol rule H7). A credit is at least 1. If `credit_ms` is absent or 0, the sender reports neither figure.
     std::uint32_t credit_ms = 0;
     std::uint32_t witnessed_ms = 0;
     std::uint32_t is_stalled = 0;

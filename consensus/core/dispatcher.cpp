@@ -21,7 +21,7 @@ Core::Dispatcher::Dispatcher(const Setup& setup, const Recovered& recovered, Vot
       view_changes_(setup_, std::move(start.new_view), std::move(start.view_change)),
       pacemaker_(setup_, distances_),
       turnaround_(setup_, distances_),
-      lease_timer_({setup_.quorum, setup_.crash_mode, setup_.window, setup_.options.heartbeat_ms, setup_.rules},
+      lease_timer_({setup_.quorum, setup_.crash_mode, setup_.options.heartbeat_ms, setup_.rules},
                    [this](const BlockRef& block) { return chain_.tree().header(block); }),
       gaps_(setup_.quorum.n, setup_.quorum.q, setup_.options.self),
       ranking_(setup_, distances_),

@@ -96,8 +96,13 @@ bool Core::Dispatcher::is_lease_time_stale() const {
     return parent.is_deferred && wall_ms_ > parent.hlc.wall_ms() + limits::lease_tick_ms;
 }
 
+// A replica that cannot vote, for example because it has left the view alone (V1), still commits blocks while its
+// prepare head stays behind. It times the committed chain then, because the primary may need its reports (H7).
 void Core::Dispatcher::follow_head() {
-    lease_timer_.follow(voter_.head(), chain_.committed());
+    const BlockRef& committed = chain_.committed();
+    const bool is_left_behind =
+        chain_.tree().contains(voter_.head(), committed) == Relation::no && setup_.rules.has("H7-committed");
+    lease_timer_.follow(is_left_behind ? committed : voter_.head(), committed);
 }
 
 // Returns true if this replica agrees with the elapsed time that a proposal counts for leases. In crash mode the

@@ -87,7 +87,8 @@ void add_liveness_rules(std::vector<RuleEntry>& table) {
     add("W4", {"ordinary"});
     // clang-format off
     for (const char* name : {
-             "A4-longer", "C2", "C2-room", "H2-announced", "H3", "H4-kept", "H7-adopt", "H7-complete",
+             "A4-longer", "C2", "C2-room", "H2-announced", "H3", "H4-kept", "H7-adopt", "H7-committed", "H7-complete",
+             "H7-early", "H7-unknown",
              "L2-transfer", "N10", "N10-asked",
              "N10-budget", "N10-gap", "N10-wanted", "N2-rules", "N3-birth", "N3-rules", "S6-own", "T1", "T1-behind",
              "T1-executing", "T1-leader", "T1-pending", "T1-transfer", "T4-backoff",

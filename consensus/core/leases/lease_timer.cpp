@@ -51,12 +51,17 @@ void LeaseTimer::begin_reading(std::uint64_t monotonic_ms) {
     }
     for (std::size_t i = 0; has_new_reports_ && i < peers_.size(); ++i) {
         if (const auto beat = std::exchange(peers_[i].unread, std::nullopt)) {
+            peers_[i].last_seen_at = now_;
+            // A heartbeat without figures leaves the sender's previous report in force. If there is none, it counts as
+            // zero, so that the primary states nothing for which the sender would have to wait.
+            if (beat->credit_ms == 0 && peers_[i].reported && settings_.rules.has("H7-unknown")) {
+                continue;
+            }
             // Witnessed time without the credit for it would make this replica refuse both short and long statements.
             const Ms credit = Ms{beat->credit_ms} - rounding_max;
             const Ms witnessed = std::min(Ms{beat->witnessed_ms} - rounding_max, credit);
             peers_[i].reported = {beat->committed, now_ - credit, stopwatch_ - witnessed};
             peers_[i].is_carried = false;
-            peers_[i].last_seen_at = now_;
         }
     }
 }
@@ -67,7 +72,7 @@ void LeaseTimer::follow(const BlockRef& head, const BlockRef& committed) {
         return;
     }
     if (!std::exchange(is_following_, true)) {
-        const std::vector<BlockRef> blocks = rewind_to_ancestor_of(head);
+        const std::vector<BlockRef> blocks = rewind_to_ancestor_of(head, committed.height);
         for (auto block = blocks.rbegin(); block != blocks.rend(); ++block) {
             append(*block, chain_.empty() ? nullptr : header_of_(chain_.back().block), header_of_(*block));
         }
@@ -75,12 +80,12 @@ void LeaseTimer::follow(const BlockRef& head, const BlockRef& committed) {
     if (std::exchange(committed_, committed) == committed && !has_new_reports_) {
         return;
     }
-    const auto index = committed_index();
-    if (index) {
+    has_new_reports_ = false;
+    if (const auto index = committed_index()) {
         carry_reports(*index);
-    }
-    if (std::exchange(has_new_reports_, false) && index && settings_.rules.has("H7-adopt")) {
-        adopt_reports(*index);
+        if (settings_.rules.has("H7-adopt")) {
+            adopt_reports(*index);
+        }
     }
     while (chain_.size() > 1 && chain_.front().block.height.plus(committed_blocks_kept) < committed.height) {
         chain_.pop_front();
@@ -88,8 +93,9 @@ void LeaseTimer::follow(const BlockRef& head, const BlockRef& committed) {
 }
 
 // Drops the timed blocks that are not ancestors of `head`, and returns the blocks up to `head` that are not timed yet,
-// newest first. If `head` is more than two windows ahead, the timing starts again without credit.
-std::vector<BlockRef> LeaseTimer::rewind_to_ancestor_of(const BlockRef& head) {
+// newest first. If no timed block is a known ancestor, the timing starts again without credit. It then includes the
+// committed block, to which all reports refer.
+std::vector<BlockRef> LeaseTimer::rewind_to_ancestor_of(const BlockRef& head, Height committed) {
     std::vector<BlockRef> blocks;
     for (BlockRef block = head;;) {
         while (!chain_.empty() && chain_.back().block.height >= block.height && chain_.back().block != block) {
@@ -100,7 +106,7 @@ std::vector<BlockRef> LeaseTimer::rewind_to_ancestor_of(const BlockRef& head) {
         }
         blocks.push_back(block);
         const Header* header = header_of_(block);
-        if (chain_.empty() || header == nullptr || blocks.size() > 2 * settings_.window) {
+        if (header == nullptr || (chain_.empty() && block.height <= committed)) {
             chain_.clear();
             return blocks;
         }
@@ -169,17 +175,22 @@ void LeaseTimer::on_heartbeat(ReplicaIndex from, const Heartbeat& beat) {
 
 void LeaseTimer::add_report(Heartbeat& beat) {
     beat.is_stalled = is_stalled_ ? 1 : 0;
+    const Timed* timed = reportable();
+    if (timed == nullptr) {
+        return;
+    }
     reported_ = committed_.height;
-    if (const auto index = committed_index(); index && committed_.height == beat.committed) {
-        beat.credit_ms = static_cast<std::uint32_t>(std::min(now_ - chain_[*index].credit_from, Ms{UINT32_MAX}));
+    if (committed_.height == beat.committed) {
+        // A credit of 0 would mean no report. The receiver deducts rounding_max, which covers the added millisecond.
+        beat.credit_ms = static_cast<std::uint32_t>(std::clamp(now_ - timed->credit_from, Ms{1}, Ms{UINT32_MAX}));
         beat.witnessed_ms =
-            static_cast<std::uint32_t>(std::min(stopwatch_ - chain_[*index].witnessed_from, Ms{elapsed_ms_max}));
+            static_cast<std::uint32_t>(std::min(stopwatch_ - timed->witnessed_from, Ms{elapsed_ms_max}));
     }
 }
 
 bool LeaseTimer::owes_report() const {
-    const auto index = reported_ != committed_.height ? committed_index() : std::nullopt;
-    return index && stopwatch_ - chain_[*index].witnessed_from >= tick_interval;
+    const Timed* timed = reported_ != committed_.height ? reportable() : nullptr;
+    return timed != nullptr && stopwatch_ - timed->witnessed_from >= tick_interval;
 }
 
 void LeaseTimer::tick(bool waits, bool has_requests) {
@@ -223,6 +234,25 @@ std::optional<std::size_t> LeaseTimer::committed_index() const {
     }
     const std::size_t index = committed_.height.value - chain_.front().block.height.value;
     return index < chain_.size() && chain_[index].block == committed_ ? std::optional(index) : std::nullopt;
+}
+
+// A replica that has just started does not know its figures while it may yet adopt much higher ones from f+1 peers. It
+// waits only briefly, because the primary meanwhile relies on its earlier report, and may state what it has to refuse.
+const LeaseTimer::Timed* LeaseTimer::reportable() const {
+    const auto index = committed_index();
+    if (!index) {
+        return nullptr;
+    }
+    const Timed& timed = chain_[*index];
+    const auto may_know_more = [&](const Peer& peer) {  // Also true of this replica's own entry.
+        const std::optional<Figures>& report = peer.reported;
+        return !report || report->height > committed_.height ||
+               (report->height == committed_.height &&
+                report->witnessed_from + short_statement_max < timed.witnessed_from);
+    };
+    const bool waits = now_ <= interruption_max && settings_.rules.has("H7-unknown") &&
+                       std::cmp_greater(std::ranges::count_if(peers_, may_know_more), settings_.quorum.w);
+    return waits ? nullptr : &timed;
 }
 
 std::optional<Ms> LeaseTimer::ranked(std::optional<Figures> Peer::*source, Ms Figures::*from, std::size_t rank) const {
@@ -269,12 +299,16 @@ Ms LeaseTimer::elapsed() const {
     return head() != nullptr ? now_ - head()->unstated_from : 0;
 }
 
-Ms LeaseTimer::statable() const {
+Ms LeaseTimer::covered() const {
     if (head() == nullptr) {
         return 0;
     }
     const Ms credit = settings_.rules.has("H7-credit") ? quorum_credit() - credit_reserve : elapsed();
-    Ms most = std::min({elapsed(), credit, Ms{elapsed_ms_max}});
+    return std::min({elapsed(), credit, Ms{elapsed_ms_max}});
+}
+
+Ms LeaseTimer::statable() const {
+    Ms most = covered();
     if (most > short_statement_max) {
         most = std::clamp(std::min(witnessed(), quorum_time() + witness_tolerance / 2), short_statement_max, most);
     }
@@ -283,9 +317,18 @@ Ms LeaseTimer::statable() const {
 
 // ---- Empty blocks
 
+// Returns true if deferring the block any longer would lose time, because the quorum's time has fallen behind. A
+// Byzantine replica can cause that without an outage once a correct one has left the view, and so counts as stalled: it
+// tells only the backup replicas that it is stalled too. Short statements then count the time, and need no witnesses.
+bool LeaseTimer::outruns_witnesses() const {
+    return elapsed() > interruption_max && settings_.rules.has("H7-early") &&
+           covered() > std::max(interruption_max, quorum_time() + witness_tolerance / 2);
+}
+
 bool LeaseTimer::is_due(std::uint64_t wait_ms) const {
     const Ms wait = in_units(wait_ms);
-    const bool defers = !wants_tick_ && elapsed() - witnessed() <= interruption_max && settings_.rules.has("H7-all");
+    const bool defers = !wants_tick_ && elapsed() - witnessed() <= interruption_max && !outruns_witnesses() &&
+                        settings_.rules.has("H7-all");
     return (!defers || elapsed() >= wait) && statable() >= std::min(wait, tick_interval);
 }
 

@@ -8,7 +8,8 @@
 //   close to it, so that the statement neither counts an outage nor leaves out idle time.
 //
 // Nothing is stored on disk. Heartbeats report both figures, so that a replica that has restarted or received a block
-// late can adopt those of its peers, and so that the primary states only what a quorum accepts at once.
+// late can adopt those of its peers, and so that the primary states only what a quorum accepts at once. A replica that
+// does not know its figures reports none, because one Byzantine replica could complete a quorum with too low a report.
 #pragma once
 
 #include <algorithm>
@@ -28,7 +29,7 @@ class LeaseTimer {
     struct Settings {
         Quorum quorum;
         bool crash_mode = false;
-        std::uint64_t window = 0, heartbeat_ms = 0;
+        std::uint64_t heartbeat_ms = 0;
         RuleSet rules;
     };
     using HeaderOf = std::function<const Header*(const BlockRef&)>;  // Returns null for an unknown block.
@@ -39,7 +40,8 @@ class LeaseTimer {
     // and end_reading(), because an earlier reading would date it before the requests in it were sent.
     void begin_reading(std::uint64_t monotonic_ms);
     void end_reading() { has_reading_ = false; }
-    // Times the blocks up to `head` that are new. The queries below refer to the block that follows `head`.
+    // Times the blocks up to `head` that are new. The queries below refer to the block that follows `head`. There is
+    // nothing to report unless `head` is or extends `committed`.
     void follow(const BlockRef& head, const BlockRef& committed);
     void on_heartbeat(ReplicaIndex from, const Heartbeat& beat);
     void add_report(Heartbeat& beat);
@@ -99,13 +101,14 @@ class LeaseTimer {
         bool is_stalled = false;
     };
 
-    [[nodiscard]] std::vector<BlockRef> rewind_to_ancestor_of(const BlockRef& head);
+    [[nodiscard]] std::vector<BlockRef> rewind_to_ancestor_of(const BlockRef& head, Height committed);
     void append(const BlockRef& block, const Header* parent, const Header* header);
     void carry_reports(std::size_t committed);
     void adopt_reports(std::size_t committed);
     [[nodiscard]] const Timed* head() const { return is_following_ ? &chain_.back() : nullptr; }
     // Returns the committed block's index in `chain_`, or nullopt if the head does not extend that block.
     [[nodiscard]] std::optional<std::size_t> committed_index() const;
+    [[nodiscard]] const Timed* reportable() const;  // Returns the committed block, or null if its figures are unknown.
     // Returns the `rank`-th smallest start of a figure that the peers have for the committed block, if enough do.
     [[nodiscard]] std::optional<Ms> ranked(std::optional<Figures> Peer::*source, Ms Figures::*from,
                                            std::size_t rank) const;
@@ -114,7 +117,9 @@ class LeaseTimer {
     [[nodiscard]] Ms quorum_time() const;
     [[nodiscard]] Ms quorum_credit() const;
     [[nodiscard]] Ms elapsed() const;
+    [[nodiscard]] Ms covered() const;  // Returns the part of elapsed() for which a quorum has credit.
     [[nodiscard]] Ms statable() const;
+    [[nodiscard]] bool outruns_witnesses() const;
 
     Settings settings_;
     HeaderOf header_of_;

@@ -65,7 +65,7 @@ bool finds(
     const std::function<bool(const Scenario&)>& is_relevant = [](const Scenario&) { return true; }) {
     Mix mix;
     mix.kind = MixKind::leases;
-    for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+    for (std::uint64_t seed = 1; seed <= 2'000; ++seed) {
         Scenario scenario = make_scenario(seed, mix);
         edit(scenario);
         if (is_relevant(scenario) && run_scenario(scenario).failure.find(finding) != std::string::npos) {
@@ -92,6 +92,16 @@ TEST_F(SimByzantineReplicaTest, the_lease_checker_finds_a_late_lease_if_a_primar
     };
     EXPECT_TRUE(finds(
         "LATE LEASE", [](Scenario& scenario) { scenario.core.rules_off = {"H7-complete"}; }, withholds_deferred_time));
+}
+
+// Only the traitor that gets a replica to leave the view turns off the rotation.
+TEST_F(SimByzantineReplicaTest, the_lease_checker_finds_a_late_lease_if_a_replica_outside_the_view_reports_zeros) {
+    EXPECT_TRUE(finds(
+        "LATE LEASE",
+        [](Scenario& scenario) {
+            scenario.core.rules_off = {"H7-committed", "H7-early", "H7-unknown"};
+        },
+        [](const Scenario& scenario) { return scenario.core.tenure_ms == 0; }));
 }
 
 }  // namespace

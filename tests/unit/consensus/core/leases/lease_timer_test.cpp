@@ -55,6 +55,54 @@ struct LeaseCluster : TimedCluster {
         run(for_ms);
         network = nullptr;
     }
+    // Runs while replica 3 falsifies its heartbeats, and no packet from `cut_from` reaches replica 2.
+    using Lie = std::function<void(Heartbeat&, std::size_t to)>;
+    void run_beside(const Lie& lie, std::uint64_t for_ms, const Members& cut_from = {}) {
+        std::vector<Packet> reports;
+        network = [&](const Packet& each) -> std::optional<std::uint64_t> {
+            if (each.from.value == 3 && is<Heartbeat>(each)) {
+                reports.push_back(each);
+                return std::nullopt;
+            }
+            const bool is_cut = cut_from.contains(each.from.value) && each.to.value == 2;
+            return is_cut ? std::nullopt : std::optional<std::uint64_t>(0);
+        };
+        (void)run_until(
+            [&] {
+                for (Packet& each : std::exchange(reports, {})) {
+                    lie(std::get<Heartbeat>(each.message), each.to.value);
+                    cluster.inject(3, each.to.value, each.message);
+                }
+                return false;
+            },
+            for_ms);
+        network = nullptr;
+    }
+    // Replica 2 misses the primary's heartbeats, and replica 3 supports its complaint. Nobody follows it.
+    void let_replica_2_leave_the_view() {
+        network = [](const Packet& each) {
+            return each.from.value == 0 && each.to.value == 2 ? std::nullopt : std::optional<std::uint64_t>(0);
+        };
+        EXPECT_TRUE(run_until(
+            [&] {
+                cluster.inject(3, 2, PreVote{View(1)});
+                return cluster.status(2).in_view_change;
+            },
+            5'000));
+        network = nullptr;
+    }
+    // Writes every 6 s while replica 2 is outside the view. Returns true if the time counts and the primary stays.
+    bool keeps_time_beside(const Lie& lie) {
+        let_replica_2_leave_the_view();
+        for (std::uint64_t seq = 2; seq < 6; ++seq) {
+            cluster.submit(0, "write", seq);
+            run_beside(lie, 6'000);
+        }
+        cluster.submit(0, "write", 6);
+        run_beside(lie, 100);
+        EXPECT_LE(counted_ms(), age_ms() + 250);
+        return counted_ms() + 600 >= age_ms() && cluster.status(0).promised == View(0);
+    }
     // Sends the backup replicas a second block in the name of replica 0, and returns true if they commit it.
     bool commits_statement(std::uint64_t elapsed_ms) {
         const BlockPtr parent = blocks().rbegin()->second;
@@ -196,8 +244,7 @@ class BusyBackup {
     }
 
  private:
-    LeaseTimer timer_{{Quorum::of(FaultModel::byzantine, 4), false, 8, 50, {}},
-                      [](const BlockRef&) { return nullptr; }};
+    LeaseTimer timer_{{Quorum::of(FaultModel::byzantine, 4), false, 50, {}}, [](const BlockRef&) { return nullptr; }};
     BlockRef head_;
     std::uint64_t now_ms_ = 0;
 };
@@ -281,6 +328,80 @@ TEST(ConsensusLeaseTimer, a_report_of_witnessed_time_without_credit_does_not_sto
     timed.run(1'000);
     timed.cluster.submit(0, "write", 2);
     EXPECT_TRUE(timed.run_until([&] { return timed.cluster.executed_text(1, "write"); }, 1'000));
+}
+
+void report_no_witnessed_time(Heartbeat& beat, std::size_t) {
+    beat.witnessed_ms = 0;
+}
+
+TEST(ConsensusLeaseTimer, no_false_report_slows_lease_time_while_a_correct_replica_is_outside_the_view) {
+    for (const std::uint32_t credit_max : {0U, 1U, UINT32_MAX}) {
+        for (const std::uint32_t witnessed_max : {0U, UINT32_MAX}) {
+            for (const Members& sees_stall : {Members{}, Members{0}, Members{1}, Members{0, 1, 2}}) {
+                const auto lie = [&](Heartbeat& beat, std::size_t to) {
+                    beat.credit_ms = std::min(beat.credit_ms, credit_max);
+                    beat.witnessed_ms = std::min(beat.witnessed_ms, witnessed_max);
+                    beat.is_stalled = sees_stall.contains(to) ? 1 : 0;
+                };
+                EXPECT_TRUE(LeaseCluster(long_wait_ms).keeps_time_beside(lie))
+                    << credit_max << " " << witnessed_max << " " << ::testing::PrintToString(sees_stall);
+            }
+        }
+    }
+    EXPECT_FALSE(LeaseCluster(long_wait_ms, {"H7-committed", "H7-early"}).keeps_time_beside(report_no_witnessed_time));
+}
+
+TEST(ConsensusLeaseTimer, the_reports_of_a_replica_outside_the_view_let_the_primary_defer_its_blocks) {
+    for (const bool reports : {true, false}) {
+        LeaseCluster timed(long_wait_ms,
+                           reports ? std::vector<std::string>{} : std::vector<std::string>{"H7-committed"});
+        EXPECT_TRUE(timed.keeps_time_beside(report_no_witnessed_time));
+        EXPECT_EQ(timed.blocks().size() < 10, reports) << timed.blocks().size();
+    }
+}
+
+// Replica 2 is stalled because it is outside the view, so replica 1 sees no working quorum, while the primary does.
+TEST(ConsensusLeaseTimer, the_primary_defers_no_block_while_only_the_backup_replicas_stop_witnessing_time) {
+    const auto lie = [](Heartbeat& beat, std::size_t to) {
+        beat.witnessed_ms = 0;
+        beat.is_stalled = to == 1 ? 1 : 0;
+    };
+    EXPECT_TRUE(LeaseCluster(long_wait_ms).keeps_time_beside(lie));
+    EXPECT_FALSE(LeaseCluster(long_wait_ms, {"H7-early"}).keeps_time_beside(lie));
+}
+
+// Replica 2 hears only one correct peer at first, so it cannot adopt any figures.
+TEST(ConsensusLeaseTimer, a_restart_beside_a_false_report_loses_no_idle_time) {
+    const auto lie = [](Heartbeat& beat, std::size_t) { beat.credit_ms = beat.witnessed_ms = 1; };
+    for (const bool waits : {true, false}) {
+        LeaseCluster timed(long_wait_ms, waits ? std::vector<std::string>{} : std::vector<std::string>{"H7-unknown"});
+        timed.run_beside(lie, 20'000);
+        timed.cluster.restart(2);
+        timed.run_beside(lie, 300, Members{1});
+        timed.cluster.submit(0, "write", 2);
+        timed.run_beside(lie, 600);
+        ASSERT_EQ(timed.blocks().size(), 2U);
+        EXPECT_EQ(timed.counted_ms() >= 20'000, waits);
+    }
+}
+
+TEST(ConsensusLeaseTimer, a_replica_reports_its_credit_after_a_restart_with_uncommitted_blocks_and_a_long_catch_up) {
+    Header header;
+    header.execution_rules = feature_version_elapsed_time;
+    LeaseTimer timer({Quorum::of(FaultModel::byzantine, 4), false, 50, {}}, [&](const BlockRef&) { return &header; });
+    const auto credit_at = [&](std::uint64_t now_ms, std::uint64_t committed) {
+        timer.begin_reading(now_ms);
+        timer.follow({Height(committed + 2), {}}, {Height(committed), {}});
+        Heartbeat beat;
+        beat.committed = Height(committed);
+        timer.add_report(beat);
+        return beat.credit_ms;
+    };
+    EXPECT_EQ(credit_at(0, 10), 0U);
+    EXPECT_EQ(credit_at(1'000, 10), 0U) << "Its peers may still report more.";
+    EXPECT_EQ(credit_at(1'600, 10), 1'600U);
+    EXPECT_EQ(credit_at(1'800, 500), 1'800U);
+    EXPECT_EQ(credit_at(3'000, 1'000), 2'000U) << "No more credit survives a block.";
 }
 
 TEST(ConsensusLeaseTimer, rare_heartbeats_do_not_slow_lease_time) {
