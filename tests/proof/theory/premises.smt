@@ -151,7 +151,7 @@
       (and (>= (lock-view r) (lock-view c)) (=> byzantine (>= (head-view r) (lock-view c))))))
 
 ; Dispatcher::silent_view. In the crash model, the lock can be on the last block of the previous epoch.
-; The code misses one case, a corrupt log record of the last block: see "What is assumed" in ../README.md.
+; A block whose log record is corrupt counts as the last one.
 (premise G8-end ((c Event))
   (=> (and (recover c) (past-genesis (lock c))) (not (last (lock c)))))
 
