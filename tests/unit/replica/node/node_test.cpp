@@ -514,12 +514,12 @@ TEST(ReplicaNodeTest, an_injected_mute_fault_suppresses_all_messages_to_peers_an
     }
     submit(world, 0, 10, 1);
     world.settle();
-    world.nodes[3]->served(replica(0), {});
+    world.nodes[3]->served(replica(0), consensus::Blocks());
     EXPECT_TRUE(world.ports[3].sent.empty());
     EXPECT_TRUE(world.ports[3].told.empty());
     EXPECT_EQ(world.ports[0].told_to<wire::Reply>(10).size(), 1U) << "three of four go on";
     world.nodes[3]->set_fault(nullptr);
-    world.nodes[3]->served(replica(0), {});
+    world.nodes[3]->served(replica(0), consensus::Blocks());
     EXPECT_EQ(world.ports[3].sent.size(), 1U);
 }
 
