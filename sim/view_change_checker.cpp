@@ -25,6 +25,9 @@ ViewChangeChecker::ViewChangeChecker(const Scenario& scenario, const Disturbance
 
 void ViewChangeChecker::sent(consensus::ReplicaIndex from, const consensus::PeerMessage& message, TimeUs now) {
     if (const auto* propose = std::get_if<consensus::Propose>(&message)) {
+        if (from == consensus::primary_of(propose->block->header.view, quorum_.n)) {
+            first_proposed_.emplace(propose->block->header.view, now);
+        }
         if ((propose->block->header.flags & consensus::flag_end) != 0) {
             rotated_.insert(propose->block->header.view);
         }
@@ -88,9 +91,11 @@ bool ViewChangeChecker::is_justified(const Turn& turn, TimeUs now) {
     Primary& primary = primaries_[turn.primary];
     const bool is_barred = view_ < primary.barred_below &&
                            turn.left - turn.began <= disturbances_.write_us(block_bytes_) + recover_lasts_us_;
-    // The deadline of a turn blames no primary (L5).
-    const bool is_rotated =
-        rotated_.contains(view_) || (deadline_us_ && begun_.contains(view_) && turn.left - turn.began >= *deadline_us_);
+    const auto is_full_since = [&](TimeUs since) {
+        return rotated_.contains(view_) ||
+               (deadline_us_ && begun_.contains(view_) && turn.left >= since + *deadline_us_);
+    };
+    const bool is_rotated = is_full_since(turn.began);  // The deadline of a turn blames no primary (L5).
     const bool for_recovery = is_for_recovery(turn, now);
     const bool is_faulty = disturbances_.is_faulty(turn.primary.value, turn.began, turn.left);
     const bool is_far = is_distant(turn);
@@ -101,7 +106,11 @@ bool ViewChangeChecker::is_justified(const Turn& turn, TimeUs now) {
        : is_far                  ? ends_.distant
                                  : ends_.correct);
     const bool has_failed = is_faulty || disturbances_.explains(turn.began, turn.left);
-    if (has_failed && !is_rotated && 10 * (now - turn.began) >= 9 * rotation_us_) {
+    // Replicas may start timing a turn as late as its first block (L1), so a view that began idle can outlast the
+    // deadline without a full turn.
+    const auto proposed = first_proposed_.find(view_);
+    const TimeUs timed_from = proposed == first_proposed_.end() ? turn.began : std::max(turn.began, proposed->second);
+    if (has_failed && !is_full_since(timed_from) && 10 * (now - turn.began) >= 9 * rotation_us_) {
         // A primary that is replaced just after a commit has had its turn cut short too (L4).
         short_below_ = std::max(short_below_, view_.plus(quorum_.n + 1));
     }

@@ -71,6 +71,7 @@ class ViewChangeChecker {
     std::map<consensus::ReplicaIndex, Primary> primaries_;
     // Views that ended with a planned rotation of the primary rather than a suspected failure.
     std::set<consensus::View> rotated_;
+    std::map<consensus::View, TimeUs> first_proposed_;  // When the primary of each view first proposed a block.
     std::map<consensus::View, TimeUs> requested_{{consensus::View(), 0}};
     consensus::View view_;         // Highest view that a correct replica has entered.
     consensus::View short_below_;  // Turns below this view may end after recovery_rotation_ms (L4).

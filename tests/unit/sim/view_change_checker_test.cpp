@@ -37,6 +37,15 @@ class SimViewChangeAndLatencyChecker : public ::testing::Test {
         members_[host].is_able = false;
     }
     void recover(std::uint16_t replica) { views_.sent(consensus::ReplicaIndex(replica), consensus::Recover{1}, now_); }
+    // Primary 0 proposes its first block after `idle`, and is replaced after a crash 36 s into its view.
+    void fail_first_primary(TimeUs idle) {
+        pass(idle);
+        views_.sent(consensus::ReplicaIndex(0), consensus::Propose{std::make_shared<consensus::Block>(), {}}, now_);
+        pass(36 * second - idle);
+        crash(0);
+        pass(100 * ms);
+        EXPECT_EQ(enter(1), "");
+    }
     [[nodiscard]] std::string enter(std::uint64_t view) {
         record_.requested(consensus::View(view));
         return views_.entered(consensus::View(view), now_).value_or("");
@@ -148,6 +157,22 @@ TEST_F(SimViewChangeAndLatencyChecker, the_checker_tolerates_view_changes_for_a_
         pass(10 * second);
     }
     EXPECT_THAT(enter(9), blames(8));
+}
+
+TEST_F(SimViewChangeAndLatencyChecker, a_turn_that_began_late_in_its_view_and_is_cut_short_excuses_one_short_round) {
+    fail_first_primary(10 * second);
+    for (std::uint64_t view = 2; view <= 5; ++view) {
+        pass(10 * second);
+        EXPECT_EQ(enter(view), "");
+    }
+    pass(10 * second);
+    EXPECT_THAT(enter(6), blames(5));
+}
+
+TEST_F(SimViewChangeAndLatencyChecker, a_primary_that_fails_after_a_full_turn_excuses_no_short_turn) {
+    fail_first_primary(0);
+    pass(10 * second);
+    EXPECT_THAT(enter(2), blames(1));
 }
 
 TEST_F(SimViewChangeAndLatencyChecker, the_latency_bound_on_a_healthy_cluster_allows_for_one_retry) {
