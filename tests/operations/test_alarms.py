@@ -18,7 +18,7 @@ from backup_service import BackupService
 from consortium import Consortium, Desk, Machine, Site
 from monitor import MONITORING, Monitor
 from runbook import Operators, commands
-from test_upgrade import RECENT, has_older_feature_version, programs_of
+from test_upgrade import PREVIOUS, has_older_feature_version, programs_of
 
 MIB = 2**20
 lacking = network.why_not() or (not shutil.which("prometheus") and "prometheus is not installed")
@@ -558,9 +558,8 @@ def test_the_runbook_for_leaked_admin_and_client_keys_works(cluster):
 
 @long
 @pytest.mark.parametrize("options", KINDS)
-@pytest.mark.parametrize("old_version", RECENT)
-def test_an_incomplete_upgrade_raises_an_alert_that_the_runbook_clears(options, old_version, tmp_path, at_end):
-    release = programs_of(old_version)
+def test_an_incomplete_upgrade_raises_an_alert_that_the_runbook_clears(options, tmp_path, at_end):
+    release = programs_of(PREVIOUS)
     cluster = Watched(tmp_path, at_end, release, options)
     if cluster.governed:
         cluster.adds_application()

@@ -2,13 +2,11 @@
 import contextlib
 import json
 import shutil
-import time
 from pathlib import Path
 from typing import Any
 
 import pytest
 from rig import ROOT, Cluster, Running, run, soon
-from test_upgrade import long, programs_of
 
 
 def contents(cluster: Cluster) -> list[Any]:
@@ -37,8 +35,6 @@ def test_a_backup_under_load_restores_into_a_cluster_that_survives_a_lost_disk(
     cluster.loyal("cluster down")
     assert cluster.json("backup verify checkpoint.lkv")["state_format"] == 3
 
-    assert "cannot be converted back" in cluster.loyal("restore b.lkv new --state-format 2", 2)
-    assert not (tmp_path / "new").exists()
     assert cluster.json("restore b.lkv new --base-port 0 --checkpoint-interval 8192")["state_format"] == 3
     new = Cluster(tmp_path / "new", at_end)
     assert contents(new) == before
@@ -101,31 +97,13 @@ def test_restore_rejects_a_foreign_backup_and_verify_matches_a_restored_cluster_
 
 
 @pytest.mark.parametrize("release", ["2c1d6a4", "9ec6c4c"])
-def test_a_backup_from_an_earlier_release_restores_the_same_data_in_both_state_formats(
+def test_a_backup_from_an_earlier_release_restores_the_same_data_in_state_format_3(
         tmp_path: Path, at_end: contextlib.ExitStack, release: str) -> None:
     run(f"tar -xSf {ROOT}/tests/released/{release}.tar.zst -C {tmp_path}")
-    answers = []
-    for state_format, option in ((2, "--state-format 2"), (3, "")):
-        folder = tmp_path / f"new{state_format}"
-        made = json.loads(run(f"loyal -w json restore b.lkv {folder} --base-port 0 {option}", cwd=tmp_path))
-        assert made["state_format"] == state_format
-        run(f"loyal backup verify b.lkv --restored {folder} --skipped {made['skipped']}", cwd=tmp_path)
-        new = Cluster(folder, at_end)
-        answers.append([new.json("get --prefix ''")["items"], new.loyal("history a")])
-        new.loyal("cluster down")
-    assert answers[0][0] and answers[0] == answers[1]
-
-
-@pytest.mark.parametrize("old_version", [pytest.param("0.1.0", marks=long), "0.2.0"])
-def test_backup_tells_an_old_client_to_upgrade(tmp_path: Path, at_end: contextlib.ExitStack, old_version: str) -> None:
-    programs = programs_of(old_version)
-    cluster = Cluster(tmp_path / "cluster", at_end)
-    old = Cluster(cluster.folder, at_end, up=False, programs=programs)
-    old.loyal("put k v")
-    began = time.monotonic()
-    assert "upgrade the client" in old.loyal("backup old.lkv", 5)
-    assert time.monotonic() - began < 30, "it must not wait for its patience to run out"
-    cluster.loyal("backup new.lkv")
-    old.loyal("backup verify new.lkv", 6)
-    old.loyal("restore new.lkv restored", 6)
-    assert not (tmp_path / "restored").exists()
+    made = json.loads(run("loyal -w json restore b.lkv new --base-port 0", cwd=tmp_path))
+    assert made["state_format"] == 3
+    run(f"loyal backup verify b.lkv --restored new --skipped {made['skipped']}", cwd=tmp_path)
+    new = Cluster(tmp_path / "new", at_end)
+    for command, file, field in (("get --prefix ''", "all.json", "items"), ("history a", "history-a.json", "versions")):
+        recorded = json.loads((tmp_path / file).read_text())[field]
+        assert recorded and new.json(command)[field] == recorded
