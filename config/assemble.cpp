@@ -74,7 +74,7 @@ Result<Cluster> assemble_cluster(const Parties& parties, const InitOptions& opti
     cluster.timers = options.timers;
     cluster.policy = parties.policy;
     TRY(take_parties(parties, cluster));
-    cluster.instance = instance_with(options.state_format, cluster.instance);
+    cluster.instance = new_instance(cluster.instance);
 
     const auto approvers = static_cast<std::size_t>(std::count_if(
         cluster.clients.begin(), cluster.clients.end(), [](const auto& each) { return each.rights & right_admin; }));

@@ -87,7 +87,7 @@ struct Cluster {
     std::filesystem::path directory;  // The directory of cluster.toml, which also holds keys/, data/ and run/.
     // Hash of the fields that define the cluster (see compute_cluster_id). It is verified when cluster.toml is loaded.
     crypto::Digest cluster_id;
-    // A random hex string that makes the cluster ID unique. It also records the first state format (instance_with).
+    // A random hex string that makes the cluster ID unique. It also records the first state format (new_instance).
     std::string instance;
     std::uint32_t epoch = 0;
     consensus::FaultModel fault_model = consensus::FaultModel::byzantine;
@@ -143,9 +143,9 @@ struct Cluster {
     [[nodiscard]] std::filesystem::path log_path(std::uint16_t id) const;
 };
 
-// Returns the `instance` of a new cluster, given 32 random hexadecimal digits. For state format 3, a fixed tag replaces
-// the first 12 of them. Clients of older releases would reject a field of its own in cluster.toml.
-[[nodiscard]] std::string instance_with(consensus::StateFormat format, std::string random);
+// Returns the `instance` of a new cluster, given 32 random hexadecimal digits. A fixed tag, which stands for state
+// format 3, replaces the first 12 of them. A cluster whose instance lacks the tag began in format 2.
+[[nodiscard]] std::string new_instance(std::string random);
 
 using consensus::client_id_of;
 // Computes the cluster ID, which is a hash of exactly these fields:
@@ -192,8 +192,6 @@ struct InitOptions {
     crypto::Digest genesis_cluster;
     std::function<Result<void>(const Cluster& cluster, std::uint16_t id)> fill_data;
     Timers timers = {};
-    // Replicas of releases 0.1.0 and 0.2.0 can run only a cluster of format 2 (`linked_tables`).
-    consensus::StateFormat state_format = consensus::StateFormat::tree;
 };
 struct InitReport {
     Cluster cluster;

@@ -12,10 +12,8 @@ constexpr std::string_view tree_instance_tag = "6c6b76736633";  // "lkvsf3" in A
 
 }  // namespace
 
-std::string instance_with(consensus::StateFormat format, std::string random) {
-    if (format == consensus::StateFormat::tree) {
-        random.replace(0, tree_instance_tag.size(), tree_instance_tag);
-    }
+std::string new_instance(std::string random) {
+    random.replace(0, tree_instance_tag.size(), tree_instance_tag);
     return random;
 }
 

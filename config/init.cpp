@@ -161,7 +161,7 @@ class Initializer {
             new_clients_ = {{"default", right_read | right_write}, {"admin", right_read | right_write | right_admin}};
         }
         new_clients_.insert(new_clients_.end(), options_.clients.begin(), options_.clients.end());
-        return create(options_.state_format);
+        return create();
     }
 
     // Copies all of `model`, and then replaces its identity, so that no setting can be left out.
@@ -172,14 +172,14 @@ class Initializer {
         for (const ClientEntry& client : cluster_.clients) {
             new_clients_.push_back({client.name, client.rights});
         }
-        return create(cluster_.first_state_format());
+        return create();
     }
 
  private:
-    [[nodiscard]] Result<InitReport> create(consensus::StateFormat format) {
+    [[nodiscard]] Result<InitReport> create() {
         std::array<std::uint8_t, 16> instance{};
         crypto::fill_random(instance);
-        cluster_.instance = instance_with(format, to_hex(instance));
+        cluster_.instance = new_instance(to_hex(instance));
         TRY(open_directory());
         TRY(discard_interrupted_attempt());
         TRY(make_directories());

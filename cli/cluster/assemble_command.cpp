@@ -27,7 +27,6 @@ struct AssembleArguments {
     bool ungoverned = false;
     std::optional<unsigned> approvals;
     config::InitOptions options;
-    const CLI::Option* state_format = nullptr;
     bool fewer_faults = false;
 };
 
@@ -102,12 +101,7 @@ Answer<Exit> assemble(const Globals& globals, const AssembleArguments& arguments
             "--ungoverned lets any one admin key read or delete all data, discard its history and remove any client");
     }
     const auto there = config::load_cluster(file);
-    config::InitOptions options = arguments.options;
-    if (there && arguments.state_format->count() == 0) {
-        // Keep the existing file's state format, so that the command can be repeated for a cluster of format 2.
-        options.state_format = there->first_state_format();
-    }
-    const config::Cluster cluster = TRY(config::assemble_cluster(parties, options).map_error(failure_of));
+    const config::Cluster cluster = TRY(config::assemble_cluster(parties, arguments.options).map_error(failure_of));
     TRY(check_tolerates_a_fault(cluster.fault_model, cluster.replicas.size(), arguments.fewer_faults)
             .map_error(failure_of));
     const std::string text = config::render_cluster(cluster);
@@ -306,7 +300,6 @@ void add_assemble_commands(CLI::App& cluster, CommandContext& context) {
         ->excludes("--governed");
     add_fewer_faults(command, parts->fewer_faults);
     (void)add_rule_options(command, parts->options);
-    parts->state_format = command->get_option("--state-format");
     when_chosen(command, context, [&context, parts] { return assemble(context.globals, *parts); });
 
     auto checked = std::make_shared<CheckArguments>();

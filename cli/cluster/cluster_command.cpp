@@ -125,9 +125,6 @@ Answer<void> check_same(const config::Cluster& cluster, const InitArguments& ini
     TRY(check(init.model_selects_crash_mode() ? "--fault-model" : "--crash-mode",
               wanted.crash_mode == cluster.crash_mode,
               cluster.crash_mode == config::CrashMode::stop ? "crash mode stop" : "crash mode recovery"));
-    const consensus::StateFormat format = cluster.membership().state_formats().newest();
-    TRY(check("--state-format", wanted.state_format == format,
-              fmt::format("state format {}", static_cast<unsigned>(format))));
     TRY(check("--history-revisions", wanted.history_revisions == cluster.history_revisions,
               fmt::format("{} revisions of history", cluster.history_revisions)));
     TRY(check("--checkpoint-interval", wanted.checkpoint_interval == cluster.checkpoint_interval,

@@ -97,13 +97,6 @@ std::vector<CLI::Option*> add_rule_options(CLI::App* command, config::InitOption
                           "Allow fault injection (`loyal fault`, `loyal net` and others). Any admin key can then make "
                           "a replica crash or misbehave, so do not use this in production"),
         command
-            ->add_option("--state-format", options.state_format,
-                         "Storage format of the state. Choose 2 only if replicas, backups or state proofs must work "
-                         "with release 0.2.0; it is slower and limits keys to 480 bytes (default: 3)")
-            ->type_name("N")
-            ->transform(choice(std::map<std::string, consensus::StateFormat>{
-                {"2", consensus::StateFormat::linked_tables}, {"3", consensus::StateFormat::tree}})),
-        command
             ->add_option(
                 "--history-revisions", options.history_revisions,
                 fmt::format("Number of past revisions to keep for `loyal get --rev` and `loyal history`, from {} to {}",

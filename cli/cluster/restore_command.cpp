@@ -68,10 +68,6 @@ Result<void> check_chosen_size(const RestoreArguments& arguments, consensus::Fau
                                    given.fewer_faults);
 }
 
-std::optional<consensus::StateFormat> requested_format(const InitArguments& given) {
-    return given.has("--state-format") ? std::optional(given.options.state_format) : std::nullopt;
-}
-
 Answer<std::vector<config::Description>> described_members(const RestoreArguments& arguments) {
     std::vector<config::Description> members;
     for (const std::string& file : arguments.members) {
@@ -219,7 +215,6 @@ Answer<Exit> restore_file(const Globals& globals, const RestoreArguments& argume
     options.directory = arguments.directory;
     options.init = arguments.init.options;
     options.members = TRY(described_members(arguments));
-    options.state_format = requested_format(arguments.init);
     options.settle = [&arguments](const backup::BackupFacts& from, config::InitOptions& init) {
         settle_as(from.cluster, arguments.init, init);
     };
@@ -258,10 +253,8 @@ Answer<Exit> restore_file(const Globals& globals, const RestoreArguments& argume
 
 Answer<Exit> restore_etcd_file(const Globals& globals, const RestoreArguments& arguments,
                                const std::filesystem::path& file) {
-    if (arguments.keep_clients || !arguments.decrypt_with.empty() ||
-        arguments.init.options.state_format != consensus::StateFormat::tree) {
-        return refuse_input(
-            "restore: --keep-clients, --decrypt-with and --state-format 2 do not apply to an etcd snapshot; omit them");
+    if (arguments.keep_clients || !arguments.decrypt_with.empty()) {
+        return refuse_input("restore: --keep-clients and --decrypt-with do not apply to an etcd snapshot; omit them");
     }
     TRY(check_etcd_origin(globals, arguments.origin, arguments.file).map_error(origin_failure_of));
     TRY(check_chosen_size(arguments, consensus::FaultModel::byzantine).map_error(failure_of));
@@ -374,7 +367,6 @@ Answer<Exit> restore_directories(const Globals& globals, const RestoreArguments&
     options.directory = arguments.directory;
     options.init = arguments.init.options;
     options.members = TRY(described_members(arguments));
-    options.state_format = requested_format(arguments.init);
     options.settle = [&arguments](const config::Cluster& old, config::InitOptions& init) {
         settle_as(old, arguments.init, init);
     };
@@ -477,8 +469,7 @@ void add_restore_command(CLI::App& app, CommandContext& context) {
         "Create a new cluster from a backup or from surviving data\n"
         "The source is a backup file, an etcd snapshot, or the data directories of surviving replicas. --replicas, "
         "--fault-model, --history-revisions and --checkpoint-interval default to the old cluster's values. A state of "
-        "format 2 is converted to format 3, unless you give --state-format 2. If a cluster is selected, the source "
-        "must belong to it",
+        "format 2 is converted to format 3. If a cluster is selected, the source must belong to it",
         "loyal restore monday.lkv --replicas 4 ./new\n  loyal restore --from-data DATA-0 --from-data DATA-3 --cluster "
         "cluster.toml --replicas 4 ./new\n  loyal restore etcd-snapshot.db ./new\n  loyal cluster up ./new");
     command->add_option("file", arguments->file,

@@ -87,16 +87,10 @@ constexpr const char* first_state_name = "state.1";
 Result<void> build_genesis(const config::Cluster& cluster, const fs::path& directory, const Genesis& state) {
     kvstore::LmdbOptions lmdb;
     lmdb.path = directory;
-    lmdb.tables = kvstore::StateMachine::state_tables(cluster.first_state_format());
+    lmdb.tables = kvstore::StateMachine::state_tables();
     lmdb.lazy = true;
     auto store = TRY(kvstore::LmdbStore::open(lmdb));
-    const kvstore::StateRoot root{consensus::Height(0), cluster.genesis_state};
-    if (state.format == consensus::StateFormat::tree) {
-        TRY(load_tree(*store, root, state.stream));
-    } else {
-        TRY(build_state(*store, {kvstore::salt_of(cluster.salt_id()), cluster.checkpoint_interval}, root,
-                        state.records));
-    }
+    TRY(load_tree(*store, {consensus::Height(0), cluster.genesis_state}, state.stream));
     return store->sync();
 }
 
@@ -155,7 +149,6 @@ Result<config::Founders> founders_of(const std::vector<config::Description>& mem
 Result<config::InitReport> found_cluster(const fs::path& directory, config::InitOptions init, config::Founders founders,
                                          const config::Cluster* old, Genesis state,
                                          const RestoreParameters& parameters) {
-    init.state_format = state.format;
     init.genesis_state = state.root;
     init.genesis_cluster = state.origin;
     if (old != nullptr) {
@@ -197,19 +190,6 @@ Result<void> create_data_directory(const config::Cluster& cluster, std::uint16_t
     }
     TRY(config::write_birth_file(data, {cluster.cluster_id, id}));
     return config::raise_directory_feature_version(data, config::initial_directory_feature_version(cluster));
-}
-
-Result<consensus::StateFormat> restored_format(consensus::StateFormat old,
-                                               std::optional<consensus::StateFormat> requested,
-                                               consensus::StateFormat usual) {
-    if (old != consensus::StateFormat::tree) {
-        return requested.value_or(usual);
-    }
-    if (requested.value_or(old) != old) {
-        return fail(Errc::invalid_argument,
-                    "the state has format 3, which cannot be converted back to format 2; omit --state-format");
-    }
-    return old;
 }
 
 }  // namespace loyal::backup

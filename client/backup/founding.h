@@ -33,13 +33,11 @@ using Records = std::function<Result<void>(const TakeRecord&)>;
                                                    consensus::FaultModel model,
                                                    const std::optional<consensus::Policy>& policy = {});
 
-// The initial state of a new cluster. It has `stream` in state format 3, and `records` in format 2.
+// The initial state of a new cluster, in state format 3.
 struct Genesis {
-    consensus::StateFormat format = consensus::StateFormat::tree;
-    crypto::Digest origin = {};  // The new cluster's `genesis_cluster`, with which format 2 salts its hashes.
+    crypto::Digest origin = {};  // The new cluster's `genesis_cluster`.
     crypto::Digest root = {};
     TreeStream stream = {};
-    Records records = {};
 };
 
 // Initializes a new cluster in `directory`, with `state` in every replica's data directory, and records `parameters`
@@ -51,12 +49,5 @@ struct Genesis {
 // Creates `data`, which must be absent or empty, as found_cluster() does for the replica `id` of `cluster`.
 [[nodiscard]] Result<void> create_data_directory(const config::Cluster& cluster, std::uint16_t id,
                                                  const std::filesystem::path& data, const Genesis& state);
-
-// Returns the state format of a cluster that is restored from a state of format `old`. If `requested` is nullopt, a
-// state of format 3 keeps its format, and any other gets `usual`. Fails with Errc::invalid_argument if the state would
-// have to be converted back to format 2.
-[[nodiscard]] Result<consensus::StateFormat> restored_format(consensus::StateFormat old,
-                                                             std::optional<consensus::StateFormat> requested,
-                                                             consensus::StateFormat usual);
 
 }  // namespace loyal::backup

@@ -115,7 +115,7 @@ Result<void> Replay::write() {
         TRY(machine_->write_frozen(kvstore::Durability::lazy));
         machine_->drop_frozen();
     }
-    for (bool more = machine_->format() == consensus::StateFormat::tree; more;) {
+    for (bool more = is_tree(); more;) {
         more = TRY(kvstore::collect_garbage(store_));
     }
     return {};
@@ -137,33 +137,18 @@ Result<void> Replay::execute(const std::function<Result<consensus::BlockPtr>(con
 }
 
 Result<crypto::Digest> Replay::root() const {
-    if (format() == consensus::StateFormat::tree) {
+    if (is_tree()) {
         return tree_root_of(tree());
     }
     return root_of(salt_, [this](const TakeRecord& take) { return records(take); });
 }
 
 Result<void> Replay::convert() {
-    if (format() != consensus::StateFormat::tree) {
+    if (!is_tree()) {
         TRY(kvstore::convert_to_tree(store_));
         is_converted_ = true;
     }
     return {};
-}
-
-Result<void> Replay::set_clients(const std::vector<kvstore::ClientRecord>& clients) {
-    const kvstore::LinkedTable& table = kvstore::linked_table(kvstore::StateTable::clients);
-    const auto txn = TRY(store_.begin_write());
-    std::vector<Bytes> old;
-    TRY(each_entry(*txn, {kvstore::StateTable::clients, table},
-                   [&](const kvstore::LinkedEntry& entry) { old.emplace_back(entry.key.begin(), entry.key.end()); }));
-    for (const Bytes& key : old) {
-        TRY(table.erase(*txn, key));
-    }
-    for (const kvstore::ClientRecord& client : clients) {
-        TRY(table.put(*txn, consensus::client_id_of(client.key).bytes, kvstore::encode_client(client)));
-    }
-    return txn->commit(kvstore::Durability::lazy);
 }
 
 // Tables are sorted by key, not by leaf name, so this scans them several times and sorts one share of the buckets per

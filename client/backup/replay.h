@@ -31,9 +31,6 @@ class Replay {
 
     // ---- The methods below may be called only after execute() has run, except that `next` may call machine().
     [[nodiscard]] const kvstore::StateMachine& machine() const { return *machine_; }
-    [[nodiscard]] consensus::StateFormat format() const {
-        return is_converted_ ? consensus::StateFormat::tree : machine_->format();
-    }
     // Returns the root of the state, computed from its records.
     [[nodiscard]] Result<crypto::Digest> root() const;
     // Converts the state to format 3, unless it has that format already.
@@ -41,15 +38,12 @@ class Replay {
     // Returns the state, which must have format 3.
     [[nodiscard]] TreeStream tree() const { return stream_of(store_); }
 
-    // ---- The methods below also require that the state has format 2.
-    // Replaces the contents of the clients table with `clients`.
-    [[nodiscard]] Result<void> set_clients(const std::vector<kvstore::ClientRecord>& clients);
-    // Passes every record of the state to the callback `take`, in Merkle tree order. Uses at most 128 MiB of memory.
-    [[nodiscard]] Result<void> records(const TakeRecord& take) const;
-
  private:
     Replay(const config::Cluster& cluster, std::unique_ptr<ScratchStore> scratch);
     [[nodiscard]] Result<void> write();
+    [[nodiscard]] bool is_tree() const { return is_converted_ || machine_->format() == consensus::StateFormat::tree; }
+    // Passes every record of a state of format 2 to `take`, in Merkle tree order. Uses at most 128 MiB of memory.
+    [[nodiscard]] Result<void> records(const TakeRecord& take) const;
 
     const config::Cluster& cluster_;
     kvstore::Salt salt_;

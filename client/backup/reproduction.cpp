@@ -17,7 +17,17 @@ tl::unexpected<Error> not_reproduced(const std::string& why) {
 
 }  // namespace
 
+Result<void> check_restored_format(const config::Cluster& made) {
+    if (made.first_state_format() != consensus::StateFormat::tree) {
+        return fail(Errc::unauthentic,
+                    "the new cluster has state format 2, but a restore produces format 3; do not start the new "
+                    "cluster, and restore again with this release");
+    }
+    return {};
+}
+
 Result<Reproduction> Reproduction::of(const config::Cluster& made, RestoreParameters parameters) {
+    TRY(check_restored_format(made));
     if (parameters.time_ms > age_ms_of(consensus::Hlc()) + restorer_clock_error_ms) {
         return not_reproduced("the recorded time of the restore is more than a day ahead of this machine's clock");
     }
@@ -43,7 +53,6 @@ Result<Reproduction> Reproduction::of(const config::Cluster& made, RestoreParame
         result.init_.clients.push_back({name, client.rights});
     }
     result.init_.fault_model = made.fault_model;
-    result.init_.state_format = made.first_state_format();
     return result;
 }
 
@@ -100,8 +109,8 @@ Result<config::InitReport> Reproduction::confirm(const config::Founders& expecte
             fmt::format("the new cluster's state differs from your input: its root hash is {}, but should be {}",
                         made_.genesis_state.hex(), state.root.hex()));
     }
-    if (state.origin != made_.genesis_cluster || state.format != made_.first_state_format()) {
-        return not_reproduced("the new cluster.toml misstates the origin or the format of its state");
+    if (state.origin != made_.genesis_cluster) {
+        return not_reproduced("the new cluster.toml misstates the origin of its state");
     }
     if (expected.policy != made_.policy) {
         return not_reproduced("the new cluster.toml has another governance policy than the restore produces");

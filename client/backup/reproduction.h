@@ -13,6 +13,10 @@ namespace loyal::backup {
 // How far a time that the restorer chose may be ahead of this machine's clock.
 inline constexpr std::uint64_t restorer_clock_error_ms = 86'400'000;
 
+// Fails unless `made` began in state format 3, as every restored cluster does. The root hash of a state must not be
+// accepted for a cluster that would read it in another format.
+[[nodiscard]] Result<void> check_restored_format(const config::Cluster& made);
+
 class Reproduction {
  public:
     // Checks that the parameters fit the new cluster `made`.

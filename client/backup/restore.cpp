@@ -34,7 +34,7 @@ class Restoring {
  private:
     using Clients = std::vector<kvstore::ClientRecord>;
 
-    [[nodiscard]] Result<Genesis> genesis(const BackupFacts& from, StateFormat format, const Clients& clients) const;
+    [[nodiscard]] Result<Genesis> genesis(const BackupFacts& from, const Clients& clients) const;
     [[nodiscard]] Result<BackupFacts> verify();
     [[nodiscard]] Result<void> read_again(const TakeRecord& take, const OnVersion& take_version = {}) const;
     [[nodiscard]] Result<config::InitReport> found(const BackupFacts& from, const config::InitOptions& init,
@@ -60,7 +60,6 @@ Result<BackupFacts> Restoring::verify() {
     kvstore::SortedRecordFeed tree(nodes);
     const auto add = [&](const BackupFacts& so_far, const kvstore::StateRecord& record) -> Result<void> {
         if (!linked) {
-            TRY(restored_format(so_far.format, options_.state_format, so_far.format));  // Fail before the slow part.
             linked.emplace(kvstore::salt_of(so_far.cluster.salt_id()));
             if (skipped_ == 0) {
                 skipped_ = numbers_to_skip(age_ms_of(so_far.proof.block.hlc, now_ms_));
@@ -109,7 +108,6 @@ Result<config::InitReport> Restoring::found(const BackupFacts& from, const confi
     if (reproduction != nullptr) {
         TRY(reproduction->check_last_block(last));
     }
-    const StateFormat format = TRY(restored_format(from.format, options_.state_format, init.state_format));
     config::Founders founders =
         TRY(reproduction != nullptr ? reproduction->founders() : founders_of(options_.members, init.fault_model));
     const bool drops_approvers = options_.drops_approvers && old_clients_ && !founders.clients.empty();
@@ -121,7 +119,7 @@ Result<config::InitReport> Restoring::found(const BackupFacts& from, const confi
     } else if (!options_.ungoverned) {
         TRY(check_not_governed(from.cluster.membership().configuration(), "pass --keep-clients"));
     }
-    const Genesis state = TRY(genesis(from, format, clients));
+    const Genesis state = TRY(genesis(from, clients));
     if (reproduction != nullptr) {
         return reproduction->confirm(founders, state);
     }
@@ -131,28 +129,25 @@ Result<config::InitReport> Restoring::found(const BackupFacts& from, const confi
     return found_cluster(options_.directory, init, founders, &from.cluster, state, parameters);
 }
 
-Result<Genesis> Restoring::genesis(const BackupFacts& from, StateFormat format, const Clients& clients) const {
+Result<Genesis> Restoring::genesis(const BackupFacts& from, const Clients& clients) const {
     // Client records change the root, and computing it again takes another pass over the file.
     if (from.format == StateFormat::tree) {
         const TreeStream stream = tree_with_clients(
             [this](const TreeVisitor& visitor) { return read_again(visitor.record, visitor.version); }, clients);
         const crypto::Digest root = TRY(clients.empty() ? Result<crypto::Digest>(root_) : tree_root_of(stream));
-        return Genesis{format, from.cluster.salt_id(), root, stream};
+        return Genesis{from.cluster.salt_id(), root, stream};
     }
     const kvstore::Salt salt = kvstore::salt_of(from.cluster.salt_id());
     const Records records =
         records_with_clients([this](const TakeRecord& take) { return read_again(take); }, salt, clients);
     const crypto::Digest root = TRY(clients.empty() ? Result<crypto::Digest>(root_) : root_of(salt, records));
-    if (format == StateFormat::linked_tables) {
-        return Genesis{format, from.cluster.salt_id(), root, {}, records};
-    }
     // The conversion leaves the tables of format 2 in its store, so the new cluster gets a copy of the tree alone.
     const std::shared_ptr<ScratchStore> scratch = TRY(ScratchStore::open(scratch_directory_for(options_.directory)));
     TRY(build_state(scratch->store(), {salt, from.cluster.checkpoint_interval}, {consensus::Height(0), root}, records));
     TRY(kvstore::convert_to_tree(scratch->store()));
     const kvstore::TreeRoots roots =
         TRY(scratch->store().begin_read().and_then([](const auto& txn) { return kvstore::read_tree_roots(*txn); }));
-    return Genesis{format, from.cluster.salt_id(), roots.current.node.digest,
+    return Genesis{from.cluster.salt_id(), roots.current.node.digest,
                    [scratch](const TreeVisitor& visitor) { return stream_of(scratch->store())(visitor); }};
 }
 
@@ -182,12 +177,11 @@ std::vector<config::ClientEntry> clients_beyond(const std::vector<config::Client
 
 Result<std::optional<RestoreCheck>> Restoring::compare_with(const config::Cluster& made) {
     const BackupFacts from = TRY(verify());
-    const StateFormat format = made.first_state_format();
     if (!old_clients_) {
         if (made.policy) {
             return std::nullopt;
         }
-        const Genesis state = TRY(genesis(from, format, {}));
+        const Genesis state = TRY(genesis(from, {}));
         return state.root == made.genesis_state ? std::optional(RestoreCheck{made.clients}) : std::nullopt;
     }
     // cluster.toml does not record whether the approvers are those of the backup or came with the new members, and
@@ -205,7 +199,7 @@ Result<std::optional<RestoreCheck>> Restoring::compare_with(const config::Cluste
         if (founders.policy != made.policy) {
             continue;
         }
-        const Genesis state = TRY(genesis(from, format, clients));
+        const Genesis state = TRY(genesis(from, clients));
         if (state.root == made.genesis_state) {
             return RestoreCheck{clients_beyond(with_old_approvers.clients, made.clients)};
         }
@@ -301,10 +295,10 @@ Result<RestoreCheck> check_restored(const std::filesystem::path& file, const Dec
                                            " revisions; use the number that `loyal restore` printed");
     }
     const config::Cluster& made = restored.founded();
-    if (made.genesis_cluster != from.cluster.salt_id() ||
-        !restored_format(from.format, made.first_state_format(), from.format)) {
+    if (made.genesis_cluster != from.cluster.salt_id()) {
         return fail(Errc::unauthentic, "the cluster was not restored from a backup of this backup's cluster");
     }
+    TRY(check_restored_format(made));
     RestoreOptions options;
     options.file = file;
     options.decryption = decryption;

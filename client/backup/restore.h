@@ -42,9 +42,6 @@ struct RestoreOptions {
     // Callback for overall progress. It covers both passes over the file: verifying and restoring.
     OnProgress on_progress;
     std::uint64_t now_ms = 0;  // The current time in ms since 1970. 0 means the system clock.
-    // The state format that the new cluster must have. If it is nullopt, a backup of format 3 keeps its format, and a
-    // backup of format 2 gets `init.state_format`.
-    std::optional<consensus::StateFormat> state_format = {};
     // If true, the old clients keep their keys and permissions (kept_clients.h). Otherwise new clients are created.
     bool keep_clients = false;
     bool ungoverned = false;       // If false, the restore fails rather than replace the clients of a governed cluster.
@@ -62,8 +59,7 @@ struct RestoreReport {
 };
 
 // Creates a new cluster from a backup. Verifies the whole file before writing anything, and leaves nothing behind on
-// failure. Returns the errors of verify_backup and init_cluster, and Errc::invalid_argument if format 2 is requested
-// for a backup of format 3.
+// failure. Returns the errors of verify_backup and init_cluster. A backup of state format 2 is converted to format 3.
 [[nodiscard]] Result<RestoreReport> restore_backup(const RestoreOptions& options);
 
 // Repeats a restore to check it (reproduction.h). `options` must have the `file`, `check_origin` and a

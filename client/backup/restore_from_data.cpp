@@ -74,8 +74,7 @@ class DataRestoring {
 
     [[nodiscard]] Result<void> found();
     // These two methods return the new state in one state format. `clients` are the records of its table `clients`.
-    [[nodiscard]] Result<Genesis> linked_genesis(const std::vector<kvstore::ClientRecord>& clients);
-    [[nodiscard]] Result<Genesis> tree_genesis(const std::vector<kvstore::ClientRecord>& clients);
+    [[nodiscard]] Result<Genesis> genesis(const std::vector<kvstore::ClientRecord>& clients);
     // Passes on a record of the old state as the new cluster must store it, if at all.
     [[nodiscard]] Result<void> restore(const kvstore::StateRecord& record, const TakeRecord& take);
     void collect_client_keys(const kvstore::ClientDirectory& clients, config::Founders& founders) const;
@@ -424,23 +423,7 @@ Result<void> DataRestoring::restore(const kvstore::StateRecord& record, const Ta
     return restored ? take(std::move(*restored)) : Result<void>();
 }
 
-Result<Genesis> DataRestoring::linked_genesis(const std::vector<kvstore::ClientRecord>& clients) {
-    TRY(state_->set_clients(clients));
-    const Records records = [this](const TakeRecord& take) {
-        report_.keys = 0;
-        return state_->records([&](const kvstore::StateRecord& record) -> Result<void> {
-            if (record.table == kvstore::StateTable::keys) {
-                const auto key = TRY(kvstore::decode_key_record(record.content));
-                report_.keys += key.deleted() ? 0U : 1U;
-            }
-            return record.table == kvstore::StateTable::clients ? take(record) : restore(record, take);
-        });
-    };
-    const crypto::Digest root = TRY(root_of(kvstore::salt_of(cluster().salt_id()), records));
-    return Genesis{StateFormat::linked_tables, cluster().salt_id(), root, {}, records};
-}
-
-Result<Genesis> DataRestoring::tree_genesis(const std::vector<kvstore::ClientRecord>& clients) {
+Result<Genesis> DataRestoring::genesis(const std::vector<kvstore::ClientRecord>& clients) {
     TRY(state_->convert());
     const TreeStream without_clients = [this](const TreeVisitor& visitor) -> Result<void> {
         report_.keys = 0;
@@ -456,7 +439,7 @@ Result<Genesis> DataRestoring::tree_genesis(const std::vector<kvstore::ClientRec
     };
     const TreeStream stream = tree_with_clients(without_clients, clients);
     const crypto::Digest root = TRY(tree_root_of(stream));
-    return Genesis{StateFormat::tree, cluster().salt_id(), root, stream};
+    return Genesis{cluster().salt_id(), root, stream};
 }
 
 Result<void> DataRestoring::found() {
@@ -472,7 +455,6 @@ Result<void> DataRestoring::found() {
     if (options_.settle) {
         options_.settle(cluster(), init);
     }
-    const StateFormat format = TRY(restored_format(state_->format(), options_.state_format, init.state_format));
     config::Founders founders =
         TRY(reproduction_ != nullptr ? reproduction_->founders() : founders_of(options_.members, init.fault_model));
     std::vector<kvstore::ClientRecord> recorded;
@@ -487,7 +469,7 @@ Result<void> DataRestoring::found() {
     }
     report_.skipped = numbers_to_skip(age_ms_of(machine.hlc(), parameters.time_ms));
     step("computing the new state");
-    const Genesis state = TRY(format == StateFormat::tree ? tree_genesis(recorded) : linked_genesis(recorded));
+    const Genesis state = TRY(genesis(recorded));
     if (reproduction_ != nullptr) {
         report_.made = TRY(reproduction_->confirm(founders, state));
         return {};

@@ -44,9 +44,6 @@ struct DataRestoreOptions {
     // Called with a warning when a directory is corrupt or cannot be relied on.
     std::function<void(const std::string&)> on_note;
     std::function<void(const std::string& step)> on_step;
-    // The state format that the new cluster must have. If it is nullopt, a state of format 3 keeps its format, and a
-    // state of format 2 gets `init.state_format`.
-    std::optional<consensus::StateFormat> state_format = {};
 };
 
 struct DirectoryReport {

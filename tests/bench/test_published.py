@@ -361,7 +361,7 @@ def test_the_benchmark_script_accepts_parts_after_an_option():
 
 
 @pytest.mark.parametrize(
-    "words", ["published --state-format 2", "published --no-etcd", "published --only 1m", "clients --write-docs"]
+    "words", ["published --no-etcd", "published --only 1m", "clients --write-docs"]
 )
 def test_the_benchmark_script_refuses_to_publish_results_with_custom_settings_or_a_subset_of_cases(words):
     with pytest.raises(SystemExit):

@@ -10,6 +10,7 @@
 #include <fmt/ranges.h>
 
 #include "crypto/identity.h"
+#include "tests/unit/config/format_2.h"
 
 namespace loyal::durability {
 
@@ -32,12 +33,13 @@ config::Cluster make_cluster(const fs::path& directory, const FleetOptions& opti
     init.fault_model = options.fault_model;
     init.base_port = 0;
     init.experiments = true;
-    init.state_format = Fleet::state_format;
     Result<config::InitReport> made = config::init_cluster(directory, init);
     if (!made) {
         cannot("a cluster cannot be made", made.error());
     }
-    config::Cluster cluster = std::move(made->cluster);
+    config::Cluster cluster = Fleet::state_format == consensus::StateFormat::tree
+                                  ? std::move(made->cluster)
+                                  : config::test::rewrite_as_format_2(directory);
     if (!ports.reserve(config::render_cluster(cluster))) {
         for (const auto& entry : fs::directory_iterator(directory)) {
             fs::remove_all(entry);

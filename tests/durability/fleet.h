@@ -41,7 +41,7 @@ using Environment = std::map<std::string, std::string>;
 class Fleet {
  public:
     // The state format of all clusters of this run. Set it before the first one is created.
-    static inline consensus::StateFormat state_format = config::InitOptions().state_format;
+    static inline consensus::StateFormat state_format = consensus::StateFormat::tree;
 
     // Throws std::runtime_error if the cluster cannot be created.
     Fleet(const std::filesystem::path& directory, FleetOptions options);

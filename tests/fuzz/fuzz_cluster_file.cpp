@@ -23,7 +23,7 @@ void require(bool truth) {
 const std::string& genuine() {
     static const std::string text = [] {
         config::Cluster cluster;
-        cluster.instance = config::instance_with(consensus::StateFormat::tree, "00112233445566778899aabbccddeeff");
+        cluster.instance = config::new_instance("00112233445566778899aabbccddeeff");
         for (std::uint16_t i = 0; i < 4; ++i) {
             std::array<std::uint8_t, 32> seed{};
             seed.fill(static_cast<std::uint8_t>(i + 1));

@@ -31,10 +31,16 @@ def at_end():
 
 
 @pytest.fixture
-def cluster(request, tmp_path, at_end):
+def state_format():
+    """A test overrides this with a parameter of the same name."""
+    return 3
+
+
+@pytest.fixture
+def cluster(request, tmp_path, at_end, state_format):
     """An indirect parameter gives further options of `loyal cluster init`."""
     at_end.callback(shutil.rmtree, tmp_path)
-    return Cluster(tmp_path, at_end, getattr(request, "param", ""))
+    return Cluster(tmp_path, at_end, getattr(request, "param", ""), state_format)
 
 
 @pytest.fixture

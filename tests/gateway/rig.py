@@ -13,6 +13,7 @@ import time
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "operations"))
+from format_2 import rewrite_as_format_2  # noqa: E402
 from reserved_ports import init_on_reserved_ports  # noqa: E402
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -108,11 +109,13 @@ class Endpoint:
 
 
 class Cluster:
-    def __init__(self, folder, at_end, options=""):
+    def __init__(self, folder, at_end, options="", state_format=3):
         self.folder, self.at_end = folder / "cluster", at_end
         self.kills = 0
         init = "cluster init --replicas 4 --base-port 0 --experiments --client reader=read --client writer=write "
         init_on_reserved_ports(lambda: self.loyal(init + options), self.folder, at_end)
+        if state_format == 2:
+            rewrite_as_format_2(self.folder)
         at_end.callback(self.loyal, "cluster down")
         self.loyal("cluster up")
 

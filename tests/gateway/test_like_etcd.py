@@ -9,7 +9,7 @@ from test_cache import cached, reads
 
 KEYS = ["\0", "a", "a\0", "ab", "b", "c", "c" * 480, "\xff"]
 # Format 2 has its own handling of long range bounds and of large counts.
-in_each_format = pytest.mark.parametrize("cluster", ["", "--state-format 2"], ids=["default", "format2"], indirect=True)
+in_each_format = pytest.mark.parametrize("state_format", [3, 2], ids=["default", "format2"])
 
 
 def plain(answer):

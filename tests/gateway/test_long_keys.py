@@ -35,7 +35,7 @@ def test_state_format_3_accepts_keys_of_4096_bytes(tmp_path: Path, at_end: conte
 
 
 def test_state_format_2_rejects_keys_over_480_bytes(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
-    cluster = Cluster(tmp_path, at_end, "--state-format 2")
+    cluster = Cluster(tmp_path, at_end, state_format=2)
     gateway = cluster.gateway()
     key = "k" * 481
     records = tmp_path / "records.tsv"

@@ -73,7 +73,7 @@ def open_stream(gateway, at_end):
     return etcdrpc.MaintenanceStub(channel).Snapshot(etcdrpc.SnapshotRequest(), 5 * PATIENCE_S)
 
 
-@pytest.mark.parametrize("cluster", ["", "--state-format 2"], indirect=True)
+@pytest.mark.parametrize("state_format", [3, 2], ids=["default", "format2"])
 def test_a_snapshot_under_load_restores_every_key(cluster, start):
     gateway, over, acknowledged = start(), threading.Event(), []
     fill_randomly(gateway)

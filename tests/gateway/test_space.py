@@ -13,7 +13,7 @@ MIB = 1 << 20
 
 def start(folder: Path, at_end: contextlib.ExitStack, state_format: int) -> Cluster:
     at_end.callback(shutil.rmtree, folder)
-    return Cluster(folder, at_end, f"--checkpoint-interval 32 --state-format {state_format}")
+    return Cluster(folder, at_end, "--checkpoint-interval 32", state_format)
 
 
 def replicas_with_marker(cluster: Cluster, files: str = "**/*") -> set[str]:

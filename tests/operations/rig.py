@@ -16,6 +16,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, TypeVar
 
+from format_2 import rewrite_as_format_2
 from reserved_ports import RECENT_PORTS, init_on_reserved_ports, reserve_ports
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -102,13 +103,15 @@ class Cluster:
     """In one folder, as `loyal cluster init` makes it; it is down at the end of the test."""
 
     def __init__(self, folder: Path, at_end: contextlib.ExitStack, options: str = "--replicas 4 --experiments",
-                 up: bool = True, programs: Path = PROGRAMS) -> None:
+                 up: bool = True, programs: Path = PROGRAMS, state_format: int = 3) -> None:
         self.folder, self.programs = folder, programs
         self.command = f"loyal --cluster {folder}"
         if (folder / "cluster.toml").exists():
             reserve_ports(folder / "cluster.toml", at_end)
         else:
             init_on_reserved_ports(lambda: self.loyal(f"cluster init --base-port 0 {options}"), folder, at_end)
+            if state_format == 2:
+                rewrite_as_format_2(folder)
         at_end.callback(self.loyal, "cluster down", None)
         if up:
             self.loyal("cluster up")

@@ -1,13 +1,11 @@
 """`loyal cluster check-restore`: a member reproduces a restore, and finds what a dishonest restorer has changed."""
-import base64
 import contextlib
-import hashlib
 import json
 import shutil
-import struct
 import tomllib
 
 import pytest
+from format_2 import cluster_id
 from rig import Cluster, run
 from test_governed import notes_of, start
 from test_members import ORGS, Party, assemble
@@ -58,25 +56,6 @@ def check(options=f"{OWN} {DATA}", code=0):
 
 def codes(findings):
     return {each["code"] for each in findings}
-
-
-def cluster_id(text):
-    """Computes the ID of a restored Byzantine cluster without a policy, as a forger would."""
-    def sized(word):
-        return struct.pack("<I", len(word)) + word.encode()
-
-    file = tomllib.loads(text)
-    head = file["cluster"]
-    data = sized(head["instance"]) + struct.pack("<HBH", head["protocol_version"], 1, len(file["replica"]))
-    data += b"".join(struct.pack("<H", each["id"]) + base64.b64decode(each["public_key"]) for each in file["replica"])
-    data += struct.pack("<I", len(file["client"]))
-    for each in sorted(file["client"], key=lambda client: client["name"]):
-        rights = sum({"read": 1, "write": 2, "admin": 4}[right] for right in each["rights"])
-        data += sized(each["name"]) + base64.b64decode(each["public_key"]) + bytes([rights])
-    data += sized(head["hash"]) + sized(head["signature"])
-    data += sized("genesis") + bytes.fromhex(head["genesis_state"] + head["genesis_cluster"])
-    data += sized("approvals") + bytes([head["approvals"]]) if "approvals" in head else b""
-    return hashlib.blake2b(data, digest_size=32, person=b"cluster").hexdigest()
 
 
 @pytest.mark.parametrize("source, given",
@@ -229,7 +208,7 @@ def test_check_restore_detects_changed_member_keys_and_governance_policy(tmp_pat
 
 def test_a_journal_continues_through_every_kind_of_restore(tmp_path, at_end, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    cluster = Cluster(tmp_path / "old", at_end, "--replicas 4 --state-format 2")
+    cluster = Cluster(tmp_path / "old", at_end, "--replicas 4", state_format=2)
     cluster.loyal("put before 1")
     cluster.loyal("members set state_format=3 --timeout 90s")
     cluster.loyal("rule set pay/ creator-only --journal")

@@ -31,7 +31,7 @@ def test_a_restore_keeps_the_lock_idle_time_and_still_rejects_old_fencing_tokens
 
 
 def test_restoring_a_cluster_that_never_deletes_idle_locks_keeps_that_cleanup_disabled(tmp_path, at_end):
-    old = Cluster(tmp_path / "old", at_end, "--state-format 2")
+    old = Cluster(tmp_path / "old", at_end, "", state_format=2)
     old.loyal("put k v")
     old.loyal(f"backup {tmp_path}/b.lkv")
     old.loyal(f"restore {tmp_path}/b.lkv {tmp_path}/new --base-port 0")

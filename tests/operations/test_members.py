@@ -7,7 +7,6 @@ import signal
 import socket
 import subprocess
 import tomllib
-from pathlib import Path
 
 import pytest
 from reserved_ports import reserve_ports
@@ -136,16 +135,6 @@ def test_every_organization_assembles_the_same_cluster_file_and_can_check_it(tmp
     check("--key org-b/org-b.key", 6)
     (tmp_path / "x/cluster.toml").write_text(text.replace('advertise = "127.0.0.1"', 'advertise = "127.0.0.2"'))
     check("org-b/org-b.toml", 6)
-
-
-def test_regenerating_cluster_toml_keeps_its_state_format_version(tmp_path: Path, parties: list[Party]) -> None:
-    assemble(tmp_path / "old", parties, "--state-format 2")
-    assemble(tmp_path / "new", parties)
-    before = (tmp_path / "old/cluster.toml").read_text()
-    assert before != (tmp_path / "new/cluster.toml").read_text()
-    assemble(tmp_path / "old", parties)
-    assemble(tmp_path / "old", parties, "--state-format 3", code=2)
-    assert (tmp_path / "old/cluster.toml").read_text() == before
 
 
 def test_cluster_assemble_rejects_tampered_or_duplicate_member_description_files(tmp_path, parties):

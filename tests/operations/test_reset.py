@@ -15,8 +15,8 @@ def files_of(directory):
 
 
 def test_cluster_reset_regenerates_the_cluster_id_and_key_pairs_but_keeps_settings_and_user_files(tmp_path, at_end):
-    options = "--replicas 3 --experiments --fault-model crash-stop --client app=read --state-format 2"
-    cluster = Cluster(tmp_path / "cluster", at_end, options, up=False)
+    options = "--replicas 3 --experiments --fault-model crash-stop --client app=read"
+    cluster = Cluster(tmp_path / "cluster", at_end, options, up=False, state_format=2)
     file = cluster.folder / "cluster.toml"
     edit(file, "window = 8", "window = 4")
     file.write_text(re.sub(r"heartbeat_ms = \d+", "heartbeat_ms = 77", file.read_text()))
@@ -33,7 +33,8 @@ def test_cluster_reset_regenerates_the_cluster_id_and_key_pairs_but_keeps_settin
     assert settings[0] == settings[1]
     assert not set(IDENTITY.findall(before)) & set(IDENTITY.findall(file.read_text()))
     assert all(each.read_text() == "# mine" for each in mine)
-    cluster.loyal("cluster up --state-format 2")
+    cluster.loyal("cluster up")
+    assert cluster.json("members --timeout 60s")["settings"]["state_format"] == 3
     cluster.loyal("get a --as app --timeout 60s", 1)
 
 

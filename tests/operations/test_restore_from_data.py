@@ -77,8 +77,7 @@ def spoil(file):
 def ended_once(tmp_path_factory, request):
     """With a stable checkpoint, blocks above it, and a copy of replica 1's folder from before."""
     with contextlib.ExitStack() as at_end:
-        cluster = Cluster(tmp_path_factory.mktemp("ended") / "cluster", at_end,
-                          f"{SMALL} --state-format {request.param}")
+        cluster = Cluster(tmp_path_factory.mktemp("ended") / "cluster", at_end, SMALL, state_format=request.param)
         write_blocks(cluster, 10, "early")
         cluster.loyal("cluster down")
         subprocess.run(["cp", "-a", data(cluster, 1), data(cluster, "old-copy")], check=True)
@@ -166,10 +165,9 @@ def test_a_restore_loses_no_write_if_one_of_two_survivors_lagged(tmp_path, at_en
     assert everything(restored(cluster, at_end)) == items
 
 
-@pytest.mark.parametrize("old_format, new_format", [(2, 2), (2, 3), (3, 3)])
-def test_a_restore_keeps_client_keys_and_permissions_and_raises_fencing_tokens(
-        tmp_path, at_end, old_format, new_format):
-    cluster = Cluster(tmp_path / "cluster", at_end, f"--state-format {old_format}")
+@pytest.mark.parametrize("old_format", [2, 3])
+def test_a_restore_keeps_client_keys_and_permissions_and_raises_fencing_tokens(tmp_path, at_end, old_format):
+    cluster = Cluster(tmp_path / "cluster", at_end, "", state_format=old_format)
     cluster.loyal("put app/old 1")
     cluster.loyal("auth add-client app")
     cluster.loyal("auth grant app rw --prefix app/")
@@ -179,8 +177,8 @@ def test_a_restore_keeps_client_keys_and_permissions_and_raises_fencing_tokens(
     rights = cluster.json("--as boss auth list")["clients"]
     cluster.loyal("cluster down")
 
-    report = restore(cluster, [0, 2], f"--replicas 7 --state-format {new_format}")
-    assert (report["state_format"], report["keys"]) == (new_format, 1)
+    report = restore(cluster, [0, 2], "--replicas 7")
+    assert (report["state_format"], report["keys"]) == (3, 1)
     assert (report["n"], report["keys_copied"]) == (7, ["app", "boss", "default"])
     new = restored(cluster, at_end)
     assert new.json("--as boss auth list")["clients"] == rights
@@ -264,7 +262,7 @@ def test_a_restore_from_a_data_directory_without_its_consensus_log_requires_the_
 
 def test_a_restore_combines_directories_from_before_and_after_a_format_conversion(
         tmp_path: Path, at_end: contextlib.ExitStack) -> None:
-    cluster = Cluster(tmp_path / "cluster", at_end, f"{SMALL} --state-format 2")
+    cluster = Cluster(tmp_path / "cluster", at_end, SMALL, state_format=2)
     write_blocks(cluster, 70, "early")
     settle(cluster)
     kill(cluster, 3)
@@ -279,7 +277,6 @@ def test_a_restore_combines_directories_from_before_and_after_a_format_conversio
         formats = {each: cluster.json(f"inspect {data(cluster, each)}")["state"]["state_format"]
                    for each in expected_folders}
         assert formats == expected_folders
-        assert "cannot be converted back" in restore(cluster, [0, 1], "--state-format 2", code=2)
         report = restore(cluster, expected_folders)
         assert (report["complete"], report["basis"], report["state_format"]) == (True, "checkpoint", 3)
         assert [each["damage"] for each in report["folders"]] == [[]] * len(expected_folders)

@@ -105,16 +105,13 @@ def test_a_governed_cluster_is_restored_with_its_policy(tmp_path, at_end):
     assert "2 clients keep" in run(f"{restore} other {successors}", cwd=tmp_path)
 
 
-def test_a_state_format_2_backup_keeps_its_registered_clients_when_restored_into_format_2_or_3(tmp_path, at_end):
-    cluster = Cluster(tmp_path / "cluster", at_end, "--state-format 2")
+def test_a_state_format_2_backup_keeps_its_registered_clients_when_restored(tmp_path, at_end):
+    cluster = Cluster(tmp_path / "cluster", at_end, "", state_format=2)
     clients = add_clients(cluster)
     cluster.loyal("--as admin backup b.lkv")
     cluster.loyal("cluster down")
-    for state_format in (2, 3):
-        cluster.loyal(f"restore b.lkv new{state_format} --base-port 0 --keep-clients --state-format {state_format}")
-        new = Cluster(tmp_path / f"new{state_format}", at_end, up=False)
-        check_restored(cluster, new, clients)
-        new.loyal("cluster down")
+    cluster.loyal("restore b.lkv new --base-port 0 --keep-clients")
+    check_restored(cluster, Cluster(tmp_path / "new", at_end, up=False), clients)
 
 
 @pytest.mark.parametrize("options, complaint", [

@@ -6,8 +6,9 @@ import os
 import random
 import signal
 
+import pytest
 from load import Load
-from rig import SEED, Cluster, Running, soon
+from rig import SEED, Cluster, Running, run, soon
 
 WAIT = "--timeout 300s"
 KEYS = 1_000_000 if os.environ.get("LOYAL_LONG") else 30_000
@@ -17,8 +18,15 @@ def formats_of(cluster):
     return {row.get("settings", {}).get("state_format") for row in cluster.status().values()}
 
 
+@pytest.mark.parametrize("command", ["cluster init new", "cluster up new", "cluster assemble new a.toml --ungoverned",
+                                     "restore b.lkv new"])
+def test_no_command_creates_a_cluster_in_state_format_2(tmp_path, command):
+    assert "--state-format" in run(f"loyal {command} --state-format 2", 2, tmp_path)
+    assert not (tmp_path / "new").exists()
+
+
 def test_a_state_format_upgrade_keeps_revisions_history_leases_and_fencing_tokens(tmp_path, at_end):
-    cluster = Cluster(tmp_path / "cluster", at_end, "--state-format 2 --checkpoint-interval 32")
+    cluster = Cluster(tmp_path / "cluster", at_end, "--checkpoint-interval 32", state_format=2)
     lease = cluster.json("lease grant 1h")["lease"]
     for line in ("put a 1", "put a 2", "del a", "put a 3", f"put b 1 --lease {lease}", "lock l -- true"):
         cluster.loyal(line)
@@ -43,7 +51,7 @@ def test_a_state_format_upgrade_keeps_revisions_history_leases_and_fencing_token
 
 
 def test_a_state_format_upgrade_under_load_loses_no_data_despite_a_byzantine_replica_and_crashes(tmp_path, at_end):
-    cluster = Cluster(tmp_path / "cluster", at_end, "--state-format 2 --experiments --checkpoint-interval 256")
+    cluster = Cluster(tmp_path / "cluster", at_end, "--experiments --checkpoint-interval 256", state_format=2)
     keys = tmp_path / "keys.tsv"
     keys.write_text("".join(f"key/{number:08}\t{number:0256}\n" for number in range(KEYS)))
     cluster.loyal(f"{WAIT} import {keys}")

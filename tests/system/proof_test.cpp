@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/system/cluster.h"
+#include "tests/unit/config/format_2.h"
 
 namespace loyal::system_test {
 namespace {
@@ -98,8 +99,9 @@ TEST(CliProofEndToEnd, verify_rejects_tampered_foreign_and_non_proof_files) {
 TEST(CliProofEndToEnd, with_the_older_state_format_2_single_key_proofs_verify_and_range_proofs_are_refused) {
     for (const char* model : {"byzantine", "crash"}) {
         const bool crash = std::string(model) == "crash";
-        ClusterOfProcesses cluster({"--fault-model", model, "--replicas", crash ? "3" : "4", "--experiments",
-                                    "--checkpoint-interval", "32", "--state-format", "2"});
+        ClusterOfProcesses cluster(
+            {"--fault-model", model, "--replicas", crash ? "3" : "4", "--experiments", "--checkpoint-interval", "32"});
+        config::test::rewrite_as_format_2(cluster.directory());
         cluster.up();
         const Ran range = cluster.loyal({"get", "--prefix", "k", "--proof-state", cluster.path("range")});
         EXPECT_EQ(range.exit, 2);

@@ -55,7 +55,7 @@ class EtcdRestoring {
 
  private:
     Genesis genesis(const crypto::Digest& root) {
-        return {consensus::StateFormat::tree, crypto::digest_of("origin", view_of("etcd")), root, stream(0.7, 0.3)};
+        return {crypto::digest_of("origin", view_of("etcd")), root, stream(0.7, 0.3)};
     }
 
     EtcdRestoreReport report(config::InitReport made) {

@@ -77,9 +77,6 @@ def arguments(words: list[str]) -> argparse.Namespace:
     parser.add_argument(
         "--release", type=directory, metavar="DIR", help="in the part independent, also measure the programs in DIR"
     )
-    parser.add_argument(
-        "--state-format", type=int, choices=(2, 3), help="state format of the LoyalKV clusters (not in the part wan)"
-    )
     parser.add_argument("--no-etcd", action="store_true", help="measure only LoyalKV")
     parser.add_argument(
         "--tools",
@@ -109,8 +106,8 @@ def arguments(words: list[str]) -> argparse.Namespace:
     if not 1 <= chosen.shrink <= 1_000:
         parser.error("--shrink must be between 1 and 1000")
     chosen.published = "published" in chosen.part
-    if chosen.published and (not chosen.with_etcd or chosen.state_format or chosen.only or "quick" in chosen.part):
-        parser.error("`published` has fixed cases: remove quick, --only, --no-etcd, --against and --state-format")
+    if chosen.published and (not chosen.with_etcd or chosen.only or "quick" in chosen.part):
+        parser.error("`published` has fixed cases: remove quick, --only, --no-etcd and --against")
     if chosen.write_docs and not chosen.published:
         parser.error("--write-docs needs the part `published`")
     return chosen
@@ -240,7 +237,7 @@ def main() -> int:
         place = Place(
             chosen.bin or BUILT, Path(scratch), chosen.tools or BUILT, chosen.out, chosen.against, chosen.with_etcd
         )
-        place = replace(place, state_format=chosen.state_format, release=chosen.release)
+        place = replace(place, release=chosen.release)
         failed = run_parts(names, place, chosen, report)
     print(table(report.parts))
     print(f"{chosen.out / 'bench.json'}\n{chosen.out / 'bench.html'}")

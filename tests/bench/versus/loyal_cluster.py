@@ -134,7 +134,6 @@ def loyal_cluster(
         "--base-port",
         "0",
         *(["--experiments"] if experiments else []),
-        *(["--state-format", str(place.state_format)] if place.state_format else []),
         *(word for number in range(1, clients) for word in ("--client", f"bench{number}=read,write")),
     ]
     pids: list[int] = []

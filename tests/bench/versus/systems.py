@@ -22,7 +22,6 @@ class Place:
     out: Path = TREE / "build/bench"
     against: Path | None = None  # the programs of another build
     with_etcd: bool = True
-    state_format: int | None = None  # None selects the default of the programs
     release: Path | None = None  # the programs of an earlier release, for the part `independent`
 
     def program(self, name: str) -> str:
@@ -35,7 +34,7 @@ class Place:
         """Returns the systems to compare, each with the place of its programs."""
         other = {}
         if self.against:
-            other[OTHER_BUILD] = replace(self, programs=self.against, against=self.programs, state_format=None)
+            other[OTHER_BUILD] = replace(self, programs=self.against, against=self.programs)
         return {LOYAL: self, **other, **({ETCD: self} if self.with_etcd else {})}
 
 

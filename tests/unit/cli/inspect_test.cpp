@@ -20,7 +20,9 @@
 #include "kvstore/store/lmdb_store.h"
 #include "kvstore/tables/state_digest.h"
 #include "kvstore/tree/tree_tables.h"
+#include "tests/unit/config/format_2.h"
 #include "tests/unit/tested_format.h"
+#include "tests/unit/kvstore/store_log_writer.h"
 
 namespace loyal::cli {
 namespace {
@@ -41,11 +43,9 @@ class CliInspectDataDirTest : public ::testing::Test {
         directory_ = ::mkdtemp(pattern.data());
         ::unsetenv("LOYAL_CLUSTER");
         ::unsetenv("LOYAL_KEY");
-        const std::string format = std::to_string(static_cast<int>(tested_format()));
-        EXPECT_EQ(
-            said({"cluster", "init", (directory_ / "c").string(), "--base-port", "0", "--state-format", format}).exit,
-            0);
-        cluster_ = *config::load_cluster(directory_ / "c");
+        EXPECT_EQ(said({"cluster", "init", (directory_ / "c").string(), "--base-port", "0"}).exit, 0);
+        cluster_ = tests_format_2() ? config::test::rewrite_as_format_2(directory_ / "c")
+                                    : *config::load_cluster(directory_ / "c");
         data_ = cluster_.data_path(0);
     }
     void TearDown() override {
@@ -76,7 +76,7 @@ class CliInspectDataDirTest : public ::testing::Test {
 
     // As release 2c1d6a4 had it.
     [[nodiscard]] std::unique_ptr<kvstore::LmdbStore> open_released_log() const {
-        return *kvstore::LmdbStore::open({data_ / "log", kvstore::ConsensusLog::log_tables(), false});
+        return *kvstore::LmdbStore::open({data_ / "log", kvstore::StoreLogRecords::tables(), false});
     }
     // A log of three empty blocks, two of them committed, and the state after them.
     void serve() {
@@ -85,7 +85,7 @@ class CliInspectDataDirTest : public ::testing::Test {
     }
     void serve_as_released() {
         const auto store = open_released_log();
-        serve_with(*kvstore::ConsensusLog::open(*store, cluster_.membership().context));
+        serve_with(*kvstore::test::open_log_in(*store, cluster_.membership().context));
     }
     void serve_with(const std::unique_ptr<kvstore::ConsensusLog>& log) {
         const auto state_store =

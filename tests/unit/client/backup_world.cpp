@@ -9,6 +9,7 @@
 #include "kvstore/transfer/serve_state.h"
 #include "kvstore/transfer/tree_parts.h"
 #include "kvstore/tree/tree_loader.h"
+#include "tests/unit/config/format_2.h"
 
 namespace loyal::backup::test {
 
@@ -26,7 +27,7 @@ constexpr std::uint64_t wall_ms = 1'700'000'000'000;
 
 config::Cluster sample_cluster(consensus::FaultModel model, StateFormat format) {
     config::Cluster cluster;
-    cluster.instance = config::instance_with(format, "00112233445566778899aabbccddeeff");
+    cluster.instance = config::test::instance_with(format, "00112233445566778899aabbccddeeff");
     cluster.fault_model = model;
     cluster.checkpoint_interval = interval;
     for (std::uint8_t i = 0; i < 4; ++i) {

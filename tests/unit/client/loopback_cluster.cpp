@@ -12,6 +12,7 @@
 #include <thread>
 #include <utility>
 
+#include "tests/unit/config/format_2.h"
 #include "tests/unit/tested_format.h"
 #include "wire/codec.h"
 #include "wire/secure_channel.h"
@@ -269,7 +270,7 @@ LoopbackCluster::LoopbackCluster(std::size_t n) {
     crypto::initialize();
     state_ = std::make_unique<State>();
     State& s = *state_;
-    s.cluster.instance = config::instance_with(tested_format(), "loopback");
+    s.cluster.instance = config::test::instance_with(tested_format(), "loopback");
     s.cluster.cluster_id = crypto::digest_of("cluster", view_of("loopback"));
     s.replicas.resize(n);
     for (std::size_t i = 0; i < n; ++i) {

@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "client/backup/reproduction.h"
 #include "client/backup/restore.h"
 #include "client/backup/take.h"
 #include "client/backup/tree_stream.h"
@@ -11,6 +12,7 @@
 #include "kvstore/tree/tree_tables.h"
 #include "tests/unit/base/temporary_directory.h"
 #include "tests/unit/client/backup_world.h"
+#include "tests/unit/config/format_2.h"
 
 namespace loyal::backup {
 namespace {
@@ -27,11 +29,8 @@ using test::sample_data;
 using test::Snapshot;
 using testing::HasSubstr;
 
-struct RestoredFormats {
-    StateFormat from, to;
-};
-
-class RestoreFromBackupFile : public testing::TestWithParam<RestoredFormats> {
+// The parameter is the state format of the backup.
+class RestoreFromBackupFile : public testing::TestWithParam<StateFormat> {
  protected:
     void SetUp() override {
         MemorySource source(4);
@@ -51,7 +50,6 @@ class RestoreFromBackupFile : public testing::TestWithParam<RestoredFormats> {
         options.file = directory / "backup";
         options.directory = directory / "new";
         options.init.checkpoint_interval = interval;
-        options.init.state_format = GetParam().to;
         options.now_ms = now_ms;
         return options;
     }
@@ -60,12 +58,12 @@ class RestoreFromBackupFile : public testing::TestWithParam<RestoredFormats> {
                                                          kvstore::Revision& revision) {
         kvstore::LmdbOptions lmdb;
         lmdb.path = made.data_path(id) / "state.1";
-        lmdb.tables = kvstore::StateMachine::state_tables(GetParam().to);
+        lmdb.tables = kvstore::StateMachine::state_tables();
         lmdb.lazy = true;
         auto store = kvstore::LmdbStore::open(lmdb);
         EXPECT_TRUE(store) << store.error().message;
         const kvstore::StateFormats formats = made.membership().state_formats();
-        EXPECT_EQ(formats.at(consensus::Height(0)), GetParam().to);
+        EXPECT_EQ(formats.at(consensus::Height(0)), StateFormat::tree);
         auto checkpoints = kvstore::Checkpoints::open(
             **store, {.salt = kvstore::salt_of(made.salt_id()), .grid = interval, .formats = formats});
         EXPECT_TRUE(checkpoints) << checkpoints.error().message;
@@ -74,16 +72,11 @@ class RestoreFromBackupFile : public testing::TestWithParam<RestoredFormats> {
         kvstore::StateMachineOptions machine_options;
         machine_options.formats = formats;
         auto machine = kvstore::StateMachine::open(**store, machine_options);
-        if (GetParam().to == StateFormat::tree) {
-            const kvstore::KeptTree genesis = (*checkpoints)->tree(consensus::Height(0)).value();
-            EXPECT_EQ(genesis.root.revision, machine.value()->revision());
-            EXPECT_EQ(tree_root_of(stream_of(**store)).value(), made.genesis_state);
-            for (kvstore::TableIndex table = 0; table < kvstore::tree_tables.front().index; ++table) {
-                EXPECT_FALSE(genesis.txn->seek(table, {}).value()) << "table " << table << " of format 2 is not empty";
-            }
-        } else {
-            EXPECT_EQ(kvstore::node_digest((*checkpoints)->subtree(consensus::Height(0), 0).value()),
-                      made.genesis_state);
+        const kvstore::KeptTree genesis = (*checkpoints)->tree(consensus::Height(0)).value();
+        EXPECT_EQ(genesis.root.revision, machine.value()->revision());
+        EXPECT_EQ(tree_root_of(stream_of(**store)).value(), made.genesis_state);
+        for (kvstore::TableIndex table = 0; table < kvstore::tree_tables.front().index; ++table) {
+            EXPECT_FALSE(genesis.txn->seek(table, {}).value()) << "table " << table << " of format 2 is not empty";
         }
         EXPECT_TRUE(machine) << machine.error().message;
         EXPECT_EQ((*machine)->executed(), consensus::Height(0));
@@ -109,16 +102,10 @@ class RestoreFromBackupFile : public testing::TestWithParam<RestoredFormats> {
     static constexpr std::uint64_t taken_ms = 1'700'000'000'300;
     static constexpr std::uint64_t now_ms = taken_ms + 100'000;
     const TemporaryDirectory directory;
-    const config::Cluster cluster = sample_cluster(consensus::FaultModel::byzantine, GetParam().from);
+    const config::Cluster cluster = sample_cluster(consensus::FaultModel::byzantine, GetParam());
 };
-INSTANTIATE_TEST_SUITE_P(Format, RestoreFromBackupFile,
-                         testing::Values(RestoredFormats{StateFormat::linked_tables, StateFormat::linked_tables},
-                                         RestoredFormats{StateFormat::linked_tables, StateFormat::tree},
-                                         RestoredFormats{StateFormat::tree, StateFormat::tree}),
-                         [](const auto& each) {
-                             return std::to_string(static_cast<unsigned>(each.param.from)) + "_to_" +
-                                    std::to_string(static_cast<unsigned>(each.param.to));
-                         });
+INSTANTIATE_TEST_SUITE_P(Format, RestoreFromBackupFile, testing::Values(StateFormat::linked_tables, StateFormat::tree),
+                         [](const auto& each) { return std::to_string(static_cast<unsigned>(each.param)); });
 
 TEST_P(RestoreFromBackupFile, creates_a_cluster_that_starts_with_the_data_of_the_backup) {
     const auto report = restore_backup(options());
@@ -170,21 +157,17 @@ TEST_P(RestoreFromBackupFile, restoring_the_same_backup_an_hour_later_starts_at_
     EXPECT_GE(second.value, first.value + hour_ms * 1'000) << "a million a second";
 }
 
-TEST_P(RestoreFromBackupFile, refuses_to_downgrade_a_backup_to_an_older_state_format) {
-    RestoreOptions given = options();
-    given.init.state_format = StateFormat::tree;
-    given.state_format = StateFormat::linked_tables;
-    const auto report = restore_backup(given);
-    if (GetParam().from == StateFormat::linked_tables) {
-        EXPECT_EQ(report.value().made.cluster.first_state_format(), StateFormat::linked_tables);
-        return;
-    }
-    ASSERT_FALSE(report);
-    EXPECT_EQ(report.error().code, Errc::invalid_argument);
-    EXPECT_EQ(entries_in(directory.path()), 1U);
-    given.init.state_format = StateFormat::linked_tables;
-    given.state_format.reset();
-    EXPECT_EQ(restore_backup(given).value().made.cluster.first_state_format(), StateFormat::tree);
+TEST_P(RestoreFromBackupFile, the_checks_of_a_restore_reject_a_new_cluster_that_claims_state_format_2) {
+    const RestoreReport report = restore_backup(options()).value();
+    config::Cluster made = report.made.cluster;
+    EXPECT_TRUE(check_restored(directory / "backup", {}, report.from, made, report.skipped));
+    made.instance = config::test::instance_with(StateFormat::linked_tables, "00112233445566778899aabbccddeeff");
+    const auto checked = check_restored(directory / "backup", {}, report.from, made, report.skipped);
+    ASSERT_FALSE(checked);
+    EXPECT_THAT(checked.error().message, HasSubstr("has state format 2"));
+    const auto reproduction = Reproduction::of(made, {});
+    ASSERT_FALSE(reproduction);
+    EXPECT_THAT(reproduction.error().message, HasSubstr("has state format 2"));
 }
 
 TEST_P(RestoreFromBackupFile, of_a_corrupt_file_leaves_nothing_behind) {

@@ -5,6 +5,7 @@
 
 #include "config/cluster.h"
 #include "crypto/identity.h"
+#include "tests/unit/config/format_2.h"
 #include "tests/unit/tested_format.h"
 
 namespace loyal::config::test {
