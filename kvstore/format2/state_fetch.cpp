@@ -61,6 +61,7 @@ bool StateFetch::work() {
 FetchProgress StateFetch::progress() const {
     FetchProgress result = StateFetcher::progress();
     result.buckets_done = buckets_done_;
+    result.bytes_left = buckets_done_ > 0 ? result.bytes * (buckets - buckets_done_) / buckets_done_ : 0;
     return result;
 }
 

@@ -50,7 +50,7 @@ struct FetchProgress {
     std::uint64_t late = 0;         // Number of requests that timed out.
     std::uint64_t unsolicited = 0;  // Number of chunks received that matched no request.
     std::size_t peers_dropped = 0;
-    // An estimate of the bytes that remain to be written, or 0 if there is none. State format 2 gives none.
+    // An estimate of the bytes that remain to be written, or 0 if there is none.
     std::uint64_t bytes_left = 0;
 };
 

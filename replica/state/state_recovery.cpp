@@ -327,11 +327,7 @@ std::uint64_t StateRecovery::estimate_bytes_left() {
         return progress.bytes_left;
     }
     const std::uint64_t old = storage_.stored_bytes(generation_), built = storage_.stored_bytes(generation_ + 1);
-    std::uint64_t left = progress.bytes_left;
-    if (format_of(*target_) != kvstore::StateFormat::tree && progress.buckets_done > 0) {
-        left = progress.bytes * (progress.buckets_total - progress.buckets_done) / progress.buckets_done;
-    }
-    return std::max(left, old - std::min(old, built));
+    return std::max(progress.bytes_left, old - std::min(old, built));
 }
 
 // A repair in place may use the margin if it fetches less than one transaction. Its replay reuses the pages it freed.
