@@ -198,7 +198,7 @@ struct ServeCommitted {
     // The current view's uncommitted blocks. The response to the peer's FETCH includes them only if there is space left
     // after all the requested committed blocks.
     Blocks tail;
-    // The limits that the FETCH set on the block bodies in the response. Neither applies if `bytes_max` is 0.
+    // The limits that the FETCH set on the block bodies in the response.
     std::uint32_t blocks_max = 0;
     std::uint32_t bytes_max = 0;
     // The most requests for committed blocks that a correct replica has outstanding at one peer.

@@ -299,7 +299,7 @@ struct Fetch {
     Height from;                      // For What::committed: the first height requested.
     std::vector<crypto::Digest> ids;  // For What::by_id: the block IDs, at most limits::fetch_ids_max.
     // For What::committed: limits on the number and the total size of the block bodies in the response. The first body
-    // may exceed `bytes_max`. If `bytes_max` is 0, neither limit applies. Releases up to 0.2.0 ignore both.
+    // may exceed `bytes_max`.
     std::uint32_t blocks_max = 0;
     std::uint32_t bytes_max = 0;
 };
@@ -371,7 +371,7 @@ struct ClockAnswer {
     std::uint64_t probe_us = 0;     // Time at which the probe was sent, on the requester's clock.
     std::uint64_t received_us = 0;  // Arrival time of the probe, on the responder's clock.
     std::uint64_t sent_us = 0;
-    // The responder's system clock at `sent_us` (protocol rule H6). Releases up to 0.3.0 leave it 0.
+    // The responder's system clock at `sent_us` (protocol rule H6), or 0 if it is unknown.
     std::uint64_t system_us = 0;
     // The responder has seen neither an outage nor a clock step since this time (H8). Releases up to 0.4.0 leave it 0.
     std::uint64_t calm_since_ms = 0;

@@ -124,15 +124,14 @@ Blocks Core::Dispatcher::own_tail(const Fetch& request) const {
         return tail;
     }
     BlockRef below = chain_.certified();
-    if (request.bytes_max != 0 && request.from <= below.height &&
-        chain_.tree().contains(voter_.head(), below) == Relation::yes) {
+    if (request.from <= below.height && chain_.tree().contains(voter_.head(), below) == Relation::yes) {
         const Height before = request.from.minus(1);
         const auto id = chain_.tree().ancestor(below, before);
         below = id ? BlockRef{before, *id} : below;
     }
     std::size_t bytes = 0;
     for (const Header& header : chain_.tree().path(below, voter_.head())) {
-        const bool is_beyond = request.bytes_max != 0 && header.height.minus(request.blocks_max) >= request.from;
+        const bool is_beyond = header.height.minus(request.blocks_max) >= request.from;
         if (header.height < request.from || is_beyond) {
             continue;
         }

@@ -78,8 +78,7 @@ void FetchBudget::charge(const ServeCommitted& response, Height stable) {
 // Prices a response with blocks that were committed before startup, whose sizes are unknown. Those blocks added no
 // credit, so fetching them once costs almost nothing. A repeated request is priced as if the blocks were large.
 std::uint64_t FetchBudget::price_of_unknown(const ServeCommitted& response) {
-    const bool is_limited = response.bytes_max != 0;
-    if (is_limited && response.blocks_max == 0) {
+    if (response.blocks_max == 0) {
         return limits::fetch_blocks_max * header_bytes;
     }
     Peer& peer = peers_.at(response.to.value);
@@ -88,23 +87,19 @@ std::uint64_t FetchBudget::price_of_unknown(const ServeCommitted& response) {
     const std::size_t depth = first_.value - from.value;
     peer.unknown_starts.resize(std::max(peer.unknown_starts.size(), depth + 1));
     if (peer.unknown_starts[depth]) {
-        return std::clamp<std::uint64_t>(is_limited ? response.bytes_max : UINT32_MAX, limits::body_bytes_target,
-                                         limits::fetch_bytes_max);
+        return std::clamp<std::uint64_t>(response.bytes_max, limits::body_bytes_target, limits::fetch_bytes_max);
     }
     peer.unknown_starts[depth] = true;
     if (from < peer.unknown_from) {
         return overlap_bytes;
     }
-    peer.unknown_from =
-        from.plus(std::min<std::uint64_t>(is_limited ? response.blocks_max : UINT32_MAX, limits::fetch_blocks_max));
+    peer.unknown_from = from.plus(std::min<std::uint64_t>(response.blocks_max, limits::fetch_blocks_max));
     return 0;
 }
 
 // Follows the rules by which the response is built (replica/node/serve_committed.cpp).
 std::uint64_t FetchBudget::price_of_known(const ServeCommitted& response) const {
-    const bool is_limited = response.bytes_max != 0;
-    const std::uint64_t bytes_max =
-        std::min<std::uint64_t>(is_limited ? response.bytes_max : UINT32_MAX, limits::fetch_bytes_max);
+    const std::uint64_t bytes_max = std::min<std::uint64_t>(response.bytes_max, limits::fetch_bytes_max);
     std::uint64_t bodies = 0, headers = 0, unsent = 0;
     bool is_full = false;
     const auto add = [&](std::uint64_t bytes) {
@@ -115,7 +110,7 @@ std::uint64_t FetchBudget::price_of_known(const ServeCommitted& response) const 
          at <= response.top && at.value - first_.value < sizes_.size() && headers < limits::fetch_blocks_max;
          at = at.next(), ++headers) {
         const std::uint64_t bytes = sizes_[at.value - first_.value];
-        if (!is_limited || headers < response.blocks_max) {
+        if (headers < response.blocks_max) {
             add(bytes);
         } else if (headers == 0) {
             unsent = bytes;

@@ -205,8 +205,8 @@ BlockSource* RangeScheduler::choose(Height from, Kind kind, const Demand& demand
 RangeRequest RangeScheduler::range_for(const BlockSource& source, Height from, Kind kind, const Covered& taken,
                                        const Demand& demand) const {
     // A response ends at a commit certificate, which can be a window below its header limit.
-    const std::uint64_t count_max = limits::fetch_blocks_max - (source.ignores_limits() ? 0 : setup_.window);
-    const std::uint64_t bytes_max = source.ignores_limits() ? limits::fetch_bytes_max : BlockSource::request_bytes;
+    const std::uint64_t count_max = limits::fetch_blocks_max - setup_.window;
+    constexpr std::uint64_t bytes_max = BlockSource::request_bytes;
     const Height last = offered_by(source, kind, demand);
     RangeRequest range{kind, from};
     for (Height at = from; range.count < count_max && at <= last; at = at.next()) {

@@ -58,7 +58,12 @@ crypto::Digest digest_from(std::uint64_t draw) {
 // Returns a junk message. Most are validly signed votes for different blocks, which a correct replica must process.
 PeerMessage Flood::junk(std::uint64_t draw) const {
     switch (draw % junk_kinds) {
-        case 0: return consensus::Fetch{consensus::Fetch::What::committed, consensus::Height(1), {}};
+        case 0:
+            return consensus::Fetch{consensus::Fetch::What::committed,
+                                    consensus::Height(1),
+                                    {},
+                                    limits::fetch_blocks_max,
+                                    limits::fetch_bytes_max};
         case 1: return consensus::Fetch{consensus::Fetch::What::by_id, {}, {digest_from(draw), digest_from(~draw)}};
         case 2: return consensus::Fetch{consensus::Fetch::What::new_view, {}, {}};
         case 3: return consensus::ClockProbe{draw};

@@ -46,11 +46,8 @@ Result<consensus::Blocks> read_committed(const kvstore::ConsensusLog& log, const
     if (std::max(request.from, consensus::Height(1)) < log.first_height()) {
         return newest_proof(log);
     }
-    const bool is_limited = request.bytes_max != 0;
-    const std::size_t bytes_max =
-        is_limited ? std::min<std::size_t>(request.bytes_max, limits::fetch_bytes_max) : limits::fetch_bytes_max;
-    auto range = TRY(is_limited ? read_limited(log, request, bytes_max)
-                                : log.committed_range(request.from, request.top, bytes_max));
+    const std::size_t bytes_max = std::clamp<std::size_t>(request.bytes_max, 1, limits::fetch_bytes_max);
+    auto range = TRY(read_limited(log, request, bytes_max));
     consensus::Blocks blocks;
     blocks.headers = std::move(range.headers);
     blocks.commit = std::move(range.certificate);

@@ -157,7 +157,9 @@ consensus::NewView Sender::new_view() const {
 }
 
 consensus::Blocks Sender::blocks(consensus::Height from) const {
-    return ask_peers<consensus::Blocks>(*this, consensus::Fetch{consensus::Fetch::What::committed, from, {}});
+    return ask_peers<consensus::Blocks>(
+        *this, consensus::Fetch{
+                   consensus::Fetch::What::committed, from, {}, limits::fetch_blocks_max, limits::fetch_bytes_max});
 }
 
 }  // namespace loyal::floods

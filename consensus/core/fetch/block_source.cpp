@@ -19,8 +19,6 @@ constexpr std::uint64_t source_work_ms = limits::fetch_bytes_max / limits::bytes
 constexpr std::uint64_t source_response_ms_max = 30'000;
 constexpr std::uint64_t source_round_trip_ms_max = 1'000;
 constexpr std::uint64_t source_avoided_ms = 500, source_forgiven_ms = 60'000;
-// A peer is treated as an old release for this long after its last response that exceeded the limits.
-constexpr std::uint64_t source_unlimited_ms = 10'000;
 constexpr std::uint64_t source_rate_sample_bytes = 64U << 10U;
 
 // Returns true if the response has bodies that a peer which obeys the request's limits would not have sent.
@@ -55,9 +53,6 @@ void BlockSource::sent(RangeRequest request, std::uint64_t now_ms) {
         LOYAL_ASSERT(requests_.front().late, "the late requests must come first, and only they may be dropped");
         requests_.pop_front();
     }
-    if (exceeded_ms_ && now_ms - *exceeded_ms_ > source_unlimited_ms) {
-        exceeded_ms_.reset();
-    }
     request.sent_ms = requested_ms_ = now_ms;
     requests_.push_back(request);
 }
@@ -78,8 +73,7 @@ void BlockSource::receives(std::uint64_t bytes, std::uint64_t now_ms) {
 }
 
 // A response does not name its request, so it is matched by its first height, preferably to a request whose limits it
-// fits. An empty response, a checkpoint offer and the uncommitted blocks from an old release belong to the oldest
-// request.
+// fits. Any other response without headers, such as an empty one or a checkpoint offer, belongs to the oldest request.
 std::optional<RangeRequest> BlockSource::take(const Blocks& response, bool may_be_by_id, std::uint64_t now_ms) {
     const bool has_headers = !response.headers.empty(), has_bodies = !response.blocks.empty();
     const Height first = has_headers  ? response.headers.front().height
@@ -105,10 +99,6 @@ std::optional<RangeRequest> BlockSource::take(const Blocks& response, bool may_b
     const RangeRequest request = *found;
     requests_.erase(requests_.begin(), std::next(found));
     note_received(now_ms);
-    // A response without headers proves nothing, because it may belong to a request by ID.
-    if (has_headers && exceeds_limits(response, request)) {
-        exceeded_ms_ = now_ms;
-    }
     last_turn_ms_ = now_ms - turn_ms_;
     turn_ms_ = now_ms;
     arrived_bytes_.reset();
@@ -199,8 +189,8 @@ bool BlockSource::is_ready(RangeRequest::Kind kind, std::uint64_t now_ms) const 
     // A new request would only wait behind a late response that is still arriving.
     const bool owes = !requests_.empty() && requests_.front().late && silent_ms(now_ms) < lost_after_ms();
     const Pace& pace = kind == RangeRequest::Kind::bodies ? bodies_ : headers_;
-    return outstanding() < (ignores_limits() ? 1 : depth_) && bytes < source_bytes_max && !owes &&
-           now_ms >= pace.paused_until_ms && !pace.backoff.waits(now_ms);
+    return outstanding() < depth_ && bytes < source_bytes_max && !owes && now_ms >= pace.paused_until_ms &&
+           !pace.backoff.waits(now_ms);
 }
 
 std::uint64_t BlockSource::overdue_ms() const {

@@ -77,8 +77,6 @@ class BlockSource {
     [[nodiscard]] bool is_avoided(std::uint64_t now_ms) const {
         return now_ms < avoided_until_ms_ || bodies_.backoff.waits(now_ms) || headers_.backoff.waits(now_ms);
     }
-    // Returns true if the peer seems to run release 0.2.0 or older, which always sends the largest response.
-    [[nodiscard]] bool ignores_limits() const { return exceeded_ms_.has_value(); }
     [[nodiscard]] std::uint64_t failed_ms() const { return failed_ms_; }
     [[nodiscard]] std::uint64_t requested_ms() const { return requested_ms_; }
     [[nodiscard]] std::uint64_t last_received_ms() const { return last_received_ms_; }
@@ -107,9 +105,8 @@ class BlockSource {
     ReplicaIndex peer_;
     const ConnectionEstimate& connection_;
     Settings settings_;
-    std::deque<RangeRequest> requests_;         // Oldest first.
-    std::size_t depth_ = 1;                     // The most requests that may be outstanding.
-    std::optional<std::uint64_t> exceeded_ms_;  // The time of the last recent response that exceeded its limits.
+    std::deque<RangeRequest> requests_;  // Oldest first.
+    std::size_t depth_ = 1;              // The most requests that may be outstanding.
     // The time from a request to the first data of its response. Unlike a clock probe, it includes reading the log, and
     // non-voters can measure it too.
     ConnectionEstimate latency_;

@@ -163,12 +163,11 @@ Blocks TestCluster::serve(std::size_t replica, const ServeCommitted& request) co
     const Height reached = answer.headers.empty() ? Height() : answer.headers.back().height;
     std::copy_if(request.tail.blocks.begin(), request.tail.blocks.end(), std::back_inserter(answer.blocks),
                  [&](const BlockPtr& block) { return block->header.height > reached; });
-    const bool is_limited = request.bytes_max != 0;
     std::size_t count = 0, bytes = 0;
     for (const BlockPtr& block : answer.blocks) {
         bytes += block->body->size() + header_bytes;
-        if ((is_limited && count == request.blocks_max) ||
-            (count > 0 && bytes > (is_limited ? request.bytes_max : limits::fetch_bytes_max))) {
+        if (count == request.blocks_max ||
+            (count > 0 && bytes > std::min<std::size_t>(request.bytes_max, limits::fetch_bytes_max))) {
             break;
         }
         ++count;

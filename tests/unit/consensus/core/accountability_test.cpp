@@ -282,7 +282,11 @@ TEST(ConsensusAccountability, a_replica_never_votes_for_both_chains_of_an_equivo
     cluster.bag.clear();
     // R3 catches up while it stays in view 0.
     for (int i = 0; i < 40; ++i) {
-        const Fetch fetch{Fetch::What::committed, cluster.status(3).committed.height.next(), {}};
+        const Fetch fetch{Fetch::What::committed,
+                          cluster.status(3).committed.height.next(),
+                          {},
+                          limits::fetch_blocks_max,
+                          limits::fetch_bytes_max};
         cluster.inject(3, 1, fetch);
         cluster.deliver(
             [](const Packet& packet) { return packet.from.value == 1 && packet.to.value == 3 && is<Blocks>(packet); });

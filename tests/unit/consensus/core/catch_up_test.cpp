@@ -199,17 +199,17 @@ TEST(BlockCatchUpOverWan, a_lagging_replica_does_not_fetch_blocks_that_it_alread
         {"N10-gap"});
 }
 
-TEST(BlockCatchUpOverWan, catch_up_stays_efficient_if_peers_ignore_the_size_limits_of_fetch_requests) {
+TEST(BlockCatchUpOverWan, a_source_that_ignores_the_limits_of_requests_does_not_prevent_catch_up) {
     DistantReplica world(160);
     world.tamper = [](Packet& packet) {
-        if (auto* fetch = std::get_if<Fetch>(&packet.message)) {
-            fetch->blocks_max = fetch->bytes_max = 0;
+        if (auto* fetch = std::get_if<Fetch>(&packet.message); fetch != nullptr && packet.to.value == 1) {
+            fetch->blocks_max = fetch->bytes_max = UINT32_MAX;
         }
         return true;
     };
     world.write_while_away(large_blocks, large);
-    EXPECT_LT(world.catch_up(), 2 * line_ms + 1'000);
-    EXPECT_LT(world.overhead(), 1.6);
+    (void)world.catch_up();
+    EXPECT_EQ(world.height(lagging), world.height(0));
 }
 
 TEST(BlockCatchUpOverWan, a_byzantine_source_causes_a_bounded_delay) {
@@ -289,7 +289,7 @@ TEST(ProposalStallDetection, a_large_proposal_slowed_by_tcp_slow_start_is_not_tr
     }
 }
 
-TEST(CatchUpPeerTracking, a_peer_is_marked_temporarily_for_sending_unrequested_blocks_but_not_for_a_late_response) {
+TEST(CatchUpPeerTracking, a_late_response_is_matched_to_the_request_whose_limits_it_fits) {
     const ConnectionEstimate connection;
     BlockSource source(ReplicaIndex(1), connection, {10, 50, 4});
     auto block = std::make_shared<Block>();
@@ -299,12 +299,10 @@ TEST(CatchUpPeerTracking, a_peer_is_marked_temporarily_for_sending_unrequested_b
     source.sent({RangeRequest::Kind::bodies, Height(1), 1}, 0);
     source.give_up(100);
     source.sent({RangeRequest::Kind::headers, Height(1), 1}, 200);
-    EXPECT_TRUE(source.take(response, false, 300));
-    EXPECT_FALSE(source.ignores_limits());
-    EXPECT_TRUE(source.take(response, false, 400));
-    EXPECT_TRUE(source.ignores_limits());
-    source.sent({RangeRequest::Kind::bodies, Height(2), 1}, 20'000);
-    EXPECT_FALSE(source.ignores_limits());
+    EXPECT_EQ(source.take(response, false, 300).value().kind, RangeRequest::Kind::bodies);
+    EXPECT_EQ(source.outstanding(), 1U);
+    EXPECT_EQ(source.take(response, false, 400).value().kind, RangeRequest::Kind::headers);
+    EXPECT_FALSE(source.take(response, false, 500));
 }
 
 TEST(BlockCatchUpOverWan, a_lagging_replica_stores_commit_certificates_so_that_it_can_serve_the_blocks_it_fetched) {

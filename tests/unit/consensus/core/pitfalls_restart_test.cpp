@@ -104,7 +104,8 @@ TEST(PrimaryRestartPitfall7,
     const BlockRef proposed = cluster.status(1).prep;
     ASSERT_EQ(proposed.height, Height(1));
     const auto blocks_served = [&] {
-        cluster.inject(2, 1, Fetch{Fetch::What::committed, Height(1), {}});
+        cluster.inject(2, 1,
+                       Fetch{Fetch::What::committed, Height(1), {}, limits::fetch_blocks_max, limits::fetch_bytes_max});
         cluster.inject(0, 1, Fetch{Fetch::What::by_id, Height(), {proposed.id}});
         return std::ranges::count_if(cluster.sent_by(1), [](const Packet& packet) {
             return is<Blocks>(packet) && !std::get<Blocks>(packet.message).blocks.empty();

@@ -294,6 +294,8 @@ TEST(UnsignedBlockFetch, a_replica_that_stores_an_unsigned_block_still_sends_val
     Fetch fetch;
     fetch.what = Fetch::What::committed;
     fetch.from = Height(1);
+    fetch.blocks_max = limits::fetch_blocks_max;
+    fetch.bytes_max = limits::fetch_bytes_max;
     Blocks stripped = response(1, 3, fetch);
     ASSERT_GE(stripped.headers.size(), 2U);
     auto first = std::make_shared<Block>(*stripped.blocks[0]);

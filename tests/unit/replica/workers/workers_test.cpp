@@ -34,6 +34,8 @@ consensus::BlockPtr block_at(std::uint64_t height) {
 
 consensus::ServeCommitted ask(std::uint64_t from, std::uint64_t top, std::size_t tail) {
     consensus::ServeCommitted request;
+    request.blocks_max = limits::fetch_blocks_max;
+    request.bytes_max = limits::fetch_bytes_max;
     request.to = ReplicaIndex(2);
     request.from = Height(from);
     request.top = Height(top);
@@ -87,7 +89,8 @@ TEST(ReplicaBackgroundWorkerTest, the_count_and_byte_limits_of_a_block_fetch_app
     EXPECT_EQ(bodies(3, 1), 1U);
     EXPECT_EQ(bodies(0, 1), 0U);
     EXPECT_EQ(bodies(0, 3U << 20U), 0U);
-    EXPECT_EQ(bodies(0, 0), 8U);
+    EXPECT_EQ(bodies(0, 0), 0U);
+    EXPECT_EQ(bodies(3, 0), 1U);
 }
 
 TEST(ReplicaBackgroundWorkerTest, a_block_fetch_that_starts_above_the_commit_height_returns_only_uncommitted_blocks) {
