@@ -81,17 +81,13 @@ void CatchUp::receives_proposal(ReplicaIndex primary, std::uint64_t bytes) {
         const std::uint64_t slack_ms = setup_.options.heartbeat_ms + reach_ms + first_chunk_ms + second_chunk_ms;
         flow_.receives(bytes, rate / rate_tolerance, slack_ms, reach_ms, now_ms_);
     }
-    // Release 0.2.0 sends no fragments, so its responses cannot be told from its proposals until they are complete.
-    if (bytes > 0 && ranges_.awaits(primary) && setup_.rules.has("N10-arrives")) {
-        ranges_.receives(primary, bytes, now_ms_);
-    }
 }
 
-void CatchUp::receives_response(ReplicaIndex from, std::uint64_t bytes, bool may_be_relay) {
+void CatchUp::receives_response(ReplicaIndex from, std::uint64_t bytes, bool is_relay) {
     if (!setup_.rules.has("N10-arrives")) {
         return;
     }
-    if (!may_be_relay) {
+    if (!is_relay) {
         peers_[from.value].chunk_ms = now_ms_;
     }
     ranges_.receives(from, bytes, now_ms_);

@@ -52,8 +52,8 @@ class CatchUp {
     // Records that `bytes` more of a large proposal from `primary` have arrived, or with 0 that one was announced.
     void receives_proposal(ReplicaIndex primary, std::uint64_t bytes);
     // Records that `bytes` more of another large message have arrived, which may be the response to a FETCH.
-    // One that `may_be_relay` does not show that the peer is serving this replica.
-    void receives_response(ReplicaIndex from, std::uint64_t bytes, bool may_be_relay = false);
+    // A relay does not show that the peer is serving this replica.
+    void receives_response(ReplicaIndex from, std::uint64_t bytes, bool is_relay = false);
     void set_verifying(bool is_verifying) { is_verifying_ = is_verifying; }
     [[nodiscard]] std::size_t peers_beyond(Height committed) const;
 

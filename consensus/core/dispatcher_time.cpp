@@ -9,8 +9,7 @@
 namespace loyal::consensus {
 namespace {
 
-constexpr std::uint64_t trial_ms = 5'000;      // A primary that works for this long has passed its trial (L3).
-constexpr std::uint8_t fragments_version = 6;  // A peer that supports this feature version fragments large messages.
+constexpr std::uint64_t trial_ms = 5'000;  // A primary that works for this long has passed its trial (L3).
 
 }  // namespace
 
@@ -283,8 +282,8 @@ void Core::Dispatcher::on_heartbeat(MemberIndex from, const Heartbeat& message) 
     }
 }
 
-// Treats progress on a large message as a sign of life, because release 0.2.0 queues its heartbeats and votes behind
-// that message.
+// Treats progress on a large message as a sign of life, because heartbeats and votes wait behind the part of it
+// that is already in the socket.
 void Core::Dispatcher::on_transfer(const Transfer& transfer) {
     const ReplicaIndex from = transfer.from;
     if (from.value >= setup_.sources()) {
@@ -295,12 +294,7 @@ void Core::Dispatcher::on_transfer(const Transfer& transfer) {
         catch_up_.receives_proposal(from, transfer.bytes);
         lease_timer_.receives_proposal();
     } else {
-        // Release 0.2.0 sends no fragments, so its relays are reported as possible proposals.
-        const auto member = setup_.members.find(from);
-        const bool is_ambiguous =
-            transfer.is_proposal && !(member && feature_versions_.knows(*member, fragments_version));
-        const bool may_be_relay = transfer.is_relay || (is_ambiguous && setup_.leads(voter_.entered()));
-        catch_up_.receives_response(from, transfer.bytes, may_be_relay);
+        catch_up_.receives_response(from, transfer.bytes, transfer.is_relay);
     }
     if (voter_.in_view() && from == voter_.primary() && setup_.rules.has("T1-transfer")) {
         pacemaker_.receives(tick_, transfer.is_proposal ? transfer.bytes : 0);

@@ -47,7 +47,6 @@ class RangeScheduler {
     void receives(ReplicaIndex from, std::uint64_t bytes, std::uint64_t now_ms) {
         sources_[from.value].receives(bytes, now_ms);
     }
-    [[nodiscard]] bool awaits(ReplicaIndex peer) const { return sources_[peer.value].outstanding() > 0; }
     // Records a response, whose blocks must already be in the buffer.
     void answered(ReplicaIndex from, const Blocks& response, bool may_be_by_id, const Demand& demand);
 

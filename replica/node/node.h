@@ -76,8 +76,9 @@ class Node {
     // Signals that another part of a large message from this peer has arrived.
     void peer_transfers(const consensus::Transfer& transfer) {
         step(transfer);
-        // Even a possible proposal counts, because a state chunk from release 0.2.0 cannot be told from one.
-        port_.state_chunk_arriving(transfer.from);
+        if (!transfer.is_proposal) {
+            port_.state_chunk_arriving(transfer.from);
+        }
     }
     // Signals that the connection to a peer is established. The node then sends the peer two things:
     // - this replica's settings, so that the peer can compare them with its own;
@@ -158,7 +159,6 @@ class Node {
     // ---- Methods that support a membership change
     void prepare(const Reconfiguration::Preparations& preparations) { reconfiguration_.set(preparations); }
     [[nodiscard]] bool may_retire() const { return reconfiguration_.may_retire(); }
-    [[nodiscard]] std::size_t old_clients() const { return clients_.old_clients(); }
 
     // ---- Methods that inject Byzantine behavior in experiments
     // Sets the Byzantine behavior to inject for an experiment. Null makes the replica behave honestly.
