@@ -30,12 +30,11 @@ using FragmentHeader = std::array<std::uint8_t, fragment_header_bytes>;
 [[nodiscard]] FragmentHeader fragment_header(SendClass send_class, std::size_t frame_bytes);
 
 // Returns the bytes that a replica appends to its first control frame on a connection, to state that it accepts
-// fragments. They encode the field PeerFrame.offer, which releases up to 0.2.0 ignore.
+// fragments. They encode the field PeerFrame.offer. Release 0.6.0 sends whole frames until it has received them.
 [[nodiscard]] ByteView fragments_offer();
-// Returns the encoded field PeerFrame.process, or no bytes if `id` is 0. Releases up to 0.3.0 ignore it. `id` is not
-// the OS's PID, but a random number that tells apart processes with the same replica key
-// (replica/links/clone_detector.h). The first control frame consists of the message, this field and fragments_offer(),
-// in that order.
+// Returns the encoded field PeerFrame.process, or no bytes if `id` is 0. `id` is not the OS's PID, but a random number
+// that tells apart processes with the same replica key (replica/links/clone_detector.h). The first control frame
+// consists of the message, this field and fragments_offer(), in that order.
 [[nodiscard]] Bytes process_field(std::uint64_t id);
 // Removes that field from the end of `frame`, and returns its ID. The caller must have removed the offer first.
 // Returns 0 if the frame does not end with the field.

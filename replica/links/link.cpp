@@ -152,7 +152,6 @@ void Link::deliver(Bytes&& frame) {
         ++payer_.account->requests;
         return events_.frame(*this, std::move(frame));
     }
-    keepalive_.received_keepalive();
     if (!limits_.is_between_replicas) {
         send_keepalive();
     }
@@ -344,7 +343,7 @@ void Link::count_unsent() {
 void Link::refuse(const Error& error) {
     const Bytes refusal = refusal_.empty() ? channel_.take_refusal() : wire::SecureChannel::refusal_frame(refusal_);
     if (refusal.empty()) {
-        // A correct peer may refuse our key, or run a release that does not replace session keys.
+        // A correct peer may refuse our key, and is not to blame if our signer fails.
         close(error.message, error.code != Errc::permission && error.code != Errc::unavailable);
         return;
     }
@@ -436,7 +435,7 @@ void Link::gather(std::size_t bytes_max) {
         in_write_.reserve(std::min(queue_.bytes(), bytes_max) + 2 * wire::fragment_bytes);
     }
     while (may_take_frame() && in_write_.size() < bytes_max) {
-        const SendQueue::Piece piece = queue_.pop(receiver_.accepts_fragments());
+        const SendQueue::Piece piece = queue_.pop();
         seal(piece);
         stats_.frames_out += piece.ends_frame() ? 1U : 0U;
     }

@@ -25,7 +25,7 @@ std::vector<Arrival> PeerReceiver::read(std::vector<Bytes>& frames, std::size_t 
     meters_[unfragmented_meter].message.arrived = buffered_bytes - std::min(buffered_bytes, fragment_overhead_bytes);
     for (Bytes& frame : frames) {
         if (wire::kind_of(frame) != wire::PeerFrameKind::fragment) {
-            look_for_offer(frame);
+            look_for_process_id(frame);
         } else if (!reassemble(frame, now_us)) {
             frame.clear();
         }
@@ -40,8 +40,8 @@ std::vector<Arrival> PeerReceiver::read(std::vector<Bytes>& frames, std::size_t 
 }
 
 // Only the first control frame is examined. Other classes end with bytes that a client chooses, and a client could make
-// an older release seem to accept fragments.
-void PeerReceiver::look_for_offer(Bytes& frame) {
+// the peer seem to be a clone.
+void PeerReceiver::look_for_process_id(Bytes& frame) {
     if (has_seen_control_) {
         return;
     }
@@ -50,7 +50,6 @@ void PeerReceiver::look_for_offer(Bytes& frame) {
     const std::size_t message_bytes = frame.size() - (has_offer ? offer.size() : 0);
     if (wire::send_class_of(wire::kind_of(frame), message_bytes) == wire::SendClass::control) {
         has_seen_control_ = true;
-        accepts_fragments_ = has_offer;
         frame.resize(message_bytes);
         process_id_ = has_offer ? wire::take_process_field(frame) : 0;
     }

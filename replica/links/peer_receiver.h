@@ -1,6 +1,6 @@
-// PeerReceiver processes the decrypted frames of a connection to another replica (protocol rule W2). It detects whether
-// the peer accepts fragments, reassembles fragmented frames, and measures how large messages arrive, for the estimate
-// of the connection's rate (W1).
+// PeerReceiver processes the decrypted frames of a connection to another replica (protocol rule W2). It reads the
+// peer's process ID, reassembles fragmented frames, and measures how large messages arrive, for the estimate of the
+// connection's rate (W1).
 //
 // The class does no I/O and reads no clock. Times are in microseconds on any monotonic clock. Single-threaded.
 #pragma once
@@ -37,7 +37,6 @@ class PeerReceiver {
     // Excludes a period in which this replica did not read from the socket from all transfer times.
     void was_paused_for(std::uint64_t elapsed_us);
 
-    [[nodiscard]] bool accepts_fragments() const { return accepts_fragments_; }
     // Returns the process ID that the peer stated with its offer, or 0.
     [[nodiscard]] std::uint64_t process_id() const { return process_id_; }
     [[nodiscard]] std::size_t buffered_bytes() const { return reassembler_.buffered_bytes(); }
@@ -54,7 +53,7 @@ class PeerReceiver {
         Message message;
         std::optional<Arrival> unreported;
     };
-    void look_for_offer(Bytes& frame);
+    void look_for_process_id(Bytes& frame);
     [[nodiscard]] bool reassemble(Bytes& frame, std::uint64_t now_us);
     static void measure(Meter& meter, std::uint64_t now_us);
     static void finish(Meter& meter, std::size_t frame_bytes, std::uint64_t now_us);
@@ -64,7 +63,6 @@ class PeerReceiver {
     // One meter per send class. That of the control class, which has no fragments, measures unfragmented frames.
     std::array<Meter, wire::send_classes> meters_;
     bool has_seen_control_ = false;
-    bool accepts_fragments_ = false;
     std::uint64_t process_id_ = 0;
 };
 

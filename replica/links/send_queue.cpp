@@ -66,16 +66,14 @@ std::size_t SendQueue::next_lane() const {
     return next;
 }
 
-SendQueue::Piece SendQueue::pop(bool may_fragment) {
+SendQueue::Piece SendQueue::pop() {
     LOYAL_ASSERT(has_ready(), "pop() requires a frame that may be sent");
     const std::size_t index = next_lane();
     Lane& lane = lanes_[index];
     const SharedBytes& frame = lane.entries.front().frame;
     Piece piece{frame, static_cast<wire::SendClass>(index), lane.taken, frame->size() - lane.taken};
     if (index != control_lane) {
-        if (may_fragment || lane.taken > 0) {
-            piece.size = std::min(piece.size, wire::fragment_bytes);
-        }
+        piece.size = std::min(piece.size, wire::fragment_bytes);
         virtual_time_ = lane.due;
         lane.due += piece.size * cost_per_byte[index];
     }

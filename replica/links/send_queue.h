@@ -36,7 +36,7 @@ class SendQueue {
     // or partly sent. Passing the same object twice queues it twice, which is how an injected fault duplicates it.
     void push(SharedBytes frame, wire::PeerFrameKind kind);
     // Removes and returns the next piece. has_ready() must be true.
-    [[nodiscard]] Piece pop(bool may_fragment);
+    [[nodiscard]] Piece pop();
     // Drops the oldest frame, but a control frame only if no other can be dropped. A partly sent frame is never
     // dropped, because the receiver expects its rest. Returns false if there is nothing to drop.
     bool drop_oldest();

@@ -75,8 +75,15 @@ bool Connection::receive(std::vector<Bytes>* frames) {
     out_.insert(out_.end(), received->to_send.begin(), received->to_send.end());
     if (frames != nullptr) {
         static const Bytes to_client = wire::replica_keepalive(), to_peer = wire::peer_keepalive();
-        *frames = std::move(received->frames);
-        std::erase_if(*frames, [](const Bytes& frame) { return frame == to_client || frame == to_peer; });
+        frames->clear();
+        for (Bytes& frame : received->frames) {
+            auto progress = reassembler_.add(frame);
+            if (progress && progress->frame) {
+                frames->push_back(std::move(*progress->frame));
+            } else if (!progress && frame != to_client && frame != to_peer) {
+                frames->push_back(std::move(frame));
+            }
+        }
     }
     return true;
 }

@@ -6,6 +6,7 @@
 
 #include "config/cluster.h"
 #include "crypto/identity.h"
+#include "wire/fragments.h"
 #include "wire/secure_channel.h"
 
 namespace loyal::floods {
@@ -30,13 +31,14 @@ class Connection {
     void queue(ByteView frame) { channel_.seal_frame(frame, out_); }
     // The next two functions return false if the connection has ended.
     [[nodiscard]] bool flush();
-    // Leaves out keepalives. If `frames` is null, everything after the handshake is discarded without being copied or
-    // decrypted.
+    // Reassembles fragments and leaves out keepalives. If `frames` is null, everything after the handshake is discarded
+    // without being copied or decrypted.
     [[nodiscard]] bool receive(std::vector<Bytes>* frames);
 
  private:
     int socket_;
     wire::SecureChannel channel_;
+    wire::Reassembler reassembler_;
     Bytes out_;
     std::size_t written_ = 0;
 };

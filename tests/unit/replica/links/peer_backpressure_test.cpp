@@ -107,9 +107,10 @@ TEST_F(PeerTransportTest, proposals_queued_for_a_peer_that_stops_reading_are_bou
     const std::size_t waiting = callee_->transport.outbound_bytes();
     EXPECT_GT(waiting, 0U);
     EXPECT_LE(waiting, 4 * cluster_.window * 100'000);
-    EXPECT_GT(callee_->transport.stats().frames_dropped, 0U);
+    const auto dropped = callee_->transport.stats().frames_dropped;
+    EXPECT_GT(dropped, 0U);
     send(heartbeat, 100);
-    EXPECT_EQ(callee_->transport.outbound_bytes(), waiting + 100) << "anything else waits";
+    EXPECT_EQ(callee_->transport.stats().frames_dropped, dropped) << "anything else is kept";
 }
 
 TEST_F(PeerTransportTest, a_paused_transport_reads_nothing_until_it_is_resumed) {

@@ -8,13 +8,9 @@ namespace {
 
 class PeerMessagePriorityTest : public PeerTransportTest {
  protected:
-    // Connects two replicas, and lets the sender learn that the receiver accepts fragments.
     void connect_pair() {
         start();
         dial();
-        callee_->transport.send(ReplicaIndex(0), sample_frame(Tag::heartbeat, 10));
-        callee_->transport.flush();
-        ASSERT_TRUE(until([&] { return caller_->got.size() == 1; }));
     }
     void send(const SharedBytes& message) {
         caller_->transport.send(ReplicaIndex(3), message);
@@ -69,16 +65,17 @@ TEST_F(PeerMessagePriorityTest, votes_overtake_a_throttled_proposal_which_comple
     EXPECT_EQ(sizes(), (std::vector<std::size_t>{10, 100'000}));
 }
 
-TEST_F(PeerMessagePriorityTest, a_peer_that_does_not_advertise_fragment_support_gets_whole_frames) {
+TEST_F(PeerMessagePriorityTest, a_replica_sends_its_offer_of_fragments_and_does_not_wait_for_that_of_the_peer) {
     start();
-    const auto older = call(2);
-    ASSERT_TRUE(until([&] { return older->up; }));
-    older->write(older->seal(string_of(*sample_frame(Tag::heartbeat, 10))));
-    ASSERT_TRUE(until([&] { return callee_->got.size() == 1; }));
-    callee_->transport.send(ReplicaIndex(1), sample_frame(Tag::proposal, 100'000));
+    const auto peer = call(2);
+    ASSERT_TRUE(until([&] { return peer->up && callee_->transport.links_up() == 1; }));
+    const SharedBytes proposal = sample_frame(Tag::proposal, 100'000);
+    callee_->transport.send(ReplicaIndex(1), sample_frame(Tag::heartbeat, 10));
+    callee_->transport.send(ReplicaIndex(1), proposal);
     callee_->transport.flush();
-    ASSERT_TRUE(until([&] { return !older->frames.empty(); }));
-    EXPECT_TRUE(older->frames[0] == *sample_frame(Tag::proposal, 100'000));
+    ASSERT_TRUE(until([&] { return peer->frames.size() >= 2; }));
+    EXPECT_TRUE(string_of(peer->frames[0]).ends_with(string_of(wire::fragments_offer())));
+    EXPECT_TRUE(peer->frames[1] == fragments_of(proposal)[0]);
 }
 
 TEST_F(PeerMessagePriorityTest,

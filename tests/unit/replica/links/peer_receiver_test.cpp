@@ -31,12 +31,6 @@ class PeerReceiverTest : public ::testing::Test {
     std::vector<Bytes> delivered_;
 };
 
-TEST_F(PeerReceiverTest, fragment_support_is_detected_from_the_first_control_frame) {
-    read({*sample_frame(Tag::proposal, 10), with_offer(Tag::heartbeat)});
-    EXPECT_TRUE(receiver_.accepts_fragments());
-    EXPECT_EQ(delivered_.at(1), *sample_frame(Tag::heartbeat, 10));
-}
-
 TEST_F(PeerReceiverTest, the_process_id_of_a_peer_is_taken_only_from_its_first_control_frame) {
     read({with_offer(Tag::relay, wire::process_field(1)), with_offer(Tag::heartbeat, wire::process_field(2)),
           with_offer(Tag::heartbeat, wire::process_field(3))});
@@ -48,13 +42,11 @@ TEST_F(PeerReceiverTest, a_peer_process_id_of_the_wrong_length_is_ignored) {
     Bytes field = wire::process_field(1);
     field.push_back(0);
     read({with_offer(Tag::heartbeat, field)});
-    EXPECT_TRUE(receiver_.accepts_fragments());
     EXPECT_EQ(receiver_.process_id(), 0U);
 }
 
-TEST_F(PeerReceiverTest, a_relayed_client_request_cannot_make_an_older_peer_appear_to_support_frame_fragmentation) {
+TEST_F(PeerReceiverTest, the_end_of_a_relayed_client_request_is_never_taken_for_an_offer) {
     read({with_offer(Tag::relay), *sample_frame(Tag::heartbeat, 10), with_offer(Tag::vote)});
-    EXPECT_FALSE(receiver_.accepts_fragments());
     EXPECT_EQ(delivered_.at(0), with_offer(Tag::relay));
 }
 

@@ -52,7 +52,7 @@ inline std::vector<Bytes> fragments_of(const SharedBytes& frame) {
     enqueue(queue, frame);
     std::vector<Bytes> fragments;
     while (!queue.empty()) {
-        fragments.push_back(plaintext_of(queue.pop(true)));
+        fragments.push_back(plaintext_of(queue.pop()));
     }
     return fragments;
 }

@@ -34,10 +34,10 @@ TEST(PeerSendQueue, each_message_type_gets_its_priority_class) {
 TEST(PeerSendQueue, a_control_frame_waits_for_one_fragment_at_most) {
     SendQueue queue;
     enqueue(queue, sample_frame(Tag::proposal, 100'000));
-    EXPECT_EQ(queue.pop(true).size, wire::fragment_bytes);
+    EXPECT_EQ(queue.pop().size, wire::fragment_bytes);
     enqueue(queue, sample_frame(Tag::new_view, 50'000));
-    EXPECT_EQ(queue.pop(true).size, 50'000U);
-    EXPECT_EQ(queue.pop(true).offset, wire::fragment_bytes);
+    EXPECT_EQ(queue.pop().size, 50'000U);
+    EXPECT_EQ(queue.pop().offset, wire::fragment_bytes);
 }
 
 TEST(PeerSendQueue, throttled_proposals_keep_their_order_and_do_not_delay_other_message_types) {
@@ -45,25 +45,14 @@ TEST(PeerSendQueue, throttled_proposals_keep_their_order_and_do_not_delay_other_
     enqueue(queue, sample_frame(Tag::proposal, 20'000));
     enqueue(queue, sample_frame(Tag::proposal, 100));
     queue.limit_proposals(1);
-    EXPECT_EQ(queue.pop(true).size, wire::fragment_bytes);
+    EXPECT_EQ(queue.pop().size, wire::fragment_bytes);
     EXPECT_FALSE(queue.has_ready());
     enqueue(queue, sample_frame(Tag::blocks, 300));
-    EXPECT_EQ(queue.pop(true).size, 300U);
+    EXPECT_EQ(queue.pop().size, 300U);
     ASSERT_FALSE(queue.has_ready());
     queue.limit_proposals(std::nullopt);
-    EXPECT_EQ(queue.pop(true).size, 20'000 - wire::fragment_bytes);
-    EXPECT_EQ(queue.pop(true).size, 100U);
-}
-
-TEST(PeerSendQueue, a_peer_without_fragment_support_gets_whole_frames_in_priority_order) {
-    SendQueue queue;
-    enqueue(queue, sample_frame(Tag::blocks, 200'000));
-    enqueue(queue, sample_frame(Tag::proposal, 100'000));
-    enqueue(queue, sample_frame(Tag::heartbeat, 10));
-    EXPECT_EQ(queue.pop(false).size, 10U);
-    EXPECT_EQ(queue.pop(false).size, 100'000U);
-    EXPECT_EQ(queue.pop(false).size, 200'000U);
-    EXPECT_TRUE(queue.empty());
+    EXPECT_EQ(queue.pop().size, 20'000 - wire::fragment_bytes);
+    EXPECT_EQ(queue.pop().size, 100U);
 }
 
 TEST(PeerSendQueue, bulk_data_competing_with_proposals_gets_a_quarter_of_the_bandwidth_even_after_idling) {
@@ -72,12 +61,12 @@ TEST(PeerSendQueue, bulk_data_competing_with_proposals_gets_a_quarter_of_the_ban
         enqueue(queue, sample_frame(Tag::proposal, 50'000));
     }
     while (queue.bytes() > 3'000'000) {
-        (void)queue.pop(true);
+        (void)queue.pop();
     }
     enqueue(queue, sample_frame(Tag::blocks, 3'000'000));
     double bulk = 0, all = 0;
     while (all < 2'000'000) {
-        const SendQueue::Piece piece = queue.pop(true);
+        const SendQueue::Piece piece = queue.pop();
         all += static_cast<double>(piece.size);
         bulk += piece.send_class == SendClass::bulk ? static_cast<double>(piece.size) : 0;
     }
@@ -92,7 +81,7 @@ TEST(PeerSendQueue, a_retransmission_is_skipped_while_the_original_frame_is_stil
             const std::size_t before = queue.bytes();
             enqueue(queue, sample_frame(tag, 40'000));
             ASSERT_EQ(queue.bytes(), before);
-            (void)queue.pop(true);
+            (void)queue.pop();
         }
         enqueue(queue, sample_frame(tag, 40'000));
         enqueue(queue, sample_frame(tag, 40'000, 1));
@@ -114,7 +103,7 @@ TEST(PeerSendQueue, an_injected_duplicate_is_sent_twice) {
 TEST(PeerSendQueue, drops_the_oldest_data_then_control_frames_and_never_a_partly_sent_frame) {
     SendQueue queue;
     enqueue(queue, sample_frame(Tag::proposal, wire::fragment_bytes + 1));
-    (void)queue.pop(true);
+    (void)queue.pop();
     enqueue(queue, sample_frame(Tag::new_view, 10));
     enqueue(queue, sample_frame(Tag::blocks, 1'000));
     enqueue(queue, sample_frame(Tag::proposal, 100));
@@ -128,7 +117,7 @@ TEST(PeerSendQueue, drops_the_oldest_data_then_control_frames_and_never_a_partly
     EXPECT_FALSE(queue.drop_oldest());
 }
 
-// Random pushes, pops and drops, with the peer's offer arriving at a random moment.
+// Random pushes, pops and drops.
 RC_GTEST_PROP(PeerSendQueueProperty, frames_arrive_intact_in_class_order_and_never_before_an_earlier_control_frame,
               ()) {
     SendQueue queue;
@@ -136,9 +125,8 @@ RC_GTEST_PROP(PeerSendQueueProperty, frames_arrive_intact_in_class_order_and_nev
     std::vector<SharedBytes> sent;
     std::vector<std::size_t> arrived;
     std::size_t dropped = 0;
-    bool may_fragment = false;
     const auto transmit = [&] {
-        std::vector<Bytes> frames{plaintext_of(queue.pop(may_fragment))};
+        std::vector<Bytes> frames{plaintext_of(queue.pop())};
         (void)receiver.read(frames, 0, 0);
         for (const Bytes& whole : frames) {
             RC_ASSERT(whole[0] != 0);
@@ -151,7 +139,6 @@ RC_GTEST_PROP(PeerSendQueueProperty, frames_arrive_intact_in_class_order_and_nev
     constexpr std::array<std::size_t, 6> sizes{4, 16'383, 16'384, 16'385, 32'768, 70'000};
     for (int step = 0; step < 80; ++step) {
         const int action = *rc::gen::resize(100, rc::gen::inRange(0, 16));
-        may_fragment = may_fragment || action == 0;
         if (action < 6) {
             const Tag tag = *rc::gen::elementOf(tags);
             sent.push_back(sample_frame(tag, *rc::gen::elementOf(sizes), static_cast<std::uint8_t>(sent.size())));
