@@ -207,9 +207,9 @@ void ReplicaLink::received(const AttemptPtr& attempt, std::size_t size) {
         return;
     }
     attempt->queued.insert(attempt->queued.end(), got->to_send.begin(), got->to_send.end());
-    // The replica applies its silence timeout only after the client's first keepalive. While the replica sends watch
-    // events, only it can notice that the client-to-replica direction has gone silent, so that keepalive must precede
-    // every request.
+    // A replica of release 0.6.0 applies its silence timeout only after the client's first keepalive. While the replica
+    // sends watch events, only it can notice that the client-to-replica direction has gone silent, so that keepalive
+    // must precede every request.
     if (got->established) {
         attempt->channel.seal_frame(wire::client_keepalive(), attempt->queued);
     }
@@ -231,9 +231,7 @@ void ReplicaLink::received(const AttemptPtr& attempt, std::size_t size) {
         if (!is_current(attempt)) {
             return;
         }
-        if (frame == replica_keepalive_) {
-            keepalive_.received_keepalive();
-        } else {
+        if (frame != replica_keepalive_) {
             observer_.frame_received(options_.replica_index, frame);
         }
     }
@@ -243,7 +241,7 @@ void ReplicaLink::send(ByteView message) {
     if (!up_) {
         return;
     }
-    keepalive_.sent_request(message.size());
+    keepalive_.sent_request();
     attempt_->channel.seal_frame(message, attempt_->queued);
 }
 

@@ -43,7 +43,7 @@ void Connections::open(ProcessIndex a, ProcessIndex b) {
                                                    ? wire::SilenceDetector(wire::ReplicaKeepalive::client_limit)
                                                    : end.replica.silence().successor();
         end = {.address = address, .disturbances = disturbances(), .replica = {}};
-        end.replica.detect_silence(detector, !connection.has_client);
+        end.replica.detect_silence(detector);
     };
     set_up(connection.dialer, connection.has_client ? higher : lower);
     set_up(connection.acceptor, connection.has_client ? lower : higher);
@@ -86,7 +86,7 @@ bool Connections::send(ProcessIndex from, ProcessIndex to, Network::Deliver deli
     }
     End& receiver = connection->dialer.address == to ? connection->dialer : connection->acceptor;
     if (connection->is_client(connection->other(receiver))) {
-        connection->client.sent_request(payload.bytes);
+        connection->client.sent_request();
     }
     return transmit(*connection, receiver, std::move(deliver), std::move(payload));
 }
@@ -141,14 +141,7 @@ void Connections::send_keepalive(Connection& connection, End& from) {
         return;
     }
     const auto deliver = [this, &connection, &to, id = connection.id](const Arrival&) {
-        if (connection.id != id) {
-            return;
-        }
-        if (connection.is_client(to)) {
-            return connection.client.received_keepalive();
-        }
-        to.replica.received_keepalive();
-        if (connection.has_client) {
+        if (connection.has_client && !connection.is_client(to)) {
             respond(connection, id);
         }
     };

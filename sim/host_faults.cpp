@@ -94,7 +94,6 @@ TimeUs silence_max_us(const Scenario& scenario, const PlannedFault& planned) {
         checks *= 2;
     }
     if (fault->kind == Kind::silence_client) {
-        checks += wire::ClientKeepalive::upload_checks(scenario.workload.bytes_in_flight());
         // While the client receives watch events, only the replica notices that the other direction is silent.
         if (static_cast<Silenced>(fault->arg) == Silenced::outgoing) {
             checks = std::max(checks, wire::ReplicaKeepalive::client_limit + paused_checks(scenario, planned.at));

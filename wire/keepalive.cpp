@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/connection_estimate.h"
 #include "wire/codec.h"
 
 namespace loyal::wire {
@@ -15,8 +14,7 @@ constexpr unsigned idle_checks_before_keepalive = 2;  // Applies to a replica.
 constexpr std::uint64_t silent_checks_per_keepalive = 3, waiting_checks_before_keepalive = 2,
                         checks_between_keepalives = 10;
 
-// A keepalive is an ordinary message that matches no request, so that older releases ignore or refuse it
-// (docs/internals/hidden-data.md).
+// A keepalive is an ordinary message that matches no request (docs/internals/hidden-data.md).
 constexpr std::uint64_t keepalive_nonce = UINT64_MAX, keepalive_probe_us = UINT64_MAX;
 constexpr std::uint32_t keepalive_epoch = UINT32_MAX;
 
@@ -50,7 +48,7 @@ void SilenceDetector::received(bool completes_frame, std::size_t buffered_bytes)
     waiting_.reset();
 }
 
-bool SilenceDetector::check(std::uint64_t extra_checks) {
+bool SilenceDetector::check() {
     const std::size_t arrived = buffered_bytes_ - std::min(buffered_bytes_, checked_bytes_);
     checked_bytes_ = buffered_bytes_;
     if (std::exchange(has_frame_, false)) {
@@ -64,8 +62,8 @@ bool SilenceDetector::check(std::uint64_t extra_checks) {
     if (steady_ >= steady_checks) {
         limit_ = first_limit_;
     }
-    const bool is_overdue = waiting_ && ++*waiting_ >= limit_ / 2 + extra_checks;
-    has_expired_ = is_overdue || missing_bytes_ >= (limit_ + extra_checks) * bytes_per_check;
+    const bool is_overdue = waiting_ && ++*waiting_ >= limit_ / 2;
+    has_expired_ = is_overdue || missing_bytes_ >= limit_ * bytes_per_check;
     return has_expired_;
 }
 
@@ -75,20 +73,9 @@ SilenceDetector SilenceDetector::successor() const {
     return next;
 }
 
-void ReplicaKeepalive::detect_silence(const SilenceDetector& detector, bool applies_now) {
-    silence_ = detector;
-    expects_frames_ = applies_now;
-}
-
-void ReplicaKeepalive::received(bool completes_frame, std::size_t buffered_bytes) {
-    is_in_frame_ = buffered_bytes > 0;
-    silence_.received(completes_frame, buffered_bytes);
-}
-
-// Silence counts only while this side reads, so it never results from pausing or throttling the other. A side that
-// sends no keepalives may be idle, but must finish a frame that it has begun.
+// Silence counts only while this side reads, so it never results from pausing or throttling the other.
 bool ReplicaKeepalive::must_close(bool is_reading) {
-    return is_reading && (expects_frames_ || is_in_frame_) && silence_.check();
+    return is_reading && silence_.check();
 }
 
 // An idle client sends keepalives itself and gets responses. It needs others only while its own cannot get through,
@@ -98,23 +85,14 @@ bool ReplicaKeepalive::must_send(bool is_reading, bool to_peer) {
     return ++checks_since_sent_ >= idle_checks_before_keepalive && (to_peer || has_read || !is_reading);
 }
 
-std::uint64_t ClientKeepalive::upload_checks(std::size_t bytes) {
-    return bytes / (1'000 * ConnectionEstimate::bytes_per_ms_least);
-}
-
 void ClientKeepalive::connected() {
     const SilenceDetector next = silence_.successor();
     *this = {};
     silence_ = next;
 }
 
-void ClientKeepalive::sent_request(std::size_t bytes) {
-    silence_.sent_request();
-    largest_sent_ = std::max(largest_sent_, bytes);
-}
-
 ClientKeepalive::Step ClientKeepalive::check() {
-    if (silence_.check(gets_keepalives_ ? 0 : upload_checks(largest_sent_))) {
+    if (silence_.check()) {
         return Step::close;
     }
     const std::uint64_t silent = silence_.silent_checks();

@@ -10,12 +10,11 @@
 
 namespace loyal::wire {
 
-// Each keepalive is an ordinary message that releases up to 0.3.0 accept. Later releases recognize its exact bytes, so
-// those must never change.
+// Each keepalive is an ordinary message. The receiver recognizes its exact bytes, so those must never change.
 //
 // Returns the keepalive between replicas: a CLOCK-ANSWER that matches no probe.
 [[nodiscard]] Bytes peer_keepalive();
-// Returns a client's keepalive: a READ of an impossible epoch, which releases up to 0.3.0 answer with a refusal.
+// Returns a client's keepalive: a READ of an impossible epoch.
 [[nodiscard]] Bytes client_keepalive();
 // Returns a replica's keepalive to a client: a REFUSAL that matches no request.
 [[nodiscard]] Bytes replica_keepalive();
@@ -41,8 +40,8 @@ class SilenceDetector {
     // Records that a request was sent. If no byte arrives within half of the limit, the connection counts as silent.
     // That leaves time to renew a lease of 10 s on the next connection.
     void sent_request() { waiting_ = waiting_checks(); }
-    // Makes one check, and returns true if the connection must be closed. `extra_checks` extends the limit.
-    [[nodiscard]] bool check(std::uint64_t extra_checks = 0);
+    // Makes one check, and returns true if the connection must be closed.
+    [[nodiscard]] bool check();
     // Returns the detector for the connection that replaces this one. If this one was silent for too long, the limit
     // doubles, up to four times its first value, in case the network is only slow.
     [[nodiscard]] SilenceDetector successor() const;
@@ -68,15 +67,15 @@ class ReplicaKeepalive {
     // The limit for a client. It is longer than any limit of the client, which is the side that can reconnect.
     static constexpr std::uint64_t client_limit = 45;
 
-    // Makes `detector` decide when the connection has been silent for too long. Unless `applies_now` is true, the
-    // remote side may be idle until its first keepalive, because releases up to 0.3.0 send none.
-    void detect_silence(const SilenceDetector& detector, bool applies_now);
+    // Makes `detector` decide when the connection has been silent for too long.
+    void detect_silence(const SilenceDetector& detector) { silence_ = detector; }
     [[nodiscard]] const SilenceDetector& silence() const { return silence_; }
 
     void read_bytes() { has_read_ = true; }
     // Records that the bytes were decrypted. The arguments are those of SilenceDetector::received().
-    void received(bool completes_frame, std::size_t buffered_bytes);
-    void received_keepalive() { expects_frames_ = true; }
+    void received(bool completes_frame, std::size_t buffered_bytes) {
+        silence_.received(completes_frame, buffered_bytes);
+    }
     void wrote() { checks_since_sent_ = 0; }
 
     // Each check calls these two functions. The first returns true if the connection must be closed, and the second if
@@ -86,9 +85,7 @@ class ReplicaKeepalive {
 
  private:
     SilenceDetector silence_;
-    bool expects_frames_ = false;  // True if `silence_` also applies between frames.
-    bool is_in_frame_ = false;     // True if a frame has arrived in part.
-    bool has_read_ = false;        // Since the last check.
+    bool has_read_ = false;  // Since the last check.
     unsigned checks_since_sent_ = 0;
 };
 
@@ -97,24 +94,17 @@ class ClientKeepalive {
  public:
     enum class Step : std::uint8_t { wait, send, close };
 
-    // Returns the checks that the limit grows by for a request of this size. A replica of a release up to 0.3.0 sends
-    // nothing while a request arrives.
-    [[nodiscard]] static std::uint64_t upload_checks(std::size_t bytes);
-
     void connected();
-    void sent_request(std::size_t bytes);
+    void sent_request() { silence_.sent_request(); }
     void received(bool completes_frame, std::size_t buffered_bytes) {
         silence_.received(completes_frame, buffered_bytes);
     }
-    void received_keepalive() { gets_keepalives_ = true; }
     // Makes one check, and returns whether to send a keepalive or to close the connection.
     [[nodiscard]] Step check();
 
  private:
     SilenceDetector silence_;
     std::uint64_t checks_ = 0;
-    std::size_t largest_sent_ = 0;  // The size of the largest request on this connection.
-    bool gets_keepalives_ = false;  // True once the replica has sent one on this connection.
 };
 
 }  // namespace loyal::wire

@@ -83,7 +83,7 @@ std::vector<Bytes> ClientLinks::greeting() const {
 void ClientLinks::link_up(Link& link) {
     const consensus::ClientId client = config::client_id_of(link.peer_key());
     client_of_[link.id()] = client;
-    link.detect_silence(wire::SilenceDetector(wire::ReplicaKeepalive::client_limit), false);
+    link.detect_silence(wire::SilenceDetector(wire::ReplicaKeepalive::client_limit));
     events_.up(link, client);
 }
 

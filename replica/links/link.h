@@ -102,9 +102,7 @@ class Link : public std::enable_shared_from_this<Link> {
     void turn_away(std::string why) { refusal_ = std::move(why); }
 
     // See wire::ReplicaKeepalive::detect_silence().
-    void detect_silence(const wire::SilenceDetector& detector, bool applies_now) {
-        keepalive_.detect_silence(detector, applies_now);
-    }
+    void detect_silence(const wire::SilenceDetector& detector) { keepalive_.detect_silence(detector); }
     [[nodiscard]] const wire::SilenceDetector& silence() const { return keepalive_.silence(); }
     // Queues a keepalive for the next flush(), unless other frames are on their way.
     void send_keepalive();

@@ -243,8 +243,8 @@ void PeerTransport::link_up(Link& link) {
     peer.link = &link;
     peer.is_reverse = is_reverse;
     link.limit_rate(peer.bytes_per_s);
-    // A learner of a release up to 0.3.0 sends nothing while it is idle, so a later one begins with a keepalive.
-    link.detect_silence(peer.silence, id.value < first_learner_);
+    link.detect_silence(peer.silence);
+    // A member of release 0.6.0 detects the silence of a learner only after its first keepalive.
     if (self_.value >= first_learner_) {
         flush_later(link);
         link.send_keepalive();

@@ -68,7 +68,8 @@ TEST_F(ClientUnresponsiveReplica, is_disconnected_sooner_while_a_request_is_pend
     EXPECT_LE(checks, 7U);
 }
 
-// The loopback replica responds to a keepalive as release 0.3.0 does. Five of them take longer than the limit.
+// The loopback replica responds to a keepalive with a refusal, which the link delivers. Five of them take longer than
+// the limit.
 TEST_F(ClientUnresponsiveReplica, an_idle_but_responsive_replica_is_not_disconnected) {
     EXPECT_TRUE(until([&] { return frames_ > 5; }));
     EXPECT_EQ(downs_, 0);

@@ -82,19 +82,17 @@ TEST_F(ReplicaClientConnectionsTest, a_client_that_is_removed_during_its_handsha
     EXPECT_TRUE(join(30).up);
 }
 
-TEST_F(ReplicaClientConnectionsTest, the_idle_timeout_disconnects_only_clients_that_have_previously_sent_a_keepalive) {
+TEST_F(ReplicaClientConnectionsTest, a_silent_client_is_disconnected_whether_or_not_it_has_sent_a_keepalive) {
     start_clients({.silence_max = 120ms});
-    const Caller& older = join(101);
-    Caller& newer = join(101);
-    newer.write(newer.seal(string_of(wire::client_keepalive())));
-    ASSERT_TRUE(until([&] { return newer.closed; }));
-    EXPECT_EQ(newer.frames.at(0), wire::replica_keepalive());
-    EXPECT_FALSE(older.closed);
+    const Caller& mute = join(101);
+    Caller& one = join(101);
+    one.write(one.seal(string_of(wire::client_keepalive())));
+    ASSERT_TRUE(until([&] { return one.closed && mute.closed; }));
+    EXPECT_EQ(one.frames.at(0), wire::replica_keepalive());
     EXPECT_TRUE(got_.empty());
 }
 
-TEST_F(ReplicaClientConnectionsTest,
-       a_client_that_sends_a_frame_too_slowly_is_disconnected_even_if_it_never_used_keepalives) {
+TEST_F(ReplicaClientConnectionsTest, a_client_that_sends_a_frame_too_slowly_is_disconnected) {
     start_clients({.silence_max = 120ms});
     Caller& one = join(101);
     const Bytes request = one.seal(std::string(10'000, 'x'));
