@@ -12,7 +12,7 @@
 //
 // X25519 ignores the highest bit of a public key (RFC 7748 §5), so that bit is used to negotiate the cipher. The
 // initiator sets it if it has AES instructions, and the responder sets it if both sides do; the connection then uses
-// AES-256-GCM. Release 0.1.0 always leaves the bit zero.
+// AES-256-GCM.
 #include "crypto/link.h"
 
 #include <sodium.h>

@@ -12,8 +12,7 @@
 // (IETF) otherwise. Frame authentication is in addition to message signatures. The objects are not thread-safe.
 //
 // Each direction replaces its key after a fixed amount of traffic (KeyUseLimit). Both sides count the same frames, so
-// they switch at the same one without a message. Releases up to 0.2.0 never switch: a connection with one fails at that
-// frame, and reconnecting gives it new keys.
+// they switch at the same one without a message.
 #pragma once
 
 #include <functional>
@@ -74,8 +73,7 @@ class LinkCipher {
     // Like seal(), but encrypts the bytes of `frame` from offset `from` in place, and appends the authentication tag.
     void seal_in_place(Bytes& frame, std::size_t from);
     // Authenticates and decrypts one frame. Returns Errc::unauthentic if it was modified, replayed, reordered or
-    // truncated, and Errc::unavailable if that happens to the first frame of a replaced key, which is how an older
-    // release appears. The caller must then close the connection.
+    // truncated. The caller must then close the connection.
     [[nodiscard]] Result<Bytes> open(ByteView sealed);
 
  private:
@@ -93,7 +91,7 @@ struct LinkOptions {
     // Signs this side's handshake messages. Both it and the signature verifier must outlive the handshake.
     const Signer* signer = nullptr;
     const SignatureVerifier* verifier = nullptr;
-    // If false, this side uses ChaCha20-Poly1305 even on a CPU with AES instructions, as release 0.1.0 does.
+    // If false, this side uses ChaCha20-Poly1305 even on a CPU with AES instructions.
     bool aes = true;
     KeyUseLimit key_limit = {};
 };

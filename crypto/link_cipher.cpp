@@ -157,13 +157,7 @@ Result<Bytes> LinkCipher::open(ByteView sealed) {
                     "an encrypted frame of " + std::to_string(sealed.size()) + " bytes is too short or too long");
     }
     Bytes plain(sealed.size() - overhead_bytes);
-    const bool is_authentic = decrypt_frame(*keys_, sealed, plain);
-    if (!is_authentic && keys_->received_frames > 0 && keys_->receive_use.frames == 0) {
-        return fail(Errc::unavailable,
-                    "the session key is used up and the other side did not replace it, as is normal up to release "
-                    "0.2.0; reconnecting");
-    }
-    if (!is_authentic) {
+    if (!decrypt_frame(*keys_, sealed, plain)) {
         return fail(Errc::unauthentic,
                     "a frame failed authentication: it was modified, replayed, reordered or truncated");
     }

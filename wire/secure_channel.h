@@ -65,7 +65,7 @@ class SecureChannel {
     // - Errc::permission: one side does not accept the other's key. If the peer refused, its reason is unauthenticated.
     // - Errc::conflict: the peer is in another cluster or epoch, or refused the handshake for another reason.
     // - Errc::unauthentic: a signature or an authentication tag is invalid.
-    // - Errc::unavailable: the peer kept using a key that was due for replacement (crypto::LinkCipher::open).
+    // - Errc::unavailable: this side's signer failed.
     // - Errc::invalid_argument: the input is malformed.
     [[nodiscard]] Result<Received> receive(ByteView bytes);
     // Returns a frame that informs the peer why its handshake was rejected, or no bytes if there is nothing to send.

@@ -15,7 +15,7 @@
 namespace loyal::kvstore {
 
 struct FetchPeerLimits {
-    std::size_t requests_per_peer = 64;             // A replica of release 0.2.0 drops requests beyond this number.
+    std::size_t requests_per_peer = 64;             // Limit on requests in flight to one peer.
     std::size_t requests_max = 1'024;               // Limit on requests in flight to all peers together.
     std::size_t bytes_max = std::size_t{16} << 20;  // Limit on the expected total size of all outstanding responses.
     // The next three fields bound how long a peer may be silent: in addition to its round trip, before its round trip

@@ -52,7 +52,7 @@ struct PeerTransportOptions {
     bool must_read = false;
     std::size_t outbound_bytes_max = limits::peer_outbound_bytes_max;
     // Delay before each attempt at a reverse connection. It exceeds `backoff_max`, so that the regular connection
-    // normally comes first; releases up to 0.2.0 refuse a reverse one.
+    // normally comes first.
     std::chrono::milliseconds reverse_after{2'000};
     std::uint64_t process_id = 0;  // See LinkLimits::process_id.
 };

@@ -213,15 +213,12 @@ TEST(ConnectionCipher, rekeying_never_reuses_a_key) {
     }
 }
 
-// The end with the default limit behaves like release 0.2.0, which keeps its keys.
-TEST(ConnectionCipher, a_connection_fails_at_the_key_usage_limit_if_the_peer_does_not_support_rekeying) {
-    LinkCipher current = end_with({.frames = 1}, true), older = end_with({}, true);
-    EXPECT_TRUE(older.open(current.seal(view_of("x"))));
-    EXPECT_TRUE(current.open(older.seal(view_of("x"))));
-    EXPECT_FALSE(older.open(current.seal(view_of("x"))));
-    const auto plain = current.open(older.seal(view_of("x")));
+TEST(ConnectionCipher, a_frame_under_a_key_that_was_due_for_replacement_is_rejected) {
+    LinkCipher receiver = end_with({.frames = 1}, true), sender = end_with({}, true);
+    EXPECT_TRUE(receiver.open(sender.seal(view_of("x"))));
+    const auto plain = receiver.open(sender.seal(view_of("x")));
     ASSERT_FALSE(plain);
-    EXPECT_EQ(plain.error().code, Errc::unavailable) << "the peer is not at fault";
+    EXPECT_EQ(plain.error().code, Errc::unauthentic);
 }
 
 // The whole counter is in the nonce, not only its low bits.
