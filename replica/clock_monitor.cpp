@@ -76,14 +76,11 @@ void ClockMonitor::poll() {
 void ClockMonitor::check_cluster_time() {
     const std::int64_t ahead_us = cluster_ahead_us();
     const std::string ahead = std::to_string(ahead_us / 1'000'000) + " s";
-    const bool delays_leases = node_.status().feature_version.in_force < consensus::feature_version_elapsed_time;
     const bool stands_still = node_.state().is_behind_timestamps() && !is_clock_off();
-    alarms_.raise(
-        "time_ahead", ahead_us > clock_alarm_us,
-        "the cluster's time is " + ahead + " ahead of this machine's clock" +
-            (stands_still ? " and stands still; writes continue, but" : "; if that clock is correct,") +
-            (delays_leases ? " leases and locks will expire" : " erasures and the end of the retention will be") +
-            " up to " + ahead + " late");
+    alarms_.raise("time_ahead", ahead_us > clock_alarm_us,
+                  "the cluster's time is " + ahead + " ahead of this machine's clock" +
+                      (stands_still ? " and stands still; writes continue, but" : "; if that clock is correct,") +
+                      " erasures and the end of the retention will be up to " + ahead + " late");
 }
 
 // The threshold is half of PRECISION; at the full PRECISION, this replica's proposals would be rejected (H2).

@@ -143,9 +143,8 @@ void EpochTransition::poll() {
         // Too few members may respond to a learner's probes, so the wait for a verdict is limited.
         constexpr std::uint64_t probes_per_member = 10;
         const ClockView clock = node_.clock_view();
-        const bool is_measuring = clock.verdict == ClockVerdict::unknown &&
-                                  clock.probes < probes_per_member * clock.peers.size() &&
-                                  node_.status().feature_version.in_force >= consensus::feature_version_backward_steps;
+        const bool is_measuring =
+            clock.verdict == ClockVerdict::unknown && clock.probes < probes_per_member * clock.peers.size();
         const bool awaits_clock = node_.state().is_guest() && (is_measuring || has_wrong_clock(clock, cluster_.timers));
         node_.prepare({next_key, silent_address() == nullptr && !awaits_clock ? change_.id : crypto::Digest()});
     }

@@ -303,14 +303,13 @@ bool ClockSync::shows(const Sample& sample, const ClockInterval& clock, std::int
            std::abs(clock.gap_to({offset_us, offset_us})) <= 2 * options_.spread_max_us + slewed_us;
 }
 
-// Only a peer's newest response counts, because its system clock may have been set again. Releases up to 0.3.0 report
-// only the clock that they run on.
+// Only a peer's newest response counts, because its system clock may have been set again.
 bool ClockSync::confirms_system_clock(std::int64_t lead_us) const {
     std::size_t agreeing = is_member() ? 1 : 0;
     for (const Peer& peer : peers_) {
         if (!peer.samples.empty()) {
             const Sample& newest = peer.samples.back();
-            agreeing += shows(newest, newest.system.value_or(newest.offset), lead_us) ? 1 : 0;
+            agreeing += newest.system && shows(newest, *newest.system, lead_us) ? 1 : 0;
         }
     }
     return agreeing >= options_.quorum;

@@ -200,10 +200,9 @@ void Node::tick() {
     admit_block_requests();
     clients_.tick(monotonic_ms_);
     tick_reconfiguration();
-    // Releases up to 0.4.0 reject a learner's probes, so a learner first needs a block that shows the feature version.
+    // A learner waits for a block, so that it does not use up its first probes before it is connected.
     if (!state_.is_guest() ||
-        (!state_.has_left() && core_->state().committed.height > state_.membership.first_block().height &&
-         status().feature_version.in_force >= consensus::feature_version_backward_steps)) {
+        (!state_.has_left() && core_->state().committed.height > state_.membership.first_block().height)) {
         compare_clocks();
     }
     if (fault_) {
@@ -423,9 +422,10 @@ ClockStep Node::clock_step() const {
     const std::uint64_t reached_ms =
         std::max({state_.wall_ms, stepped_from_ms_ + monotonic_ms_, state_.executed_hlc.wall_ms()});
     const std::int64_t beyond_us = lead_us - static_cast<std::int64_t>(reached_ms - state_.wall_ms) * 1'000;
-    const std::uint8_t version =
-        lead_us > 0 ? consensus::feature_version_clock_steps : consensus::feature_version_backward_steps;
-    const bool is_harmless = beyond_us <= automatic_clock_step_max_us && status().feature_version.in_force >= version;
+    // The blocks of early feature versions count a step forward as lease time.
+    const bool shortens_leases =
+        lead_us > 0 && status().feature_version.in_force < consensus::feature_version_clock_steps;
+    const bool is_harmless = beyond_us <= automatic_clock_step_max_us && !shortens_leases;
     const bool is_automatic = (is_harmless || clocks_.peers_have_stepped(lead_us)) && !state_.rule_off("H6");
     return is_automatic ? ClockStep::automatic : ClockStep::on_command;
 }

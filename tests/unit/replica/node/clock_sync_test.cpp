@@ -391,6 +391,19 @@ RC_GTEST_PROP(ClockSyncProperty, hostile_responses_do_not_shift_the_agreed_time,
     RC_ASSERT(std::abs(view.peers[1]->offset_us) <= view.peers[1]->uncertainty_us);
 }
 
+TEST(ClockSyncTest, a_response_without_a_system_clock_confirms_nothing) {
+    ClockSyncOptions options = Bench::options(2, 0);
+    options.quorum = 2;
+    options.self = ReplicaIndex(0);
+    constexpr std::uint64_t now_us = 1'000'000'000;
+    for (const std::uint64_t system_us : {std::uint64_t{0}, now_us}) {
+        ClockSync sync(options);
+        const ClockProbe probe = sync.tick(10'000, now_us).at(0).second;
+        ASSERT_TRUE(sync.answered(ReplicaIndex(1), {probe.sent_us, now_us, now_us, system_us}, now_us));
+        EXPECT_EQ(sync.confirms_system_clock(0), system_us != 0);
+    }
+}
+
 TEST(ClockSyncTest, a_learner_can_probe_member_clocks_and_excludes_its_own_clock_from_the_majority) {
     constexpr std::int64_t now_us = 1'000'000'000, ahead_us = 30'000'000;
     ClockSyncOptions options = Bench::options(1, 0);

@@ -234,7 +234,7 @@ TEST(ClusterClockSkewTest, a_replica_refuses_to_jump_to_a_wrong_system_time_that
 }
 
 TEST(ClusterClockSkewTest, all_four_replicas_jump_to_system_time_after_an_admin_steps_the_clocks_of_two) {
-    const std::pair<std::int64_t, std::uint8_t> cases[] = {{3 * hour_ms, 8}, {-hour_ms, 7}};
+    const std::pair<std::int64_t, std::uint8_t> cases[] = {{3 * hour_ms, 8}, {hour_ms, 6}};
     for (const auto& [by_ms, version] : cases) {
         ClockWorld world({4, 9, 400, 0, version});
         world.leads_ms.assign(4, by_ms);
