@@ -6,8 +6,8 @@
 //   shortened range bounds, or fails if a long key remains.
 // - Reads and watches are sent with shortened range bounds. They are sent again in each new epoch, so the bounds of the
 //   caller apply again after a conversion.
-// - A read or watch of a single long key starts with a read through consensus, which is handled like a write. Replicas
-//   of earlier releases would reject the direct request as a malformed frame.
+// - A read or watch of a single long key starts with a read through consensus, which is handled like a write. Only
+//   its outcome shows whether the key is too long or the cluster has converted.
 #pragma once
 
 #include "client/session_types.h"

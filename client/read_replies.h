@@ -26,10 +26,6 @@ class ReadReplies {
                                   bool verify = true);
     // Frees all full results. The votes remain.
     void drop_results();
-    // Returns the size of the full result that is stored for this replica, or 0.
-    [[nodiscard]] std::size_t bytes_from(consensus::ReplicaIndex from) const {
-        return entries_[from.value].result_bytes;
-    }
     // Records a replica's vote, replacing its earlier one.
     void add_vote(consensus::ReplicaIndex from, const wire::ReadReply& reply, std::uint64_t now_ms);
 

@@ -137,8 +137,7 @@ struct SentEnvelope {
     ReplicaSet refused_expired = 0;  // The replicas that rejected the latest signed copy of the envelope as expired.
     // The replicas that rejected the envelope for lack of permission since it was last sent.
     ReplicaSet refused_denied = 0;
-    ReplicaSet refused_invalid = 0;  // The replicas that rejected the envelope as invalid since it was last sent.
-    std::string refusal;             // The error message from the replica that most recently rejected the envelope.
+    std::string refusal;  // The error message from the replica that most recently rejected the envelope.
 
     [[nodiscard]] std::uint16_t count() const { return static_cast<std::uint16_t>(operations.size()); }
     // Returns true if needless copies of the envelope would burden a slow line.

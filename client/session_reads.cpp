@@ -26,23 +26,9 @@ bool names_long_key(const kvstore::Query& query) {
     return kvstore::has_long_key(shortened);
 }
 
-bool requests_seals(const kvstore::Query& query) {
-    const auto* range = std::get_if<kvstore::Range>(&query);
-    return range != nullptr && range->seals;
-}
-
-// Returns the feature version of a query about proposals or journals, and 0 for any other query.
-std::uint8_t version_of_record_query(const kvstore::Query& query) {
-    const bool is_on_records = std::holds_alternative<kvstore::ApprovalQuery>(query) ||
-                               std::holds_alternative<kvstore::ProposalQuery>(query) ||
-                               std::holds_alternative<kvstore::ShareQuery>(query);
-    return is_on_records ? kvstore::feature_version_of(kvstore::to_operation(query)) : std::uint8_t{0};
-}
-
 // Returns true if the read was linearizable, and the replicas agreed on its revision.
 bool has_exact_revision(const ReadResult& result, bool was_requested) {
-    const bool is_denial_of_earlier_release = result.denied && result.revision.value == 0;  // It has no revision.
-    return !result.replicas.empty() && !is_denial_of_earlier_release &&
+    return !result.replicas.empty() &&
            (result.path == ReadPath::ordered || (result.path == ReadPath::fast && was_requested));
 }
 
@@ -64,12 +50,6 @@ void SessionReads::read(kvstore::Query query, OnRead done, std::optional<Replica
     if (PendingRead* added = add(std::move(query), std::move(done), stale_from, call)) {
         if (names_long_key(added->query) && !takes_long_keys(cluster_.membership)) {
             added->stale_from.reset();
-            return order(*added);
-        }
-        // An older replica drops a read with an unknown flag without a response, but rejects it when it is ordered.
-        const bool may_be_unknown = requests_seals(added->query) || version_of_record_query(added->query) != 0;
-        if (may_be_unknown && !stale_from &&
-            writes_.feature_version() < kvstore::feature_version_of(kvstore::to_operation(added->query))) {
             return order(*added);
         }
         enqueue(*added, window_.share_for(added->query));
@@ -196,9 +176,8 @@ void SessionReads::discard_replies(PendingRead& read) {
     read.replies.reset(cluster_.quorum.n, read.exact_revision && !read.pin);
 }
 
-// Returns true if the read may keep the full result in `reply` (R5). Releases up to 0.2.0 ignore the size limit in a
-// request, so each replica has a separate budget for results that exceed it. A dropped result can be fetched again.
-bool SessionReads::admit_result(const PendingRead& read, ReplicaIndex from, const wire::ReadReply& reply) {
+// Returns true if the read may keep the full result in `reply` (R5). A dropped result can be fetched again.
+bool SessionReads::admit_result(const PendingRead& read, ReplicaIndex from, const wire::ReadReply& reply) const {
     if (!reply.result || read.replies.size_of(reply.digest)) {
         return false;
     }
@@ -210,23 +189,8 @@ bool SessionReads::admit_result(const PendingRead& read, ReplicaIndex from, cons
     if (read.queued || (!is_source && (read.round.queried_in_full & bit_of(from)) == 0)) {
         return false;
     }
-    std::size_t bytes = reply.result->size();
-    if (bytes <= options_.read_small_bytes || (is_source && bytes <= read.share.allowance)) {
-        return true;
-    }
-    auto& holders = oversized_.at(from.value);
-    std::erase_if(holders, [&](std::uint64_t id) {
-        const PendingRead* holder = find(id);
-        return holder == nullptr || id == read.id || holder->replies.bytes_from(from) <= options_.read_small_bytes;
-    });
-    for (const std::uint64_t id : holders) {
-        bytes += reads_.at(id).replies.bytes_from(from);
-    }
-    if (!holders.empty() && bytes > options_.read_bytes_max) {
-        return false;
-    }
-    holders.push_back(read.id);
-    return true;
+    const std::size_t bytes = reply.result->size();
+    return bytes <= options_.read_small_bytes || (is_source && bytes <= read.share.allowance);
 }
 
 // ---- Events
@@ -284,10 +248,6 @@ void SessionReads::order(PendingRead& read) {
 }
 
 void SessionReads::ordered_answer(PendingRead& read, const WriteResult& result) {
-    if (result.malformed && requests_seals(read.query)) {
-        std::get<kvstore::Range>(read.query).seals = false;
-        return order(read);
-    }
     ReadResult answer;
     if (result.certainty != Certainty::done) {
         answer = failure(read);
@@ -296,10 +256,6 @@ void SessionReads::ordered_answer(PendingRead& read, const WriteResult& result) 
             answer.why = "this client does not have permission to read";
             answer.revision = result.outcome.revision;
             answer.replicas = result.replicas;
-        } else if (const std::uint8_t version = version_of_record_query(read.query); result.malformed && version != 0) {
-            answer.why = std::string(invalid_prefix) + "this query needs feature version " + std::to_string(version) +
-                         "; upgrade all replicas";
-            answer.status = Status::invalid;
         } else if (is_long_key_rejected(result)) {
             answer.why = invalid_prefix + kvstore::explain_long_key(kvstore::longest_key_bytes(read.query));
             answer.status = Status::invalid;
@@ -503,18 +459,6 @@ constexpr std::size_t size_check_bytes_least = 64U << 10U, size_check_factor = 4
 
 std::uint64_t backed_off(std::uint64_t wait_ms, unsigned timeouts) {
     return wait_ms << std::min(timeouts, wait_doublings_max);
-}
-
-// Earlier releases deny a read with a rejection that has no heights. This converts it to a response that counts when a
-// quorum sends the same (case 1 in read_quorum.h), but never lowers idx (case 2).
-wire::ReadReply answer_of(const wire::Refusal& denial) {
-    wire::ReadReply reply;
-    reply.replica = denial.replica;
-    reply.nonce = denial.nonce;
-    reply.result = kvstore::encode_query_answer({kvstore::Status::denied, {}});
-    reply.digest = crypto::digest_of("read", *reply.result);
-    reply.lock = consensus::Height(limits::height_max);
-    return reply;
 }
 
 // Uses the response to a read as a round-trip sample. The read may have waited for a commit, which the primary can
@@ -806,9 +750,6 @@ void SessionReads::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) {
     if (read == nullptr || !read->is_direct()) {
         return;
     }
-    if (refusal.code == wire::RefusalCode::denied && options_.has_rule("C6")) {
-        return on_reply(from, answer_of(refusal));
-    }
     Round& round = read->round;
     const ReplicaSet bit = bit_of(from);
     const bool is_source = round.source && round.source->replica == from && round.source->nonce == refusal.nonce &&
@@ -824,7 +765,7 @@ void SessionReads::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) {
         return;
     }
     read->refusal = std::string(wire::name_of(refusal.code)) + (refusal.why.empty() ? "" : ", " + refusal.why);
-    if (count_of(round.denied) >= (read->stale_from ? 1 : cluster_.quorum.w)) {
+    if (count_of(round.denied) >= (read->stale_from ? 1 : cluster_.quorum.w) && !options_.has_rule("C6")) {
         ReadResult result;
         result.why = "this client does not have permission to read";
         result.denied = true;

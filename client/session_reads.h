@@ -170,7 +170,7 @@ class SessionReads {
     [[nodiscard]] std::uint64_t new_nonce(PendingRead& read);
     void discard_replies(PendingRead& read);
     [[nodiscard]] bool admit_result(const PendingRead& read, consensus::ReplicaIndex from,
-                                    const wire::ReadReply& reply);
+                                    const wire::ReadReply& reply) const;
     void accept(PendingRead& read, const Agreement& agreed, std::size_t bytes);
     void order(PendingRead& read);
     void ordered_answer(PendingRead& read, const WriteResult& result);
@@ -220,8 +220,6 @@ class SessionReads {
     std::array<std::deque<std::uint64_t>, read_lanes.size()> waiting_;
     ReadWindow window_;
     ReadSources sources_;
-    // By replica index, the IDs of the reads that may hold a larger result from that replica than they permitted.
-    std::array<std::vector<std::uint64_t>, limits::replicas_max> oversized_;
     // Countdown of reads that must still be sent to all replicas. Once it reaches 0, the client saves work by sending
     // each read to only a quorum.
     std::uint64_t of_all_;

@@ -125,8 +125,8 @@ struct WriteResult {
     // The ID of the session that carried the operation, which is needed to fetch its receipt. Set only if the write
     // completed.
     consensus::SessionId session = {};
-    // True if the replicas rejected the operation as malformed. Either there is a bug, or they run a release that does
-    // not support the operation.
+    // True if the replicas rejected the operation as malformed. Either there is a bug, or the cluster's feature version
+    // does not support the operation yet.
     bool malformed = false;
     // True if the write timed out and may have been applied. The error message then already advises the user to read
     // before retrying.

@@ -152,29 +152,14 @@ void SessionWatches::find_out_if_denied(WatchId id) {
     range.limit = 1;
     range.keys_only = watched->keys_only;
     reads_.read(std::move(range),
-                [this, id, keys_only = watched->keys_only](const ReadResult& result) {
+                [this, id](const ReadResult& result) {
                     if (result.denied) {
                         deny(id);
-                    } else if (keys_only) {
-                        check_keys_only_support(id);
                     } else {
                         book_.allowed(id);
                     }
                 },
                 {}, {});
-}
-
-// Older replicas let an auditor read keys, but deny its watches. Any client may send this query of feature version 7.
-void SessionWatches::check_keys_only_support(WatchId id) {
-    const auto done = [this, id](const WriteResult& result) {
-        if (result.malformed) {
-            return book_.end(id, WatchNews::Ending::denied, {},
-                             "watching keys without permission to read their values needs cluster feature version 7; "
-                             "upgrade all replicas");
-        }
-        book_.allowed(id);
-    };
-    writes_.write(kvstore::UsageQuery{.guests = true}, Patience(cluster_.now_ms(), options_), done);
 }
 
 void SessionWatches::begin(const std::vector<WatchId>& ids, const WriteResult& result) {

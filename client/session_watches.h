@@ -36,7 +36,6 @@ class SessionWatches {
  private:
     void begin(const std::vector<WatchId>& ids, const WriteResult& result);
     void find_out_if_denied(WatchId id);
-    void check_keys_only_support(WatchId id);
     void deny(WatchId id);
     void look_for_rollback();
 

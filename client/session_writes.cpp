@@ -794,7 +794,7 @@ void SessionWrites::resend(SentEnvelope& envelope) {
     if (cluster_.connected() != 0 && envelope.sent != 0) {
         ++resends_;
     }
-    envelope.refused_denied = envelope.refused_invalid = 0;
+    envelope.refused_denied = 0;
     if (is_costly(envelope) && envelope.resends == 0 && !envelope.to_all) {
         send_to_some(envelope);
     } else {
@@ -849,7 +849,7 @@ void SessionWrites::enter_epoch() {
             envelope.primary.reset();
             envelope.holders = 0;
             envelope.unanswered.assign(cluster_.quorum.n, 0);
-            envelope.refused_expired = envelope.refused_denied = envelope.refused_invalid = envelope.resends = 0;
+            envelope.refused_expired = envelope.refused_denied = envelope.resends = 0;
             for (SentOperation& operation : envelope.operations) {
                 operation.ballot = Ballot(cluster_.quorum.n);
             }
@@ -1147,19 +1147,10 @@ void SessionWrites::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) 
     switch (refusal.code) {
         case wire::RefusalCode::denied: envelope->refused_denied |= bit; break;
         case wire::RefusalCode::expired: envelope->refused_expired |= bit; break;
-        case wire::RefusalCode::invalid: envelope->refused_invalid |= bit; break;
         default: break;
     }
     if (count_of(envelope->refused_denied) >= cluster_.quorum.w && !options_.has_rule("C6")) {
         settle_all(*envelope, not_applied("this client does not have permission for this operation", true));
-    } else if (count_of(envelope->refused_invalid) >= cluster_.quorum.q) {
-        // Earlier releases reject unknown operations at admission. They send the same rejection while they recover, so
-        // the operation may still be executed.
-        WriteResult refused;
-        refused.certainty = Certainty::maybe_applied;
-        refused.why = "the replicas rejected the operation: " + envelope->refusal;
-        refused.malformed = true;
-        settle_all(*envelope, refused);
     } else if (count_of(envelope->refused_expired) >= cluster_.quorum.w) {
         // An honest replica has executed a block later than not_after without this envelope. So our estimate of the
         // cluster's time is too low, but the rejections do not show by how much.
@@ -1212,7 +1203,7 @@ WriteResult SessionWrites::timed_out(const SentEnvelope& envelope, const SentOpe
     WriteResult result;
     result.certainty = Certainty::maybe_applied;
     result.timed_out = true;
-    result.denied = count_of(envelope.refused_denied) >= cluster_.quorum.w;  // Only earlier releases deny at admission.
+    result.denied = count_of(envelope.refused_denied) >= cluster_.quorum.w;  // Admission denies an unknown key.
     const std::string limit = envelope.sign_again && !may_sign_again(envelope)
                                   ? "before the write became too old to be signed again"
                                   : operation.asked.patience.within();

@@ -52,8 +52,6 @@ class SessionWrites {
     void write(kvstore::Operation operation, Patience patience, OnWrite done, Order order = Order::any);
     // Signs and sends queued writes, up to the limit on envelopes in flight.
     void launch();
-    // Returns the highest cluster feature version that the replicas are known to support.
-    [[nodiscard]] std::uint8_t feature_version() const { return feature_version_; }
 
     void enter_epoch();
     void connected(consensus::ReplicaIndex replica);
@@ -167,8 +165,9 @@ class SessionWrites {
     std::uint64_t resends_ = 0;
     std::uint64_t agreed_ms_ = 0;  // When the replicas last agreed on an outcome.
     std::uint64_t outcomes_ = 0;
-    // The feature version that the cluster is taken to have. It rises when the cluster executes a newer operation.
-    std::uint8_t feature_version_ = consensus::feature_version_members;
+    // The feature version that the cluster is taken to have. No new block has a version below 9. It rises when the
+    // cluster executes a newer operation.
+    std::uint8_t feature_version_ = 9;
 };
 
 }  // namespace loyal::client

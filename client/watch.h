@@ -31,7 +31,7 @@ struct WatchOptions {
     // - It reports `behind` once f+1 replicas have reconnected. The whole cluster may have been rolled back meanwhile,
     //   which no read reveals if new writes have already used the lost revisions.
     bool prompt = false;
-    // If true, the values and previous values are empty. From cluster feature version 7 on, the auditor role suffices.
+    // If true, the values and previous values are empty, and the auditor role suffices.
     bool keys_only = false;
     bool no_placeholders = false;  // If true, this watch uses Undecryptable::fail, whatever the client's mode is.
 };

@@ -632,12 +632,10 @@ void WatchTable::append(WatchId id, Stream& stream, std::size_t replica, const w
     const Watch& watch = watches_.at(id);
     std::optional<Confirmations> confirmations;  // Counted only once the buffer is full.
     stream.upto = reach(stream, replica);
-    for (const Change& sent : events.changes) {
-        if (sent.now.id <= std::max(stream.upto, watch.at)) {
+    for (const Change& change : events.changes) {
+        if (change.now.id <= std::max(stream.upto, watch.at)) {
             continue;
         }
-        // An older replica ignores `keys_only`, and its changes must still match those of the others.
-        Change change = watch.options.keys_only ? kvstore::without_values(sent) : sent;
         const std::size_t bytes = bytes_of_change(change);
         if (!confirmations && link.ahead_bytes + bytes > bounds_.ahead_bytes) {
             confirmations.emplace(watch.streams, stream.ahead);
@@ -652,7 +650,7 @@ void WatchTable::append(WatchId id, Stream& stream, std::size_t replica, const w
         }
         link.ahead_bytes += bytes;
         stream.upto = change.now.id;
-        stream.ahead.push_back(std::move(change));
+        stream.ahead.push_back(change);
         stream.tries = 0;
     }
     stream.tries = 0;

@@ -25,11 +25,6 @@ Result<consensus::Height> ClientSource::keep_state() {
         std::this_thread::sleep_for(std::chrono::milliseconds(limits::snapshot_pause_ms / 4));
         result = client_.write_sync(kvstore::SnapshotTake{}, {.stop = stop_});
     }
-    if (result.malformed) {
-        return fail(
-            Errc::unavailable,
-            fmt::format("the cluster's feature version has no snapshots of the current state; {}", take_checkpoint));
-    }
     if (result.certainty == client::Certainty::done && result.outcome.status == kvstore::Status::ok) {
         return result.outcome.height;
     }

@@ -452,12 +452,9 @@ bool takes_snapshots(const config::Cluster& cluster) {
 // Fails with Errc::invalid_argument if the cluster does not support snapshots for proofs.
 Result<Proof> await_snapshot_page(client::Client& client, const config::Cluster& cluster, StateCollection& collection,
                                   const PageRequest& request, Clock::time_point deadline) {
-    const auto unsupported =
-        fail(Errc::invalid_argument,
-             "a proof of the current state needs state format 3, a checkpoint_interval above 0, and "
-             "release 0.4.0 or later on all replicas");
     if (!takes_snapshots(cluster)) {
-        return unsupported;
+        return fail(Errc::invalid_argument,
+                    "a proof of the current state needs state format 3 and a checkpoint_interval above 0");
     }
     std::optional<kvstore::Revision> revision;  // The revision in the first response, which covers all earlier writes.
     Result<Proof> proof = fail(Errc::timed_out, "the replicas did not take a snapshot in time");
@@ -466,9 +463,6 @@ Result<Proof> await_snapshot_page(client::Client& client, const config::Cluster&
     for (auto now = Clock::now(); now < deadline && is_same_epoch(); now = Clock::now()) {
         const auto left_ms = static_cast<std::uint64_t>(std::chrono::ceil<milliseconds>(deadline - now).count());
         const client::WriteResult taken = client.write_sync(kvstore::SnapshotTake{true}, {.timeout_ms = left_ms});
-        if (taken.malformed) {
-            return unsupported;
-        }
         const bool is_too_early = taken.outcome.status == kvstore::Status::exhausted;
         if (!is_too_early &&
             (taken.certainty != client::Certainty::done || taken.outcome.status != kvstore::Status::ok)) {
@@ -548,7 +542,6 @@ Result<Proof> collect_range_proof(client::Client& client, const ProofVerifier& v
         const consensus::Epoch epoch = epoch_of(client);
         bool has_begun = false;
         auto proof = in_present_epoch(client, deadline, [&](const config::Cluster& cluster) -> Result<Proof> {
-            // Replicas of release 0.2.0 would take the request for that of a single key.
             if (cluster.membership().state_formats().newest() != consensus::StateFormat::tree) {
                 return fail(Errc::invalid_argument, kvstore::needs_format_3_text("a proof of a range"));
             }

@@ -210,9 +210,8 @@ void settle_proposal(ProposalRecord& record, const consensus::Configuration& con
 }
 
 // Asks the replicas which approvals of key changes count. A client cannot tell, because it may not list the clients of
-// other organizations, and an auditor may not read the approvals either. Returns false if the cluster's feature version
-// is too old for the query.
-Answer<bool> settle_approvals(Client& client, std::vector<ProposalRecord>& records, bool are_events, bool rejections) {
+// other organizations, and an auditor may not read the approvals either.
+Answer<void> settle_approvals(Client& client, std::vector<ProposalRecord>& records, bool are_events) {
     std::vector<std::pair<ProposalRecord::Approval*, std::shared_future<ReadResult>>> reads;
     for (ProposalRecord& record : records) {
         if (!kvstore::is_change_key(record.key)) {
@@ -221,12 +220,9 @@ Answer<bool> settle_approvals(Client& client, std::vector<ProposalRecord>& recor
         for (auto& [party, approval] : record.approvals) {
             const kvstore::Revision at = are_events && record.ended.value == 0 ? approval.revision : record.ended;
             reads.emplace_back(&approval, client.read(kvstore::ApprovalQuery{
-                                              bytes_of(string_of(record.key) + "/" + party), at, rejections}));
+                                              bytes_of(string_of(record.key) + "/" + party), at, true}));
             if (reads.size() > approval_reads_max) {
                 reads[reads.size() - approval_reads_max].second.wait();
-            }
-            if (reads.front().second.get().status == kvstore::Status::invalid) {
-                return false;
             }
         }
     }
@@ -238,11 +234,11 @@ Answer<bool> settle_approvals(Client& client, std::vector<ProposalRecord>& recor
         }
         TRY(read.verdict() == Verdict::refused ? Answer<void>() : answer_to(read));  // The history may be compacted.
     }
-    return true;
+    return {};
 }
 
 // Marks the pending key changes as stale if their keys were written or their rules changed. The history shows a key's
-// deletion only until a compaction, so the replicas are asked too, from feature version 9 on.
+// deletion only until a compaction, so the replicas are asked too.
 Answer<void> settle_key_changes(Client& client, std::vector<ProposalRecord>& records) {
     struct Reads {
         ProposalRecord& record;
@@ -258,16 +254,13 @@ Answer<void> settle_key_changes(Client& client, std::vector<ProposalRecord>& rec
             change == nullptr) {
             continue;
         }
-        const bool has_index = all.empty() || all.front().summary.get().status != kvstore::Status::invalid;
         all.push_back({record, client.read(kvstore::Range{
                                    .begin = change->key, .limit = 1, .keys_only = true, .history = true})});
         const kvstore::ProposalQuery query{record.rule_prefix(), change->key, false, record.created.minus(1), 1};
-        all.back().summary = has_index ? client.read(query).share() : all.front().summary;
+        all.back().summary = client.read(query).share();
     }
     for (const auto& [record, key, summary] : all) {
-        TRY(summary.get().verdict() == Verdict::refused || summary.get().status == kvstore::Status::invalid
-                ? Answer<void>()
-                : answer_to(summary.get()));
+        TRY(summary.get().verdict() == Verdict::refused ? Answer<void>() : answer_to(summary.get()));
         const auto report = kvstore::decode_proposal_report(summary.get().result).value_or(kvstore::ProposalReport());
         const bool is_listed = !report.proposals.empty() && report.proposals.front().created == record.created;
         const kvstore::ProposalEnd end = is_listed ? report.proposals.front().end : kvstore::ProposalEnd::none;
@@ -290,9 +283,7 @@ Answer<void> settle_key_changes(Client& client, std::vector<ProposalRecord>& rec
 Answer<std::vector<ProposalRecord>> settled_proposals(Client& client, const kvstore::RuleBook& rules,
                                                       std::vector<ProposalRecord> records, bool are_events = false,
                                                       std::uint64_t now_ms = local_time_ms()) {
-    if (const bool knows_rejections = TRY(settle_approvals(client, records, are_events, true)); !knows_rejections) {
-        TRY(settle_approvals(client, records, are_events, false));
-    }
+    TRY(settle_approvals(client, records, are_events));
     const config::Cluster cluster = client.cluster();
     const consensus::Membership membership = cluster.membership();
     for (ProposalRecord& record : records) {
@@ -323,12 +314,8 @@ class ProposalSearch {
 
     Answer<void> add(const ProposalScope& scope) {
         const bool is_narrow = !filter_.key.empty() || filter_.count_max != SIZE_MAX;
-        const bool is_indexed =
-            TRY(is_narrow && filter_.id.empty() && scope.has_values && kvstore::is_change_key(scope.prefix)
-                    ? add_summaries(scope)
-                    : false);
-        if (is_indexed) {
-            return {};
+        if (is_narrow && filter_.id.empty() && scope.has_values && kvstore::is_change_key(scope.prefix)) {
+            return add_summaries(scope);
         }
         ProposalAssembler assembler(filter_.is_prefix ? Bytes() : filter_.key);
         TRY(assemble_proposals(client_, scope, key_in(scope, filter_.id), assembler));
@@ -377,11 +364,10 @@ class ProposalSearch {
         }
     }
 
-    // Returns false if the cluster's feature version has no index.
-    Answer<bool> add_summaries(const ProposalScope& scope) {
+    Answer<void> add_summaries(const ProposalScope& scope) {
         const Bytes prefix(scope.prefix.begin() + kvstore::changes_prefix.size(), scope.prefix.end() - 1);
         if (!kvstore::overlap(prefix, filter_.key) || filter_.key.size() > limits::tree_key_bytes_max) {
-            return true;
+            return {};
         }
         kvstore::ProposalQuery query{prefix,
                                      filter_.key.size() > prefix.size() ? filter_.key : prefix,
@@ -394,9 +380,6 @@ class ProposalSearch {
             query.limit =
                 static_cast<std::uint32_t>(std::min(filter_.count_max - count, limits::range_items_max - 1) + 1);
             const ReadResult read = client_.read_sync(query);
-            if (read.status == kvstore::Status::invalid) {
-                return false;
-            }
             TRY(answer_to(read));
             const auto report = kvstore::decode_proposal_report(read.result).value_or(kvstore::ProposalReport());
             for (const kvstore::ProposalSummary& each : report.proposals) {
@@ -408,7 +391,7 @@ class ProposalSearch {
             }
             count += report.proposals.size();
         }
-        return true;
+        return {};
     }
 
     // Omits the proposals that have ended since the index listed them.
@@ -561,11 +544,7 @@ std::uint64_t local_time_ms() {
 
 Answer<kvstore::RuleBook> read_prefix_rules(Client& client) {
     const ReadResult read = client.read_sync(kvstore::Range{bytes_of(kvstore::rules_key)}, {.raw_values = true});
-    const Answer<void> checked = answer_to(read);
-    if (!checked &&
-        checked.error().status != kvstore::Status::denied) {  // Before feature version 7, the key needs a permission.
-        return tl::unexpected(checked.error());
-    }
+    TRY(answer_to(read));
     if (read.range.items.empty()) {
         return kvstore::RuleBook();
     }

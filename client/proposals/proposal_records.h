@@ -28,7 +28,7 @@ struct ProposalRecord {
     struct Approval {
         kvstore::Revision revision;
         kvstore::ApprovalState state = kvstore::ApprovalState::counted;
-        bool is_own = false;  // True for the client's party. Known only for key changes, from feature version 8 on.
+        bool is_own = false;  // True for the client's party. Known only for key changes.
     };
 
     Bytes key;
@@ -53,7 +53,7 @@ struct ProposalRecord {
     [[nodiscard]] std::string id() const { return full_id().substr(0, short_id_digits); }
     // Returns the prefix of the rule under which the proposal changes a key, or nothing for any other proposal.
     [[nodiscard]] Bytes rule_prefix() const;
-    // Returns the parties whose approvals have this state. Before feature version 8, void approvals appear as counted.
+    // Returns the parties whose approvals have this state.
     [[nodiscard]] std::vector<std::string> parties(kvstore::ApprovalState with = kvstore::ApprovalState::counted) const;
 };
 
@@ -75,7 +75,7 @@ struct ProposalFilter {
     std::function<bool(const ProposalRecord&)> selects = {};
     bool only_key_changes = false;
 
-    // The remaining fields select key changes. From feature version 9 on, the values of the others are not read.
+    // The remaining fields select key changes. The values of the others are not read.
     Bytes key = {};
     bool is_prefix = false;
     std::optional<std::uint32_t> value_bytes = {};  // A hint that only changes with values of this size are wanted.

@@ -117,7 +117,7 @@ Answer<std::optional<kvstore::Item>> find_journaled_change(Client& client, const
     kvstore::Revision current;  // The key's revision after the copies so far, or 0 if it is absent.
     for (ReadResult page;;) {
         const Answer<bool> read = pages.next(page);
-        // Before feature version 8, these keys need a permission.
+        // A client that may only write the key cannot read its copies.
         const bool has_page = TRY(!read && read.error().status == kvstore::Status::denied ? false : read);
         if (!has_page && !found && is_erased) {
             return tl::unexpected(Failure{Verdict::refused, kvstore::Status::mismatch,

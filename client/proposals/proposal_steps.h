@@ -62,7 +62,7 @@ struct KnownProposals {
 [[nodiscard]] StepOutcome give_approval(Client& client, ProposalRecord record);
 // Fails with Status::not_found if the caller's party has no approval to withdraw, as in a repeated call.
 [[nodiscard]] StepOutcome withdraw_approval(Client& client, const ProposalRecord& record);
-// Replaces any approval of the caller's party. A repeated call succeeds. It needs cluster feature version 9.
+// Replaces any approval of the caller's party. A repeated call succeeds.
 [[nodiscard]] StepOutcome reject_proposal(Client& client, const ProposalRecord& record);
 
 }  // namespace loyal::client

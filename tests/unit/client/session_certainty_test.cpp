@@ -342,8 +342,7 @@ TEST(ClientWriteAdmissionRejection,
     }
 }
 
-// Replicas of an earlier release say so while they recover: only what a quorum says of one copy counts.
-TEST_F(ClientSessionWrite, a_write_stays_pending_if_each_resend_is_rejected_as_malformed_by_only_one_replica) {
+TEST_F(ClientSessionWrite, a_write_stays_pending_if_replicas_reject_it_as_malformed_without_executing_it) {
     const consensus::Envelope envelope = launched();
     for (const std::size_t replica : {1U, 2U, 3U}) {
         while (cluster.take_envelopes().empty()) {
@@ -358,7 +357,7 @@ TEST_F(ClientSessionWrite, a_write_stays_pending_if_each_resend_is_rejected_as_m
     EXPECT_EQ(result()->certainty, Certainty::done);
 }
 
-// Of an earlier release: nobody orders it, so that no execution says so.
+// No replica orders the write of an unknown key, so no outcome reports the denial.
 TEST_F(ClientSessionWrite, a_write_denied_at_admission_times_out_as_maybe_applied_with_the_denied_flag) {
     (void)launched();
     while (!result()) {

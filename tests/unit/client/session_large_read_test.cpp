@@ -140,17 +140,6 @@ TEST_F(ClientLargeRead, waits_only_briefly_for_a_silent_replica_after_the_others
     EXPECT_FALSE(cluster.take_envelopes().empty());
 }
 
-TEST_F(ClientLargeRead, succeeds_with_replicas_that_ignore_the_requested_size_limit) {
-    for (int i = 0; i < 10; ++i) {
-        cluster.read(list());
-    }
-    for (auto [to, read] : cluster.take_reads()) {
-        read.result_bytes_max = 0;
-        cluster.answer_read(to, read, large, 10, 10);
-    }
-    EXPECT_EQ(succeeded(), 10U);
-}
-
 TEST_F(ClientLargeRead, a_fast_false_result_does_not_shorten_the_timeout_for_slow_correct_replicas) {
     std::size_t replacements = 0;
     for (int i = 0; i < 5; ++i) {

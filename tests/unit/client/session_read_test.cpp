@@ -422,15 +422,16 @@ TEST_F(ClientSessionRead, stale_permission_denials_from_lagging_replicas_are_not
     EXPECT_EQ(value(), "new");
 }
 
-// Replicas of earlier releases say nothing of heights.
-TEST_F(ClientSessionRead, permission_denials_from_replicas_of_older_releases_fail_a_read_only_if_a_quorum_sends_them) {
-    const auto questions = asked();
-    cluster.refuse_read(questions[0].first, questions[0].second, wire::RefusalCode::denied);
-    cluster.refuse_read(questions[1].first, questions[1].second, wire::RefusalCode::denied);
+// A rejection names no heights, so the replica may be behind.
+TEST_F(ClientSessionRead, rejections_for_lack_of_permission_send_the_read_through_consensus) {
+    for (const auto& [to, request] : asked()) {
+        cluster.refuse_read(to, request, wire::RefusalCode::denied);
+    }
+    for (const auto& [to, request] : cluster.take_reads()) {
+        cluster.refuse_read(to, request, wire::RefusalCode::denied);
+    }
     EXPECT_FALSE(result());
-    cluster.refuse_read(questions[2].first, questions[2].second, wire::RefusalCode::denied);
-    ASSERT_TRUE(result());
-    EXPECT_TRUE(result()->denied);
+    EXPECT_FALSE(cluster.take_envelopes().empty());
 }
 
 TEST_F(ClientSessionRead, is_sent_to_a_replica_that_reconnects) {

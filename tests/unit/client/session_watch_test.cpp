@@ -186,13 +186,5 @@ TEST_F(ClientRollbackDetection, no_cluster_rollback_is_reported_for_a_watch_on_a
     EXPECT_FALSE(ended());
 }
 
-TEST_F(ClientRollbackDetection, a_permission_denial_that_carries_no_revision_is_not_reported_as_a_cluster_rollback) {
-    answer(read(), 10);
-    for (const auto& [to, request] : read()) {
-        cluster.refuse_read(to, request, wire::RefusalCode::denied);
-    }
-    EXPECT_EQ(revealed, std::vector<bool>(2, false));
-}
-
 }  // namespace
 }  // namespace loyal::client
