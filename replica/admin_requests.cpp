@@ -29,8 +29,8 @@ bool is_audited(const faults::ControlCommand& command, const Node& node) {
 Result<std::string> step_clock_on_command(Node& node) {
     if (node.clock_step() == ClockStep::unconfirmed) {
         return fail(Errc::invalid_argument,
-                    "no quorum of wall clocks agrees with this machine's; start the replicas that are down, upgrade "
-                    "those of release 0.3.0 or earlier, and check time synchronization (NTP) on all machines");
+                    "no quorum of wall clocks agrees with this machine's; start the replicas that are down, and "
+                    "check time synchronization (NTP) on all machines");
     }
     const std::int64_t by_ms = node.step_clock() / 1'000;
     return "{\"stepped_ms\":" + std::to_string(std::max<std::int64_t>(0, by_ms)) +
@@ -125,7 +125,7 @@ Result<std::string> AdminRequests::run(const faults::ControlCommand& command) {
 
 // ---- Backups and proofs
 
-void AdminRequests::backup(LinkId link, const consensus::ClientId& client, ServeClient task, bool reads_tree) {
+void AdminRequests::backup(LinkId link, const consensus::ClientId& client, ServeClient task) {
     const std::uint64_t nonce = task.nonce;
     if (const kvstore::ClientRecord* record = current_record(client);
         record == nullptr || !kvstore::may_back_up(*record)) {
@@ -133,14 +133,6 @@ void AdminRequests::backup(LinkId link, const consensus::ClientId& client, Serve
         return refuse(
             link, nonce, wire::RefusalCode::not_allowed,
             "only a client with the backup role, or with the admin permission on all keys, may take a backup");
-    }
-    // Releases 0.1.0 and 0.2.0 give up early only if their first request fails, and only with this code.
-    const consensus::StateFormats formats = node_.state().membership.state_formats();
-    const consensus::StateFormat format = task.request ? formats.at(task.request->checkpoint) : formats.newest();
-    if (format == consensus::StateFormat::tree && !reads_tree) {
-        return refuse(
-            link, nonce, wire::RefusalCode::not_allowed,
-            "this cluster uses state format 3, which releases up to 0.2.0 cannot back up; upgrade the client");
     }
     if (!task.request) {
         audit_.served(caller_of(clients_, link, client), "backup");

@@ -35,9 +35,8 @@ class AdminRequests {
 
     void control(LinkId link, const consensus::ClientId& client, const wire::Control& request);
     // Serves a request for backup data. It requires an operator or the backup role, because the state holds every
-    // client's data. If `reads_tree` is false, a request for a state of format 3 is refused with the advice to upgrade
-    // the client.
-    void backup(LinkId link, const consensus::ClientId& client, ServeClient task, bool reads_tree);
+    // client's data.
+    void backup(LinkId link, const consensus::ClientId& client, ServeClient task);
     void prove(LinkId link, const consensus::ClientId& client, wire::StateProofAsk request);
     // Sends the client the response that the background thread prepared for backup(), prove() or a defragmentation.
     void reply(AnswerClient answer);

@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "base/refusal_log_limiter.h"
 #include "base/result.h"
 #include "config/cluster.h"
 #include "consensus/verifier.h"
@@ -290,6 +291,7 @@ class Replica final : private NodePort, private WatchScheduler {
     EvidenceStore evidence_{membership_};
     EpochTransition transition_;
     PeerLog peer_log_;
+    OncePerMinute old_client_log_;
     Ticker ticker_;
 
     Workers workers_;  // Declared after everything that the worker threads use, so that the threads stop first.

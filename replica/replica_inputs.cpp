@@ -6,6 +6,7 @@
 
 #include "base/fast_paths.h"
 #include "base/limits.h"
+#include "replica/old_clients.h"
 #include "replica/replica.h"
 #include "wire/codec.h"
 #include "wire/message_costs.h"
@@ -271,7 +272,15 @@ void Replica::on_client_request(LinkId link, const consensus::ClientId& client, 
     if (node_.state().is_guest() && !is_from_operator(request)) {
         return;
     }
-    if (auto* read_request = std::get_if<wire::Read>(&request)) {
+    if (const auto refusal = refusal_of_old_client(request, node_.state().self)) {
+        rejected_.add("client: old release");
+        if (old_client_log_.is_due()) {
+            const AuditLog::Caller caller = caller_of(clients_, link, client);
+            spdlog::warn("event=old_client client={} address={} why=\"{}\"",
+                         caller.client != nullptr ? caller.client->name : "", caller.address, refusal->why);
+        }
+        sockets_.send(link, *refusal);
+    } else if (auto* read_request = std::get_if<wire::Read>(&request)) {
         on_read(link, client, std::move(*read_request));
     } else if (auto* watch = std::get_if<wire::Watch>(&request)) {
         node_.client_watch(link, client, std::move(*watch));
@@ -284,12 +293,10 @@ void Replica::on_client_request(LinkId link, const consensus::ClientId& client, 
     } else if (const auto* fault = std::get_if<wire::Control>(&request)) {
         admin_.control(link, client, *fault);
     } else if (const auto* checkpoint_request = std::get_if<wire::CheckpointAsk>(&request)) {
-        ServeClient task{link, checkpoint_request->nonce, std::nullopt, std::nullopt, checkpoint_request->snapshot};
-        task.knows_extra_checkpoints = checkpoint_request->knows_extra_checkpoints;
-        admin_.backup(link, client, std::move(task), checkpoint_request->reads_tree);
+        admin_.backup(link, client,
+                      {link, checkpoint_request->nonce, std::nullopt, std::nullopt, checkpoint_request->snapshot});
     } else if (auto* part = std::get_if<wire::StateAsk>(&request)) {
-        const bool reads_tree = part->request.part == consensus::StatePart::records;  // Format 3 has no other parts.
-        admin_.backup(link, client, {link, part->nonce, std::move(part->request)}, reads_tree);
+        admin_.backup(link, client, {link, part->nonce, std::move(part->request)});
     } else if (const auto* receipt = std::get_if<wire::ReceiptAsk>(&request)) {
         node_.client_receipt(link, client, *receipt);
     } else if (auto* proof = std::get_if<wire::StateProofAsk>(&request)) {

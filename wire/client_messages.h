@@ -33,15 +33,12 @@ struct Read {
     consensus::Height min_executed;
     bool want_result = true;  // If false, the replica sends only the digest of the result.
     bool stale = false;       // If true, the replica responds immediately from its executed state, which may be stale.
-    // The newest membership epoch that the client knows, encoded as epoch + 1. The value 0 means that the client's
-    // release predates epochs. A replica serves the read only if it is in the same epoch as the client (protocol rule
-    // G12).
+    // The newest membership epoch that the client knows, encoded as epoch + 1. A replica serves the read only
+    // if it is in the same epoch as the client (protocol rule G12).
     std::uint32_t epochs = 0;
     // If the result is larger than this, the replica sends only its digest (protocol rule R5). 0 means no limit.
-    // Releases up to 0.2.0 ignore this field.
     std::uint32_t result_bytes_max = 0;
-    // True if the client accepts a page of stored versions as the result (protocol rule R6). Releases up to 0.3.0
-    // neither set nor read this field.
+    // The client accepts a page of stored versions as the result (protocol rule R6). Required, except in a probe (C7).
     bool takes_versions = false;
 
     [[nodiscard]] bool wants(std::size_t result_bytes) const {
@@ -66,8 +63,8 @@ struct CheckpointAsk {
     // Selects the state to back up. If this height is 0, the client requests the newest stable checkpoint. Otherwise it
     // requests the replica's newest backup snapshot, which must be at this height or above.
     consensus::Height snapshot = {};
-    bool reads_tree = false;  // True if the client can fetch a state of format 3. Releases up to 0.2.0 cannot.
-    // True if the client can verify an extra checkpoint (protocol rule S8). Releases up to 0.3.0 cannot.
+    // The client can fetch a state of format 3, and verify an extra checkpoint (protocol rule S8). Required (C7).
+    bool reads_tree = false;
     bool knows_extra_checkpoints = false;
 };
 struct StateAsk {
@@ -88,7 +85,7 @@ struct ReceiptAsk {
 struct StateProofAsk {
     std::uint64_t nonce = 0;
     Bytes key;
-    // False for releases up to 0.2.0, which cannot decode a proof of state format 3 and set none of the later fields.
+    // The client can verify a proof of state format 3. Required (protocol rule C7).
     bool knows_format_3 = false;
     std::optional<Bytes> end = {};  // Selects the range [key, end). An empty `end` means no upper bound.
     std::uint32_t limit = 0;        // The maximum number of existing keys in the page; 0 means a full page.

@@ -370,8 +370,7 @@ Result<ReadAnswer> StateMachine::read_as(const ClientRecord* caller, const Query
     return ReadAnswer{meta.height, meta.hlc, meta.revision, std::move(answer)};
 }
 
-// Replicas of earlier releases cannot return a page of versions, so their hashes would differ. Only an executed block
-// shows that the cluster has no such replica.
+// The form of the result depends only on the executed state, so all correct replicas choose the same one (R6).
 Result<ReadAnswer> StateMachine::read_versions(const consensus::ClientId& client, const Query& query,
                                                std::size_t bytes_max, const ReadCancel& cancel) const {
     const auto* range = std::get_if<Range>(&query);

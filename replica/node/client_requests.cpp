@@ -167,7 +167,6 @@ void ClientRequests::connected(LinkId link, const consensus::ClientId& client) {
 
 void ClientRequests::disconnected(LinkId link) {
     routes_.disconnected(link);
-    old_clients_.erase(link);
     reads_.drop_link(link);
     watches_.drop_link(link);
 }
@@ -328,9 +327,6 @@ void ClientRequests::read(LinkId link, const consensus::ClientId& client, wire::
         return;  // The connection has closed, or the fault model dropped the request.
     }
     ++counters_.reads;
-    if (request.epochs == 0) {
-        old_clients_.insert(link);
-    }
     if (!core_.serving() || !is_of_epoch(request)) {
         refuse_read(link, request, core_.serving() ? other_epoch_now : recovering_now);
         return;

@@ -11,7 +11,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 
@@ -115,9 +114,6 @@ class ClientRequests final : private ReadView, private WatchPort {
     // Returns for how long admission checks have been pending without any of them finishing.
     [[nodiscard]] std::uint64_t admission_stalled_ms() const { return monotonic_ms_ - admission_progress_ms_; }
     [[nodiscard]] std::size_t waiting_reads() const { return reads_.size(); }
-    // Returns the number of connections from clients of an old release that cannot follow a membership change. Such
-    // clients are recognized because their read requests carry no epoch number.
-    [[nodiscard]] std::size_t old_clients() const { return old_clients_.size(); }
     [[nodiscard]] const WatchHub& watches() const { return watches_; }
 
  private:
@@ -177,7 +173,6 @@ class ClientRequests final : private ReadView, private WatchPort {
     // The request batches (envelopes) that wait for the admission check, and the principals that were charged for them.
     std::multimap<std::pair<LinkId, crypto::Digest>, consensus::Principal> admitting_;
     consensus::Shares admission_bytes_;
-    std::set<LinkId> old_clients_;
     ClientCounters counters_;
     std::uint64_t monotonic_ms_ = 0;
     std::uint64_t admission_progress_ms_ = 0;

@@ -58,11 +58,8 @@ Result<kvstore::AdmissionResult> StateDriver::admit(const consensus::Envelope& e
 Result<kvstore::ReadAnswer> StateDriver::read(const consensus::ClientId& client, const wire::Read& request,
                                               const kvstore::ReadCancel& cancel) const {
     const std::size_t bytes_max = request.result_bytes_max == 0 ? SIZE_MAX : request.result_bytes_max;
-    return guarded_read([&] {
-        return request.takes_versions
-                   ? machine_.read_versions(client, request.query, request.want_result ? bytes_max : 0, cancel)
-                   : machine_.read(client, request.query, cancel);
-    });
+    return guarded_read(
+        [&] { return machine_.read_versions(client, request.query, request.want_result ? bytes_max : 0, cancel); });
 }
 
 Result<kvstore::ChangePage> StateDriver::changes(const kvstore::ChangeQuery& query) const {

@@ -178,7 +178,7 @@ void Background::handle(const ServeClient& task) {
     } else if (task.snapshot != consensus::Height(0)) {
         keeper_.send_snapshot_status(task.link, task.nonce, task.snapshot);
     } else {
-        keeper_.serve_client(task.link, task.nonce, task.request, task.knows_extra_checkpoints);
+        keeper_.serve_client(task.link, task.nonce, task.request);
     }
 }
 

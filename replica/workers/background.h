@@ -66,7 +66,6 @@ struct ServeClient {
     consensus::Height snapshot = {};
     // If set, the client wants a defragmentation instead, which it identifies by this number.
     std::optional<std::uint64_t> defragment = std::nullopt;
-    bool knows_extra_checkpoints = false;  // True if the client can verify an extra checkpoint (protocol rule S8).
 };
 struct TakeChunk {
     consensus::ReplicaIndex from;

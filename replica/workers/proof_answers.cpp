@@ -18,11 +18,6 @@ Result<void> check_proof_request(const wire::StateProofAsk& request, const kvsto
     using consensus::StateFormat;
     const StateFormat format = height ? options.formats.at(*height) : options.formats.newest();
     const bool names_checkpoint = request.checkpoint != consensus::Height(0);
-    if (format == StateFormat::tree && !request.knows_format_3) {
-        return fail(Errc::invalid_argument,
-                    "this cluster has state format 3, whose state proofs this client cannot verify; upgrade the client "
-                    "to a release newer than 0.2.0");
-    }
     if (names_checkpoint ? !request.end : request.wants_gap) {
         return fail(Errc::invalid_argument, "a request for a page or a gap must name a checkpoint and a range");
     }

@@ -99,14 +99,14 @@ void StateKeeper::serve(consensus::ReplicaIndex to, const consensus::StateReques
 }
 
 void StateKeeper::serve_client(std::uint64_t link, std::uint64_t nonce,
-                               const std::optional<consensus::StateRequest>& request, bool knows_extra_checkpoints) {
+                               const std::optional<consensus::StateRequest>& request) {
     if (request) {
         if (recovery_.maintained() != nullptr) {
             recovery_.maintained()->note_backup(request->checkpoint);
         }
         notify_(AnswerClient{link, nonce, part_of(*request)});
     } else {
-        notify_(AnswerClient{link, nonce, upkeep_.newest_proof(knows_extra_checkpoints)});
+        notify_(AnswerClient{link, nonce, upkeep_.newest_proof(true)});
     }
 }
 
@@ -129,7 +129,7 @@ void StateKeeper::prove(std::uint64_t link, const ProofTask& task) {
     notify_(AnswerClient{link, task.request.nonce, proof_of(task)});
 }
 
-// Returns a state proof that has only its root. It never uses an extra checkpoint, so every release can verify it.
+// Returns a state proof that has only its root. It never uses an extra checkpoint (S8).
 Result<kvstore::StateProof> StateKeeper::newest_certified_root() const {
     const auto checkpoint = upkeep_.newest_proof(false);
     if (!checkpoint) {

@@ -310,14 +310,13 @@ Frames solicited(const Sender& sender, const Blocks& blocks) {
 }
 
 wire::Read read_of(kvstore::Range range) {
-    return {1, std::move(range), {}, true, false, 1};
+    return {1, std::move(range), {}, true, false, 1, 0, true};
 }
 
 // Without its result, a page of versions costs the replica much more than the sender.
-wire::Read versions_of(kvstore::Range range, bool want_result) {
+wire::Read digest_of_versions(kvstore::Range range) {
     wire::Read read = read_of(std::move(range));
-    read.takes_versions = true;
-    read.want_result = want_result;
+    read.want_result = false;
     return read;
 }
 
@@ -690,8 +689,7 @@ Variants variants(Of<wire::Read> /*type*/) {
             [](const Sender&) { return only(read_of({bytes_of(small_key)}), any_response); },
             [](const Sender&) { return only(read_of(seeded_range()), large_response); },
             {{"value", [](const Sender&) { return only(read_of({bytes_of(large_key)}), large_response); }},
-             {"versions", [](const Sender&) { return only(versions_of(seeded_range(), true), large_response); }},
-             {"digests", [](const Sender&) { return only(versions_of({bytes_of(large_key)}, false), any_response); }},
+             {"digests", [](const Sender&) { return only(digest_of_versions({bytes_of(large_key)}), any_response); }},
              {"keepalive",
               [](const Sender&) { return keepalives(read_of({bytes_of(small_key)}), wire::client_keepalive()); }},
              {"approvals", approval_reads},

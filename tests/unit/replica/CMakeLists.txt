@@ -17,7 +17,7 @@ loyal_test(state_repair_test
     LABELS unit memory)
 # Tests of loyald's components that use sockets (on 127.0.0.1), threads or directories.
 loyal_test(replica_test
-    SOURCES clock_test.cpp health_test.cpp disk/data_directory_test.cpp disk/disk_reserve_test.cpp disk/disk_watch_test.cpp links/http_test.cpp report_test.cpp
+    SOURCES clock_test.cpp health_test.cpp disk/data_directory_test.cpp disk/disk_reserve_test.cpp disk/disk_watch_test.cpp links/http_test.cpp old_clients_test.cpp report_test.cpp
             links/client_links_test.cpp links/peer_backpressure_test.cpp links/peer_dialing_test.cpp links/peer_priorities_test.cpp
             links/peer_receiver_test.cpp links/peer_refusals_test.cpp links/send_queue_test.cpp
             learner_status_test.cpp scheduler_test.cpp audit_file_test.cpp disk/key_erasure_test.cpp disk/start_plan_test.cpp

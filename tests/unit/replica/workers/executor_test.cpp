@@ -489,7 +489,6 @@ TEST(BlockExecutorTest, no_task_runs_inline_on_the_event_loop_for_a_second_after
     const consensus::BlockPtr first = block_with(nullptr, kvstore::test::put("key", std::string(1U << 20U, 'v')));
     ReadTask digest_only{1, kvstore::test::client_of('r'), {}, Height(0)};
     digest_only.request.query = kvstore::test::get("key");
-    digest_only.request.takes_versions = true;
     digest_only.request.want_result = false;
     const ExecuteTask txn{block_with(first, kvstore::Txn{{}, {kvstore::test::get("key")}, {}})};
     for (const ExecutorTask& task : {ExecutorTask(digest_only), ExecutorTask(txn)}) {

@@ -14,18 +14,6 @@ Result<void> request_at(const wire::StateProofAsk& ask, std::optional<Height> tr
     return check_proof_request(ask, {.salt = {}, .grid = 32, .formats = {tree_from}}, height);
 }
 
-TEST(StateProofServing, an_old_client_gets_proofs_in_state_format_2_and_an_upgrade_error_in_format_3) {
-    const wire::StateProofAsk released{1, bytes_of("k")};
-    EXPECT_TRUE(request_at(released, std::nullopt, Height(32)));
-    EXPECT_TRUE(request_at(released, Height(40), Height(32)));
-    for (const std::optional<Height> height : {std::optional(Height(64)), std::optional<Height>()}) {
-        const auto refused = request_at(released, Height(40), height);
-        ASSERT_FALSE(refused);
-        EXPECT_EQ(refused.error().code, Errc::invalid_argument);
-        EXPECT_THAT(refused.error().message, testing::HasSubstr("upgrade the client"));
-    }
-}
-
 TEST(StateProofServing, state_proofs_for_ranges_or_long_keys_are_refused_unless_the_checkpoint_has_state_format_3) {
     for (const wire::StateProofAsk& ask : {wire::StateProofAsk{1, bytes_of("a"), true, bytes_of("b")},
                                            wire::StateProofAsk{1, Bytes(limits::key_bytes_max + 1, 'k'), true}}) {
