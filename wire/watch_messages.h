@@ -35,13 +35,11 @@ struct Watch {
     Bytes begin;               // Start of the range, or the single key if `end` is absent.
     std::optional<Bytes> end;  // Exclusive end of the range. An empty value means that there is no upper bound.
     bool want_previous = false;
-    // If true, each event includes the client that made the change. It is opt-in because 0.1.0 clients cannot parse
-    // that.
+    // If true, each event includes the client that made the change.
     bool want_authors = false;
-    // If true, each author includes its organization, which clients of releases up to 0.3.0 may be unable to parse.
+    // If true, each author includes its organization.
     bool want_organizations = false;
-    // If true, the events have no values, so the auditor role suffices. A replica of a release up to 0.3.0 ignores the
-    // field, and therefore still requires the permission to read the values.
+    // If true, the events have no values, so the auditor role suffices.
     bool keys_only = false;
 };
 struct Unwatch {

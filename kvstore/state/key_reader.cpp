@@ -431,15 +431,8 @@ Result<void> KeyReader::history(const Range& range, Page& page) {
 Result<ChangePage> KeyReader::changes(const ChangeQuery& query) {
     ChangePage page;
     page.upto = query.after;
-    if (!meta_.knows_after(query.after.revision)) {
+    if (!meta_.knows_after(query.after.revision) || is_inside_discarded(meta_, query.after)) {
         page.compacted = meta_.oldest_after(query.after.revision);
-        return page;
-    }
-    if (is_inside_discarded(meta_, query.after)) {
-        // Clients of releases 0.1.0 and 0.2.0 ignore a response that names the revision they are in, and ask again.
-        // The next revision ends their watch. It must exist, or a watch that starts after it would miss a change.
-        const Revision next = std::min(query.after.revision.next(), meta_.revision);
-        page.compacted = std::max(next, meta_.oldest_after(next));
         return page;
     }
     if (query.after.revision >= meta_.revision && query.after.part == last_part) {

@@ -622,8 +622,7 @@ std::size_t WatchHub::feed_link(std::uint64_t link) {
     const Handle handle = line.watches.front();
     Watch& watch = watches_.at(handle);
     const bool is_recent = watch.allowed && newest_ && watch.sent_upto >= recent_after_;
-    if (congested(link) || now_ms_ < watch.retry_at ||
-        (is_recent && watch.sent_upto >= *newest_ && is_behind_progress(link))) {
+    if (congested(link) || now_ms_ < watch.retry_at) {
         line.watches.splice(line.watches.end(), line.watches, watch.place);
         return lookup_cost;
     }
@@ -640,13 +639,6 @@ std::size_t WatchHub::feed_link(std::uint64_t link) {
 
 // ---- Lagging watches
 
-// Returns true if the replica has returned to a state older than a progress report that it sent on the connection. No
-// watch becomes live meanwhile, because clients of releases 0.1.0 and 0.2.0 would apply that report to it and skip the
-// changes in between.
-bool WatchHub::is_behind_progress(std::uint64_t link) const {
-    return *newest_ < links_.at(link).progress;
-}
-
 std::size_t WatchHub::feed_recent(Handle handle, Watch& watch) {
     Run run(watch.spec);
     std::size_t scanned = 0;
@@ -661,7 +653,7 @@ std::size_t WatchHub::feed_recent(Handle handle, Watch& watch) {
         return true;
     });
     const std::size_t cost = scanned + run.cost();
-    send_events(watch, std::move(run.changes), upto, upto >= *newest_ && !is_behind_progress(watch.link));
+    send_events(watch, std::move(run.changes), upto, upto >= *newest_);
     if (!watch.live) {
         queue(handle, watch, for_work);
     }
@@ -758,7 +750,7 @@ void WatchHub::changes_read(std::uint64_t ticket, const Result<kvstore::ChangePa
         scheduler_.charge(links_.at(watch.link).owner, run.cost() * ns_per_cost);
         // Execution and read results arrive in the order of their production, so the page is from the state at
         // `newest_`.
-        send_events(watch, std::move(run.changes), whole ? *newest_ : upto, whole && !is_behind_progress(watch.link));
+        send_events(watch, std::move(run.changes), whole ? *newest_ : upto, whole);
         if (!watch.live) {
             queue(handle, watch, for_work);
         }

@@ -215,7 +215,6 @@ class WatchHub {
     void end_read(const consensus::Principal& owner);
     void begin_read(Handle handle, Watch& watch);
 
-    [[nodiscard]] bool is_behind_progress(std::uint64_t link) const;
     // Returns the position up to which all live watches of the party have received the changes. Requires `newest_`.
     [[nodiscard]] kvstore::ChangeId position_of(const consensus::Party& party) const;
     void send_progress(std::uint64_t link, LinkState& state);

@@ -24,7 +24,7 @@ TEST(WatchHistoryCompaction, resuming_inside_a_compacted_revision_reports_compac
         machine.run({Compact{Revision(1), false}});
         EXPECT_EQ(after(inside).compacted, Revision(1));
         machine.run({put("d", "")});
-        EXPECT_EQ(after(inside).compacted, Revision(2)) << "earlier clients ignore their own revision";
+        EXPECT_EQ(after(inside).compacted, Revision(1));
         EXPECT_EQ(after({Revision(1), UINT32_MAX}).changes.size(), 1U);
     }
 }
