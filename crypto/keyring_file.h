@@ -10,9 +10,8 @@
 // The checksum detects corruption and manual edits, not an attacker who can write to the file. A sealed keyring has
 // two lines: "loyal-sealed-keyring 1", and the base64 of a sealed box that holds the text above.
 //
-// Release 0.3.0 rejects any other line. The IDs of retired keys are therefore in a second file, NAME.retired, with one
-// line "retired: <hex of a key's ID>" each, in ascending order. Only seal_keyring_with_retired() puts these lines into
-// the text, before "active".
+// The IDs of retired keys are in a second file, NAME.retired, with one line "retired: <hex of a key's ID>" each, in
+// ascending order. Only seal_keyring_with_retired() puts these lines into the text, before "active".
 #pragma once
 
 #include <filesystem>
@@ -41,7 +40,7 @@ inline constexpr std::size_t keyring_file_bytes_max = 832U << 10U;
 // NAME.retired may be missing. If it lists a key that the keyring file holds, that key only decrypts.
 [[nodiscard]] Result<Keyring> read_keyring_file(const std::filesystem::path& path);
 // Returns all IDs in the NAME.retired of the keyring file `path`, in ascending order. Neither file has to exist. The
-// keyring file holds one of these keys if it was replaced with an older copy, or if release 0.3.0 accepted such a copy.
+// keyring file holds one of these keys if it was replaced with an older copy.
 [[nodiscard]] Result<std::vector<EncryptionKeyId>> read_retired_ids(const std::filesystem::path& path);
 // Creates a keyring file with mode 0600, atomically, and adds the keyring's retired IDs to NAME.retired. Returns
 // Errc::conflict if the keyring file exists, or if NAME.retired lists one of the keys.
@@ -55,7 +54,7 @@ inline constexpr std::size_t keyring_file_bytes_max = 832U << 10U;
 // Returns the text of a sealed keyring that only `recipient` can open, with keyring_fingerprint().
 [[nodiscard]] Result<std::string> seal_keyring(const Keyring& keyring, const PublicKey& recipient);
 // Like seal_keyring(), but includes the IDs of the retired keys. Opening the result requires
-// keyring_fingerprint_with_retired(). Release 0.3.0 cannot open it if any key is retired.
+// keyring_fingerprint_with_retired().
 [[nodiscard]] Result<std::string> seal_keyring_with_retired(const Keyring& keyring, const PublicKey& recipient);
 // Opens a sealed keyring. Anyone can seal a keyring of their own to a public key, so the caller must supply the
 // fingerprint that the sender reported. Returns Errc::unauthentic if the key or the fingerprint does not match.
