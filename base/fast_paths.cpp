@@ -9,11 +9,8 @@
 namespace loyal {
 namespace {
 
-constexpr std::array path_names{"log-file",    "fast-commit", "waiting-locks", "late-signatures",
-                                "quick-seals", "paced-state", "work-on-loop"};
+constexpr std::array path_names{"fast-commit", "waiting-locks", "late-signatures", "paced-state", "work-on-loop"};
 static_assert(path_names.size() == static_cast<std::size_t>(FastPath::work_on_loop) + 1);
-// Switch names from release 0.2.0 for fast paths that cannot be disabled. They are accepted and have no effect.
-constexpr std::array retired_path_names{"bare-appends", "lean-results", "unlisted-changes", "aes-links"};
 
 using Paths = std::bitset<path_names.size()>;
 Paths left_out;
@@ -39,11 +36,10 @@ Result<void> leave_out_fast_paths(std::string_view names) {
         const std::string_view name = names.substr(0, names.find(','));
         names.remove_prefix(std::min(name.size() + 1, names.size()));
         const auto* found = std::find(path_names.begin(), path_names.end(), name);
-        if (found != path_names.end()) {
-            named.set(static_cast<std::size_t>(found - path_names.begin()));
-        } else if (std::ranges::find(retired_path_names, name) == retired_path_names.end()) {
+        if (found == path_names.end()) {
             return no_such_path(name);
         }
+        named.set(static_cast<std::size_t>(found - path_names.begin()));
     }
     left_out = named;
     return {};

@@ -1,6 +1,6 @@
 // Fast paths are optimizations that do not affect any guarantee. Each can be disabled for a whole process, for example
-// with LOYAL_WITHOUT=fast-commit,log-file, so that `script/bench paths` can measure its benefit. No fast path omits a
-// required check or disk sync, and processes with different settings interoperate.
+// with LOYAL_WITHOUT=fast-commit,paced-state, so that `script/bench paths` can measure its benefit. No fast path omits
+// a required check or disk sync, and processes with different settings interoperate.
 #pragma once
 
 #include <cstdint>
@@ -11,13 +11,11 @@
 namespace loyal {
 
 enum class FastPath : std::uint8_t {
-    log_file,     // Store the consensus log in append-only files instead of LMDB. Applies only when a log is created.
     fast_commit,  // Commit a block in one round when all replicas have voted to prepare it (protocol rule N6).
     // Delay writing a new prepare certificate (lock) to the log until a later block is written, so that both share one
     // disk sync.
     waiting_locks,
     late_signatures,  // Verify a vote's signature only when the vote goes into a certificate (protocol rule N9).
-    quick_checksums,  // Checksum records with XXH3 instead of BLAKE2b.
     paced_state,      // Write the key-value state to disk in small pieces, so that log writes can run in between.
     // Run small tasks (verification, block execution, reads, log writes) on the event loop instead of a worker thread.
     work_on_loop,

@@ -4,22 +4,13 @@
 
 #include <algorithm>
 #include <array>
-#include <atomic>
 #include <cstdint>
 #include <iterator>
 
-#include "base/fast_paths.h"
-#include "crypto/released_checksums.h"
 #include "crypto/xxh3.h"
 
 namespace loyal::crypto {
 namespace {
-
-std::atomic<bool> released_checksums_wanted{false};
-
-bool uses_xxh3() noexcept {
-    return takes(FastPath::quick_checksums) && !released_checksums_wanted.load(std::memory_order_acquire);
-}
 
 void put_length(crypto_generichash_blake2b_state& state, std::uint64_t length) noexcept {
     std::array<std::uint8_t, 8> bytes{};
@@ -29,15 +20,11 @@ void put_length(crypto_generichash_blake2b_state& state, std::uint64_t length) n
     crypto_generichash_blake2b_update(&state, bytes.data(), bytes.size());
 }
 
-void put_bytes(crypto_generichash_blake2b_state& state, ByteView piece) noexcept {
+void put(crypto_generichash_blake2b_state& state, ByteView piece) noexcept {
+    put_length(state, piece.size());
     if (!piece.empty()) {
         crypto_generichash_blake2b_update(&state, piece.data(), piece.size());
     }
-}
-
-void put(crypto_generichash_blake2b_state& state, ByteView piece) noexcept {
-    put_length(state, piece.size());
-    put_bytes(state, piece);
 }
 
 XXH64_hash_t seed_of(std::string_view table, ByteView key) noexcept {
@@ -57,15 +44,13 @@ Checksum checksum_of(std::string_view table, ByteView key, ByteView content) noe
     return canonical(xxh3_128(content, seed_of(table, key)));
 }
 
-Checksum earlier_checksum_of(std::string_view table, ByteView key, ByteView first, ByteView second = {}) noexcept {
+Checksum blake2b_checksum_of(std::string_view table, ByteView key, ByteView content) noexcept {
     static constexpr std::array<std::uint8_t, crypto_generichash_blake2b_PERSONALBYTES> personal = {'s', 'e', 'a', 'l'};
     crypto_generichash_blake2b_state state;
     crypto_generichash_blake2b_init_salt_personal(&state, nullptr, 0, checksum_bytes, nullptr, personal.data());
     put(state, view_of(table));
     put(state, key);
-    put_length(state, first.size() + second.size());
-    put_bytes(state, first);
-    put_bytes(state, second);
+    put(state, content);
     Checksum result{};
     crypto_generichash_blake2b_final(&state, result.data(), result.size());
     return result;
@@ -80,14 +65,7 @@ std::string name_of_record(std::string_view table, ByteView key) {
 
 }  // namespace
 
-void write_released_checksums(bool released) noexcept {
-    released_checksums_wanted.store(released, std::memory_order_release);
-}
-
 Checksum checksum_of(std::string_view table, ByteView key, ByteView first, ByteView second) {
-    if (!uses_xxh3()) {
-        return earlier_checksum_of(table, key, first, second);
-    }
     if (second.empty()) {
         return checksum_of(table, key, first);
     }
@@ -115,7 +93,7 @@ Bytes with_checksum(std::string_view table, ByteView key, ByteView content) {
 }
 
 void append_checksum(std::string_view table, ByteView key, Bytes& content) {
-    const Checksum mark = uses_xxh3() ? checksum_of(table, key, content) : earlier_checksum_of(table, key, content);
+    const Checksum mark = checksum_of(table, key, content);
     content.insert(content.end(), mark.begin(), mark.end());
 }
 
@@ -126,7 +104,7 @@ Result<ByteView> verify_checksum(std::string_view table, ByteView key, ByteView 
     const ByteView content = stored.first(stored.size() - checksum_bytes);
     const ByteView found = stored.last(checksum_bytes);
     const auto is_found = [&](const Checksum& sum) { return std::equal(sum.begin(), sum.end(), found.begin()); };
-    if (!is_found(checksum_of(table, key, content)) && !is_found(earlier_checksum_of(table, key, content))) {
+    if (!is_found(checksum_of(table, key, content)) && !is_found(blake2b_checksum_of(table, key, content))) {
         return fail(Errc::corrupted, name_of_record(table, key) + " does not match its checksum");
     }
     return content;

@@ -3,7 +3,7 @@
 // does not protect against an attacker who can write to the disk, so it needs no secret key and no constant-time
 // comparison.
 //
-// Records written by release 0.1.0 end with a BLAKE2b-128 checksum instead, which is 10 times slower to compute. The
+// Records that release 0.1.0 stored end with a BLAKE2b-128 checksum instead, which verify_checksum() also accepts. The
 // functions are thread-safe.
 #pragma once
 

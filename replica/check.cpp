@@ -15,6 +15,7 @@
 #include "net/epoch_fetcher.h"
 #include "net/ports.h"
 #include "net/resolver.h"
+#include "replica/disk/disk_reserve.h"
 #include "replica/disk/key_erasure.h"
 #include "replica/disk/start_plan.h"
 #include "replica/links/descriptor_budget.h"
@@ -159,6 +160,7 @@ class StartCheck {
             return {};
         }
         TRY(find_crash(cluster_, data_));
+        TRY(check_conversion_space(cluster_, data_, free_bytes(data_ / "log")));
         std::string loss = TRY(find_lost_log(cluster_, data_));
         const std::string damage = TRY(find_corrupt_log(cluster_, data_, StoreAccess::look_only));
         if (!damage.empty()) {

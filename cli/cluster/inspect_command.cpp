@@ -101,7 +101,7 @@ Json look_at_records(std::unique_ptr<kvstore::LogRecords> records, const config:
 Json look_at_log(const fs::path& directory, const config::Cluster& cluster) {
     Json found{{"damage", Json::array()}};
     if (kvstore::has_released_log(directory)) {
-        const auto tables = kvstore::ConsensusLog::log_tables();
+        const auto tables = kvstore::StoreLogRecords::tables();
         report_structure_damage({directory, tables, {}}, found);
         const auto store = kvstore::open_read_only(directory, tables);
         return store ? look_at_records(std::make_unique<kvstore::StoreLogRecords>(**store), cluster, std::move(found))

@@ -37,7 +37,7 @@ Result<std::unique_ptr<kvstore::ConsensusLog>> open_log(const fs::path& director
                                                         const consensus::Membership& membership) {
     std::unique_ptr<kvstore::LogRecords> records;
     if (kvstore::has_released_log(directory)) {
-        const auto tables = kvstore::ConsensusLog::log_tables();
+        const auto tables = kvstore::StoreLogRecords::tables();
         auto store = TRY(open_if_sound(directory, tables, tables));
         records = std::make_unique<kvstore::StoreLogRecords>(std::move(store));
     } else if (kvstore::FileLogRecords::is_in(directory).value_or(true)) {

@@ -102,12 +102,6 @@ class ConsensusLog {
     [[nodiscard]] static Result<std::unique_ptr<ConsensusLog>> open(std::unique_ptr<LogRecords> records,
                                                                     const consensus::ClusterContext& context,
                                                                     const LogOptions& options = {});
-    // Opens a log that keeps its records in `store`, which must have the tables listed by log_tables() and must outlive
-    // the log.
-    [[nodiscard]] static Result<std::unique_ptr<ConsensusLog>> open(Store& store,
-                                                                    const consensus::ClusterContext& context,
-                                                                    const LogOptions& options = {});
-    [[nodiscard]] static std::vector<std::string> log_tables();
 
     // Durably writes the records of all the requests in `group`, in one atomic write (group commit). The same write
     // also performs one step of any pending log truncation, even if `group` is empty. On Errc::disk_full or Errc::io,

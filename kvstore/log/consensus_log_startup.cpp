@@ -8,7 +8,6 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "kvstore/log/log_inside.h"
-#include "kvstore/log/store_log_records.h"
 
 namespace loyal::kvstore {
 
@@ -26,15 +25,6 @@ Result<std::unique_ptr<ConsensusLog>> ConsensusLog::open(std::unique_ptr<LogReco
     std::unique_ptr<ConsensusLog> log(new ConsensusLog(std::move(records), context, options));
     TRY(log->load());
     return log;
-}
-
-Result<std::unique_ptr<ConsensusLog>> ConsensusLog::open(Store& store, const consensus::ClusterContext& context,
-                                                         const LogOptions& options) {
-    return open(std::make_unique<StoreLogRecords>(store), context, options);
-}
-
-std::vector<std::string> ConsensusLog::log_tables() {
-    return StoreLogRecords::tables();
 }
 
 // ==== Loading

@@ -3,7 +3,7 @@
 //
 // Each call to write() stores a group, which is a set of records together with a new LogState. An implementation makes
 // each group durable atomically, and identifies the newest LogState after a restart. A replica uses files
-// (file_log_records.h), or a Store until it has migrated the log of release 0.1.0 (store_log_records.h).
+// (file_log_records.h). The LMDB log of release 0.1.0 is only read (store_log_records.h).
 //
 // Durability: when write() returns, the whole group is on disk. After a crash during write(), either all of the group
 // is present or none of it is.

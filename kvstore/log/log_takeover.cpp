@@ -1,12 +1,16 @@
 #include "kvstore/log/log_takeover.h"
 
+#include <algorithm>
+#include <optional>
 #include <system_error>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/files.h"
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/store_log_records.h"
 #include "kvstore/store/lmdb_store.h"
+#include "kvstore/store/store_check.h"
 
 namespace loyal::kvstore {
 
@@ -16,31 +20,72 @@ namespace fs = std::filesystem;
 
 constexpr const char* released_name = "data.mdb";
 constexpr std::size_t copied_at_once_bytes = std::size_t{4} << 20U;
+// An upper bound for a record's entries in the two heads of its frame.
+constexpr std::uint64_t record_entries_bytes = 32;
 
-// The files need 1/15 more space than the records for their sector headers, plus the zeros written in advance.
-std::uint64_t disk_space_for_copy(const LogRecords& log) {
-    return log.used_bytes() + log.used_bytes() / 8 + 4 * LogFile::growth_bytes;
+// Keeps in `repair` the one write that ConsensusLog::open() makes if it finds corruption, instead of storing it.
+class RepairRecorder final : public StoreLogRecords {
+ public:
+    RepairRecorder(Store& store, std::optional<Group>& repair) : StoreLogRecords(store), repair_(repair) {}
+
+    Result<void> write(const Compose& compose) override {
+        LOYAL_ASSERT(!repair_, "a second write would not see the first one");
+        const auto before = TRY(look());
+        repair_ = TRY(compose(*before));
+        return {};
+    }
+
+ private:
+    std::optional<Group>& repair_;
+};
+
+// Like ConsensusLog::open(), this treats the records behind an unreadable place as missing.
+Result<std::optional<LogRecords::Record>> next_readable(const LogRecords::View& view, LogSequence number) {
+    auto record = view.next(number);
+    if (!record && record.error().code == Errc::corrupted) {
+        return std::optional<LogRecords::Record>();
+    }
+    return record;
 }
 
-Result<void> copy_records(const LogRecords& from, LogRecords& to) {
+Result<void> write_group(LogRecords& to, LogRecords::Group group) {
+    return to.write([&group](const LogRecords::View&) -> Result<LogRecords::Group> { return std::move(group); });
+}
+
+Result<void> copy_log(const LogRecords& from, const std::optional<LogRecords::Group>& repair,
+                      const fs::path& directory) {
+    const auto to = TRY(FileLogRecords::open(directory));
     const auto view = TRY(from.look());
     const auto found = TRY(view->voting_state());
-    if (!found.state) {
-        return {};  // nothing was ever written
+    if (!repair && found.never_written()) {
+        return {};
     }
-    auto record = TRY(view->next(0));
-    do {
-        LogRecords::Group group;
-        group.state = *found.state;
+    LOYAL_ASSERT(repair || found.doubt.empty(), "A1: the copy must record a loss of votes");
+    const LogState& state = repair ? repair->state : *found.state;
+    auto record = TRY(next_readable(*view, state.first));
+    while (record) {
+        LogRecords::Group group{{}, state};
         for (std::size_t bytes = 0; record && bytes < copied_at_once_bytes;
-             record = TRY(view->next(record->number + 1))) {
+             record = TRY(next_readable(*view, record->number + 1))) {
             bytes += record->bytes.size();
             group.records.emplace(record->number, Bytes(record->bytes.begin(), record->bytes.end()));
         }
-        TRY(to.write([&group](const LogRecords::View&) -> Result<LogRecords::Group> { return std::move(group); }));
-        TRY(to.prepare());
-    } while (record);
-    return {};
+        TRY(write_group(*to, std::move(group)));
+    }
+    // prepare() follows only this small write, because after a large one it would preallocate twice as much again.
+    TRY(write_group(*to, repair.value_or(LogRecords::Group{{}, state})));
+    return to->prepare();
+}
+
+Result<std::uint64_t> bytes_of_segment_files(const fs::path& directory) {
+    const auto numbers = TRY(LogFile::numbers_in(directory));
+    std::uint64_t bytes = 0;
+    for (const std::uint32_t number : numbers) {
+        std::error_code error;
+        const std::uintmax_t size = fs::file_size(LogFile::path_in(directory, number), error);
+        bytes += error ? 0 : size;
+    }
+    return bytes;
 }
 
 }  // namespace
@@ -50,40 +95,35 @@ bool has_released_log(const fs::path& directory) {
     return fs::exists(directory / released_name, error);
 }
 
-Result<std::unique_ptr<LogRecords>> open_released_log(const fs::path& directory) {
-    auto store = TRY(LmdbStore::open({directory, StoreLogRecords::tables(), false}));
-    return std::make_unique<StoreLogRecords>(std::move(store));
+Result<std::uint64_t> space_to_take_over(const fs::path& directory) {
+    const auto store = TRY(open_read_only(directory, StoreLogRecords::tables()));
+    const StoreLogRecords records(*store);
+    const auto view = TRY(records.look());
+    std::uint64_t bytes = 0;
+    for (auto record = TRY(next_readable(*view, 0)); record; record = TRY(next_readable(*view, record->number + 1))) {
+        bytes += record->bytes.size() + record_entries_bytes;
+    }
+    // The files need 1/15 more space than the records for their sector headers.
+    const std::uint64_t needed = bytes + bytes / 8 + empty_log_space_bytes;
+    const std::uint64_t reusable = TRY(bytes_of_segment_files(directory));
+    return needed - std::min(needed, reusable);
 }
 
 Result<TakenOverLog> take_over_released_log(const fs::path& directory, const consensus::ClusterContext& context,
-                                            const LogOptions& options,
-                                            const std::function<std::uint64_t()>& free_bytes) {
+                                            const LogOptions& options) {
     TRY(FileLogRecords::remove(directory));
     TakenOverLog done;
     {
-        const auto released = TRY(LmdbStore::open({directory, StoreLogRecords::tables(), false}));
-        const StoreLogRecords records(*released);
-        {
-            const auto log = TRY(ConsensusLog::open(*released, context, options));
-            done.damage = log->damage();
-            done.votes_lost = log->votes().votes_lost;
-        }
-        const std::uint64_t needed = disk_space_for_copy(records);
-        if (free_bytes() < needed) {
-            done.bytes_needed = needed;
-            return done;
-        }
-        const auto copied =
-            FileLogRecords::open(directory).and_then([&](const auto& files) { return copy_records(records, *files); });
-        if (!copied) {
+        // Unlike open_read_only(), LmdbStore survives unreadable sectors in the records.
+        const auto store = TRY(LmdbStore::open({directory, StoreLogRecords::tables(), false}));
+        std::optional<LogRecords::Group> repair;
+        const auto log = TRY(ConsensusLog::open(std::make_unique<RepairRecorder>(*store, repair), context, options));
+        done.damage = log->damage();
+        done.votes_lost = log->votes().votes_lost;
+        if (const Result<void> copied = copy_log(StoreLogRecords(*store), repair, directory); !copied) {
             TRY(FileLogRecords::remove(directory));
+            return tl::unexpected(copied.error());
         }
-        // Other writers may have used the space since the check.
-        if (!copied && copied.error().code == Errc::disk_full) {
-            done.bytes_needed = needed;
-            return done;
-        }
-        TRY(copied);
     }
     std::error_code error;
     fs::remove(directory / released_name, error);

@@ -1,45 +1,39 @@
-// Migrates the consensus log of release 0.1.0, which is an LMDB environment (DATA/log/data.mdb), to segment files in
-// the same directory (file_log_records.h). The migration runs at startup, once the cluster feature version is above 0
-// and there is enough disk space. As long as data.mdb exists, it is the authoritative log: an interrupted migration
-// starts over, and a replica without enough disk space keeps using data.mdb.
+// Converts the consensus log of release 0.1.0, which is an LMDB environment (DATA/log/data.mdb), to segment files in
+// the same directory (file_log_records.h). As long as data.mdb exists, it is the authoritative log, so an interrupted
+// conversion starts over.
 #pragma once
 
 #include <cstdint>
 #include <filesystem>
-#include <functional>
-#include <memory>
 #include <string>
 #include <vector>
 
 #include "kvstore/log/consensus_log.h"
+#include "kvstore/log/log_file.h"
 
 namespace loyal::kvstore {
 
 [[nodiscard]] bool has_released_log(const std::filesystem::path& directory);
-// Opens the LMDB log of release 0.1.0 for continued use, without migrating it.
-[[nodiscard]] Result<std::unique_ptr<LogRecords>> open_released_log(const std::filesystem::path& directory);
 
+// The disk space that a log in segment files needs besides its records, for the zeros that are written in advance.
+inline constexpr std::uint64_t empty_log_space_bytes = 4 * LogFile::growth_bytes;
+
+// Returns the free disk space that take_over_released_log() needs. The files of an interrupted conversion count as free
+// space. It changes nothing in `directory`. The caller must have checked the LMDB file's pages (store_check.h).
+[[nodiscard]] Result<std::uint64_t> space_to_take_over(const std::filesystem::path& directory);
+
+// The findings in the LMDB log. The conversion repairs the log, so a later startup does not report them.
 struct TakenOverLog {
-    // The free disk space that is needed to migrate the LMDB log to segment files, if the migration was skipped for
-    // lack of space. It is 0 if the migration succeeded.
-    std::uint64_t bytes_needed = 0;
-    // Descriptions of the corruption found in the LMDB log while migrating it to segment files. The migration repairs
-    // the corruption, so a later startup does not report it.
-    std::vector<std::string> damage;
-    // The reason why the migrated LMDB log may have lost votes, or empty if it lost none. Only the migration reports
-    // this reason; a later startup does not.
-    std::string votes_lost;
+    std::vector<std::string> damage;  // Descriptions of the corruption.
+    std::string votes_lost;           // The reason why the log may have lost votes, or empty if it lost none.
 };
-// Migrates the LMDB log of release 0.1.0 in `directory` to segment files. The caller must already have checked the LMDB
-// file's page structure (store_check.h). The function first opens the old log as a ConsensusLog with `options`. Opening
-// it repairs corrupt records in place, and marks the replica as amnesiac if votes were lost. The function then copies
-// the records unchanged.
+// Copies the records and the voting state of the LMDB log in `directory` to segment files, and deletes the LMDB log.
+// The copy gets the repairs that opening the log with `options` makes, so it marks the replica as amnesiac if votes
+// were lost. The caller must have checked the LMDB file's pages (store_check.h).
 //
-// The callback `free_bytes` returns the available disk space. On Errc::io or disk_full, the old log remains
-// authoritative.
+// On Errc::io or disk_full, the call can be repeated.
 [[nodiscard]] Result<TakenOverLog> take_over_released_log(const std::filesystem::path& directory,
                                                           const consensus::ClusterContext& context,
-                                                          const LogOptions& options,
-                                                          const std::function<std::uint64_t()>& free_bytes);
+                                                          const LogOptions& options);
 
 }  // namespace loyal::kvstore

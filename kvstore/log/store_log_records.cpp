@@ -56,22 +56,20 @@ std::string doubt_about(const CopyRead& a, const CopyRead& b, const std::optiona
 
 class StoreView final : public LogRecords::View {
  public:
-    StoreView(const Store& store, const ReadTxn& txn) : store_(store), txn_(txn) {}
-    StoreView(const Store& store, std::unique_ptr<ReadTxn> txn)
-        : store_(store), owned_(std::move(txn)), txn_(*owned_) {}
+    StoreView(const Store& store, std::unique_ptr<ReadTxn> txn) : store_(store), txn_(std::move(txn)) {}
 
     Result<LogSequence> last() const override {
-        const auto end = TRY(txn_.seek_before(records_table, {}));
+        const auto end = TRY(txn_->seek_before(records_table, {}));
         return end ? decode_sequence_key(end->key) : Result<LogSequence>(0);
     }
 
     Result<std::optional<ByteView>> read(LogSequence number, std::size_t) const override {
-        return txn_.get(records_table, sequence_key(number));
+        return txn_->get(records_table, sequence_key(number));
     }
 
     // A key that is not a valid record number is corrupt and is skipped. The caller notices the gap in the numbers.
     Result<std::optional<LogRecords::Record>> next(LogSequence number, std::size_t) const override {
-        auto entry = TRY(txn_.seek(records_table, sequence_key(number)));
+        auto entry = TRY(txn_->seek(records_table, sequence_key(number)));
         while (entry) {
             const auto found = decode_sequence_key(entry->key);
             if (found && *found < number) {
@@ -80,7 +78,7 @@ class StoreView final : public LogRecords::View {
             if (found) {
                 return LogRecords::Record{*found, entry->value};
             }
-            entry = TRY(txn_.seek(records_table, entry->key, true));
+            entry = TRY(txn_->seek(records_table, entry->key, true));
         }
         return std::optional<LogRecords::Record>();
     }
@@ -90,8 +88,8 @@ class StoreView final : public LogRecords::View {
         if (!end && end.error().code != Errc::corrupted) {
             return tl::unexpected(end.error());
         }
-        const CopyRead a = TRY(read_copy(txn_, vote_a_table, vote_a_table_name));
-        const CopyRead b = TRY(read_copy(txn_, vote_b_table, vote_b_table_name));
+        const CopyRead a = TRY(read_copy(*txn_, vote_a_table, vote_a_table_name));
+        const CopyRead b = TRY(read_copy(*txn_, vote_b_table, vote_b_table_name));
         LogRecords::FoundState found;
         found.state = !b.state || (a.state && a.state->sequence >= b.state->sequence) ? a.state : b.state;
         found.complete = (a.state && b.state) || (!a.present && !b.present);
@@ -110,32 +108,8 @@ class StoreView final : public LogRecords::View {
 
  private:
     const Store& store_;
-    std::unique_ptr<ReadTxn> owned_;
-    const ReadTxn& txn_;
+    std::unique_ptr<ReadTxn> txn_;
 };
-
-// Deletes malformed keys at the end of the table, which would block new records. Returns the highest record number.
-Result<LogSequence> clear_end(WriteTxn& txn) {
-    for (;;) {
-        const auto end = TRY(txn.seek_before(records_table, {}));
-        const auto number = end ? decode_sequence_key(end->key) : Result<LogSequence>(0);
-        if (number) {
-            return number;
-        }
-        TRY(txn.erase(records_table, Bytes(end->key.begin(), end->key.end())));
-    }
-}
-
-Result<void> erase_below(WriteTxn& txn, LogSequence first) {
-    const Bytes kept = sequence_key(first);
-    for (;;) {
-        const auto lowest = TRY(txn.seek(records_table, {}));
-        if (!lowest || !key_less(lowest->key, kept)) {
-            return {};
-        }
-        TRY(txn.erase(records_table, Bytes(lowest->key.begin(), lowest->key.end())));
-    }
-}
 
 }  // namespace
 
@@ -148,18 +122,8 @@ Result<std::unique_ptr<const LogRecords::View>> StoreLogRecords::look() const {
     return std::make_unique<const StoreView>(store_, std::move(txn));
 }
 
-Result<void> StoreLogRecords::write(const Compose& compose) {
-    auto txn = TRY(store_.begin_write());
-    const Group group = TRY(compose(StoreView(store_, *txn)));
-    const LogSequence last = TRY(clear_end(*txn));
-    for (const auto& [number, bytes] : group.records) {
-        const Bytes key = sequence_key(number);
-        TRY(number > last ? txn->append(records_table, key, bytes) : txn->put(records_table, key, bytes));
-    }
-    TRY(erase_below(*txn, group.state.first));
-    TRY(txn->put(vote_a_table, view_of(vote_key), checksummed_log_state(vote_a_table_name, group.state)));
-    TRY(txn->put(vote_b_table, view_of(vote_key), checksummed_log_state(vote_b_table_name, group.state)));
-    return txn->commit(Durability::synced);
+Result<void> StoreLogRecords::write(const Compose&) {
+    return fail(Errc::permission, "a consensus log in LMDB format is read-only");
 }
 
 }  // namespace loyal::kvstore

@@ -1,5 +1,5 @@
-// StoreLogRecords implements the consensus log's storage interface (LogRecords) on top of a Store, a set of ordered
-// tables. That is the LMDB log of release 0.1.0, which a replica keeps using until it is migrated (log_takeover.h).
+// StoreLogRecords reads the LMDB log of release 0.1.0 through the consensus log's storage interface (LogRecords), to
+// convert it (log_takeover.h), to inspect it, or to restore from it.
 //
 // One table holds the records. Two more tables each hold a checksummed copy of the log's metadata and voting state
 // (LogState). Separate tables put the copies on different pages, so that one corrupt page cannot destroy both.
@@ -17,7 +17,7 @@ inline constexpr TableIndex records_table = 0;
 inline constexpr TableIndex vote_a_table = 1;
 inline constexpr TableIndex vote_b_table = 2;
 
-class StoreLogRecords final : public LogRecords {
+class StoreLogRecords : public LogRecords {
  public:
     // `store` must have the tables listed by tables() and must outlive this object.
     explicit StoreLogRecords(Store& store) : store_(store) {}
@@ -25,6 +25,7 @@ class StoreLogRecords final : public LogRecords {
     [[nodiscard]] static std::vector<std::string> tables();
 
     [[nodiscard]] Result<std::unique_ptr<const View>> look() const override;
+    // Fails with Errc::permission.
     [[nodiscard]] Result<void> write(const Compose& compose) override;
     [[nodiscard]] std::uint64_t used_bytes() const override { return store_.used_bytes(); }
 

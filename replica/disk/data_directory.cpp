@@ -92,6 +92,8 @@ StartResult<std::string> reinitialize(const config::DataDirIdentity& birth, cons
         TRY(set_mark(path, "opened"));
     }
     TRY(or_refuse(config::write_birth_file(path, birth)));
+    // With the marker `opened` and no version, the directory would look like one of release 0.1.0 that lost its log.
+    TRY(or_refuse(config::raise_directory_feature_version(path, consensus::feature_version_newest)));
     return aside.empty() ? std::string() : "; its old files were moved to " + aside;
 }
 
@@ -157,11 +159,13 @@ StartResult<OpenedData> open_data_directory(const config::Cluster& cluster, cons
     const auto begun = std::chrono::steady_clock::now();
     std::vector<std::string> warnings = TRY(prepare_data_directory(cluster, birth, path, StartMode::member));
     kvstore::DataLock lock = TRY(lock_directory(path));
+    const bool crashed_before = TRY(find_crash(cluster, path));
+    TRY(check_conversion_space(cluster, path, free_bytes(path / "log")));
     config::remove_temporary_files_in(path);
     OpenedData data{path, std::move(lock)};
     data.witness = witness;
     data.warnings = std::move(warnings);
-    data.crashed_before = TRY(find_crash(cluster, path));
+    data.crashed_before = crashed_before;
     DiskReserve(path).free_space_for_startup();
     TRY(recover_log_and_state(cluster, data));
     data.nonce = nonce_of(path);

@@ -1,6 +1,6 @@
 // Creates, opens and recovers a replica's data directory. The directory contains:
 // - the identity file `birth` and a lock file;
-// - the consensus log in `log`, which stays in the format of release 0.1.0 until it is converted (directory_formats.h);
+// - the consensus log in `log`, which the first start converts if it has the format of release 0.1.0;
 // - the state (state_directory.h);
 // - the marker file `opened`, which records that the log and state exist, so that their later absence means data loss;
 // - the marker file `running`, which a clean shutdown removes, so that its presence at startup reveals a crash (with
@@ -25,7 +25,7 @@
 
 #include "config/cluster.h"
 #include "kvstore/log/consensus_log.h"
-#include "kvstore/log/log_records.h"
+#include "kvstore/log/file_log_records.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/data_lock.h"
 #include "kvstore/store/store.h"
@@ -42,8 +42,7 @@ struct OpenedData {
     std::shared_ptr<DiskFaults> disk_faults = {};
     std::unique_ptr<kvstore::ConsensusLog> log = {};
     // Non-owning pointer to the low-level record storage of the consensus log. The log object owns it.
-    const kvstore::LogRecords* log_records = nullptr;
-    bool earlier_log = false;  // True if the log is still in the LMDB format of release 0.1.0.
+    const kvstore::FileLogRecords* log_records = nullptr;
     // The open key-value state. If the state was found to be lost or corrupt at startup, its `machine` pointer is null.
     OpenState state = {};
     consensus::Recovered recovered = {};

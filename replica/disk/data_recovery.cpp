@@ -6,12 +6,11 @@
 #include <system_error>
 #include <utility>
 
-#include "base/fast_paths.h"
 #include "config/data_directory.h"
+#include "config/directory_feature_version.h"
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/log_takeover.h"
 #include "replica/disk/directory_formats.h"
-#include "replica/disk/disk_reserve.h"
 #include "replica/faults/faulty_log_records.h"
 
 namespace loyal::replica {
@@ -29,18 +28,8 @@ kvstore::LogOptions log_options(const config::Cluster& cluster, bool lost) {
     return options;
 }
 
-Result<std::unique_ptr<kvstore::LogRecords>> open_records(const fs::path& directory, bool lost) {
-    const bool begins_in_lmdb = !takes(FastPath::log_file) && !lost && !TRY(kvstore::FileLogRecords::is_in(directory));
-    if (begins_in_lmdb || kvstore::has_released_log(directory)) {
-        return kvstore::open_released_log(directory);
-    }
-    kvstore::FileLogRecords::Options options;
-    options.lost = lost;
-    return kvstore::FileLogRecords::open(directory, options);
-}
-
 StartResult<std::uint8_t> feature_version_of_directory(const fs::path& path) {
-    return or_refuse(adopt_formats(path), FatalCode::data_foreign);
+    return or_refuse(adopt_feature_version(path), FatalCode::data_foreign);
 }
 
 StartResult<void> read_log(const config::Cluster& cluster, OpenedData& data, bool lost) {
@@ -48,18 +37,17 @@ StartResult<void> read_log(const config::Cluster& cluster, OpenedData& data, boo
     kvstore::LogOptions options = log_options(cluster, lost);
     options.feature_version = TRY(feature_version_of_directory(data.path));
     options.raise_feature_version = [path = data.path](std::uint8_t feature_version) {
-        return raise_formats(path, feature_version);
+        return config::raise_directory_feature_version(path, feature_version);
     };
-    auto records = open_records(data.path / "log", lost);
-    if (!records) {
-        return refuse(records.error());
-    }
-    data.log_records = records->get();
-    data.earlier_log = kvstore::has_released_log(data.path / "log");
+    kvstore::FileLogRecords::Options file_options;
+    file_options.lost = lost;
+    auto files = TRY(or_refuse(kvstore::FileLogRecords::open(data.path / "log", file_options)));
+    data.log_records = files.get();
+    std::unique_ptr<kvstore::LogRecords> records = std::move(files);
     if (data.disk_faults) {
-        *records = std::make_unique<FaultyLogRecords>(std::move(*records), data.disk_faults);
+        records = std::make_unique<FaultyLogRecords>(std::move(records), data.disk_faults);
     }
-    auto log = kvstore::ConsensusLog::open(std::move(*records), cluster.membership().context, options);
+    auto log = kvstore::ConsensusLog::open(std::move(records), cluster.membership().context, options);
     if (!log) {
         return refuse(log.error());
     }
@@ -79,32 +67,19 @@ void warn_of_damage(const std::vector<std::string>& damage, std::vector<std::str
     }
 }
 
-// Converts a log of release 0.1.0 when that is due. Returns true if that log was corrupt and has been moved aside.
+// Converts a log of release 0.1.0, if there is one. Returns true if that log was corrupt and has been moved aside.
 StartResult<bool> take_over_log(const config::Cluster& cluster, OpenedData& data) {
     const fs::path directory = data.path / "log";
-    const std::uint8_t feature_version = TRY(feature_version_of_directory(data.path));
     if (!kvstore::has_released_log(directory)) {
         return false;
     }
     const auto damage = TRY(find_corrupt_log(cluster, data.path, StoreAccess::repair));
-    if (damage.empty() && feature_version == 0) {
-        return false;  // A rollback to that release is still possible.
-    }
+    TRY(feature_version_of_directory(data.path));  // From here on, release 0.1.0 refuses the directory.
     if (damage.empty()) {
-        const auto taken =
-            kvstore::take_over_released_log(directory, cluster.membership().context, log_options(cluster, false),
-                                            [&] { return free_bytes(directory); });
-        if (!taken) {
-            return refuse(taken.error());
-        }
-        warn_of_votes_lost(taken->votes_lost, data.warnings);
-        warn_of_damage(taken->damage, data.warnings);
-        if (taken->bytes_needed > 0) {
-            data.warnings.push_back(
-                "the consensus log is still in the slower format of an earlier release; converting it needs " +
-                std::to_string((taken->bytes_needed >> 20U) + 1) + " MiB of free disk space in " + directory.string() +
-                "; free some space and restart this replica");
-        }
+        const kvstore::TakenOverLog taken = TRY(or_refuse(
+            kvstore::take_over_released_log(directory, cluster.membership().context, log_options(cluster, false))));
+        warn_of_votes_lost(taken.votes_lost, data.warnings);
+        warn_of_damage(taken.damage, data.warnings);
         return false;
     }
     const std::string aside = TRY(or_refuse(config::set_data_aside(data.path, "log")));

@@ -1,13 +1,18 @@
 #include "replica/disk/directory_formats.h"
 
 #include <string>
+#include <system_error>
 
 #include "config/directory_feature_version.h"
 #include "consensus/messages.h"
-#include "crypto/released_checksums.h"
 #include "kvstore/log/log_takeover.h"
 
 namespace loyal::replica {
+namespace {
+
+constexpr std::uint8_t feature_version_of_converted_directory = 5;
+
+}  // namespace
 
 Result<std::uint8_t> supported_feature_version(const std::filesystem::path& data) {
     const std::uint8_t feature_version = TRY(config::read_directory_feature_version(data));
@@ -21,20 +26,16 @@ Result<std::uint8_t> supported_feature_version(const std::filesystem::path& data
     return feature_version;
 }
 
-Result<std::uint8_t> adopt_formats(const std::filesystem::path& data) {
-    const std::uint8_t feature_version = TRY(supported_feature_version(data));
-    if (feature_version == 0 && !kvstore::has_released_log(data / "log")) {
-        TRY(raise_formats(data, consensus::feature_version_newest));
-        return consensus::feature_version_newest;
+Result<std::uint8_t> adopt_feature_version(const std::filesystem::path& data) {
+    const std::uint8_t recorded = TRY(supported_feature_version(data));
+    if (recorded != 0) {
+        return recorded;
     }
-    crypto::write_released_checksums(feature_version == 0);
-    return feature_version;
-}
-
-Result<void> raise_formats(const std::filesystem::path& data, std::uint8_t feature_version) {
-    TRY(config::raise_directory_feature_version(data, feature_version));
-    crypto::write_released_checksums(false);
-    return {};
+    std::error_code error;
+    const bool has_run = std::filesystem::exists(data / "opened", error) || kvstore::has_released_log(data / "log");
+    const std::uint8_t adopted = has_run ? feature_version_of_converted_directory : consensus::feature_version_newest;
+    TRY(config::raise_directory_feature_version(data, adopted));
+    return adopted;
 }
 
 }  // namespace loyal::replica

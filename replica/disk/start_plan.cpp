@@ -9,9 +9,9 @@
 #include "base/files.h"
 #include "config/data_directory.h"
 #include "config/directory_feature_version.h"
-#include "kvstore/log/consensus_log.h"
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/log_takeover.h"
+#include "kvstore/log/store_log_records.h"
 #include "kvstore/store/lmdb_version.h"
 #include "kvstore/store/store_check.h"
 #include "replica/disk/directory_formats.h"
@@ -187,11 +187,33 @@ StartResult<std::string> find_corruption(const fs::path& environment, std::vecto
 }
 
 StartResult<std::string> find_corrupt_log(const config::Cluster& cluster, const fs::path& path, StoreAccess access) {
-    std::string damage = TRY(find_corruption(path / "log", kvstore::ConsensusLog::log_tables(), access));
+    std::string damage = TRY(find_corruption(path / "log", kvstore::StoreLogRecords::tables(), access));
     if (!damage.empty() && may_not_return(cluster)) {
         return refuse(FatalCode::corrupted, "the consensus log is corrupt: " + damage);
     }
     return damage;
+}
+
+StartResult<void> check_conversion_space(const config::Cluster& cluster, const fs::path& path,
+                                         std::uint64_t free_bytes) {
+    const fs::path directory = path / "log";
+    if (!kvstore::has_released_log(directory)) {
+        return {};
+    }
+    std::uint64_t needed = kvstore::empty_log_space_bytes;  // A corrupt log is replaced by an empty one.
+    const std::string damage = TRY(find_corrupt_log(cluster, path, StoreAccess::look_only));
+    if (damage.empty()) {
+        needed = TRY(or_refuse(kvstore::space_to_take_over(directory)));
+    }
+    if (free_bytes >= needed) {
+        return {};
+    }
+    return refuse(FatalCode::disk_full,
+                  "the consensus log in " + directory.string() +
+                      " has the format of release 0.1.0, and converting it needs " +
+                      std::to_string((needed >> 20U) + 1) + " MiB of free disk space, but only " +
+                      std::to_string(free_bytes >> 20U) +
+                      " MiB are free. Nothing was changed. Free some space and start this replica again");
 }
 
 // Any other failure, and a crash of the child, means that the state is corrupt, which does not prevent a start.

@@ -51,7 +51,7 @@ enum class StoreAccess : std::uint8_t { look_only, repair };
 // Fails if the state in the data directory `path` was created with another checkpoint_interval than the cluster's.
 [[nodiscard]] StartResult<void> check_state_settings(const config::Cluster& cluster, const std::filesystem::path& path);
 
-// The next three functions examine an initialized data directory. Their results hold only while no other process has
+// The next four functions examine an initialized data directory. Their results hold only while no other process has
 // locked it. Each fails instead if the finding means that the replica may not return.
 //
 // Returns true if the previous process did not shut down cleanly.
@@ -62,5 +62,8 @@ enum class StoreAccess : std::uint8_t { look_only, repair };
 // string.
 [[nodiscard]] StartResult<std::string> find_corrupt_log(const config::Cluster& cluster,
                                                         const std::filesystem::path& path, StoreAccess access);
+// Fails if the log has the format of release 0.1.0, and the `free_bytes` on its file system are too few to convert it.
+[[nodiscard]] StartResult<void> check_conversion_space(const config::Cluster& cluster,
+                                                       const std::filesystem::path& path, std::uint64_t free_bytes);
 
 }  // namespace loyal::replica

@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "base/files.h"
-#include "kvstore/log/file_log_records.h"
 
 namespace loyal::replica {
 namespace {
@@ -104,14 +103,8 @@ Result<std::uint64_t> rot_bits(kvstore::Store& store, std::size_t tables, std::u
     return bits;
 }
 
-Result<std::uint64_t> rot_bits(const kvstore::LogRecords& log_records, std::uint64_t bits, std::uint64_t seed) {
-    const auto* log = dynamic_cast<const kvstore::FileLogRecords*>(&log_records);
-    if (log == nullptr) {
-        return fail(Errc::unavailable,
-                    "this replica's log is still in the format of an earlier release; finish the upgrade, free some "
-                    "disk space and restart the replica");
-    }
-    const auto view = TRY(log->look());  // While the view exists, the files of its records are not reused.
+Result<std::uint64_t> rot_bits(const kvstore::FileLogRecords& log, std::uint64_t bits, std::uint64_t seed) {
+    const auto view = TRY(log.look());  // While the view exists, the files of its records are not reused.
     std::vector<std::pair<kvstore::LogSequence, std::uint64_t>> records;  // numbers and sizes
     auto record = TRY(view->next(0));
     while (record && records.size() < candidates_max) {
@@ -124,7 +117,7 @@ Result<std::uint64_t> rot_bits(const kvstore::LogRecords& log_records, std::uint
     std::mt19937_64 random(seed);
     for (std::uint64_t i = 0; i < bits; ++i) {
         const auto& [number, size] = records[random() % records.size()];
-        const auto place = log->place_of(number, random() % size);
+        const auto place = log.place_of(number, random() % size);
         const auto bit = static_cast<unsigned>(random() % 8);
         if (place) {  // The record may have been truncated from the log meanwhile.
             TRY(flip(place, bit));

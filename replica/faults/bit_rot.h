@@ -6,7 +6,7 @@
 #include <cstdint>
 
 #include "base/result.h"
-#include "kvstore/log/log_records.h"
+#include "kvstore/log/file_log_records.h"
 #include "kvstore/store/store.h"
 
 namespace loyal::replica {
@@ -16,8 +16,8 @@ namespace loyal::replica {
 // Fails with Errc::io.
 [[nodiscard]] Result<std::uint64_t> rot_bits(kvstore::Store& store, std::size_t tables, std::uint64_t bits,
                                              std::uint64_t seed);
-// Flips `bits` random bits in the records of the log. Fails with Errc::unavailable if the log is still in the LMDB
-// format of release 0.1.0 (log_takeover.h).
-[[nodiscard]] Result<std::uint64_t> rot_bits(const kvstore::LogRecords& log, std::uint64_t bits, std::uint64_t seed);
+// Flips `bits` random bits in the records of the log.
+[[nodiscard]] Result<std::uint64_t> rot_bits(const kvstore::FileLogRecords& log, std::uint64_t bits,
+                                             std::uint64_t seed);
 
 }  // namespace loyal::replica

@@ -205,12 +205,10 @@ TEST(ReplicaSignalHandling, sighup_is_logged_and_does_not_stop_the_replica) {
 
 TEST(ClusterOptimizationFlags, replicas_with_optimizations_on_and_off_work_together_and_lose_no_write_when_switched) {
     ClusterOfProcesses cluster;
-    const std::string all = "log-file,fast-commit,waiting-locks,late-signatures,quick-seals,paced-state,work-on-loop";
+    const std::string all = "fast-commit,waiting-locks,late-signatures,paced-state,work-on-loop";
     const Ran up =
         run({program_directory() / "loyal", "cluster", "up", cluster.directory()}, {"", {{"LOYAL_WITHOUT", all}}});
     ASSERT_EQ(up.exit, 0) << up.error;
-    const auto in_lmdb = cluster.directory() / "data" / "replica-3" / "log" / "data.mdb";
-    EXPECT_TRUE(std::filesystem::exists(in_lmdb));
     const std::string file = cluster.path("history");
     const auto load = start_load(cluster, file, until_stopped);
     await_load(file);
@@ -218,7 +216,6 @@ TEST(ClusterOptimizationFlags, replicas_with_optimizations_on_and_off_work_toget
     cluster.up({"--only", "3"});
     ASSERT_EQ(stop_after_writes(*load, file, std::chrono::seconds(2)).exit, 0);
     EXPECT_TRUE(eventually([&] { return cluster.caught_up(3); }));
-    EXPECT_FALSE(std::filesystem::exists(in_lmdb));
     ASSERT_EQ(cluster.down().exit, 0);
     cluster.up();
     expect_nothing_lost(cluster, History::load(file));

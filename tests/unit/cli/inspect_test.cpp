@@ -21,8 +21,8 @@
 #include "kvstore/tables/state_digest.h"
 #include "kvstore/tree/tree_tables.h"
 #include "tests/unit/config/format_2.h"
-#include "tests/unit/tested_format.h"
 #include "tests/unit/kvstore/store_log_writer.h"
+#include "tests/unit/tested_format.h"
 
 namespace loyal::cli {
 namespace {

@@ -3,6 +3,7 @@
 
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/store_log_records.h"
+#include "tests/unit/kvstore/store_log_writer.h"
 #include "tests/unit/kvstore/support.h"
 
 namespace loyal::kvstore::test {
@@ -59,7 +60,7 @@ class Log {
             return;
         }
         store_ = open_log_store(directory_.path());
-        log_ = must(ConsensusLog::open(*store_, test_context(), options_));
+        log_ = must(open_log_in(*store_, test_context(), options_));
     }
     void close() {
         log_.reset();

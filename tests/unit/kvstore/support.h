@@ -15,6 +15,7 @@
 #include "consensus/input_effect.h"
 #include "consensus/messages.h"
 #include "kvstore/log/consensus_log.h"
+#include "kvstore/log/store_log_records.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/lmdb_store.h"
@@ -56,7 +57,7 @@ inline std::unique_ptr<LmdbStore> open_kv(const std::filesystem::path& directory
     return must(LmdbStore::open({directory / "kv", StateMachine::state_tables(format), true}));
 }
 inline std::unique_ptr<LmdbStore> open_log_store(const std::filesystem::path& directory) {
-    return must(LmdbStore::open({directory / "log", ConsensusLog::log_tables(), false}));
+    return must(LmdbStore::open({directory / "log", StoreLogRecords::tables(), false}));
 }
 
 inline consensus::ClusterContext test_context() {

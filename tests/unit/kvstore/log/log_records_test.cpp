@@ -4,9 +4,9 @@
 #include <gtest/gtest.h>
 
 #include "kvstore/log/file_log_records.h"
-#include "kvstore/log/store_log_records.h"
 #include "tests/unit/kvstore/log_support.h"
 #include "tests/unit/kvstore/memory_log_records.h"
+#include "tests/unit/kvstore/store_log_writer.h"
 
 namespace loyal::kvstore {
 namespace {
@@ -40,11 +40,11 @@ class InLmdb {
  private:
     void open() {
         store_ = test::open_log_store(directory_.path());
-        records_ = std::make_unique<StoreLogRecords>(*store_);
+        records_ = std::make_unique<test::StoreLogWriter>(*store_);
     }
     test::TemporaryDirectory directory_;
     std::unique_ptr<LmdbStore> store_;
-    std::unique_ptr<StoreLogRecords> records_;
+    std::unique_ptr<test::StoreLogWriter> records_;
 };
 
 class InMemory {

@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "tests/unit/kvstore/log_support.h"
+#include "tests/unit/kvstore/store_log_writer.h"
 
 namespace loyal::kvstore {
 namespace {
@@ -219,7 +220,7 @@ TEST_F(ConsensusLogTruncation, each_step_is_atomic_under_a_crash_at_any_write) {
     Height first(1);
     while (!done) {
         failing.left = crashes++;
-        auto log = must(ConsensusLog::open(failing, test::test_context()));
+        auto log = must(test::open_log_in(failing, test::test_context()));
         EXPECT_TRUE(log->damage().empty());
         EXPECT_EQ(log->first_height(), first);
         const auto recovered = must(log->recover(chain_.back()->ref()));
@@ -244,7 +245,7 @@ TEST_F(ConsensusLogTruncation, a_step_that_fails_on_a_full_disk_is_retried) {
     fill(200);
     FailingStore failing(log_.store());
     for (int writes = 0; writes < 8; ++writes) {
-        auto log = must(ConsensusLog::open(failing, test::test_context()));
+        auto log = must(test::open_log_in(failing, test::test_context()));
         log->release_below(Height(100 + static_cast<std::uint64_t>(writes) * 10));
         failing.left = writes;
         EXPECT_FALSE(log->append({}));

@@ -4,6 +4,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "tests/unit/kvstore/store_log_writer.h"
 #include "tests/unit/kvstore/support.h"
 
 namespace loyal::kvstore {
@@ -53,7 +54,7 @@ TEST(StorageCrashRecovery, appended_blocks_and_the_voting_state_in_the_consensus
         const TemporaryDirectory directory;
         const int finished = killed_after(steps, [&](auto report) {
             auto store = test::open_log_store(directory.path());
-            auto log = must(ConsensusLog::open(*store, test::test_context()));
+            auto log = must(test::open_log_in(*store, test::test_context()));
             consensus::BlockPtr block;
             for (std::uint64_t i = 1;; ++i) {
                 block = test::block_on(block, {}, test::start_ms + i);
@@ -65,7 +66,7 @@ TEST(StorageCrashRecovery, appended_blocks_and_the_voting_state_in_the_consensus
             }
         });
         auto store = test::open_log_store(directory.path());
-        const auto log = must(ConsensusLog::open(*store, test::test_context()));
+        const auto log = must(test::open_log_in(*store, test::test_context()));
         const auto recovered = must(log->recover(consensus::BlockRef()));
         ASSERT_FALSE(recovered.fresh);
         const auto height = recovered.voting.prep.block.height.value;
@@ -79,7 +80,7 @@ TEST(StorageCrashRecovery, log_truncation_loses_no_record_that_is_still_needed) 
         const TemporaryDirectory directory;
         const int finished = killed_after(steps, [&](auto report) {
             auto store = test::open_log_store(directory.path());
-            auto log = must(ConsensusLog::open(*store, test::test_context()));
+            auto log = must(test::open_log_in(*store, test::test_context()));
             consensus::NewView entered;
             entered.view = consensus::View(1);
             entered.base.block = consensus::genesis_block(test::test_context());
@@ -99,7 +100,7 @@ TEST(StorageCrashRecovery, log_truncation_loses_no_record_that_is_still_needed) 
             }
         });
         auto store = test::open_log_store(directory.path());
-        const auto log = must(ConsensusLog::open(*store, test::test_context()));
+        const auto log = must(test::open_log_in(*store, test::test_context()));
         EXPECT_TRUE(log->damage().empty());
         const auto height = log->committed();
         EXPECT_GE(height.value, static_cast<std::uint64_t>(finished));

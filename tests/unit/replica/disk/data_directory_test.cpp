@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <map>
 #include <set>
 
 #include <unistd.h>
@@ -18,6 +19,7 @@
 #include "kvstore/tree/tree_roots.h"
 #include "tests/unit/base/temporary_directory.h"
 #include "tests/unit/config/sample_cluster.h"
+#include "tests/unit/kvstore/store_log_writer.h"
 
 namespace loyal::replica {
 namespace {
@@ -121,46 +123,89 @@ TEST_F(DataDirectoryTest, a_missing_directory_is_recreated_and_the_replica_is_am
         EXPECT_TRUE(opened->recovered.voting.amnesiac);
         EXPECT_FALSE(opened->recovered.fresh);
         EXPECT_FALSE(opened->warnings.empty());
+        EXPECT_EQ(opened->log->feature_version(), consensus::feature_version_newest);
     }
     auto again = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(again) << again.error().message;
     EXPECT_TRUE(again->recovered.voting.amnesiac) << "and it does not forget that";
 }
 
-TEST_F(DataDirectoryTest, a_legacy_lmdb_log_is_migrated_to_log_files_and_keeps_its_votes) {
-    cluster_ = config::test::sample_cluster(4, consensus::StateFormat::linked_tables);
-    create();
-    consensus::VotingState voting;
-    voting.promised = voting.entered = consensus::View(7);
-    voting.prep.block = voting.lock.block = consensus::genesis_block(cluster_.membership().context);
-    {
-        const auto store = *kvstore::LmdbStore::open({data() / "log", kvstore::ConsensusLog::log_tables(), false});
-        const auto log = *kvstore::ConsensusLog::open(*store, cluster_.membership().context);
+// A directory as release 0.1.0 leaves it: no feature version, and a log in LMDB.
+class LmdbLogDirectoryTest : public DataDirectoryTest {
+ protected:
+    void SetUp() override {
+        cluster_ = config::test::sample_cluster(4, consensus::StateFormat::linked_tables);
+        ASSERT_TRUE(config::write_birth(data(), {cluster_.cluster_id, 0}));
+        voting_.promised = voting_.entered = consensus::View(7);
+        voting_.prep.block = voting_.lock.block = consensus::genesis_block(cluster_.membership().context);
+        const auto store = *kvstore::LmdbStore::open({data() / "log", kvstore::StoreLogRecords::tables(), false});
+        const auto log = *kvstore::test::open_log_in(*store, cluster_.membership().context);
         consensus::Persist persist;
-        persist.records = {voting};
+        persist.records = {voting_};
         ASSERT_TRUE(log->append({persist}));
+        ASSERT_TRUE(write_new_file(data() / "opened", {}, 0600));
     }
-    ASSERT_TRUE(write_new_file(data() / "opened", {}, 0600));
-    {
+    void expect_converted(std::uint8_t feature_version, bool has_lost_votes = false) {
         const auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
-        EXPECT_EQ(opened->recovered.voting, voting);
-        EXPECT_TRUE(opened->earlier_log) << "not before the cluster has newer rules";
-        EXPECT_EQ(config::read_directory_feature_version(data()).value(), 0);
+        EXPECT_EQ(opened->recovered.voting.amnesiac, has_lost_votes);
+        EXPECT_TRUE(has_lost_votes || opened->recovered.voting == voting_);
+        EXPECT_FALSE(kvstore::has_released_log(data() / "log"));
+        EXPECT_EQ(opened->log->feature_version(), feature_version);
+        EXPECT_EQ(config::read_directory_feature_version(data()).value(), feature_version);
     }
-    ASSERT_TRUE(config::raise_directory_feature_version(data(), consensus::feature_version_newest));
-    for (const bool room : {false, true, true}) {
-        kvstore::write_instead = room ? nullptr : write_without_room_for_a_log;
-        const auto opened = open_data_directory(cluster_, {cluster_.cluster_id, 0}, data());
+    [[nodiscard]] std::map<fs::path, std::string> files() const {
+        std::map<fs::path, std::string> found;
+        for (const auto& entry : fs::recursive_directory_iterator(data())) {
+            found[entry.path()] = entry.is_regular_file() ? test::read_text(entry.path()) : "";
+        }
+        return found;
+    }
+
+    consensus::VotingState voting_;
+};
+
+TEST_F(LmdbLogDirectoryTest, the_first_start_converts_the_log_and_records_feature_version_5) {
+    expect_converted(5);
+    expect_converted(5);
+}
+
+TEST_F(LmdbLogDirectoryTest, a_directory_in_which_a_later_release_kept_the_log_keeps_its_feature_version) {
+    ASSERT_TRUE(config::raise_directory_feature_version(data(), 8));
+    expect_converted(8);
+}
+
+TEST_F(LmdbLogDirectoryTest, a_corrupt_log_leaves_feature_version_5) {
+    test::write_text(data() / "log" / "data.mdb", std::string(16'384, 'x'));
+    expect_converted(5, true);
+}
+
+TEST_F(LmdbLogDirectoryTest, a_lost_log_leaves_feature_version_5) {
+    fs::remove_all(data() / "log");
+    expect_converted(5, true);
+}
+
+TEST_F(LmdbLogDirectoryTest, too_little_disk_space_is_found_without_changing_the_directory) {
+    const auto before = files();
+    const auto checked = check_conversion_space(cluster_, data(), 1U << 20U);
+    ASSERT_FALSE(checked);
+    EXPECT_EQ(checked.error().code, FatalCode::disk_full);
+    EXPECT_NE(checked.error().message.find("needs 5 MiB"), std::string::npos) << checked.error().message;
+    EXPECT_TRUE(check_conversion_space(cluster_, data(), 5U << 20U));
+    EXPECT_TRUE(files() == before);
+}
+
+TEST_F(LmdbLogDirectoryTest, the_next_start_completes_a_conversion_that_failed) {
+    for (const auto& [write, code] : {std::pair(&write_without_room_for_a_log, FatalCode::disk_full),
+                                      std::pair(&write_zeros_only, FatalCode::io)}) {
+        kvstore::write_instead = write;
+        const StartError error = failure();
         kvstore::write_instead = nullptr;
-        ASSERT_TRUE(opened) << opened.error().message;
-        EXPECT_EQ(opened->recovered.voting, voting);
-        EXPECT_EQ(kvstore::has_released_log(data() / "log"), !room);
-        const bool told = std::any_of(opened->warnings.begin(), opened->warnings.end(), [](const std::string& line) {
-            return line.find("free some space and restart this replica") != std::string::npos;
-        });
-        EXPECT_NE(told, room);
+        EXPECT_EQ(error.code, code) << error.message;
+        EXPECT_TRUE(kvstore::has_released_log(data() / "log"));
+        EXPECT_EQ(config::read_directory_feature_version(data()).value(), 5) << "it is recorded before the copy";
     }
+    expect_converted(5);
 }
 
 TEST_F(DataDirectoryTest, a_new_directory_gets_the_newest_feature_version_and_one_from_a_later_release_is_refused) {

@@ -7,6 +7,7 @@
 
 #include "sim/devices/sim_store.h"
 #include "tests/unit/kvstore/log_support.h"
+#include "tests/unit/kvstore/store_log_writer.h"
 
 namespace loyal::replica {
 namespace {
@@ -113,9 +114,9 @@ class StateRecoveryTest : public ::testing::Test, public StateStorage, public Re
     const std::vector<consensus::BlockPtr> chain_ = kvstore::test::chain_on(nullptr, 10);
     StateOptions options_;
     OpenState source_, active_;
-    sim::SimStore log_store_{kvstore::ConsensusLog::log_tables().size()};
+    sim::SimStore log_store_{kvstore::StoreLogRecords::tables().size()};
     std::unique_ptr<kvstore::ConsensusLog> log_ =
-        must(kvstore::ConsensusLog::open(log_store_, kvstore::test::test_context()));
+        must(kvstore::test::open_log_in(log_store_, kvstore::test::test_context()));
     std::map<std::uint64_t, std::shared_ptr<kvstore::Store>> stores_;
     std::optional<StateRecovery> recovery_;
     std::uint64_t now_ms_ = 1;

@@ -6,6 +6,7 @@
 
 #include "replica/state/state_recovery.h"
 #include "sim/devices/sim_store.h"
+#include "tests/unit/kvstore/store_log_writer.h"
 #include "tests/unit/kvstore/tree/tree_support.h"
 
 namespace loyal::replica {
@@ -187,8 +188,8 @@ class StateRepair : public ::testing::Test, public StateStorage, public Recovery
     void expect_recovered() {
         ASSERT_TRUE(run()) << recovery_->status().error;
         EXPECT_EQ(recovery_->status().missing_bytes, 0U);
-        sim::SimStore log_store(kvstore::ConsensusLog::log_tables().size());
-        const auto log = must(kvstore::ConsensusLog::open(log_store, kvstore::test::test_context()));
+        sim::SimStore log_store(kvstore::StoreLogRecords::tables().size());
+        const auto log = must(kvstore::test::open_log_in(log_store, kvstore::test::test_context()));
         OpenState active;
         (void)must(StateRecovery::install(*std::exchange(rebuilt_, std::nullopt), active, *log, *this, nullptr));
         EXPECT_FALSE(mark_);
@@ -286,9 +287,9 @@ class StateRepair : public ::testing::Test, public StateStorage, public Recovery
     std::vector<consensus::BlockPtr> chain_;
     MemoryStore source_store_;
     OpenState source_;
-    sim::SimStore log_store_{kvstore::ConsensusLog::log_tables().size()};
+    sim::SimStore log_store_{kvstore::StoreLogRecords::tables().size()};
     std::unique_ptr<kvstore::ConsensusLog> log_ =
-        must(kvstore::ConsensusLog::open(log_store_, kvstore::test::test_context()));
+        must(kvstore::test::open_log_in(log_store_, kvstore::test::test_context()));
 
     std::map<std::uint64_t, MemoryStore> stores_;
     std::uint64_t active_generation_ = first_generation;
