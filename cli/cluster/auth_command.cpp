@@ -82,13 +82,9 @@ Answer<client::WriteResult> change(client::Client& client, kvstore::Operation op
         return refuse(Exit::negative, "not_governed",
                       "this cluster is not governed, so it has no guests; use `loyal auth revoke` instead");
     }
-    if (needs_policy && result.malformed) {
-        return refuse(Exit::negative, "upgrade_needed",
-                      "not applied: this needs feature version 7; upgrade all replicas to release 0.4.0 or later");
-    }
     if (result.denied && is_governed(client)) {
         return refuse_beyond_organization(is_revocation ? ". A prefix's owner can revoke another organization's "
-                                                          "permissions on it once all replicas run release 0.4.0"
+                                                          "permissions on it"
                                                         : "");
     }
     if (result.outcome.status == kvstore::Status::not_found) {
@@ -185,14 +181,7 @@ void print_clients(const std::vector<kvstore::ClientRecord>& clients, const Glob
 
 Answer<Exit> list_clients(const Globals& globals, TextForm form) {
     Connection connection = TRY(connect_as_admin(globals));
-    std::vector<kvstore::ClientRecord> clients = TRY(known_clients(*connection.client));
-    if (is_governed(*connection.client)) {
-        if (auto all = known_clients(*connection.client, true)) {
-            clients = std::move(*all);
-        } else {
-            warn_of_omission(*connection.client, "the suspended permissions and the sponsors");
-        }
-    }
+    const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(*connection.client, true));
     print_clients(clients, globals, form);
     return Exit::done;
 }

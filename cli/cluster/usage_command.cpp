@@ -2,7 +2,6 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
-#include "cli/cluster/known_clients.h"
 #include "cli/command.h"
 #include "cli/data/transfer_progress.h"
 
@@ -46,7 +45,7 @@ void print_storage_usage(const kvstore::UsageReport& report, OutputFormat format
 Answer<Exit> show_storage_usage(const Globals& globals) {
     const Connection connection = TRY(connect(globals, {.shared = true}));
     // Old versions stop counting toward a quota only when a block executes, so the query goes through consensus.
-    const client::ReadResult read = connection.client->read_in_order_sync(kvstore::UsageQuery{});
+    const client::ReadResult read = connection.client->read_in_order_sync(kvstore::UsageQuery{.guests = true});
     TRY(check_result(read));
     const auto report = kvstore::decode_usage_report(read.result);
     if (!report) {
@@ -56,11 +55,7 @@ Answer<Exit> show_storage_usage(const Globals& globals) {
         return refuse(Exit::negative, "not_governed",
                       "this cluster is not governed, so it has no storage quotas; `loyal status` shows its disk usage");
     }
-    const client::ReadResult with_guests = connection.client->read_in_order_sync(kvstore::UsageQuery{true});
-    if (!with_guests.ok) {
-        warn_of_omission(*connection.client, "the guests");
-    }
-    print_storage_usage(kvstore::decode_usage_report(with_guests.result).value_or(*report), globals.format);
+    print_storage_usage(*report, globals.format);
     return Exit::done;
 }
 

@@ -165,10 +165,6 @@ Answer<Json> key_history(client::Client& client, const crypto::Keyring& keyring,
         range.keys_only = true;
         page = client.read_sync(range);
     }
-    if (page.status == kvstore::Status::invalid) {  // Release 0.1.0 does not record authors.
-        range.authors = range.seals = false;
-        page = client.read_sync(range);
-    }
     if (page.status != kvstore::Status::compacted) {
         TRY(check_result(page));
     }

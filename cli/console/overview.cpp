@@ -23,8 +23,7 @@ constexpr double duration_max = 1e13;
 std::optional<consensus::View> agreed_view(const ClusterStatus& status, std::size_t needed) {
     std::map<std::uint64_t, std::size_t, std::greater<>> reports;
     for (const ReportedStatus& replica : status.replicas) {
-        // Release 0.1.0 reports no epoch.
-        if (const auto view = exact_count(replica.view); view && replica.epoch.value_or(status.epoch) == status.epoch) {
+        if (const auto view = exact_count(replica.view); view && replica.epoch == status.epoch) {
             ++reports[*view];
         }
     }

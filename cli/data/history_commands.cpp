@@ -159,13 +159,9 @@ class VersionPrinter {
 };
 
 // Reads one page through consensus, and saves its receipt.
-Answer<client::ReadResult> read_with_receipt(const Globals& globals, const Connection& connection, kvstore::Range range,
-                                             const std::string& file) {
-    client::WriteResult result = connection.client->write_sync(range);
-    // An older cluster rejects the `seals` option, so retry without it.
-    if (result.malformed && std::exchange(range.seals, false)) {
-        result = connection.client->write_sync(range);
-    }
+Answer<client::ReadResult> read_with_receipt(const Globals& globals, const Connection& connection,
+                                             const kvstore::Range& range, const std::string& file) {
+    const client::WriteResult result = connection.client->write_sync(range);
     TRY(check_result(result));
     client::ReadResult page;
     page.ok = true;

@@ -172,30 +172,19 @@ Answer<kvstore::TxnResult> complete_results(client::Client& client, const kvstor
     client::make_whole(client, txn, {result, revision},
                        [promise](client::Answer<client::WholeTxn> whole) { promise->set_value(std::move(whole)); });
     client::Answer<client::WholeTxn> whole = future.get();
-    if (!whole && !result.parts) {
-        return result;  // The outcome is known, even if this client may not read the keys.
+    const auto is_read = [](const kvstore::TxnOperation& step) { return std::holds_alternative<kvstore::Range>(step); };
+    if (!whole && !result.parts && std::ranges::none_of(branch, is_read)) {
+        return result;  // The outcome of the writes is known, even if this client may not read the keys.
     }
     return TRY(std::move(whole).map_error(failure_of_write)).result;
-}
-
-bool is_refused_by_replicas(const client::WriteResult& written) {
-    return written.certainty == client::Certainty::not_applied && !written.replicas.empty() &&
-           written.outcome.status == kvstore::Status::invalid;
 }
 
 Answer<Exit> run_txn(const Globals& globals, const TxnOptions& options) {
     kvstore::Txn txn = TRY(read_txn(options));
     Connection connection = TRY(connect(globals, {.shared = true}));
-    const auto write = [&] {
-        return connection.client->write_sync(txn, write_options(globals, connection.cluster, txn));
-    };
-    // Old feature versions reject `want_path`, so set it only with state format 3, where such a version is rare. If the
-    // replicas reject the transaction, it is retried without `want_path`.
-    txn.want_path = connection.cluster.membership().state_formats().newest() == consensus::StateFormat::tree;
-    client::WriteResult written = write();
-    if (is_refused_by_replicas(written) && std::exchange(txn.want_path, false)) {
-        written = write();
-    }
+    txn.want_path = true;
+    const client::WriteResult written =
+        connection.client->write_sync(txn, write_options(globals, connection.cluster, txn));
     TRY(check_result(written));
     Result<kvstore::TxnResult> result = kvstore::decode_txn_result(written.outcome.result);
     if (!result) {

@@ -172,7 +172,7 @@ Json document_of_operation(const config::Cluster& cluster, const proof::ProvenOp
     Json document = json_of_operation(proven.operation);
     if (const auto* range = std::get_if<kvstore::Range>(&proven.operation); range != nullptr && proven.range) {
         const std::vector<kvstore::Item>& items = proven.range->items;
-        // Release 0.3.0 printed these two fields for every read of one key, including history and filtered reads.
+        // Scripts rely on these two fields for every read of one key, including history and filtered reads.
         if (!range->end && !range->count_only) {
             const Json item = items.empty() ? Json() : proven_version_json(items.front(), !range->keys_only);
             document["value"] = items.empty() ? Json() : item.at("value");

@@ -116,7 +116,6 @@ std::optional<NetFaults> faults_of_answer(MemberNumber from, const std::string& 
         const auto to = each["to"].is_string() ? std::nullopt : std::optional(each["to"].get<MemberNumber>());
         faults[{from, to}] = *fault;
     }
-    // Release 0.1.0 does not report faults on client requests.
     if (const auto requests_entry = response.find("requests"); requests_entry != response.end()) {
         const bool sound =
             requests_entry->is_object() && requests_entry->contains("fault") && (*requests_entry)["fault"].is_string();

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <memory>
+#include <optional>
 
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
@@ -26,7 +27,8 @@ struct KeyringArguments {
     std::string prefix, key_id, public_key, file, fingerprint;
     TextForm form = TextForm::plain;
     client::ReencryptOptions reencrypt;
-    bool stage = false, yes = false, retire = false, with_retired = false, no_record = false;
+    bool stage = false, yes = false, no_record = false;
+    std::optional<bool> retire;
 };
 
 template <std::size_t N>
@@ -270,16 +272,9 @@ Answer<Exit> share_keyring(const Globals& globals, const KeyringArguments& argum
     TRY(hex_argument(arguments.public_key, "public key", recipient.bytes));
     const crypto::Keyring keyring = TRY(load_keyring(globals));
     TRY(keyring.check_active().map_error(failure_of));  // The recipient would not know that the key is retired.
-    const auto seal = arguments.with_retired ? crypto::seal_keyring_with_retired : crypto::seal_keyring;
-    const std::string sealed = TRY(seal(keyring, recipient).map_error(failure_of));
+    const std::string sealed = TRY(crypto::seal_keyring_with_retired(keyring, recipient).map_error(failure_of));
     TRY(write_new_file(arguments.file, view_of(sealed), 0644).map_error(input_failure_of));
-    if (!arguments.with_retired && !keyring.retired().empty()) {
-        print_error(
-            "warning: the sealed keyring omits the IDs of the retired keys, so a recipient that has those keys keeps "
-            "them; share with --with-retired if the recipient has release 0.4.0 or later\n");
-    }
-    const std::string fingerprint = arguments.with_retired ? crypto::keyring_fingerprint_with_retired(keyring)
-                                                           : crypto::keyring_fingerprint(keyring);
+    const std::string fingerprint = crypto::keyring_fingerprint_with_retired(keyring);
     if (globals.format == OutputFormat::json) {
         print_json({{"file", arguments.file}, {"fingerprint", fingerprint}});
     } else {
@@ -293,8 +288,7 @@ Answer<Exit> share_keyring(const Globals& globals, const KeyringArguments& argum
 
 void warn_of_senders_retired_key(const crypto::EncryptionKeyId& id) {
     print_error(fmt::format(
-        "warning: the sender still has key {}, which stays retired here; share your keyring with the sender, using "
-        "--with-retired\n",
+        "warning: the sender still has key {}, which stays retired here; share your keyring with the sender\n",
         id.hex()));
 }
 
@@ -319,7 +313,7 @@ Answer<crypto::Keyring> without_retired_keys(const Globals& globals, crypto::Key
 }
 
 // Updates `own` from the sender's copy, and reports where the result differs from that copy.
-Result<void> merge_received(const crypto::Keyring& received, bool retires, crypto::Keyring& own) {
+Result<void> merge_received(const crypto::Keyring& received, std::optional<bool> retires, crypto::Keyring& own) {
     crypto::Keyring merged = received;
     TRY(merged.merge(own));
     for (const crypto::Keyring::Key& key : received.keys()) {
@@ -327,20 +321,32 @@ Result<void> merge_received(const crypto::Keyring& received, bool retires, crypt
             warn_of_senders_retired_key(key.id);
         }
     }
-    if (retires && received.retired().empty()) {
-        print_error("warning: the sealed keyring lists no retired key; the sender must share it with --with-retired\n");
+    const bool has_senders_active = merged.find(received.active()) != nullptr;
+    if (const crypto::EncryptionKeyId oldest = merged.keys().front().id;
+        retires.value_or(false) && has_senders_active && received.retired().empty() &&
+        received.find(oldest) == nullptr) {
+        return fail(Errc::conflict,
+                    fmt::format("the sealed keyring lacks key {0}, but lists no retired key; have the sender share it "
+                                "with --with-retired, or run `loyal keyring retire {0}`",
+                                oldest.hex()));
     }
     for (const crypto::EncryptionKeyId& id : received.retired()) {
         const bool is_held = merged.find(id) != nullptr;
-        if (retires) {
-            if (merged.active() == id && merged.find(received.active()) != nullptr) {
-                TRY(merged.activate(received.active()));
+        if (is_held && !retires.has_value()) {
+            return fail(Errc::conflict,
+                        fmt::format("the sender has retired key {}; give --retire to remove it here too, which makes "
+                                    "the values that use it unreadable, or --no-retire to keep it for decryption",
+                                    id.hex()));
+        }
+        if (merged.active() == id) {
+            if (!has_senders_active) {
+                return fail(Errc::conflict,
+                            "each keyring has retired the other's active key; run `loyal keyring rotate` first");
             }
+            TRY(merged.activate(received.active()));
+        }
+        if (retires.value_or(true)) {
             TRY(is_held ? merged.remove_key(id) : merged.add_retired(id));
-        } else if (is_held) {
-            print_error(fmt::format(
-                "warning: the sender has retired key {}; to remove it here too, repeat the command with --retire\n",
-                id.hex()));
         }
     }
     if (merged.active() != received.active()) {
@@ -439,9 +445,7 @@ void add_sharing_commands(KeyringCommands& commands) {
                      "The recipient's public key in hexadecimal, as `loyal key new` and `loyal auth list` print it")
         ->type_name("PUBLIC_KEY")
         ->required();
-    command->add_flag("--with-retired", arguments.with_retired,
-                      "Include the IDs of the retired keys, for `loyal keyring accept --retire`. The recipient needs "
-                      "release 0.4.0 or later");
+    command->add_flag("--with-retired")->description("Include the IDs of the retired keys (default)");
 
     command =
         commands.add("accept", accept_keyring,
@@ -453,8 +457,10 @@ void add_sharing_commands(KeyringCommands& commands) {
         ->add_option("--fingerprint", arguments.fingerprint,
                      "The fingerprint that the sender reported, which proves that the keyring is the sender's")
         ->required();
-    command->add_flag("--retire", arguments.retire,
-                      "Also retire the keys that the sender has retired. Values that use them become unreadable");
+    command->add_flag_function(
+        "--retire,!--no-retire", [&arguments](std::int64_t count) { arguments.retire = count > 0; },
+        "Whether to remove the keys that the sender has retired, which makes the values that use them unreadable "
+        "(default: fail if the keyring has such a key)");
 }
 
 void add_record_commands(KeyringCommands& commands) {

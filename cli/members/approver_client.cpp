@@ -100,11 +100,6 @@ Outlook ApproverClient::query_members() {
 }
 
 Answer<void> ApproverClient::query_proposals(Outlook& outlook, Patience patience) {
-    const ReplicaNumbers older = of_older_releases(outlook.members);
-    const consensus::Quorum quorum = outlook.cluster.membership().quorum();
-    if (older.size() > quorum.n - quorum.q) {
-        return refuse_older_releases(older);
-    }
     consensus::Governance governance;
     const client::CallOptions call{
         patience == Patience::brief ? members_glance_ms + 2 * client_->connections().round_trip_ms : 0};
@@ -113,9 +108,7 @@ Answer<void> ApproverClient::query_proposals(Outlook& outlook, Patience patience
     for (const bool in_order : {false, true}) {
         const client::ReadResult read = in_order ? client_->read_in_order_sync(kvstore::MembersQuery{}, call)
                                                  : client_->read_sync(kvstore::MembersQuery{}, call);
-        if (const Answer<void> checked = check_result(read); !checked) {
-            return older.empty() || checked.error().exit == Exit::not_allowed ? checked : refuse_older_releases(older);
-        }
+        TRY(check_result(read));
         auto decoded = consensus::decode_governance(read.result);
         if (!decoded) {
             return refuse_malformed_answer();
@@ -183,9 +176,7 @@ Answer<kvstore::Status> ApproverClient::take_step(kvstore::MembersStep::Kind kin
     }
     if (status == kvstore::Status::invalid && result.certainty == client::Certainty::done) {
         return refuse_input(
-            std::string(
-                "the replicas rejected this membership change as invalid; check that this machine's clock is correct") +
-            (next.timers ? ", and that `loyal status` shows no unfinished upgrade" : ""));
+            "the replicas rejected this membership change as invalid; check that this machine's clock is correct");
     }
     if (status == kvstore::Status::no_client) {
         return refuse(Exit::negative, "no_client", "nothing was proposed: " + why_inapplicable(next.actions));
@@ -242,34 +233,21 @@ void ApproverClient::vouch_for(const consensus::Configuration& next) {
     });
 }
 
-Answer<bool> has_feature_version_7(client::Client& client) {
-    const client::WriteResult probe = client.write_sync(kvstore::UsageQuery{true});
-    if (probe.malformed || probe.certainty == client::Certainty::done) {
-        return !probe.malformed;
-    }
-    TRY(probe.denied ? check_result(probe) : Answer<void>());
-    return refuse(Exit::not_applied, "unavailable",
-                  "the cluster is not responding, so nothing was changed; `loyal status` shows which replicas are "
-                  "reachable");
-}
-
 Answer<void> require_shared_records(client::Client& client) {
-    const bool is_upgraded = TRY(has_feature_version_7(client));
-    if (is_upgraded && client.cluster().membership().state_formats().newest() == consensus::StateFormat::tree) {
-        return {};
+    // The response brings the client up to date with the current epoch, which determines the state format.
+    const client::WriteResult probe = client.write_sync(kvstore::UsageQuery{true});
+    if (probe.certainty != client::Certainty::done) {
+        TRY(probe.denied ? check_result(probe) : Answer<void>());
+        return refuse(Exit::not_applied, "unavailable",
+                      "the cluster is not responding, so nothing was changed; `loyal status` shows which replicas are "
+                      "reachable");
     }
-    return refuse(Exit::negative, "upgrade_needed",
-                  is_upgraded ? "prefix rules and their proposals need state format 3; convert the cluster with `loyal "
-                                "members set state_format=3`"
-                              : "prefix rules and their proposals need feature version 7; upgrade all replicas to "
-                                "release 0.4.0 or later");
-}
-
-tl::unexpected<Failure> refuse_older_releases(const ReplicaNumbers& numbers) {
-    return refuse(Exit::negative, "upgrade_first",
-                  fmt::format("upgrade replica{} {} first: the release running there does not support membership "
-                              "changes. `loyal status` shows the versions",
-                              numbers.size() > 1 ? "s" : "", list_of(numbers)));
+    if (client.cluster().membership().state_formats().newest() != consensus::StateFormat::tree) {
+        return refuse(Exit::negative, "upgrade_needed",
+                      "prefix rules and their proposals need state format 3; convert the cluster with `loyal members "
+                      "set state_format=3`");
+    }
+    return {};
 }
 
 tl::unexpected<Failure> refuse_no_approver(const consensus::Configuration& configuration) {

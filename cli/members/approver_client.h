@@ -82,13 +82,10 @@ class ApproverClient {
     std::unique_ptr<client::Client> client_;
 };
 
-// Returns true if the cluster has activated feature version 7. The request goes through consensus.
-[[nodiscard]] Answer<bool> has_feature_version_7(client::Client& client);
-// Fails with exit code 1 and the code "upgrade_needed" unless the cluster also has state format 3.
+// Fails with exit code 1 and the code "upgrade_needed" unless the cluster has state format 3. Sends one request through
+// consensus.
 [[nodiscard]] Answer<void> require_shared_records(client::Client& client);
 
-// Returns the failure (exit code 1) that asks the user to upgrade the given replicas before changing the membership.
-[[nodiscard]] tl::unexpected<Failure> refuse_older_releases(const ReplicaNumbers& numbers);
 // Returns the failure (exit code 5) for a key that may not approve membership changes. The message lists the approvers.
 [[nodiscard]] tl::unexpected<Failure> refuse_no_approver(const consensus::Configuration& configuration);
 // Lists the possible causes of Status::no_client for these actions. The replicas do not say which one applies.

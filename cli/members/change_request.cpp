@@ -314,17 +314,6 @@ Answer<void> check_members_differ(const config::Cluster& cluster, const consensu
     return next.policy ? config::check_governed_approvals(next.approvals).map_error(failure_of) : Answer<void>();
 }
 
-bool serves_old_clients(const config::Cluster& cluster, const consensus::Configuration& configuration) {
-    const config::Cluster& founded = cluster.founded();
-    const auto known = std::count_if(configuration.members.begin(), configuration.members.end(), [&](const auto& each) {
-        const config::ReplicaEntry* founder = founded.replica(each.number);
-        return founder != nullptr && founder->public_key == each.key && each.address.host.empty();
-    });
-    const std::size_t believed = consensus::Quorum::of(cluster.fault_model, founded.replicas.size()).w;
-    return consensus::Quorum::of(cluster.fault_model, configuration.members.size()).w <= believed &&
-           static_cast<std::size_t>(known) >= believed;
-}
-
 std::vector<std::string> former_approvers(const std::vector<consensus::Approver>& approvers,
                                           const consensus::Configuration& now, const consensus::Configuration& next) {
     std::vector<std::string> names;

@@ -69,10 +69,6 @@ struct ChangeRequest {
 // - Two approvers (admins that may approve membership changes) have the same name.
 // - The cluster is governed, and one approval would be enough for later changes.
 [[nodiscard]] Answer<void> check_members_differ(const config::Cluster& cluster, const consensus::Configuration& next);
-// Returns true if old clients can still safely use the cluster under the configuration `configuration`. An old client
-// runs a release that predates membership changes. It contacts only the cluster's original replicas, and waits for only
-// as many matching responses as the original cluster required.
-[[nodiscard]] bool serves_old_clients(const config::Cluster& cluster, const consensus::Configuration& configuration);
 // Returns the names of those `approvers` that `next` drops, other than the ones whose permissions governance ends in
 // any case: an organization's admin, and the approvers of a cluster that becomes governed.
 [[nodiscard]] std::vector<std::string> former_approvers(const std::vector<consensus::Approver>& approvers,

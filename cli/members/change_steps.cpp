@@ -71,63 +71,6 @@ Answer<std::vector<consensus::Approver>> approvers_in_office(const consensus::Co
     return in_office;
 }
 
-// Checks that the releases of replicas and clients support the change. Replicas that are being removed are ignored,
-// because a Byzantine replica could otherwise block its own removal.
-Answer<void> check_releases(const Outlook& outlook, const consensus::Configuration& next, bool old_clients_may_break) {
-    ReplicaNumbers older = of_older_releases(outlook.members);
-    std::erase_if(older, [&](MemberNumber number) {
-        const consensus::Member* member = outlook.configuration.member(number);
-        return member == nullptr || next.member(member->key) == nullptr;
-    });
-    if (!older.empty()) {
-        return refuse_older_releases(older);
-    }
-    if (awaits_upgrade(outlook.cluster, outlook.members)) {
-        return refuse(
-            Exit::negative, "upgrade_first",
-            "the membership cannot change until the upgrade is complete; `loyal status` shows which replica it is "
-            "waiting for. If that replica is permanently lost, restart the others with `loyald --upgrade-without ID`");
-    }
-    if (next.timers && timers_await_upgrade(outlook.cluster, outlook.members)) {
-        return refuse(
-            Exit::negative, "upgrade_first",
-            "timers can be set only when all replicas run release 0.3.0 or later and the upgrade is complete; "
-            "`loyal status` shows what it is waiting for. Until then, edit [timers] in cluster.toml and "
-            "restart the replicas");
-    }
-    if (next.starts_tree && timers_await_upgrade(outlook.cluster, outlook.members)) {
-        return refuse(Exit::negative, "upgrade_first",
-                      "the state can be converted only when all replicas run release 0.3.0 or later and the upgrade is "
-                      "complete; `loyal status` shows what it is waiting for");
-    }
-    const bool governs = next.policy && !outlook.configuration.policy;
-    if (governs && timers_await_upgrade(outlook.cluster, outlook.members)) {
-        return refuse(Exit::negative, "upgrade_first",
-                      "a cluster can become governed only when all replicas run release 0.3.0 or later and the upgrade "
-                      "is complete; `loyal status` shows what it is waiting for");
-    }
-    const bool any_old = std::any_of(outlook.members.begin(), outlook.members.end(),
-                                     [](const MemberStatus& each) { return each.old_clients > 0; });
-    if (any_old && !old_clients_may_break && governs) {
-        return refuse(Exit::negative, "old_clients",
-                      "some connected clients run an older release, which cannot use a governed cluster. Upgrade those "
-                      "clients first, or use --old-clients-may-break");
-    }
-    if (any_old && !old_clients_may_break && next.starts_tree) {
-        return refuse(Exit::negative, "old_clients",
-                      "some connected clients run an older release, which cannot take backups or verify state proofs "
-                      "in state format 3. Upgrade those clients first, or use --old-clients-may-break");
-    }
-    if (any_old && !old_clients_may_break && serves_old_clients(outlook.cluster, outlook.configuration) &&
-        !serves_old_clients(outlook.cluster, next)) {
-        return refuse(Exit::negative, "old_clients",
-                      "some connected clients run a release that does not support membership changes; after this "
-                      "change they would accept results from too few replicas, or be unable to reach enough. Upgrade "
-                      "those clients first, or use --old-clients-may-break");
-    }
-    return {};
-}
-
 Answer<void> check_permissions_end(const Outlook& outlook, const std::vector<consensus::Approver>& in_office,
                                    const consensus::Configuration& next) {
     const std::vector<std::string> names = former_approvers(in_office, outlook.configuration, next);
@@ -484,7 +427,6 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
     } else if (approved != nullptr) {
         return refuse_second_change("change " + change_id(approved->roster));
     } else {
-        TRY(check_releases(outlook, *next, arguments.old_clients_may_break));
         TRY(check_permissions_end(outlook, in_office, *next));
         TRY(arguments.unproven_approvers ? Answer<void>()
                                          : check_an_approver_is_proven(outlook, *next, approver.key()));

@@ -13,7 +13,6 @@ struct ProposeArguments {
     ChangeArguments words;
     std::string within = "24h";  // --within: how long the proposal stays open before it expires.
     bool no_wait = false;
-    bool old_clients_may_break = false;
     bool skips_client_ports = false;
     bool unproven_approvers = false;
 };
@@ -31,6 +30,8 @@ struct ChangeChoice {
     // The ID of the change, or a prefix of it. Without `yes`, it may be empty if only one change is pending.
     std::string id;
     bool yes = false;
+    bool repeat = false;  // --repeat: with `yes`, a put is approved even if the key has had its value.
+    bool narrow = false;  // --narrow: with `yes`, a revocation succeeds even if another grant gives the access.
     bool no_wait = false;
     bool skips_client_ports = false;
     bool only_waits = false;  // If true, approve_change() follows the change without approving it.

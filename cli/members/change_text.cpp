@@ -232,9 +232,6 @@ std::vector<std::string> warnings_of_change(consensus::FaultModel model, const c
                         faulty_replicas_text(after.faulty),
                         after.spare < 0 ? "already has more faults than it tolerates" : "tolerates no further fault"));
     }
-    if (next.policy && !now.policy) {
-        warnings.emplace_back("afterwards, all clients and gateways must run release 0.3.0 or later");
-    }
     // Do not warn about the single admin key that `cluster init` creates.
     if (next.approvals_needed() == next.approvers.size() && (next.approvers.size() > 1 || now.approvers.size() > 1)) {
         warnings.emplace_back(

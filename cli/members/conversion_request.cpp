@@ -62,8 +62,7 @@ std::vector<std::string> conversion_warnings(const config::Cluster& cluster, con
     const std::uint64_t bytes = sizes.empty() ? 0 : sizes[sizes.size() / 2];
     std::vector<std::string> warnings{
         fmt::format("reads and writes pause for about {} s while each replica converts its {} MiB of state",
-                    bytes / converted_bytes_per_s + 1, whole_mib(bytes)),
-        "afterwards, backups and state proofs need a client of release 0.3.0 or later"};
+                    bytes / converted_bytes_per_s + 1, whole_mib(bytes))};
     if (sizes.size() < cluster.replicas.size()) {
         warnings.emplace_back("the disk space of the replicas that do not respond has not been checked");
     }

@@ -56,8 +56,7 @@ void add_affected_rules(std::vector<std::string>& lines, const std::string& leav
 Answer<void> add_departures(std::vector<std::string>& lines, client::Client& client,
                             const consensus::Configuration& now, const consensus::Configuration& next,
                             const std::string& sponsor) {
-    const bool is_upgraded = TRY(has_feature_version_7(client));
-    const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(client, is_upgraded));
+    const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(client, true));
     const kvstore::RuleBook book = TRY(read_prefix_rules(client).map_error(failure_of_read));
     kvstore::ClientDirectory before;
     for (const kvstore::ClientRecord& each : clients) {
@@ -65,11 +64,9 @@ Answer<void> add_departures(std::vector<std::string>& lines, client::Client& cli
             before.put(consensus::client_id_of(each.key), each);
         }
     }
-    const kvstore::ClientDirectory after =
-        kvstore::clients_after_change(before, now, next, is_upgraded ? std::optional(sponsor) : std::nullopt);
+    const kvstore::ClientDirectory after = kvstore::clients_after_change(before, now, next, sponsor);
     const char* fate_of_leases =
-        !is_upgraded ? "remain until they expire, and then delete their keys"
-        : state_format_under(client.cluster(), now) == consensus::StateFormat::tree
+        state_format_under(client.cluster(), now) == consensus::StateFormat::tree
             ? "end at once and delete their keys, except those that a remaining organization wrote last"
             : "end at once and delete all their keys";
     for (const consensus::Organization& each : now.policy->organizations) {

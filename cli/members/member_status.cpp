@@ -64,14 +64,10 @@ MemberStatus member_status_of(const client::ReplicaStatus& answer) {
     status.number = reported.id;
     status.reachable = reported.reachable;
     status.denied = answer.denied;
-    status.knows_changes = reported.feature_version >= consensus::feature_version_members;
     const auto& in_force = reported.feature_version_in_force;
-    status.awaits_feature_version = in_force && *in_force < consensus::feature_version_members;
-    status.timers_wait = in_force && *in_force < consensus::feature_version_timers;
     status.removes_approvers = in_force && *in_force >= consensus::feature_version_replaced_approvers;
     status.epoch = reported.epoch.value_or(0);
     status.executed = reported.executed.value_or(0);
-    status.old_clients = reported.old_clients;
     status.state_bytes = reported.db_bytes.value_or(0);
     status.free_bytes = reported.disk_free_bytes;
     // A replica that waits for no member has not seen the last approval yet, and reports only the missing approvals.
@@ -100,31 +96,9 @@ ReplicaNumbers confirming(const config::Cluster& cluster, const std::vector<Memb
     return numbers;
 }
 
-bool awaits_upgrade(const config::Cluster& cluster, const std::vector<MemberStatus>& members) {
-    const auto waiting = std::count_if(members.begin(), members.end(),
-                                       [](const MemberStatus& each) { return each.awaits_feature_version; });
-    return static_cast<std::size_t>(waiting) >= cluster.membership().quorum().w;
-}
-
-bool timers_await_upgrade(const config::Cluster& cluster, const std::vector<MemberStatus>& members) {
-    const auto waiting =
-        std::count_if(members.begin(), members.end(), [](const MemberStatus& each) { return each.timers_wait; });
-    return static_cast<std::size_t>(waiting) >= cluster.membership().quorum().w;
-}
-
 bool removes_former_approvers(const config::Cluster& cluster, const std::vector<MemberStatus>& members) {
     const auto upgraded = std::ranges::count(members, true, &MemberStatus::removes_approvers);
     return static_cast<std::size_t>(upgraded) >= cluster.membership().quorum().w;
-}
-
-ReplicaNumbers of_older_releases(const std::vector<MemberStatus>& members) {
-    ReplicaNumbers numbers;
-    for (const MemberStatus& member : members) {
-        if (member.reachable && !member.knows_changes) {
-            numbers.push_back(member.number);
-        }
-    }
-    return numbers;
 }
 
 consensus::Configuration configuration_in_force(const config::Cluster& cluster,

@@ -13,14 +13,9 @@ namespace loyal::cli {
 struct MemberStatus {
     MemberNumber number = {};  // The replica ID.
     bool reachable = false;
-    bool denied = false;         // True if the replica rejected the client's key.
-    bool knows_changes = false;  // True if the replica's release supports membership changes.
-    // True if the replica reports that membership changes must wait, because the cluster has not yet activated the
-    // feature version that supports them.
-    bool awaits_feature_version = false;
-    bool timers_wait = false;        // The same for membership changes that set timers or the state format.
+    bool denied = false;             // True if the replica rejected the client's key.
     bool removes_approvers = false;  // True if the active feature version removes a former approver's client.
-    std::uint64_t epoch = 0, executed = 0, old_clients = 0, state_bytes = 0;
+    std::uint64_t epoch = 0, executed = 0, state_bytes = 0;
     std::optional<std::uint64_t> free_bytes;  // The free space on the disk of the data directory.
     // Why a learner is not a member yet. Null if the replica reports no reason that this release knows.
     const config::LearnerReasonText* learner = nullptr;
@@ -34,15 +29,8 @@ struct MemberStatus {
 // Returns the IDs of the members that have completed the latest membership change. A member has done so if it reports
 // that it uses the new configuration and has executed all blocks committed under the old one.
 [[nodiscard]] ReplicaNumbers confirming(const config::Cluster& cluster, const std::vector<MemberStatus>& members);
-// Returns true if membership changes must wait for a software upgrade of the cluster to finish. The answer is true only
-// if enough members report this that one of them is honest (f+1, or 1 in the crash fault model).
-[[nodiscard]] bool awaits_upgrade(const config::Cluster& cluster, const std::vector<MemberStatus>& members);
-// Like awaits_upgrade(), but for membership changes that set timers or the state format.
-[[nodiscard]] bool timers_await_upgrade(const config::Cluster& cluster, const std::vector<MemberStatus>& members);
 // Returns true if enough members report that a change removes the clients of former approvers (protocol rule G27).
 [[nodiscard]] bool removes_former_approvers(const config::Cluster& cluster, const std::vector<MemberStatus>& members);
-// Returns the IDs of the reachable members whose release does not support membership changes.
-[[nodiscard]] ReplicaNumbers of_older_releases(const std::vector<MemberStatus>& members);
 // Returns the configuration (members and settings) that the cluster is running with.
 // Before the first membership change, the settings come from each machine's own cluster.toml, so the local copy may be
 // wrong. The function then overrides a local setting with the value that replicas report most often, provided that at

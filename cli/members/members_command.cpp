@@ -50,7 +50,7 @@ std::string member_approvers_line(const Outlook& outlook) {
     return pairs.empty() ? "" : fmt::format("approver of each replica: {}\n", fmt::join(pairs, ", "));
 }
 
-std::string configuration_text(const Outlook& outlook, std::size_t knowing) {
+std::string configuration_text(const Outlook& outlook) {
     const consensus::Quorum quorum = outlook.cluster.membership().quorum();
     std::vector<std::vector<std::string>> rows{{"ID", "NAME", "ADDRESS", "KEY", "ANSWERS"}};
     for (const config::ReplicaEntry& each : outlook.cluster.replicas) {
@@ -60,18 +60,15 @@ std::string configuration_text(const Outlook& outlook, std::size_t knowing) {
         rows.push_back({std::to_string(each.id), each.stem(), peer_address_of(each), key_prefix(each.public_key),
                         answers ? "yes" : "no"});
     }
-    const bool possible = knowing >= quorum.q && of_older_releases(outlook.members).empty() &&
-                          !awaits_upgrade(outlook.cluster, outlook.members);
     return fmt::format(
         "epoch {}: {} replicas, tolerates {} faulty, quorum {}\n{}settings: {}, state_format = {}\n{}a change needs {} "
-        "of {} approvals: "
-        "{}\n{}membership changes are {}: {} of {} replicas support them\n{}",
+        "of {} approvals: {}\n{}{}",
         outlook.configuration.epoch.value, quorum.n, quorum.f, quorum.q, table(rows),
         settings_text(outlook.configuration),
         static_cast<unsigned>(state_format_under(outlook.cluster, outlook.configuration)), timer_lines(outlook),
         outlook.configuration.approvals_needed(), outlook.configuration.approvers.size(),
-        approver_names(outlook.configuration), member_approvers_line(outlook), possible ? "possible" : "not possible",
-        knowing, quorum.n, outlook.configuration.policy ? policy_text(*outlook.configuration.policy) : "");
+        approver_names(outlook.configuration), member_approvers_line(outlook),
+        outlook.configuration.policy ? policy_text(*outlook.configuration.policy) : "");
 }
 
 // The pending changes of both kinds, in both output formats.
@@ -116,8 +113,6 @@ Answer<Exit> show_members(const Globals& globals) {
     Outlook outlook = approver.query_members();
     TRY(check_key_is_known(outlook));
     const Answer<void> queried = approver.query_proposals(outlook);
-    const auto knowing = static_cast<std::size_t>(std::count_if(outlook.members.begin(), outlook.members.end(),
-                                                                [](const auto& each) { return each.knows_changes; }));
     const bool is_no_operator = !queried && queried.error().exit == Exit::not_allowed;
     PendingChanges pending;
     pending.add_membership_changes(approver, outlook);
@@ -126,7 +121,7 @@ Answer<Exit> show_members(const Globals& globals) {
     if (globals.format == OutputFormat::json) {
         Json document = configuration_json(outlook.cluster, outlook.configuration);
         document["timers"] = consensus::timers_as<Json>(outlook.timers);
-        document["know_changes"] = knowing;
+        document["know_changes"] = std::ranges::count(outlook.members, true, &MemberStatus::reachable);
         document["changes"] = queried || !pending.documents.empty() ? pending.documents : Json();
         print_json(document);
     } else {
@@ -135,11 +130,11 @@ Answer<Exit> show_members(const Globals& globals) {
                                  "key changes to their readers\n"
                            : queried && outlook.proposals.empty() ? "no membership change is pending\n"
                                                                   : "";
-        print(configuration_text(outlook, knowing) + note + pending.text);
+        print(configuration_text(outlook) + note + pending.text);
     }
     TRY(listed);
-    return queried || is_no_operator || queried.error().exit == Exit::negative ? Answer<Exit>(Exit::done)
-                                                                               : tl::unexpected(queried.error());
+    TRY(is_no_operator ? Answer<void>() : queried);
+    return Exit::done;
 }
 
 Answer<Exit> export_members(const Globals& globals, const std::string& file) {
@@ -187,9 +182,6 @@ class ChangeParser {
                  void (*to_words)(TypedChange&) = nullptr)
         : command(add_command(group, name, what, example)) {
         add_within(command, typed->within);
-        command->add_flag(
-            "--old-clients-may-break", typed->old_clients_may_break,
-            "Proceed even if connected clients run an older release that could not use the cluster after the change");
         add_no_wait(command, typed->no_wait);
         when_chosen(command, context, [&context, given = typed, to_words] {
             if (to_words != nullptr) {
@@ -357,7 +349,7 @@ void add_members_commands(CLI::App& app, CommandContext& context) {
                                     "It shows the change, and asks for confirmation",
                                     "loyal members approve 5d1f07be9c2a4410e3b86f02d97c51a8 --as org-b-admin");
     command->add_option("id", choice->id, which);
-    add_yes(command, choice->yes);
+    add_yes(command, *choice);
     add_skip_client_ports(command, choice->skips_client_ports);
     add_no_wait(command, choice->no_wait);
     when_chosen(command, context, [&context, choice] { return approve_change(context.globals, *choice); });

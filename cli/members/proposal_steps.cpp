@@ -56,8 +56,8 @@ void warn_of_unowned_prefixes(const consensus::Configuration& configuration, con
     }
 }
 
-// An approver may see a grant that the proposer could not.
-void warn_of_remaining_access(client::Client& client, const kvstore::Proposal& proposal) {
+// Describes the access that the proposal's revocations leave. An approver may see a grant that the proposer could not.
+std::string access_left_by(client::Client& client, const kvstore::Proposal& proposal) {
     std::vector<consensus::ClientAction> actions;
     for (const kvstore::Action& action : proposal.actions) {
         if (const auto* on_client = std::get_if<consensus::ClientAction>(&action)) {
@@ -65,8 +65,7 @@ void warn_of_remaining_access(client::Client& client, const kvstore::Proposal& p
         }
     }
     const auto clients = actions.empty() ? std::vector<kvstore::ClientRecord>() : known_clients(client);
-    const std::string left = clients ? remaining_access(*clients, actions, actions) : "";
-    print_error(left.empty() ? "" : "warning: after this change, " + left + "\n");
+    return clients ? remaining_access(*clients, actions, actions) : "";
 }
 
 // ---- Steps
@@ -125,8 +124,7 @@ std::string why_no_such_client(const kvstore::Proposal& proposal) {
     return fmt::format("{}", fmt::join(causes, "; or "));
 }
 
-// Explains the statuses of kvstore/state/proposal_executor.h. Before feature version 8, the replicas do not say which
-// action caused one.
+// Explains the statuses of kvstore/state/proposal_executor.h. The replicas do not always say which action caused one.
 Answer<void> check_proposal_step(const client::WriteResult& result, const kvstore::Proposal& proposal, bool is_new) {
     TRY(check_rule_step(result, proposal, is_new));
     const auto refused = [is_new](const char* code, const std::string& why) {
@@ -142,7 +140,7 @@ Answer<void> check_proposal_step(const client::WriteResult& result, const kvstor
         return refuse_input(fmt::format(
             "the replicas rejected the proposal as invalid; {}check that this machine's clock is correct. "
             "Operations on clients, compactions and encrypted prefixes can be proposed only in a governed cluster",
-            version != 0
+            version >= consensus::feature_version_encrypted_prefixes
                 ? fmt::format("it needs feature version {}, so finish upgrading the replicas; or else ", version)
                 : ""));
     }
@@ -188,23 +186,37 @@ client::Answer<bool> was_created_before(client::Client& client, const kvstore::K
     return applied && applied->has_value();
 }
 
-// Tells an approver of a put that may have come from a repeated command.
-void warn_of_same_value(client::Client& client, const kvstore::Proposal& proposal, const crypto::Keyring& keyring) {
-    const kvstore::KeyChange* change = proposal.key_change();
-    if (change != nullptr && change->value &&
-        (find_current_result(client, *change, keyring).value_or(std::nullopt) ||
-         was_created_before(client, *change, keyring).value_or(false))) {
-        print_error(fmt::format("warning: {} was already given this value, and this change writes it a second time\n",
-                                shown_key(text_of(change->key))));
-    }
-}
-
 Answer<ProposalRecord> latest_state_of(client::Client& client, const ProposalRecord& record) {
     return reread_proposal(client, record).map_error([](const client::Failure& failure) {
         return failure.status == kvstore::Status::compacted
                    ? Failure{Exit::maybe_applied, "outcome_unknown", failure.why}
                    : failure_of_read(failure);
     });
+}
+
+// A put of a value that the key was already given may have come from a repeated command. Warns of it before the prompt,
+// and fails if there is no prompt.
+Answer<void> check_value_is_new(client::Client& client, const ChangeChoice& choice, const ProposalRecord& record,
+                                const crypto::Keyring& keyring) {
+    const kvstore::KeyChange* change = record.content->key_change();
+    if (choice.repeat || change == nullptr || !change->value ||
+        (!find_current_result(client, *change, keyring).value_or(std::nullopt) &&
+         !was_created_before(client, *change, keyring).value_or(false))) {
+        return {};
+    }
+    // This very proposal may have written the value since it was listed.
+    const ProposalRecord latest = TRY(latest_state_of(client, record));
+    if (latest.state != ProposalState::proposed) {
+        return {};
+    }
+    const std::string finding = fmt::format("{} was already given this value, and this change writes it a second time",
+                                            shown_key(text_of(change->key)));
+    if (choice.yes) {
+        return refuse(Exit::negative, "repeated",
+                      "nothing was approved: " + finding + "; pass --repeat if that is intended");
+    }
+    print_error("warning: " + finding + "\n");
+    return {};
 }
 
 // ---- Waiting
@@ -557,10 +569,6 @@ ProposalFormatter formatter_for(const Globals& globals, const client::Client& cl
 Answer<Exit> propose_operations(const Globals& globals, const ProposedOperations& operations) {
     const Waiting waiting = waiting_of(globals, operations.no_wait);
     const std::uint64_t lifetime_ms = TRY(lifetime_ms_of(operations));
-    if (operations.new_epoch && !operations.on_records.empty()) {
-        return refuse_input(
-            "--new-epoch cannot be used with the operations rule, erase, encryption, lock-idle-time, put and del");
-    }
     if (operations.on_records.empty() && operations.words.actions == consensus::Actions()) {
         return refuse_input("nothing to propose: a compaction needs a revision of at least 1");
     }
@@ -573,8 +581,7 @@ Answer<Exit> propose_operations(const Globals& globals, const ProposedOperations
         const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
         on_clients = TRY(actions_with_organizations(operations.words, clients));
         left = remaining_access(clients, on_clients.clients, operations.revoked);
-        const bool as_epoch =
-            operations.new_epoch || TRY(on_records.empty() ? needs_epoch(approver, outlook, on_clients) : false);
+        const bool as_epoch = TRY(on_records.empty() ? needs_epoch(approver, outlook, on_clients) : false);
         if (as_epoch) {
             return unless_access_remains(propose_change(globals, operations, approver), left);
         }
@@ -596,10 +603,12 @@ Answer<Exit> approve_proposal(const Globals& globals, const ChangeChoice& choice
     print(globals.format == OutputFormat::json ? "" : formatter.text(record));
     (void)std::fflush(stdout);
     ProposalRecord latest = record;
+    std::string left;
     if (record.state == ProposalState::proposed) {
         warn_of_unowned_prefixes(formatter.configuration, *record.content);
-        warn_of_same_value(approver.client(), *record.content, formatter.keyring);
-        warn_of_remaining_access(approver.client(), *record.content);
+        TRY(check_value_is_new(approver.client(), choice, record, formatter.keyring));
+        left = choice.narrow ? "" : access_left_by(approver.client(), *record.content);
+        print_error(left.empty() || choice.yes ? "" : "warning: after this change, " + left + "\n");
         // A client does not know for which party it approves a key change, so only an approver skips the confirmation.
         const std::vector<std::string> parties = record.parties();
         const bool has_approved =
@@ -614,7 +623,8 @@ Answer<Exit> approve_proposal(const Globals& globals, const ChangeChoice& choice
     } else if (record.state == ProposalState::stale) {
         latest = TRY(latest_state_of(approver.client(), record));  // It may have been executed while it was listed.
     }
-    return follow_proposal(approver, formatter, latest, waiting_of(globals, choice.no_wait));
+    return unless_access_remains(follow_proposal(approver, formatter, latest, waiting_of(globals, choice.no_wait)),
+                                 choice.yes ? left : "");
 }
 
 Answer<Exit> await_proposal(const Globals& globals, const ChangeChoice& choice, ApproverClient& approver,
@@ -649,10 +659,6 @@ Answer<Exit> reject_proposal(const Globals& globals, ApproverClient& approver, c
         return refuse_decided_change();
     }
     const client::StepOutcome step = client::reject_proposal(approver.client(), record);
-    if (step.failed && step.failed->malformed) {
-        return refuse(Exit::negative, "upgrade_needed",
-                      "rejecting a proposal needs feature version 9; finish upgrading the replicas");
-    }
     TRY(check_step_executed(approver.client(), step));
     if (step.failed && step.record.state == ProposalState::done) {
         return refuse_decided_change();

@@ -11,15 +11,14 @@ inline constexpr std::uint64_t present_revision = UINT64_MAX;
 
 // The operations of `loyal propose`. `words` holds those that a membership change can carry too.
 struct ProposedOperations : ProposeArguments {
-    std::vector<kvstore::Action> on_records;  // Rules, erasures and key changes. Values are in plaintext.
-    bool new_epoch = false;
+    std::vector<kvstore::Action> on_records;       // Rules, erasures and key changes. Values are in plaintext.
     std::vector<consensus::ClientAction> revoked;  // The revocations that must end an access, for lack of --narrow.
     bool repeat = false;                           // --repeat: a put is proposed even if the key has had its value.
     bool once = false;                             // --once: a key change that has been applied is not proposed again.
 };
 
 // Proposes the operations and waits for them to take effect. If an identical proposal is pending, approves that one
-// instead. Falls back to a membership change if the cluster supports nothing else.
+// instead. Falls back to a membership change in state format 2.
 [[nodiscard]] Answer<Exit> propose_operations(const Globals& globals, const ProposedOperations& operations);
 
 [[nodiscard]] Answer<Exit> approve_proposal(const Globals& globals, const ChangeChoice& choice,

@@ -68,7 +68,7 @@ struct ActionDescriber {
         return idle.ms == 0 ? "a lock whose holder expired keeps its record forever"
                             : fmt::format(
                                   "a lock that is free for {} is deleted, which fences its last holder's token; "
-                                  "idle sessions are deleted too, which is unsafe for clients before 0.3.0",
+                                  "idle sessions are deleted too",
                                   exact_duration_text(idle.ms));
     }
     std::string operator()(const kvstore::PrefixEncryption& change) const {

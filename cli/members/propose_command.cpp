@@ -297,16 +297,10 @@ Answer<void> append_batched(const std::string& line, ProposedOperations& operati
         ->append(operations);
 }
 
-void proposes_when_chosen(CLI::App* command, CommandContext& context, const AppendOperation& append,
-                          bool offers_epoch) {
+void proposes_when_chosen(CLI::App* command, CommandContext& context, const AppendOperation& append) {
     auto operations = std::make_shared<ProposedOperations>();
     add_within(command, operations->within);
     add_no_wait(command, operations->no_wait);
-    if (offers_epoch) {
-        command->add_flag("--new-epoch", operations->new_epoch,
-                          "Propose this as a membership change, which approvers with release 0.3.0 can approve "
-                          "(default: only if the cluster supports nothing else)");
-    }
     when_chosen(command, context, [&context, operations, append] {
         return append(*operations).and_then([&] { return propose_operations(context.globals, *operations); });
     });
@@ -323,7 +317,7 @@ void add_propose_commands(CLI::App& app, CommandContext& context) {
     group->require_subcommand(1);
     for (const auto add_operations : {add_epoch_operations, add_rule_operations, add_key_operations}) {
         for (const ActionParser& each : add_operations(*group)) {
-            proposes_when_chosen(each.command, context, each.append, add_operations == add_epoch_operations);
+            proposes_when_chosen(each.command, context, each.append);
         }
     }
 
@@ -343,7 +337,7 @@ void add_propose_commands(CLI::App& app, CommandContext& context) {
         }
         return {};
     };
-    proposes_when_chosen(batch, context, append_all, true);
+    proposes_when_chosen(batch, context, append_all);
 }
 
 }  // namespace loyal::cli

@@ -33,10 +33,9 @@ Json prefix_rule_json(const kvstore::PrefixRule& rule) {
         {"prefix", json_of(rule.prefix)}, {"rules", names}, {"approvals", rule.approvals}, {"parties", rule.parties}};
 }
 
-// Returns an empty report before feature version 9.
 Answer<kvstore::ShareReport> read_shares(client::Client& client) {
     const client::ReadResult read = client.read_sync(kvstore::ShareQuery{});
-    TRY(read.status == kvstore::Status::invalid ? Answer<void>() : check_result(read));
+    TRY(check_result(read));
     return kvstore::decode_share_report(read.result).map_error(failure_of);
 }
 

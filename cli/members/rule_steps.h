@@ -17,8 +17,8 @@ inline constexpr const char* revision_numberings =
 // key that lists them.
 [[nodiscard]] Answer<kvstore::JournalList> read_journaled_prefixes(client::Client& client);
 
-// Sets `any_rule` only if the key needs it, so that release 0.4.0 can still approve the erasure of a write-once record.
-// The revision must be known.
+// Sets `any_rule` only if the key needs it, so that the proposal permits no more than its author intends. The revision
+// must be known.
 [[nodiscard]] Answer<void> complete_erasure(client::Client& client, kvstore::RecordErasure& erasure);
 
 // Returns the clauses that tell an approver what the rule's options do, each with a leading semicolon.

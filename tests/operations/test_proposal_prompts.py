@@ -9,7 +9,7 @@ import subprocess
 import pytest
 import rig
 from test_governed import agree, as_client, new_client
-from test_shared_records import PAYMENTS, orgs, share  # noqa: F401
+from test_shared_records import PAYMENTS, orgs, propose_as_epoch, share  # noqa: F401
 
 
 @pytest.fixture
@@ -28,7 +28,8 @@ def propose(cluster, line):
 
 
 def enact(cluster, line):
-    return cluster.json(f"members approve {propose(cluster, line)} --yes --as default")["revision"]
+    repeat = "--repeat" if "--repeat" in line else ""
+    return cluster.json(f"members approve {propose(cluster, line)} --yes {repeat} --as default")["revision"]
 
 
 def on_terminal(cluster, line):
@@ -83,6 +84,8 @@ def test_the_members_wait_command_waits_for_a_proposal_without_creating_or_appro
     repeated = pay.loyal("propose put p/1 x --repeat --no-wait", 4)
     again = printed_id(repeated)
     assert "a second time" in pay.loyal(f"members approve {again} --as default", 2)
+    for group in ("members", "proposals"):
+        assert "pass --repeat" in pay.loyal(f"{group} approve {again} --yes --as default", 1)
     pay.loyal(f"members withdraw {again}")
     assert "was withdrawn" in pay.loyal(f"members wait {again}", 1)
     pay.loyal(f"members wait {'0' * 64}", 1)
@@ -187,7 +190,7 @@ def test_proposal_lists_separate_valid_void_and_withdrawn_approvals(orgs):  # no
 
 def test_members_wait_escapes_invisible_characters_in_a_reconfiguration_and_reports_its_completion(orgs):  # noqa: F811
     a, b, c, _ = orgs
-    change = printed_id(a.loyal("propose grant org-a-admin read --prefix b/\u200b --new-epoch --no-wait", 4))
+    change = printed_id(propose_as_epoch(a, "propose grant org-a-admin read --prefix b/\u200b"))
     assert r'"b/\u{200b}"' in b.loyal(f"members wait {change} --no-wait", 4)
     assert [(each["id"], each["approved_by"]) for each in c.json("members")["changes"]] == [(change, ["org-a-admin"])]
     b.loyal(f"members approve {change} --yes --no-wait", 4)

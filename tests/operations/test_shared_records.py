@@ -6,7 +6,8 @@ import shutil
 import pytest
 from rig import Running, run, soon
 from test_governed import agree, as_client, new_client, start
-from test_members import ORGS, Party, assemble
+from test_members import ORGS, WAIT, Party, assemble
+from test_upgrade import programs_of
 
 PAYMENTS = "shared/payments/"
 
@@ -28,6 +29,12 @@ def change_in(shown):
 
 def propose(party, line):
     return change_in(party.loyal(f"{line} --no-wait", 4))
+
+
+def propose_as_epoch(party, line):
+    """Returns the output of release 0.6.0, which stores the proposal as a membership change."""
+    return run(f"loyal --as {party.name}-admin {WAIT} {line} --new-epoch --no-wait", 4, party.folder,
+               programs=programs_of("0.6.0"))
 
 
 def approve(change, first, last):
@@ -214,27 +221,30 @@ def test_erasure_needs_approvals_and_a_compaction(orgs):
     assert "personal" not in as_client(a, "a-app", "history shared/invoices/1", None)
 
 
-@pytest.mark.parametrize("path", ["", "--new-epoch"])
-def test_a_member_withdraws_only_its_own_approval_and_approving_without_a_prompt_needs_the_id(orgs, path):
+@pytest.mark.parametrize("as_epoch", [False, True])
+def test_a_member_withdraws_only_its_own_approval_and_approving_without_a_prompt_needs_the_id(orgs, as_epoch):
+    def propose_first(line):
+        return change_in(propose_as_epoch(d, line)) if as_epoch else propose(d, line)
+
     a, b, c, d = orgs
     harmless = "propose grant org-d-admin read --prefix a/public/ --organization org-d"
-    change = propose(d, f"{harmless} {path}")
+    change = propose_first(harmless)
     assert propose(a, harmless) == change
-    assert f"change {change} of epoch 0, open until" in a.loyal(f"{harmless} --no-wait", 4)  # As in release 0.3.0.
+    assert f"change {change} of epoch 0, open until" in a.loyal(f"{harmless} --no-wait", 4)
     assert "stays pending with the approval of org-a-admin" in d.loyal("members withdraw")
     b.loyal(f"members approve {change} --yes --no-wait", 4)
     # Only a membership change can get the approvals of D and B again.
-    assert ("stays pending" if path else "is withdrawn") in b.loyal("members withdraw")
+    assert ("stays pending" if as_epoch else "is withdrawn") in b.loyal("members withdraw")
     assert "is withdrawn" in a.loyal(f"members withdraw {change}")
 
-    swapped = propose(d, f"propose grant org-d-admin read {path}")
+    swapped = propose_first("propose grant org-d-admin read")
     for short in ("", swapped[:31]):
         assert "--yes needs the ID" in b.loyal(f"members approve {short} --yes", 2)
     assert c.json("members")["changes"][0]["approved_by"] == ["org-d-admin"]
     shown = b.loyal(f"members approve {swapped} --yes --no-wait", 4)
     assert "BROAD GRANT (all keys)" in shown and "proposed by org-d-admin (org-d)" in shown
     done = c.json(f"members approve {c.json('members')['changes'][0]['id']} --yes")
-    assert (done["state"], done["new_epoch"], done["epoch"]) == ("done", bool(path), int(bool(path)))
+    assert (done["state"], done["new_epoch"], done["epoch"]) == ("done", as_epoch, int(as_epoch))
     assert d.loyal("get a/first").strip() == "1"
 
 
@@ -243,8 +253,8 @@ def test_a_new_epoch_discards_competing_configuration_proposals_but_keeps_pendin
     grants = [propose(d, f"propose grant org-d-admin read --prefix {name}/x") for name in "ab"]
     loser = d.begin("members set window=16")
     loser.says("approvals 1 of 3")
-    shown = a.loyal("propose batch --new-epoch 'grant org-a-admin read --prefix b/x' "
-                    "'grant org-a-admin read --prefix c/x' --no-wait", 4)
+    shown = propose_as_epoch(a, "propose batch 'grant org-a-admin read --prefix b/x' "
+                                "'grant org-a-admin read --prefix c/x'")
     assert "discards the competing configurations" in shown
     approve(change_in(shown), b, c)
     assert loser.wait() == 1 and "discards all competing ones" in loser.log.read_text()

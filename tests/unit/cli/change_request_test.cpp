@@ -145,17 +145,6 @@ TEST_F(CliMembershipChangeRequest, requesting_a_membership_change_that_is_alread
     EXPECT_EQ(granted().value(), std::nullopt);
 }
 
-TEST_F(CliMembershipChangeRequest,
-       an_old_client_config_stays_usable_only_if_enough_original_members_remain_and_f_does_not_grow) {
-    request_.replace = {{0_id, party(8)}, {1_id, party(9)}};
-    EXPECT_TRUE(serves_old_clients(cluster_, next()));
-    request_.move = {{2_id, party(7).address.value()}};
-    EXPECT_FALSE(serves_old_clients(cluster_, next()));
-    request_ = {};
-    request_.add = {party(4), party(5), party(6)};
-    EXPECT_FALSE(serves_old_clients(cluster_, next()));
-}
-
 TEST_F(CliMembershipChangeRequest, missing_approvals_of_a_membership_change_are_not_reported_as_a_replica_problem) {
     const auto problem_in = [](const char* json) {
         return member_status_of({consensus::ReplicaId(0), true, json, ""}).problem;
@@ -168,10 +157,9 @@ TEST_F(CliMembershipChangeRequest, a_cluster_setting_reported_by_only_one_replic
     const auto said = [](std::uint16_t number, const char* json) {
         return member_status_of({consensus::ReplicaId(number), true, json, ""});
     };
-    std::vector<MemberStatus> members{said(0, R"({"settings":{"window":3},"execution_rules":5})"),
-                                      said(1, R"({"settings":7,"execution_rules":"5","epoch":1})"), said(2, "[]")};
+    std::vector<MemberStatus> members{said(0, R"({"settings":{"window":3}})"), said(1, R"({"settings":7,"epoch":1})"),
+                                      said(2, "[]")};
     EXPECT_EQ(configuration_in_force(cluster_, members).window, cluster_.window);
-    EXPECT_EQ(of_older_releases(members), ReplicaNumbers{1_id});
     EXPECT_EQ(confirming(cluster_, members), ReplicaNumbers{0_id});
     members.push_back(said(3, R"({"settings":{"window":3}})"));
     EXPECT_EQ(configuration_in_force(cluster_, members).window, 3U);

@@ -69,13 +69,11 @@ TEST(CliConsensusTimerChange, current_timer_values_are_accepted_only_if_enough_r
         answer.json = json;
         return member_status_of(answer);
     };
-    const MemberStatus correct = reporting(R"({"execution_rules_in_force": 5, "timers": {"phi_threshold": 6.5}})");
+    const MemberStatus correct = reporting(R"({"timers": {"phi_threshold": 6.5}})");
     const MemberStatus hostile = reporting(R"({"timers": {"heartbeat_ms": 400, "detector": [], "tenure_ms": -1}})");
     consensus::Timers expected;
     expected.phi_threshold = 6.5;
     EXPECT_EQ(timers_in_force(cluster, {correct, hostile, correct}), expected);
-    EXPECT_TRUE(timers_await_upgrade(cluster, {correct, hostile, correct}));
-    EXPECT_FALSE(timers_await_upgrade(cluster, {correct, hostile}));
 }
 
 }  // namespace
