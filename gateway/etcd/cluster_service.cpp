@@ -19,12 +19,11 @@ namespace {
 constexpr std::uint64_t status_timeout_ms = 500;
 
 // Returns the median of the sizes that replicas report. A Byzantine minority cannot push it outside the honest range.
-// Replicas of releases up to 0.2.0 report only `db_bytes`.
 std::int64_t median_size(const health::ReportedStatuses& replicas,
                          health::ReportedStatus::Count health::ReportedStatus::*field) {
     std::vector<std::int64_t> sizes;
     for (const health::ReportedStatus& replica : replicas) {
-        if (const auto& size = replica.*field ? replica.*field : replica.db_bytes) {
+        if (const auto& size = replica.*field) {
             sizes.push_back(static_cast<std::int64_t>(*size));
         }
     }
@@ -73,8 +72,7 @@ class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
                 return backend_.fail(
                     *call_, Ending{Code::permission_denied,
                                    "the replicas refuse to defragment; that needs an admin's key, or an approver's in "
-                                   "a governed cluster, and replicas of release 0.3.0 or later. Run `loyal defragment` "
-                                   "with such a key"});
+                                   "a governed cluster. Run `loyal defragment` with such a key"});
             case Outcome::failed:
                 return backend_.fail(
                     *call_, Ending{Code::unavailable, "too few replicas can defragment their state: " + last_failure_});

@@ -184,13 +184,23 @@ ProposalReply<void> check_value_differs(client::Client& client, const kvstore::K
         return {};
     }
     return refuse(Code::failed_precondition,
-                  fmt::format(R"(nothing was proposed: {}; to write it again, add "repeat": true)",
+                  fmt::format(R"(nothing was proposed or approved: {}; to write it again, add "repeat": true)",
                               current ? "the key already has this value" : current.error().why));
 }
 
 bool is_full_proposal_id(std::string_view id) {
     return id.size() == client::proposal_id_digits &&
            id.find_first_not_of("0123456789abcdef") == std::string_view::npos;
+}
+
+// Returns the caller's party if its approval has this state, and otherwise an empty string.
+std::string own_party(const ProposalRecord& record, ApprovalState state) {
+    for (const std::string& party : record.parties(state)) {
+        if (record.approvals.at(party).is_own) {
+            return party;
+        }
+    }
+    return {};
 }
 
 }  // namespace
@@ -268,7 +278,7 @@ ProposalReply<etcd::Proposal> KeyProposals::get(const etcd::ProposalRequest& req
     return describe(record);
 }
 
-ProposalReply<etcd::Proposal> KeyProposals::approve(const etcd::ProposalRequest& request) {
+ProposalReply<etcd::Proposal> KeyProposals::approve(const etcd::ApproveRequest& request) {
     const ProposalRecord record = TRY(find(request.id()));
     if (!record.content) {
         return refuse_unreadable_proposals();
@@ -281,6 +291,9 @@ ProposalReply<etcd::Proposal> KeyProposals::approve(const etcd::ProposalRequest&
         // could not use it.
         if (const std::string why = describe(record).value_error(); !why.empty()) {
             return refuse(Code::failed_precondition, "nothing was approved: " + why);
+        }
+        if (const kvstore::KeyChange* change = change_in(record); change != nullptr && !request.repeat()) {
+            TRY(check_value_differs(client_, *change, keyring()));
         }
     }
     TRY(check_not_canceled());
@@ -304,7 +317,7 @@ ProposalReply<etcd::Proposal> KeyProposals::withdraw(const etcd::ProposalRequest
     if (record.state == ProposalState::done) {
         return refuse_applied_change();
     }
-    const std::string party = TRY(own_party(record, ApprovalState::withdrawn));
+    const std::string party = own_party(record, ApprovalState::withdrawn);
     if (party.empty() && record.state != ProposalState::withdrawn && record.state != ProposalState::expired) {
         return refuse(
             Code::failed_precondition,
@@ -331,7 +344,7 @@ ProposalReply<etcd::Proposal> KeyProposals::reject(const etcd::ProposalRequest& 
     if (record.state == ProposalState::done || record.executed_before.value != 0) {
         return refuse_applied_change();
     }
-    const std::string party = TRY(own_party(record, ApprovalState::rejected));
+    const std::string party = own_party(record, ApprovalState::rejected);
     if (!party.empty() && change_in(record) != nullptr) {
         TRY(withdraw_duplicates(record, party));
     }
@@ -428,7 +441,7 @@ ProposalReply<etcd::Proposal> KeyProposals::submit(const kvstore::KeyChange& cha
     if (!lifetime_ms) {
         // An earlier attempt may have approved a proposal that is still pending.
         for (const ProposalRecord& record : records) {
-            const std::string party = TRY(own_party(record, ApprovalState::counted));
+            const std::string party = own_party(record, ApprovalState::counted);
             if (!party.empty() && record.state == ProposalState::proposed) {
                 return describe(record);
             }
@@ -485,7 +498,7 @@ ProposalReply<void> KeyProposals::check_not_withdrawn(const std::vector<Proposal
                                                       kvstore::Revision after) {
     kvstore::Revision withdrawn;
     for (const ProposalRecord& record : records) {
-        const std::string party = TRY(own_party(record, ApprovalState::withdrawn));
+        const std::string party = own_party(record, ApprovalState::withdrawn);
         // After simultaneous proposals, a party withdraws from its own one only to approve the oldest.
         const auto is_approved = [&party](const ProposalRecord& each) {
             return each.state == ProposalState::proposed && std::ranges::count(each.parties(), party) != 0;
@@ -501,29 +514,6 @@ ProposalReply<void> KeyProposals::check_not_withdrawn(const std::vector<Proposal
         Code::failed_precondition,
         fmt::format(R"(the user's party has withdrawn from this change; to propose it again, add "after_revision": {})",
                     outer(withdrawn)));
-}
-
-client::Answer<std::string> KeyProposals::own_party(const ProposalRecord& record, ApprovalState state) {
-    for (const std::string& party : record.parties(state)) {
-        if (record.approvals.at(party).is_own) {
-            return party;
-        }
-        // Before feature version 8, only the authors of the withdrawal and the approval show the caller's party.
-        const client::ReadResult read =
-            client_.read_sync(kvstore::Range{.begin = bytes_of(string_of(record.key) + "/" + party),
-                                             .limit = 2,
-                                             .keys_only = true,
-                                             .history = true,
-                                             .authors = true,
-                                             .seals = true});
-        TRY(client::answer_to(read));
-        if (std::ranges::any_of(read.range.items, [this](const kvstore::Item& each) {
-                return each.version != 0 && each.seal.client == caller_;
-            })) {
-            return party;
-        }
-    }
-    return std::string();
 }
 
 // ---- Responses

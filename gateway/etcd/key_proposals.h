@@ -19,14 +19,13 @@ using ProposalReply = tl::expected<T, ProposalError>;
 class KeyProposals {
  public:
     // A null `keyring` passes values as they are stored. No step begins after `canceled` is signaled.
-    KeyProposals(client::Client& client, const consensus::ClientId& caller,
-                 std::shared_ptr<const crypto::Keyring> keyring, std::stop_token canceled)
-        : client_(client), caller_(caller), keyring_(std::move(keyring)), canceled_(std::move(canceled)) {}
+    KeyProposals(client::Client& client, std::shared_ptr<const crypto::Keyring> keyring, std::stop_token canceled)
+        : client_(client), keyring_(std::move(keyring)), canceled_(std::move(canceled)) {}
 
     [[nodiscard]] ProposalReply<etcd::Proposal> propose(const etcd::ProposeRequest& request);
     [[nodiscard]] ProposalReply<etcd::ProposalListResponse> list(const etcd::ProposalListRequest& request);
     [[nodiscard]] ProposalReply<etcd::Proposal> get(const etcd::ProposalRequest& request);
-    [[nodiscard]] ProposalReply<etcd::Proposal> approve(const etcd::ProposalRequest& request);
+    [[nodiscard]] ProposalReply<etcd::Proposal> approve(const etcd::ApproveRequest& request);
     [[nodiscard]] ProposalReply<etcd::Proposal> withdraw(const etcd::ProposalRequest& request);
     [[nodiscard]] ProposalReply<etcd::Proposal> reject(const etcd::ProposalRequest& request);
 
@@ -47,14 +46,10 @@ class KeyProposals {
     // Withdraws the approvals that `party` gave to other proposals of the same change before its vote on `record`.
     [[nodiscard]] ProposalReply<void> withdraw_duplicates(const client::ProposalRecord& record,
                                                           const std::string& party);
-    // Returns the caller's party if its approval has this state, and otherwise an empty string.
-    [[nodiscard]] client::Answer<std::string> own_party(const client::ProposalRecord& record,
-                                                        kvstore::ApprovalState state);
     [[nodiscard]] etcd::Proposal describe(const kvstore::KeyChange& change) const;
     [[nodiscard]] etcd::Proposal describe(const client::ProposalRecord& record) const;
 
     client::Client& client_;
-    consensus::ClientId caller_;
     std::shared_ptr<const crypto::Keyring> keyring_;
     std::stop_token canceled_;
     kvstore::RuleBook rules_;  // Each request reads them again.

@@ -328,18 +328,15 @@ Reply<void> serve_compact(Backend& backend, const CallPtr& call, const etcd::Com
         return {};
     }
     // A watch can start at the compaction revision if its changes are kept. They are not kept when disk space matters
-    // more, or while the cluster feature version does not support it.
-    const kvstore::Compact all{inner(request.revision())};
-    auto done = [&backend, call, all](const client::WriteResult& written) {
-        if (written.malformed) {
-            call->reserved.clear();
-            backend.write(call, all);
-        } else if (backend.goes_on(*call, client::answer_to(written))) {
+    // more.
+    const kvstore::Revision revision = inner(request.revision());
+    auto done = [&backend, call](const client::WriteResult& written) {
+        if (backend.goes_on(*call, client::answer_to(written))) {
             backend.finish(*call, backend.response_at<etcd::HeaderResponse>(written.outcome.revision));
         }
     };
-    const auto compact = [&backend, call, all, done] {
-        backend.client().write(kvstore::Compact{all.revision, !backend.status().disks_full},
+    const auto compact = [&backend, call, revision, done] {
+        backend.client().write(kvstore::Compact{revision, !backend.status().disks_full},
                                backend.back<client::WriteResult>(done), Backend::options_of(*call));
     };
     backend.start(Backend::Access::write, call, {},

@@ -60,8 +60,9 @@ Reply<void> queue_proposal_call(Backend& backend, const CallPtr& call, const Req
     }
     return queue_blocking_call<Response>(
         backend, call, {backend.proposal_thread, backend.proposal_calls, backend.shared.proposal_calls},
-        [&client = backend.client(), caller = backend.user->client, keyring = backend.keyring, serve, request](
-            const std::stop_token& gone) { return (KeyProposals(client, caller, keyring, gone).*serve)(request); });
+        [&client = backend.client(), keyring = backend.keyring, serve, request](const std::stop_token& gone) {
+            return (KeyProposals(client, keyring, gone).*serve)(request);
+        });
 }
 
 // These reads have their own thread and limits, because comparing a long journal must not delay approvals.
@@ -91,7 +92,7 @@ Reply<void> serve_proposal(Backend& backend, const CallPtr& call, const etcd::Pr
     return queue_proposal_call(backend, call, request, &KeyProposals::get);
 }
 
-Reply<void> serve_approve(Backend& backend, const CallPtr& call, const etcd::ProposalRequest& request) {
+Reply<void> serve_approve(Backend& backend, const CallPtr& call, const etcd::ApproveRequest& request) {
     return queue_proposal_call(backend, call, request, &KeyProposals::approve);
 }
 
