@@ -144,10 +144,6 @@ function history(state: State, { key, keys_only, versions, older, commands }: Hi
 
 function changes(state: State, route: KeysRoute): Child {
   const feed = state.feed.outdated ? undefined : state.feed.data;
-  if (state.feed.failure?.denied) {
-    const text = 'The console’s key may list keys but not watch them. Select a key to see its versions and authors.';
-    return emptyState('eye', 'The list refreshes every 2 seconds', text);
-  }
   if (!feed?.changes.length) {
     const text = 'Changes under this prefix appear here as they commit. Select a key to see its value and history.';
     return emptyState('eye', 'No changes yet', text);
@@ -171,7 +167,6 @@ function changes(state: State, route: KeysRoute): Child {
 
 function watchState({ feed, listing, status }: State): Child {
   if (listing.failure?.denied) return null;
-  if (feed.failure?.denied) return h('span', { id: 'watch' }, pill('neutral', 'Polling'));
   const live = feed.data?.started && !feed.outdated && !feed.failure && status.data?.overview.healthy;
   return h(
     'span',

@@ -93,12 +93,10 @@ export class State {
       if (mayHaveChanged(key, this.seenFeed, feed)) this.keyChanges++;
       this.seenFeed = feed;
     }
-    // Before feature version 7, an auditor may list keys, but not watch them.
-    const pollMs = this.feed.failure?.denied ? 2000 : Infinity;
-    this.listing.keepFresh({ prefix, from }, pollMs, JSON.stringify([feed?.watch, feed?.started, feed?.count]));
+    this.listing.keepFresh({ prefix, from }, Infinity, JSON.stringify([feed?.watch, feed?.started, feed?.count]));
     // Requesting denied values again would fill the replicas' audit logs.
     const keys_only = this.history.data?.key.hex === key && this.history.data.keys_only;
-    if (key) this.history.keepFresh({ key, revision, keys_only }, pollMs, String(this.keyChanges));
+    if (key) this.history.keepFresh({ key, revision, keys_only }, Infinity, String(this.keyChanges));
   }
 }
 
