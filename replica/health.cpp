@@ -186,12 +186,10 @@ std::size_t refused_peers(const Report& report) {
 
 void settings_differ(const Report& report, Reasons& reasons) {
     for (const PeerWord& peer : report.peers.words) {
-        if (peer.must_upgrade) {
-            reasons.push_back({"settings", Hinders::nothing, peer.refused + ", so its messages are ignored",
-                               "install release 0.3.0 or later there, and start it with an empty data directory"});
-        } else if (!peer.refused.empty()) {
-            reasons.push_back({"settings", Hinders::nothing, peer.refused + ", so the two ignore each other's messages",
-                               "copy the correct cluster.toml to the mismatched replica and restart it"});
+        if (!peer.refused.empty()) {
+            const char* effect =
+                peer.must_upgrade ? ", so its messages are ignored" : ", so the two ignore each other's messages";
+            reasons.push_back({"settings", Hinders::nothing, peer.refused + effect, refusal_remedy(peer)});
         }
         if (!peer.unlike.empty()) {
             reasons.push_back(
@@ -257,6 +255,9 @@ std::string others_text(const Report& report, const char* what, bool (*is_true)(
 
 // A replica is not told that its peers have banned it.
 const char* connection_remedy(const Report& report) {
+    if (std::ranges::any_of(report.peers.words, &PeerWord::must_upgrade)) {
+        return "restart the replicas that run a release before 0.6.0 with this release, and start those that are down";
+    }
     if (refused_peers(report) > 0) {
         return "give all replicas the same cluster.toml, and start those that are down";
     }
@@ -450,6 +451,13 @@ Reason reason_of(const std::string& name, const std::string& text) {
                                            [&name](const KnownAlarm& alarm) { return alarm.name == name; });
     return known == std::end(known_alarms) ? Reason{name, Hinders::nothing, text, ""}
                                            : Reason{name, known->hinders, text, std::string(known->remedy)};
+}
+
+const char* refusal_remedy(const PeerWord& peer) {
+    return peer.must_upgrade ? "stop all replicas of that release and start them with this one; or, if the old release "
+                               "is 0.2.0 or later and no "
+                               "quorum has run 0.6.0 or later yet, start the old release again on the upgraded replicas"
+                             : "copy the correct cluster.toml to the mismatched replica and restart it";
 }
 
 std::string_view name_of(Hinders hinders) noexcept {

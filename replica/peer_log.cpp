@@ -2,6 +2,8 @@
 
 #include <spdlog/spdlog.h>
 
+#include "replica/health.h"
+
 namespace loyal::replica {
 
 const char* PeerLog::guest_field(consensus::ReplicaIndex peer) const {
@@ -67,10 +69,7 @@ void PeerLog::check_settings() {
             settings_refused_.well(peer);
         } else if (!word.refused.empty() &&
                    settings_refused_.is_new(peer, word.refused, RefusalLogLimiter::Clock::now())) {
-            spdlog::warn(
-                "event=peer_refused peer={} why=\"{}: copy the correct cluster.toml to the mismatched replica and "
-                "restart it\"",
-                peer, word.refused);
+            spdlog::warn("event=peer_refused peer={} why=\"{}: {}\"", peer, word.refused, refusal_remedy(word));
         }
     }
 }
