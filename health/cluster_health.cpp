@@ -8,7 +8,7 @@
 namespace loyal::health {
 namespace {
 
-// What one replica reports. Older releases and replicas that have just started omit some of it.
+// What one replica reports. A replica that has just started omits some of it.
 struct Claims {
     MemberNumber id = {};
     bool reachable = false;

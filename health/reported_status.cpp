@@ -151,12 +151,9 @@ void parse_health(Value json, ReportedStatus& status) {
     for (const Value alarm : json["alarms"].elements(alarms_max)) {
         status.alarms.push_back(alarm->is_string() ? alarm.text_or_empty() : alarm->dump());
     }
-    if (json->contains("reasons")) {
-        std::vector<ReportedStatus::Reason>& reasons = status.reasons.emplace();
-        for (const Value reason : json["reasons"].elements(alarms_max)) {
-            reasons.push_back(
-                {reason["name"].text_or_empty(), reason["hinders"].text_or_empty(), reason["text"].text_or_empty()});
-        }
+    for (const Value reason : json["reasons"].elements(alarms_max)) {
+        status.reasons.push_back(
+            {reason["name"].text_or_empty(), reason["hinders"].text_or_empty(), reason["text"].text_or_empty()});
     }
     status.fault = json["fault"].text();
     status.refuses_writes = json["takes_writes"].is(false);
@@ -209,13 +206,11 @@ void parse_peers(Value json, ReportedStatus& status) {
 }
 
 void parse_versions(Value json, ReportedStatus& status) {
-    status.version = json->contains("version") ? json["version"].text() : unversioned_release;
+    status.version = json["version"].text();
     status.feature_version = json["execution_rules"].count().value_or(0);
     status.feature_version_in_force = json["execution_rules_in_force"].count();
     status.upgrade_is_pending = json["upgrade"]->is_object();
     status.upgrade_is_held = json["upgrade"]["held"].is(true);
-    status.can_convert_log = json["earlier_log"].is(true) && json["can_go_back"].is(false);
-    status.old_clients = json["old_clients"].count().value_or(0);
     status.settings = parse_counts(json["settings"]);
     for (const auto& [name, value] : json["timers"].fields()) {
         status.timers[name] = value->is_number() ? value->dump() : value.text_or_empty();
@@ -243,7 +238,7 @@ void parse_counters(Value json, ReportedStatus& status) {
 }  // namespace
 
 bool ReportedStatus::has_reason(std::string Reason::*field, std::string_view value) const {
-    return reasons && std::ranges::any_of(*reasons, [&](const Reason& reason) { return reason.*field == value; });
+    return std::ranges::any_of(reasons, [&](const Reason& reason) { return reason.*field == value; });
 }
 
 ReportedStatus parse_status(const client::ReplicaStatus& response) {

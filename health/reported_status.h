@@ -27,9 +27,6 @@ namespace loyal::health {
 using consensus::MemberNumber;
 using ReplicaIds = std::set<MemberNumber>;
 
-// The release of a replica whose status has no version.
-inline constexpr const char* unversioned_release = "0.1.0";
-
 struct ReportedStatus {
     using Count = std::optional<std::uint64_t>;
     using Counts = std::map<std::string, std::uint64_t, std::less<>>;  // By the name of a JSON field.
@@ -96,8 +93,8 @@ struct ReportedStatus {
 
     // ---- Health
     std::vector<std::string> alarms;
-    std::optional<std::vector<Reason>> reasons;  // One per alarm, in the same order. Release 0.1.0 reports none.
-    std::optional<std::string> fault;            // The injected faults, or "none".
+    std::vector<Reason> reasons;       // One per alarm, in the same order.
+    std::optional<std::string> fault;  // The injected faults, or "none".
     bool refuses_writes = false;
     Count uptime_s, db_bytes, db_used_bytes, disk_free_bytes;
     Clock clock;
@@ -119,8 +116,6 @@ struct ReportedStatus {
     std::uint64_t feature_version = 0;  // The newest one that the replica supports.
     Count feature_version_in_force;
     bool upgrade_is_pending = false, upgrade_is_held = false;
-    bool can_convert_log = false;  // The log has an earlier format, which the next restart replaces.
-    std::uint64_t old_clients = 0;
     Counts settings;
     std::map<std::string, std::string, std::less<>> timers;  // The values are written as in cluster.toml.
 

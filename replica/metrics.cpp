@@ -214,9 +214,6 @@ void add_members(Page& page, const Report& report) {
                static_cast<double>(change.pending_ms) / 1'000);
     page.members("loyal_change_waits_for", "1 for each member of an approved membership change that is not ready yet.",
                  change.waits_for);
-    page.gauge("loyal_old_client_links",
-               "Number of connections from clients whose release cannot follow a membership change.",
-               report.old_clients);
 }
 
 void add_state(Page& page, const Report& report) {

@@ -115,7 +115,6 @@ Report Replica::report() const {
     r.state_format = membership_.state_formats().newest();
     r.timers = cluster_.timers;
     r.timers_agreed = membership_.agreed_timers().has_value();
-    r.old_clients = node_.old_clients();
     r.durable_executed = workers_.executor ? workers_.executor->durable_height() : 0;
     r.fault = experiments_ ? experiments_->in_force() : "none";
     r.uptime_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - host_.started).count();
@@ -181,7 +180,7 @@ Report Replica::report() const {
     r.executes = std::chrono::steady_clock::now() - progress_.at < stuck_after;
     r.log_waits = workers_.log_writer.shortage().lasts();
     r.upgrade = {numbers_in(r.core.feature_version.waits_for, cluster_), options_.upgrade.hold,
-                 data_.log->feature_version() < consensus::feature_version_newest, data_.earlier_log};
+                 data_.log->feature_version() < consensus::feature_version_newest};
     r.last_commit_ms = progress_.committed_at ? std::optional(ms_since(*progress_.committed_at)) : std::nullopt;
     r.alarms = alarms_.by_name();
     r.state = workers_.background.state();

@@ -176,7 +176,6 @@ void add_versions(Json& json, const Report& report) {
                                            {"held", report.upgrade.held}}
                                     : Json();
     json["can_go_back"] = report.upgrade.can_go_back;
-    json["earlier_log"] = report.upgrade.earlier_log;
 }
 
 // Since start: what this replica sent to others, signed, checked, synced and executed.
@@ -450,7 +449,6 @@ std::string status_json(const Report& report) {
     json["timers"] = consensus::timers_as<Json>(report.timers);
     json["timers_agreed"] = report.timers_agreed;
     json["disk_free_bytes"] = report.disk_free_bytes + report.disk_held_bytes;
-    json["old_clients"] = report.old_clients;
     json["throttled"] = throttled_json(report);
     json["quotas"] = quotas_json(report);
     json["bans"] = Json::array();

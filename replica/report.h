@@ -41,7 +41,6 @@ struct UpgradeView {
     bool held = false;
     // True if a release with an older feature version can still open the data directory.
     bool can_go_back = false;
-    bool earlier_log = false;  // True if the consensus log is still in the format of release 0.1.0.
 };
 
 struct Report {
@@ -65,8 +64,7 @@ struct Report {
     std::uint64_t window = 0, checkpoint_interval = 0, history_revisions = 0, lock_idle_ms = 0;
     consensus::StateFormat state_format = consensus::StateFormat::tree;
     consensus::Timers timers;
-    bool timers_agreed = false;   // True if the timers come from a membership change, and not from cluster.toml.
-    std::size_t old_clients = 0;  // Number of client connections from releases that cannot follow a membership change.
+    bool timers_agreed = false;  // True if the timers come from a membership change, and not from cluster.toml.
     consensus::Status core;
     NodeCounters node;
     std::uint64_t executed = 0;

@@ -46,8 +46,8 @@ Json status_row(const ClusterStatus& status, const health::ReportedStatus& repli
             row.emplace(name, Json(value));
         }
     }
-    row.emplace("version", replica.reachable ? Json(health::unversioned_release) : Json());
-    row.emplace("execution_rules", replica.reachable ? Json(0U) : Json());
+    row.emplace("version", Json());
+    row.emplace("execution_rules", Json());
     if (const auto name = status.names.find(replica.id); name != status.names.end()) {
         row["name"] = name->second;
     }
@@ -75,7 +75,7 @@ ClusterStatus cluster_status(const config::Cluster& cluster, const std::vector<c
     status.failure_model = config::fault_model_name(cluster);
     status.health = health::cluster_health(membership, crypto::Ed25519Verifier(), status.replicas);
     status.change_reporter = reporter_of_agreed_change(status.replicas, needed);
-    status.upgrade = upgrade_progress(status.replicas);
+    status.upgrade = upgrade_progress(status.replicas, needed);
     status.peers = peer_reports(status.replicas, needed);
     status.throttled = agreed_throttled(status.replicas, needed);
     status.quotas = agreed_quotas(status.replicas, needed);

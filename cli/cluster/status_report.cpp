@@ -124,8 +124,7 @@ std::string throttling_line(const std::string& name, const ReportedStatus& repli
 std::string alarm_lines(const std::string& name, const ReportedStatus& replica, bool has_quota_lines) {
     std::string lines;
     for (std::size_t i = 0; i < std::min(replica.alarms.size(), alarms_shown_max); ++i) {
-        const ReportedStatus::Reason* reason =
-            replica.reasons && i < replica.reasons->size() ? &(*replica.reasons)[i] : nullptr;
+        const ReportedStatus::Reason* reason = i < replica.reasons.size() ? &replica.reasons[i] : nullptr;
         if (reason == nullptr || (reason->name != "convicted" && !(has_quota_lines && is_quota_reason(*reason)))) {
             lines += name + "alarm: " + shortened(cell(replica.alarms[i]), alarm_bytes_max) + "\n";
         }
@@ -254,7 +253,7 @@ std::string status_table(const ClusterStatus& status, std::size_t columns) {
     return fitted_table(std::move(rows), columns) +
            folded_lines(peer_lines(status.replicas, status.peers, columns) + below +
                             share_lines(status.throttled, status.quotas) +
-                            upgrade_lines(status.replicas, status.upgrade) + conviction_lines(status),
+                            (status.upgrade ? status.upgrade->text + "\n" : "") + conviction_lines(status),
                         columns);
 }
 

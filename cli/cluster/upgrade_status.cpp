@@ -5,10 +5,43 @@
 #include <set>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 namespace loyal::cli {
 
 namespace {
+
+constexpr std::uint64_t oldest_supported_version = 9;  // The feature version of release 0.6.0.
+
+// Names the replicas that report an unsupported release, and the remedy. Returns nullopt if there are none.
+std::optional<UpgradeProgress> unsupported_releases(const health::ReportedStatuses& replicas, std::size_t needed) {
+    health::ReplicaIds too_old;
+    std::size_t activated = 0;
+    bool can_roll_back = true;
+    for (const health::ReportedStatus& replica : replicas) {
+        if (replica.reachable && replica.feature_version < oldest_supported_version) {
+            too_old.insert(replica.id);
+            // Release 0.1.0 reports no feature version, and cannot read its log once this release has converted it.
+            can_roll_back = can_roll_back && replica.feature_version != 0;
+        }
+        activated += replica.feature_version_in_force.value_or(0) >= oldest_supported_version ? 1U : 0U;
+    }
+    if (too_old.empty()) {
+        return std::nullopt;
+    }
+    const bool is_one = too_old.size() == 1;
+    // One replica's claim must not make the operator stop a cluster that works.
+    const std::string remedy =
+        activated >= needed ? fmt::format("restart {} with this release", is_one ? "that replica" : "those replicas")
+                            : fmt::format("stop all replicas and start them with this release{}",
+                                          can_roll_back ? ", or start the old release again on the upgraded ones" : "");
+    return UpgradeProgress{
+        .waits_for = too_old,
+        .text = fmt::format(
+            "{} {} {} a release older than 0.6.0; this release cannot run beside releases before 0.6.0: {}",
+            is_one ? "replica" : "replicas", fmt::join(too_old, ", "), is_one ? "reports" : "report", remedy),
+        .is_unsupported = true};
+}
 
 // Returns why this replica blocks activation of the newest feature version, or an empty string if it does not.
 std::string why_waited_for(const health::ReportedStatus& replica, std::uint64_t newest) {
@@ -23,7 +56,10 @@ std::string why_waited_for(const health::ReportedStatus& replica, std::uint64_t 
 
 }  // namespace
 
-std::optional<UpgradeProgress> upgrade_progress(const health::ReportedStatuses& replicas) {
+std::optional<UpgradeProgress> upgrade_progress(const health::ReportedStatuses& replicas, std::size_t needed) {
+    if (auto unsupported = unsupported_releases(replicas, needed)) {
+        return unsupported;
+    }
     std::set<std::string> versions;
     std::uint64_t newest = 0;
     bool pending = false;
@@ -49,19 +85,6 @@ std::optional<UpgradeProgress> upgrade_progress(const health::ReportedStatuses& 
                              : pending      ? "waiting until all replicas are connected to each other"
                                             : "replicas run different versions";
     return UpgradeProgress{waits_for, "upgrade incomplete: " + text};
-}
-
-std::string upgrade_lines(const health::ReportedStatuses& replicas, const std::optional<UpgradeProgress>& upgrade) {
-    std::string lines;
-    for (const health::ReportedStatus& replica : replicas) {
-        if (replica.can_convert_log) {
-            lines += fmt::format(
-                "replica {}: its log still uses the slower format of an earlier release; restart the replica to "
-                "convert it\n",
-                replica.id);
-        }
-    }
-    return upgrade ? lines + upgrade->text + "\n" : lines;
 }
 
 }  // namespace loyal::cli

@@ -12,12 +12,12 @@ namespace loyal::cli {
 struct UpgradeProgress {
     health::ReplicaIds waits_for;  // The replicas that keep the newest feature version from being activated.
     std::string text;
+    bool is_unsupported = false;  // True if the replicas of `waits_for` report a release older than 0.6.0.
 };
 
-// Returns nullopt if no rolling upgrade is in progress.
-[[nodiscard]] std::optional<UpgradeProgress> upgrade_progress(const health::ReportedStatuses& replicas);
-// Returns the lines about an upgrade that `loyal status` prints below its table.
-[[nodiscard]] std::string upgrade_lines(const health::ReportedStatuses& replicas,
-                                        const std::optional<UpgradeProgress>& upgrade);
+// Returns nullopt if no rolling upgrade is in progress and no replica is too old. `needed` replicas include a correct
+// one.
+[[nodiscard]] std::optional<UpgradeProgress> upgrade_progress(const health::ReportedStatuses& replicas,
+                                                              std::size_t needed);
 
 }  // namespace loyal::cli

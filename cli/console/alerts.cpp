@@ -219,14 +219,10 @@ void add_reason_alerts(const ClusterStatus& status, const consensus::Quorum& quo
     };
     const bool has_quota_alerts = !quota_warnings(status.quotas).empty();
     for (const ReportedStatus& replica : status.replicas) {
-        if (replica.reasons) {
-            for (const ReportedStatus::Reason& reason : *replica.reasons) {
-                if (reason.name != "convicted" && !(has_quota_alerts && is_quota_reason(reason))) {
-                    quote(kind_of_reason(reason.name), replica.id, reason.text);
-                }
+        for (const ReportedStatus::Reason& reason : replica.reasons) {
+            if (reason.name != "convicted" && !(has_quota_alerts && is_quota_reason(reason))) {
+                quote(kind_of_reason(reason.name), replica.id, reason.text);
             }
-        } else if (!replica.alarms.empty()) {
-            quote(unknown_reason, replica.id, replica.alarms.front());  // Release 0.1.0 does not name its reasons.
         }
     }
     for (auto& [name, alert] : by_name) {
@@ -247,11 +243,12 @@ void add_notices(const ClusterStatus& status, std::vector<Alert>& alerts) {
                           .tab = "members"});
     }
     if (status.upgrade) {
-        alerts.push_back({.severity = Severity::notice,
-                          .basis = "claim",
-                          .title = "An upgrade is in progress",
-                          .text = display_text(status.upgrade->text),
-                          .remedy = "runbooks/upgrade-waits.md"});
+        alerts.push_back(
+            {.severity = Severity::notice,
+             .basis = "claim",
+             .title = status.upgrade->is_unsupported ? "A replica's release is too old" : "An upgrade is in progress",
+             .text = display_text(status.upgrade->text),
+             .remedy = status.upgrade->is_unsupported ? "upgrade.md" : "runbooks/upgrade-waits.md"});
     }
     for (const MemberNumber id : status.peers.passed_over) {
         alerts.push_back({.severity = Severity::notice,

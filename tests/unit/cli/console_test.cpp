@@ -23,9 +23,9 @@ class WebConsoleStatus : public ::testing::Test {
     static Json honest(std::uint64_t operations = 100) {
         Json status = Json::parse(R"({"role": "backup", "view": 5, "epoch": 0, "executed": 9, "lag": 0, "fault": "none",
             "clock": {"offset_ms": 0.5, "uncertainty_ms": 2}, "uptime_s": 1, "db_bytes": 1, "disk_free_bytes": 1,
-            "version": "0.3.0", "works_with": [0, 1, 2, 3], "convicted": [], "accusations": 0, "change": null,
-            "upgrade": null, "alarms": [], "reasons": [], "detector": {}, "stages": {}, "throttled": [],
-            "quotas": []})");
+            "version": "0.7.0", "execution_rules": 10, "works_with": [0, 1, 2, 3], "convicted": [], "accusations": 0,
+            "change": null, "upgrade": null, "alarms": [], "reasons": [], "detector": {}, "stages": {},
+            "throttled": [], "quotas": []})");
         status["costs"]["operations"] = operations;
         return status;
     }

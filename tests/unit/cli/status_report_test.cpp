@@ -24,7 +24,8 @@ client::ReplicaStatus answer(std::uint16_t id, const std::string& role) {
     status.reachable = true;
     status.json =
         R"({"id":)" + std::to_string(id) + R"(,"role":")" + role +
-        R"(","view":3,"executed":9,"lag":0,"clock":{"offset_ms":0.5,"uncertainty_ms":2},"suspicion":{"0":1.25},"extra":1})";
+        R"(","view":3,"executed":9,"lag":0,"clock":{"offset_ms":0.5,"uncertainty_ms":2},"suspicion":{"0":1.25},"extra":1,)"
+        R"("version":"0.7.0","execution_rules":10})";
     return status;
 }
 
@@ -220,7 +221,7 @@ TEST(CliStatusReport, the_table_has_one_row_per_replica_even_with_odd_values) {
 std::string row_with(const std::string& members) {
     client::ReplicaStatus one = answer(0, "backup");
     one.json = R"({"role":"backup","view":12,"executed":1234567,"lag":0,"fault":"none","uptime_s":86399,)"
-               R"("db_bytes":123456789,)" +
+               R"("db_bytes":123456789,"execution_rules":10,)" +
                members + "}";
     return output_for({one}).table;
 }
@@ -270,22 +271,51 @@ TEST(CliStatusReport, a_long_description_of_an_injected_fault_is_printed_below_t
     }
 }
 
+// `fields` replace the fields about versions.
+client::ReplicaStatus with_versions(std::uint16_t id, const std::string& fields) {
+    client::ReplicaStatus status = answer(id, "backup");
+    Json json = Json::parse(status.json);
+    json.erase("version");
+    json.erase("execution_rules");
+    json.update(Json::parse("{" + fields + "}"));
+    status.json = json.dump();
+    return status;
+}
+
 TEST(CliStatusReport, shows_versions_and_the_replicas_that_block_an_upgrade) {
     const auto upgraded = [](std::uint16_t id, const std::string& upgrade) {
-        client::ReplicaStatus status = answer(id, "backup");
-        status.json.insert(1, R"("version":"0.2.0","execution_rules":5,"upgrade":)" + upgrade + ",");
-        return status;
+        return with_versions(id, R"("version":"0.7.0","execution_rules":10,"upgrade":)" + upgrade);
     };
-    const auto half =
-        output_for({upgraded(0, "{}"), upgraded(1, R"({"held":true})"), answer(2, "primary"), silence(3)});
-    EXPECT_EQ(half.document["replicas"][2]["version"], "0.1.0");
-    EXPECT_EQ(half.document["replicas"][2]["execution_rules"], 0);
+    const auto half = output_for({upgraded(0, "{}"), upgraded(1, R"({"held":true})"),
+                                  with_versions(2, R"("version":"0.6.0","execution_rules":9)"), silence(3)});
+    EXPECT_EQ(half.document["replicas"][2]["version"], "0.6.0");
+    EXPECT_EQ(half.document["replicas"][2]["execution_rules"], 9);
     EXPECT_TRUE(half.document["replicas"][3]["version"].is_null());
-    EXPECT_THAT(half.table, HasSubstr(" 0.2.0\n"));
+    EXPECT_THAT(half.table, HasSubstr(" 0.7.0\n"));
     EXPECT_THAT(half.table, HasSubstr("upgrade incomplete: waiting for replica 1 (--hold-upgrade), 2 (older "
                                       "release), 3 (unreachable)\n"));
     EXPECT_TRUE(output_for({upgraded(0, "null"), silence(1)}).document["upgrade"].is_null());
-    EXPECT_TRUE(output_for({answer(0, "primary"), silence(1)}).document["upgrade"].is_null());
+}
+
+TEST(CliStatusReport, names_the_replicas_whose_release_is_too_old_and_the_remedy) {
+    const auto upgraded = [](std::uint16_t id, int in_force) {
+        return with_versions(
+            id, R"("execution_rules":10,"upgrade":{},"execution_rules_in_force":)" + std::to_string(in_force));
+    };
+    const auto old = [](std::uint16_t id) { return with_versions(id, R"("version":"0.5.0","execution_rules":8)"); };
+    const auto text_for = [](const std::vector<client::ReplicaStatus>& responses) {
+        return output_for(responses).document["upgrade"]["text"].get<std::string>();
+    };
+    const StatusOutput mixed = output_for({upgraded(0, 9), old(1), old(2), silence(3)});
+    EXPECT_EQ(mixed.document["upgrade"]["waits_for"], Json::parse("[1, 2]"));
+    EXPECT_EQ(
+        mixed.document["upgrade"]["text"],
+        "replicas 1, 2 report a release older than 0.6.0; this release cannot run beside releases before 0.6.0: "
+        "stop all replicas and start them with this release, or start the old release again on the upgraded ones");
+    EXPECT_THAT(mixed.table, HasSubstr("replicas 1, 2 report a release older than 0.6.0"));
+    EXPECT_THAT(text_for({upgraded(0, 0), with_versions(1, "")}), testing::EndsWith("start them with this release"));
+    EXPECT_THAT(text_for({upgraded(0, 9), upgraded(1, 9), upgraded(2, 9), old(3)}),
+                testing::EndsWith(": restart that replica with this release"));
 }
 
 TEST(CliStatusReport, one_replica_cannot_fill_the_terminal) {

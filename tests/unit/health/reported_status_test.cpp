@@ -30,7 +30,7 @@ TEST(ReplicaStatusParser, a_replica_cannot_make_a_reader_keep_long_lists) {
         nlohmann::json{{"alarms", many}, {"reasons", many}, {"commit_certificates", many}, {"conviction_proofs", many}}
             .dump());
     EXPECT_EQ(status.alarms.size(), 256U);
-    EXPECT_EQ(status.reasons.value().size(), 256U);
+    EXPECT_EQ(status.reasons.size(), 256U);
     EXPECT_EQ(status.commit_certificates.size(), 128U);
     EXPECT_EQ(status.conviction_proofs.size(), limits::replicas_max);
 }
