@@ -89,7 +89,10 @@ void add_dialect_options(CLI::App* command, Dialect& dialect) {
     command->add_flag("--empty-values", dialect.empty_values,
                       "Import etcdctl output even if no key has a value (default: reject it as a --keys-only listing)");
     command->add_flag("--partial", dialect.partial,
-                      "Import the JSON output of a `get` that --limit cut short (default: reject it)");
+                      "Import the JSON output of a `get` that --limit cut short, and Consul's entries without their "
+                      "flags (default: reject them)");
+    command->add_flag("--keep-variables", dialect.keep_variables,
+                      "Import $NAME in a .env file as written (default: reject it, because it is never expanded)");
     command->add_flag(
         "--last-wins", dialect.last_wins,
         "Let the last row win if a table or JSON array gives one key different values (default: reject it)");

@@ -38,6 +38,10 @@ bool ConsulRecords::has_session(const JsonNode& entry) {
     return !consul_text(entry, "session").empty();
 }
 
+bool ConsulRecords::has_flags(const JsonNode& entry) {
+    return consul_text(entry, "flags").find_first_not_of("0.") != std::string::npos;
+}
+
 Answer<Record> ConsulRecords::take(const JsonNode& entry) {
     for (const JsonNode& member : entry.children) {
         if (std::none_of(consul_fields.begin(), consul_fields.end(),
@@ -65,19 +69,7 @@ Answer<Record> ConsulRecords::take(const JsonNode& entry) {
     }
     has_entries_ = true;
     scope_ = scope;
-    if (consul_text(entry, "flags").find_first_not_of("0.") != std::string::npos) {
-        flagged_.see(entry.line);
-    }
     return checked_record(bytes_of(key->text), std::move(*value));
-}
-
-void ConsulRecords::describe(Reading& reading) const {
-    if (!has_entries_) {
-        return;
-    }
-    reading.as = {"an export of Consul", "values decoded from base64"};
-    reading.warn(flagged_,
-                 fmt::format("Consul's flags are not imported; number of keys with flags: {}", flagged_.count));
 }
 
 }  // namespace loyal::cli

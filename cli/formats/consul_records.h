@@ -15,16 +15,15 @@ class ConsulRecords {
     [[nodiscard]] static bool is_entry(const JsonNode& object);
     // Returns true if a session holds the entry as a lock. A session is Consul's form of a lease.
     [[nodiscard]] static bool has_session(const JsonNode& entry);
+    // Returns true if the entry's flags, a number that the application stores beside the value, are not 0.
+    [[nodiscard]] static bool has_flags(const JsonNode& entry);
 
     [[nodiscard]] Answer<Record> take(const JsonNode& entry);
     [[nodiscard]] bool has_entries() const { return has_entries_; }
-    // If there were any entries, sets the format in `reading` and adds warnings about what was not imported.
-    void describe(Reading& reading) const;
 
  private:
     bool has_entries_ = false;
     std::string scope_;  // the partition and namespace of the entries so far
-    LineTally flagged_;
 };
 
 }  // namespace loyal::cli

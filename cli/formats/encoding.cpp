@@ -168,10 +168,25 @@ class EncodingDoubts {
 
     // Fails if the input is probably garbled, unless the user insists with a name that ends in //.
     [[nodiscard]] Answer<void> report(std::vector<std::string>& warnings) const {
-        if (was_utf8_.value_or(false) && !named_.ends_with("//")) {
+        if (named_.ends_with("//")) {
+            return {};
+        }
+        if (was_utf8_.value_or(false)) {
             return refuse_input(
                 fmt::format("the input looks like UTF-8, which {0} would garble; omit --encoding, or give --encoding "
                             "{0}// if it is {0}",
+                            used_));
+        }
+        if (has_changed_ascii_) {
+            return refuse_input(
+                fmt::format(R"(the encoding {0} turns \ or ~ into another character, such as a currency sign; give )"
+                            "--encoding cp932 (Japanese) or cp949 (Korean) to keep them, or {0}// to change them",
+                            used_));
+        }
+        if (has_controls_) {
+            return refuse_input(
+                fmt::format("read as {0}, the text contains control characters; give --encoding with its Windows code "
+                            "page, such as windows-1250 or windows-1252, or {0}// if it is {0}",
                             used_));
         }
         if (differs_) {
@@ -179,17 +194,6 @@ class EncodingDoubts {
                 fmt::format("{0} is read as {1}, which is what programs save under that name; give "
                             "--encoding {0}// for the strict standard",
                             named_, used_));
-        }
-        if (has_changed_ascii_) {
-            warnings.push_back(fmt::format(R"(the encoding {} turns \ or ~ into another character, such as a currency )"
-                                           "sign; cp932 (Japanese) and cp949 (Korean) keep them",
-                                           used_));
-        }
-        if (has_controls_) {
-            warnings.push_back(
-                fmt::format("read as {}, the text contains control characters; it may be in a Windows "
-                            "code page, such as windows-1250 or windows-1252",
-                            used_));
         }
         return {};
     }
@@ -202,8 +206,7 @@ class EncodingDoubts {
     std::optional<bool> was_utf8_;  // decided by the first chunk that is not ASCII
 };
 
-// Decodes with the table `used`. `encoding` is the name that the user gave. A failure leaves `reading` unchanged,
-// unless the copy cannot be written.
+// Decodes with the table `used`. `encoding` is the name that the user gave.
 Answer<FileHandle> copy_decoded_as(const TextFile& text, const std::string& encoding, const std::string& used,
                                    Reading& reading) {
     Decoder decoder = TRY(Decoder::open(used));
@@ -218,9 +221,11 @@ Answer<FileHandle> copy_decoded_as(const TextFile& text, const std::string& enco
         const bool sound = decoder.decode(chunk, decoded);
         line += static_cast<std::uint64_t>(std::count(decoded.begin(), decoded.end(), '\n'));
         if (!sound) {
+            // A code page lacks some bytes that its standard has, such as 0x81 in windows-1252.
+            const std::string strict = used == encoding ? "" : fmt::format(" ({}// is the strict standard)", encoding);
             return refuse_in_line(line, fmt::format("the text is not valid {} or is truncated; give the correct "
-                                                    "--encoding, or --exact if `loyal export` wrote the file",
-                                                    used));
+                                                    "--encoding{}, or --exact if `loyal export` wrote the file",
+                                                    used, strict));
         }
         doubts.take(chunk, decoded);
         TRY(copy.append(
@@ -257,14 +262,7 @@ Answer<std::string> encoding_of(std::string_view head) {
 }
 
 Answer<FileHandle> decoded_copy(const TextFile& text, const std::string& encoding, Reading& reading) {
-    const std::string code_page = code_page_for(encoding);
-    Answer<FileHandle> copy = copy_decoded_as(text, encoding, code_page, reading);
-    if (copy || code_page == encoding) {
-        return copy;
-    }
-    // A code page lacks some bytes that its standard has, such as 0x81 in windows-1252.
-    Answer<FileHandle> strict = copy_decoded_as(text, encoding, encoding, reading);
-    return strict ? std::move(strict) : std::move(copy);
+    return copy_decoded_as(text, encoding, code_page_for(encoding), reading);
 }
 
 bool is_valid_utf8(std::string_view text) {

@@ -19,7 +19,7 @@ inline constexpr std::string_view utf8_mark = "\xEF\xBB\xBF";
 [[nodiscard]] Answer<std::string> encoding_of(std::string_view head);
 // Converts `text` from `encoding` to UTF-8 and returns a temporary file with the result, without a byte order mark.
 // A name such as shift_jis or latin1 stands for the Windows code page that is saved under that name. If that changes
-// the result, or if the text suggests another encoding, a warning is added to `reading`.
+// the result, a warning is added to `reading`. Fails if the text suggests another encoding, unless the name ends in //.
 [[nodiscard]] Answer<FileHandle> decoded_copy(const TextFile& text, const std::string& encoding, Reading& reading);
 
 [[nodiscard]] bool is_valid_utf8(std::string_view text);

@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "cli/formats/encoding.h"
 #include "cli/formats/record_format.h"
+#include "cli/formats/tsv_survey.h"
 
 namespace loyal::cli {
 
@@ -37,7 +38,7 @@ class EnvReader {
         for (;;) {
             const std::optional<std::string_view> line = TRY(next_line());
             if (!line) {
-                return reading();
+                return Reading{{"a .env file", dialect_.quotes.value_or(true) ? "quotes removed" : "quotes kept"}, {}};
             }
             if (without_blanks(*line).empty() || starts_as_comment(without_blanks(*line))) {
                 continue;
@@ -51,6 +52,11 @@ class EnvReader {
             }
             is_property_ = std::ranges::any_of(name, [](char c) { return c >= 'a' && c <= 'z'; });
             const std::string value = TRY(value_from(line->substr(line->find('=') + 1)));
+            if (has_variable_ && !dialect_.keep_variables) {
+                return refuse_in_line(start_,
+                                      "the value refers to a variable, as in $NAME, which would not be expanded; write "
+                                      "out the value, or give --keep-variables to import it as written");
+            }
             const Answer<void> taken = checked_record(bytes_of(name), bytes_of(value)).and_then(on_record);
             TRY(taken.map_error([&](const Failure& failure) { return in_line(start_, failure); }));
         }
@@ -81,7 +87,11 @@ class EnvReader {
         }
         const std::size_t comment = std::min(text.find(" #"), text.find("\t#"));
         if (comment != std::string_view::npos && dialect_.comments.value_or(true)) {
-            comments_.see(start_);
+            if (!dialect_.comments && text.find_first_not_of("# \t", comment + 2) == comment + 2) {
+                return refuse_in_line(start_,
+                                      "the text from # on could be a comment or part of the value; give --comments to "
+                                      "skip it, or --no-comments to keep it");
+            }
             text = text.substr(0, comment);
         }
         for (std::size_t at = 0; at < text.size(); ++at) {
@@ -98,6 +108,8 @@ class EnvReader {
 
     // `rest` is the part of the line after the opening quote. Reads further lines until the closing quote.
     [[nodiscard]] Answer<std::string> quoted_value(std::string_view rest, char quote) {
+        const bool is_path = follows_drive(rest, rest.find('\\'));
+        has_escape_ = false;
         std::string value;
         while (!take_until(quote, rest, value)) {
             if (value.size() > limits::value_bytes_max) {
@@ -112,6 +124,10 @@ class EnvReader {
             }
             value += '\n';
             rest = *line;
+        }
+        if (is_path && has_escape_ && !dialect_.escapes) {
+            return refuse_in_line(start_, R"(a backslash could be part of a path, or start an escape such as \n; give )"
+                                          "--no-escapes to keep backslashes, or --escapes to decode them");
         }
         rest = without_blanks(rest);
         if (!rest.empty() && !rest.starts_with('#')) {
@@ -135,7 +151,7 @@ class EnvReader {
             const std::size_t escape =
                 decodes && rest.size() > 1 && rest.front() == '\\' ? escapes.find(rest[1]) : std::string_view::npos;
             if (escape != std::string_view::npos) {
-                escapes_.see(start_);
+                has_escape_ = true;
                 value += meanings[escape];
                 rest.remove_prefix(1);
                 continue;
@@ -152,27 +168,16 @@ class EnvReader {
         if (rest.size() > 1 && rest.front() == '$' &&
             (std::isalpha(static_cast<unsigned char>(rest[1])) != 0 || rest[1] == '_' || rest[1] == '{' ||
              rest[1] == '(')) {
-            variables_.see(start_);
+            has_variable_ = true;
         }
-    }
-
-    [[nodiscard]] Reading reading() const {
-        Reading result{{"a .env file", dialect_.quotes.value_or(true) ? "quotes removed" : "quotes kept"}, {}};
-        result.warn(variables_, "a reference such as $NAME is imported as written, not expanded");
-        if (!dialect_.comments) {
-            result.warn(comments_, "the text from \" #\" on is skipped as a comment; give --no-comments to keep it");
-        }
-        if (!dialect_.escapes) {
-            result.warn(escapes_, R"(escapes such as \n in double quotes are decoded; give --no-escapes to keep them)");
-        }
-        return result;
     }
 
     LineReader lines_;
     const Dialect& dialect_;
     std::uint64_t start_ = 0;   // the line on which the current assignment starts
     bool is_property_ = false;  // true if its name has lowercase letters, unlike most environment variables
-    LineTally comments_, escapes_, variables_;
+    bool has_escape_ = false;   // true if an escape was decoded in its value
+    bool has_variable_ = false;
 };
 
 }  // namespace

@@ -10,7 +10,8 @@ namespace loyal::cli {
 
 // Returns NAME if `line` has the form [export] NAME=..., and otherwise an empty view.
 [[nodiscard]] std::string_view assigned_name(std::string_view line);
-// Calls `on_record` for each assignment. Of `dialect`, the options quotes, escapes and comments apply.
+// Calls `on_record` for each assignment. Of `dialect`, the options quotes, escapes, comments and keep_variables
+// apply.
 [[nodiscard]] Answer<Reading> read_env_lines(const TextFile& text, const Dialect& dialect, const OnRecord& on_record);
 
 }  // namespace loyal::cli

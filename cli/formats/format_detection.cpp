@@ -55,13 +55,13 @@ bool rules_out_env(Dialect specified) {
 
 // Releases 0.1.0 and 0.2.0 export TSV to a file named *.csv or *.env. This function decides between TSV and the format
 // of the name (`named`) for a file that is valid TSV but whose first line also fits `named`.
-FileFormat tsv_or_named(const TextFile& text, FileFormat named, Reading& reading) {
+Answer<FileFormat> tsv_or_named(const TextFile& text, FileFormat named, Reading& reading) {
     if (named == FileFormat::env) {
         reading.warnings.emplace_back(
             "every line has one tab, so the file is read as TSV; otherwise give --format env");
     } else if (parses_as_csv(text, {})) {
-        reading.warnings.emplace_back("the file is read as CSV; if `loyal export` wrote it as TSV, give --format tsv");
-        return named;
+        return refuse_in_line(text.lines_before + 1,
+                              "the file is valid both as CSV and as TSV; give --format csv or --format tsv");
     }
     return FileFormat::tsv;
 }
@@ -85,18 +85,11 @@ Answer<FileFormat> guessed_format(const TextFile& text, const std::string& name,
             {.quotes = specified.quotes.value_or(true), .trim = specified.trim.value_or(false), .comments = true})) {
         format = FileFormat::csv;  // Rejected below, unless an option confirms it.
     }
-    if (format == FileFormat::env) {
-        reading.warnings.emplace_back(
-            "the input is assumed to be a .env file of NAME=VALUE lines; give --format env to confirm that, or another "
-            "--format");
-    } else if (format == FileFormat::csv && !assigned_name(line).empty()) {
-        if (format_of_name(name) != FileFormat::csv && !rules_out_env(specified)) {
-            return refuse_in_line(text.lines_before + 1,
-                                  "the input could be NAME=VALUE lines, or a table whose keys contain =; give --format "
-                                  "env or --format csv");
-        }
-        reading.warnings.emplace_back(
-            "the file is read as CSV whose keys contain =; if it has NAME=VALUE lines, give --format env");
+    if (format == FileFormat::csv && !assigned_name(line).empty() && format_of_name(name) != FileFormat::csv &&
+        !rules_out_env(specified)) {
+        return refuse_in_line(text.lines_before + 1,
+                              "the input could be NAME=VALUE lines, or a table whose keys contain =; give --format "
+                              "env or --format csv");
     }
     if (format) {
         return *format;

@@ -102,7 +102,6 @@ class JsonRecords {
             return tl::unexpected(in_line(etcd_keys_.first_line, refuse_keys_only().value()));
         }
         reading_.as = {as_};
-        consul_.describe(reading_);
         return reading_;
     }
 
@@ -188,6 +187,10 @@ class JsonRecords {
                 return std::nullopt;
             }
         }
+        if (ConsulRecords::has_flags(node) && !dialect_.partial) {
+            return refuse_input(
+                "the entry has Consul flags, which cannot be stored; give --partial to import only keys and values");
+        }
         if (list != nullptr) {
             TRY(repeated_.check(record, node.line));
         }
@@ -201,6 +204,7 @@ class JsonRecords {
                                 "--format consul if all are");
         }
         if (of_consul) {
+            as_ = "an export of Consul; values decoded from base64";
             return consul_.take(node);
         }
         const bool of_etcd = node.find("mod_revision") != nullptr;

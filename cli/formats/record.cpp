@@ -13,12 +13,6 @@ Answer<Record> checked_record(Bytes key, Bytes value) {
     return Record{std::move(key), std::move(value)};
 }
 
-void Reading::warn(const LineTally& lines, std::string_view what) {
-    if (lines) {
-        warnings.push_back(fmt::format("line {}: {}", lines.first_line, what));
-    }
-}
-
 Answer<bool> copies_leased_key(ByteView key, LeasedKeys choice) {
     if (choice == LeasedKeys::refuse) {
         return refuse_input(

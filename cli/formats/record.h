@@ -44,8 +44,10 @@ struct Dialect {
     std::uint64_t skip = 0;  // number of lines to skip at the start of the file
     // If true, etcdctl output in which no key has a value is imported rather than taken for a list of keys.
     bool empty_values = false;
-    bool partial = false;    // If true, a listing that says that it lacks further keys is imported.
-    bool last_wins = false;  // If true, rows may give one key different values.
+    // If true, a listing that says that it lacks further keys is imported, and so is a Consul entry without its flags.
+    bool partial = false;
+    bool keep_variables = false;  // If true, $NAME in a .env file is imported as written.
+    bool last_wins = false;       // If true, rows may give one key different values.
     LeasedKeys leased = LeasedKeys::refuse;
     // The options from here on apply to tables (TSV or CSV). Quotes, escapes and comments also apply to .env files.
     std::optional<char> delimiter;
@@ -77,9 +79,6 @@ struct LineTally {
 struct Reading {
     std::vector<std::string> as;  // Phrases that say what the file was read as, such as "JSON lines" or "a header row".
     std::vector<std::string> warnings;
-
-    // Adds a warning about the first of `lines`, unless there are none.
-    void warn(const LineTally& lines, std::string_view what);
 };
 
 // Returns true if the leased key `key` is to be copied, and false if it is to be skipped. Fails if the user chose

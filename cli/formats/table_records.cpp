@@ -74,6 +74,12 @@ class TableRecords {
             padded_.see(row.line);
         }
         if (is_marked_cell(key) || is_marked_cell(value)) {
+            if (!dialect_.apostrophes && !unmarks()) {
+                return refuse_input(
+                    "the apostrophe of a cell such as '=1+1 could be data, or protect the cell from a spreadsheet; "
+                    "give "
+                    "--apostrophes to remove it, or --no-apostrophes to keep it");
+            }
             marked_.see(row.line);
         }
         if (!dialect_.comments && is_comment_cell(key) && (!deliberate || value.empty())) {
@@ -99,25 +105,19 @@ class TableRecords {
                        has_header_ ? "a header row" : "no header row",
                        syntax_.quotes ? "quotes removed" : "quotes kept",
                        dialect_.escapes.value_or(false) ? "backslash escapes decoded" : "backslashes kept"};
-        warn_of_guesses(comments);
+        if (comments) {
+            reading_.as.emplace_back("comments skipped");
+        }
+        if (marked_ && !dialect_.apostrophes) {
+            reading_.warnings.push_back(
+                fmt::format("line {}: cells such as '=1+1 and 'base64:... are decoded, as `loyal export` writes them; "
+                            "give --no-apostrophes to import them unchanged",
+                            marked_.first_line));
+        }
         return reading_;
     }
 
  private:
-    void warn_of_guesses(const LineTally& comments) {
-        if (!dialect_.comments) {
-            reading_.warn(comments, fmt::format("lines that start with # are skipped as comments ({} in all); give "
-                                                "--no-comments to import them",
-                                                comments.count));
-        }
-        if (!dialect_.apostrophes) {
-            reading_.warn(marked_, unmarks() ? "cells such as '=1+1 and 'base64:... are decoded, as `loyal export` "
-                                               "writes them; give --no-apostrophes to import them unchanged"
-                                             : "the apostrophe of a cell such as '=1+1 is imported as data; give "
-                                               "--apostrophes to remove it");
-        }
-    }
-
     // Returns true if the apostrophes that `loyal export` adds to cells must be decoded. An export is recognized by its
     // header row, which survives when a spreadsheet saves it again, whereas its delimiter may become a semicolon.
     [[nodiscard]] bool unmarks() const {
@@ -154,24 +154,20 @@ class TableRecords {
             value_ = TRY(column_of(first, columns.back()));
         }
         has_header_ = dialect_.header.value_or(named_);
+        has_row_numbers_ = named_ && (first.fields.front().empty() || first.fields.front() == "#");
         return {};
     }
 
-    [[nodiscard]] Answer<void> check_other_columns(const TableRow& row) {
-        if (!dialect_.columns.empty() || !reading_.warnings.empty()) {
+    [[nodiscard]] Answer<void> check_other_columns(const TableRow& row) const {
+        if (!dialect_.columns.empty()) {
             return {};
         }
-        for (std::size_t column = 0; column < row.fields.size(); ++column) {
-            if (column == key_ || column == value_ || row.fields[column].empty()) {
-                continue;
+        for (std::size_t column = has_row_numbers_ ? 1 : 0; column < row.fields.size(); ++column) {
+            if (column != key_ && column != value_ && !row.fields[column].empty()) {
+                return refuse_input(fmt::format(
+                    "there are {} columns; select the key and value columns by name or number, as in --columns {}",
+                    row.fields.size(), named_ ? std::string("key,value") : fmt::format("1,{}", column + 1)));
             }
-            if (!named_) {
-                return refuse_input(
-                    fmt::format("there are {} columns; select the key and value columns by name or number, "
-                                "as in --columns 1,{}",
-                                row.fields.size(), column + 1));
-            }
-            reading_.warnings = {fmt::format("line {}: columns other than key and value are ignored", row.line)};
         }
         return {};
     }
@@ -204,6 +200,7 @@ class TableRecords {
     std::size_t value_ = 1;
     bool named_ = false;  // true if the columns were selected by their names in the first row
     bool has_header_ = false;
+    bool has_row_numbers_ = false;  // true if the header row leaves the first column unnamed, or names it #
     std::uint64_t records_ = 0;
     std::uint64_t first_line_ = 0;
     LineTally padded_;  // values with leading or trailing spaces

@@ -113,6 +113,8 @@ def test_an_import_fails_at_a_leased_key_until_an_option_skips_or_keeps_it(share
     ("in.tsv", 'b\t"x, y"\na\t1\n', "--quotes", {"b": "x, y", "a": "1"}),
     ("in.tsv", "b\t1\n# a\t2\n", "--comments", {"b": "1"}),
     ("in.csv", 'key,value\n"# a, b",\n', "--no-comments", {"# a, b": ""}),
+    ("in.csv", "key,value,ttl\na,1,60\n", "--columns key,value", {"a": "1"}),
+    (".env", "URL=http://$HOST/\n", "--keep-variables", {"URL": "http://$HOST/"}),
     ("in.txt", "url=http\\://a\n", "--no-escapes", {"url": "http\\://a"}),
     ("in.json", '{"header":{"cluster_id":1},"kvs":[{"key":"YQ==","mod_revision":2,"value":"MQ=="}],"more":true}',
      "--partial", {"a": "1"}),

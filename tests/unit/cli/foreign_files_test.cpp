@@ -31,7 +31,7 @@ TEST(CliImportThirdPartyFiles, a_header_row_is_never_imported_silently) {
 TEST(CliImportThirdPartyFiles, import_skips_comments_and_requires_an_option_for_ambiguous_ones) {
     for (const char* text : {"key,value\n# database, \"production\na,1\n", "# one; two; three, four\r\n#\r\na;1\r\n",
                              "#title\na\t1\n", "key\tvalue\n# b\t2\t3\na\t1\n", "a,1\n  ## end"}) {
-        EXPECT_THAT(read(text), warns("<a|1>", "--no-comments")) << text;
+        EXPECT_EQ(read(text), "<a|1>") << text;
     }
     const char* doubtful = "a;1\n#ff0000;2\n";
     EXPECT_THAT(read(doubtful), asks(2, "--comments"));
@@ -52,20 +52,19 @@ TEST(CliImportThirdPartyFiles, import_requires_an_option_if_a_comment_could_be_a
     EXPECT_THAT(read("key\tvalue\n# of users\t5\n"), asks_in(2));
     EXPECT_EQ(read("a,1\n# of users,5\n", with(&Dialect::comments, false)), "<a|1><# of users|5>");
     EXPECT_EQ(read("a,1\n# of users,5\n", with(&Dialect::comments, true)), "<a|1>");
-    EXPECT_THAT(read("# one, two, three\na,1\n# four, five, six\n"), warns("<a|1>", "--no-comments"));
+    EXPECT_EQ(read("# one, two, three\na,1\n# four, five, six\n"), "<a|1>");
 }
 
 TEST(CliImportThirdPartyFiles, env_files_are_imported_as_keys_and_values) {
     const Dialect env = with(&Dialect::format, FileFormat::env);
-    EXPECT_THAT(read("HOSTS=a,b\nPORT=1\n"), warns("<HOSTS|a,b><PORT|1>", "--format env"));
-    EXPECT_THAT(read("# c\nhosts=a,b\n", {}, "app/.env.local"), warns("<hosts|a,b>", "--format env"));
+    EXPECT_EQ(read("HOSTS=a,b\nPORT=1\n"), "<HOSTS|a,b><PORT|1>");
+    EXPECT_EQ(read("# c\nhosts=a,b\n", {}, "app/.env.local"), "<hosts|a,b>");
     EXPECT_THAT(read("cn=admin,secret\n"), asks(1, "--format env or --format csv"));
     EXPECT_THAT(read("hosts: a,b\n", {}, "app.yaml"), HasSubstr(".yaml files are not supported"));
     EXPECT_EQ(read("export A = 1\r\n\r\nB=\r\nC='x\r\n$y\\n' # c\r\nD=a#b=c\r\nE=\"C:\\Users\"", env),
               "<A|1><B|><C|x\n$y\\n><D|a#b=c><E|C:\\Users>");
-    EXPECT_THAT(read("A=\"1\\n\\\"\"\n", env), warns("<A|1\n\">", "--no-escapes"));
-    EXPECT_THAT(read("A=1 # c\n", env), warns("<A|1>", "--no-comments"));
-    EXPECT_THAT(read("A=${B}\n", env), warns("<A|${B}>", "not expanded"));
+    EXPECT_EQ(read("A=\"1\\n\\\"\"\n", env), "<A|1\n\">");
+    EXPECT_EQ(read("A=1 # c\nB=2 #\n", env), "<A|1><B|2>");
     EXPECT_THAT(read("A=1\nB=\"2\n", env), asks(2, "not closed"));
     for (const char* property : {"a.b=1\\n2\n", "a.b=1&\\\n  c=2\n", "URL=http\\://a\n"}) {
         EXPECT_THAT(read(property), asks(1, ".properties")) << property;
@@ -73,6 +72,24 @@ TEST(CliImportThirdPartyFiles, env_files_are_imported_as_keys_and_values) {
     EXPECT_EQ(read("DIR=C:\\temp\n", env), "<DIR|C:\\temp>");
     EXPECT_THAT(read("A=1\nB\n", env), asks(2, "NAME=VALUE"));
     EXPECT_THAT(read("A=\"1\"2\n", env), asks(1, "--no-quotes"));
+}
+
+TEST(CliImportThirdPartyFiles, an_env_value_that_programs_read_differently_needs_an_option) {
+    for (const char* text : {"A=1\nB=${A}\n", "A=1\nB=\"$A\"\n"}) {
+        EXPECT_THAT(read(text), asks(2, "--keep-variables")) << text;
+    }
+    EXPECT_EQ(read("B=${A}\n", with(&Dialect::keep_variables, true)), "<B|${A}>");
+    EXPECT_EQ(read("A='$B'\nC=\"\\$D\"\nE=$5\n"), "<A|$B><C|$D><E|$5>");
+
+    const char* title = "TITLE=Issue #5\n";
+    EXPECT_THAT(read(title), asks(1, "--no-comments"));
+    EXPECT_EQ(read(title, with(&Dialect::comments, false)), "<TITLE|Issue #5>");
+    EXPECT_EQ(read(title, with(&Dialect::comments, true)), "<TITLE|Issue>");
+
+    const char* path = "DIR=\"C:\\Users\\tom\"\n";
+    EXPECT_THAT(read(path), asks(1, "--no-escapes"));
+    EXPECT_EQ(read(path, with(&Dialect::escapes, false)), "<DIR|C:\\Users\\tom>");
+    EXPECT_EQ(read("DIR=\"C:\\\\temp\"\n"), "<DIR|C:\\temp>");
 }
 
 TEST(CliImportThirdPartyFiles, input_valid_as_both_env_and_csv_needs_a_file_extension_or_an_option) {
@@ -98,8 +115,11 @@ TEST(CliImportThirdPartyFiles, keys_only_etcdctl_output_is_imported_only_if_empt
 
 TEST(CliImportThirdPartyFiles, consul_exports_are_imported_with_decoded_values) {
     EXPECT_EQ(read(R"([{"key":"a","flags":0,"value":"b25l"},{"key":"d/","flags":0,"value":null}])"), "<a|one><d/|>");
-    EXPECT_THAT(read(R"([{"LockIndex":0,"Key":"a","Flags":42,"Value":"b25l","CreateIndex":1,"ModifyIndex":1}])"),
-                warns("<a|one>", "flags are not imported"));
+    const char* flagged = R"([{"LockIndex":0,"Key":"a","Flags":42,"Value":"b25l","CreateIndex":1,"ModifyIndex":1}])";
+    EXPECT_THAT(read(flagged), asks(1, "--partial"));
+    EXPECT_EQ(read(flagged, with(&Dialect::partial, true)), "<a|one>");
+    EXPECT_EQ(read(R"([{"Key":"a","Flags":42,"Value":"","Session":"s"}])", with(&Dialect::leased, LeasedKeys::skip)),
+              "");
     EXPECT_THAT(read(R"([{"key":"a","flags":0,"value":"one"}])"), asks(1, "base64"));
     EXPECT_THAT(read(R"([{"key":"a","flags":0,"value":"b25l","ttl":1}])"), asks(1, "base64"));
     EXPECT_THAT(read(R"([{"key":"a","flags":0,"value":""},{"key":"b","value":"b25l"}])"), asks(1, "only some"));
@@ -119,19 +139,21 @@ TEST(CliImportThirdPartyFiles, encodings_such_as_latin1_are_decoded_as_their_win
     EXPECT_EQ(as("latin1", "\xFC"), "<k|ü>");
     EXPECT_EQ(as("big5", "\\~\xB3\x5C"), "<k|\\~許>");
     EXPECT_EQ(as("utf8", "ü"), "<k|ü>");
-    EXPECT_THAT(as("shift_jis//", "\\"), warns("<k|¥>", "cp932"));
-    EXPECT_THAT(as("iso-8859-2", "\x80"), HasSubstr("control characters"));
+    EXPECT_EQ(as("shift_jis//", "\\"), "<k|¥>");
+    EXPECT_THAT(as("shift_jisx0213", "\\"), AllOf(StartsWith("the encoding"), HasSubstr("cp932")));
+    EXPECT_THAT(as("iso-8859-2", "\x80"), AllOf(StartsWith("read as"), HasSubstr("iso-8859-2//")));
     EXPECT_THAT(as("latin1", "ü"), AllOf(StartsWith("the input looks like UTF-8"), HasSubstr("windows-1252//")));
     EXPECT_EQ(as("windows-1252//", "ü"), "<k|Ã¼>");
 }
 
-TEST(CliImportThirdPartyFiles, bytes_undefined_in_the_windows_code_page_fall_back_to_the_iso_encoding) {
+TEST(CliImportThirdPartyFiles, bytes_undefined_in_the_windows_code_page_need_the_strict_iso_encoding) {
     const Dialect latin1 = with(&Dialect::encoding, "latin1");
     for (const char byte : std::string("\x81\x8D\x8F\x90\x9D")) {
-        EXPECT_THAT(read(std::string("k,\xFC") + byte + "\n", latin1),
-                    warns(shown("k", std::string("ü\xC2") + byte), "control characters"));
+        const std::string text = std::string("k,\xFC") + byte + "\n";
+        EXPECT_THAT(read(text, latin1), asks(1, "latin1//"));
+        EXPECT_EQ(read(text, with(&Dialect::encoding, "latin1//")), shown("k", std::string("ü\xC2") + byte));
     }
-    EXPECT_THAT(read("k,\x8E\n", with(&Dialect::encoding, "latin5")), StartsWith("<k|\xC2\x8E>"));
+    EXPECT_THAT(read("k,\x8E\n", with(&Dialect::encoding, "latin5")), asks(1, "latin5//"));
     EXPECT_THAT(read("k,\x81\n", with(&Dialect::encoding, "windows-1252")), asks(1, "not valid windows-1252"));
     EXPECT_THAT(read("k,\x81\n", with(&Dialect::encoding, "shift_jis")), asks(1, "not valid cp932"));
 }
@@ -179,7 +201,8 @@ TEST(CliExportFormats, a_tsv_export_is_imported_as_tsv_even_with_a_csv_env_or_ya
 TEST(CliExportFormats, import_by_default_undoes_spreadsheet_formula_escaping_only_in_csv_that_looks_like_an_export) {
     EXPECT_THAT(read("key,value\na,'=1\nb,'tis\n"), warns("<a|=1><b|'tis>", "--no-apostrophes"));
     EXPECT_EQ(read("key,value\na,'=1\n", with(&Dialect::apostrophes, false)), "<a|'=1>");
-    EXPECT_THAT(read("a,'=1\n"), warns("<a|'=1>", "--apostrophes"));
+    EXPECT_THAT(read("a,'=1\n"), asks(1, "--apostrophes"));
+    EXPECT_EQ(read("a,'=1\n", with(&Dialect::apostrophes, true)), "<a|=1>");
 }
 
 RC_GTEST_PROP(CliExportFormats, every_export_format_round_trips_through_import, ()) {

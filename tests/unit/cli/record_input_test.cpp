@@ -130,7 +130,9 @@ TEST(CliImportParser, columns_are_chosen_by_name_or_number) {
     EXPECT_EQ(read(cities, columns("City", "3")), "<Bonn|330000>");
     EXPECT_EQ(read("1,Bonn,330000\n", columns("2", "1")), "<Bonn|1>");
     EXPECT_THAT(read(cities, columns("city", "4")), asks(1, "numbers from 1 to 3"));
-    EXPECT_THAT(read("key,note,value\na,x,1\n"), StartsWith("<a|1> warning: line 2: columns other than"));
+    EXPECT_THAT(read("key,note,value\na,x,1\n"), asks(2, "--columns key,value"));
+    EXPECT_EQ(read("key,note,value\na,x,1\n", columns("key", "value")), "<a|1>");
+    EXPECT_EQ(read(",key,value\n0,a,1\n"), "<a|1>") << "row numbers are not data";
 }
 
 TEST(CliImportParser, ambiguous_or_malformed_csv_is_refused_with_the_line_number) {
@@ -145,7 +147,8 @@ TEST(CliImportParser, ambiguous_or_malformed_csv_is_refused_with_the_line_number
     EXPECT_THAT(read("a, 1\nb, 2\nc,\"3,5\"\n"), asks(1, "--trim"));
     EXPECT_EQ(read("a , 1\nb, \" 2\"\n", with(&Dialect::trim, true)), "<a|1><b| 2>");
     EXPECT_EQ(read("a,b\t1\n", {}, "exported.csv"), "<a,b|1>");
-    EXPECT_THAT(read("a,\"b\t1\"\n", {}, "SAVED.CSV"), StartsWith("<a|b\t1> warning: the file is read as CSV"));
+    EXPECT_THAT(read("a,\"b\t1\"\n", {}, "SAVED.CSV"), asks(1, "--format csv or --format tsv"));
+    EXPECT_EQ(read("a,\"b\t1\"\nc,2\n", {}, "SAVED.CSV"), "<a|b\t1><c|2>");
 }
 
 TEST(CliImportParser, json_numbers_keep_their_digits_and_duplicate_or_null_fields_are_rejected) {
