@@ -321,7 +321,7 @@ def test_importing_an_outdated_keyring_does_not_reactivate_a_retired_encryption_
     def hand_over(sender, recipient, options="", code=0):
         sealed = tmp_path / "sealed"
         sealed.unlink(missing_ok=True)
-        share = f"keyring share {sealed} --to {reader} --with-retired"
+        share = f"keyring share {sealed} --to {reader}"
         shared = json.loads(cluster.loyal(f"{share} --keyring {sender} -w json"))
         cluster.loyal(f"keyring accept {sealed} --fingerprint {shared['fingerprint']} --as reader "
                       f"--keyring {recipient} {options}", code=code)
@@ -339,10 +339,12 @@ def test_importing_an_outdated_keyring_does_not_reactivate_a_retired_encryption_
     rotated = shutil.copy(keyring, tmp_path / "rotated.keyring")
     owner(f"keyring retire {leaked} --yes")
     new = active_key(owner)
-    assert "--with-retired" in warnings_of(f"share {tmp_path / 'plain.sealed'} --to {reader}")
-    assert "omits" not in warnings_of(f"share {tmp_path / 'full.sealed'} --to {reader} --with-retired")
+    assert warnings_of(f"share {tmp_path / 'full.sealed'} --to {reader} --with-retired") == ""
     assert hand_over(partner, keyring) == ([new], new, [leaked])
-    assert hand_over(keyring, partner) == ([leaked, new], new, [])
+    hand_over(keyring, partner, code=2)  # The partner must decide whether to keep the retired key.
+    assert partner.read_bytes() == oldest.read_bytes()
+    assert hand_over(keyring, partner, "--no-retire") == ([leaked, new], new, [])
+    hand_over(shutil.copy(keyring, tmp_path / "without-record.keyring"), partner, "--retire", code=2)
     assert hand_over(keyring, partner, "--retire") == ([new], new, [leaked])
 
     # The record of retired keys also applies if the keyring file is lost.
