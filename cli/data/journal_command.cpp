@@ -60,8 +60,8 @@ Answer<void> check_output_for_position() {
     return {};
 }
 
-Answer<proof::JournalReader> open_journal(const Globals& globals, const JournalOptions& options, client::Client& client,
-                                          const Bytes& prefix, const SavedPosition& saved) {
+Answer<proof::JournalReader> open_journal(const JournalOptions& options, client::Client& client, const Bytes& prefix,
+                                          const SavedPosition& saved) {
     const auto covering = TRY(proof::journal_covering(client, prefix).map_error(failure_of_journal));
     const std::string name = shown_key(text_of(prefix));
     if (covering != prefix && saved.entry.number != 0) {
@@ -78,17 +78,17 @@ Answer<proof::JournalReader> open_journal(const Globals& globals, const JournalO
                                      " has no journal; `loyal rule list` shows the journals, and `loyal rule set "
                                      "PREFIX RULE --journal` starts one");
     }
-    const bool is_denied =
-        !options.keys_only && client.read_sync(kvstore::Range{kvstore::journal_copies_prefix(prefix)}).denied;
-    const auto values = options.keys_only || is_denied ? proof::JournalValues::omitted : proof::JournalValues::included;
+    const auto values = options.keys_only ? proof::JournalValues::omitted : proof::JournalValues::included;
+    if (!options.keys_only && client.read_sync(kvstore::Range{kvstore::journal_copies_prefix(prefix)}).denied) {
+        return refuse(Exit::not_allowed, "not_allowed",
+                      "reading the journal's values needs the permission to read all of " + name +
+                          "; use --as or --key to select another client, or --keys-only with the auditor role");
+    }
     auto reader = proof::JournalReader::open(client, prefix, values);
     if (!reader && reader.error().cause.status == kvstore::Status::denied) {
         return refuse(Exit::not_allowed, "not_allowed",
                       "reading the journal needs the auditor role or permission to read all of " + name +
                           "; use --as or --key to select another client");
-    }
-    if (reader && is_denied) {
-        note_journal(globals, "the values are omitted, because this client may not read them");
     }
     return std::move(reader).map_error(failure_of_journal);
 }
@@ -269,7 +269,7 @@ Answer<Exit> print_journal(const Globals& globals, const JournalOptions& options
         }
         note_journal(globals, "this cluster was restored, and the position is from another cluster ID");
     }
-    const proof::JournalReader reader = TRY(open_journal(globals, options, *connection.client, prefix, saved));
+    const proof::JournalReader reader = TRY(open_journal(options, *connection.client, prefix, saved));
     return JournalFeed(globals, options, connection, keyring, reader, prefix, std::move(saved)).run();
 }
 

@@ -73,14 +73,16 @@ def test_the_journaled_history_of_a_key_still_verifies_after_erasing_another_key
 
 def test_an_auditor_can_prove_a_journal_complete_and_detect_an_entry_lost_in_a_restore(journaled, tmp_path, at_end):
     journaled.loyal("put j/1 secret")
-    first = entries(journaled, "--as audit --full-proof all.proof")
+    assert "--keys-only" in journaled.into_file("journal j/ --as audit --position saved", 5)
+    assert not (tmp_path / "saved").exists()
+    first = entries(journaled, "--as audit --keys-only --full-proof all.proof")
     assert changes(first) == [("rule", None), ("put", None)] and b"secret" not in (tmp_path / "all.proof").read_bytes()
     assert "entries 1 to 2 of j/, with 0 erasures (complete" in journaled.loyal("verify all.proof")
     assert entries(journaled, "--limit 1 --full-proof part.proof")[0]["hash"] == first[1]["previous"]
     assert "later ones may exist" in journaled.loyal("verify part.proof")
     journaled.loyal("backup old.lkv")
     journaled.loyal("put j/2 1200")
-    [lost] = entries(journaled, "--as audit --after all.proof --proof lost.proof")
+    [lost] = entries(journaled, "--as audit --keys-only --after all.proof --proof lost.proof")
     restored = restore(journaled, "old", at_end)
     assert "entry 3 is missing" in restored.loyal("journal j/ --after lost.proof", 6)
     restored.loyal("put j/2 12")
@@ -153,7 +155,7 @@ def test_the_sqlite_example_mirrors_journaled_keys_and_removes_erased_values_fro
 
 def test_the_sqlite_example_copies_an_auditors_entries_without_values(journaled, tmp_path):
     journaled.loyal("put j/1 personal")
-    assert list(sqlite_copy(tmp_path, "--as audit").execute("SELECT * FROM records")) == [("j/1", None)]
+    assert list(sqlite_copy(tmp_path, "--as audit --keys-only").execute("SELECT * FROM records")) == [("j/1", None)]
 
 
 def test_partial_erasures_are_not_reported_as_complete(journaled, tmp_path):
@@ -197,7 +199,7 @@ def test_exported_lines_verify_offline_unless_any_field_or_line_was_changed(jour
     journaled.loyal("journal j/ --keys-only --proof early.proof")
     journaled.loyal("propose erase j/1")
     lines = entries(journaled, "--verifiable --keyring ring --proof a.proof")
-    without_salts, audited = entries(journaled, "--keyring ring"), entries(journaled, "--as audit")
+    without_salts, audited = entries(journaled, "--keyring ring"), entries(journaled, "--as audit --keys-only")
     journaled.loyal("cluster down")
 
     def verify(copy, code, options="a.proof --keyring ring"):
