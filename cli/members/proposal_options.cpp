@@ -10,11 +10,15 @@ void add_within(CLI::App* command, std::string& within) {
         ->capture_default_str();
 }
 
-void add_yes(CLI::App* command, bool& yes) {
-    command->add_flag(
-        "--yes", yes,
+void add_yes(CLI::App* command, ChangeChoice& choice) {
+    CLI::Option* yes = command->add_flag(
+        "--yes", choice.yes,
         "Approve without asking for confirmation; required if standard input is not a terminal. It needs at least 32 "
         "digits of the ID");
+    command->add_flag("--repeat", choice.repeat, "Approve a put even if the key has already been given its value")
+        ->needs(yes);
+    command->add_flag("--narrow", choice.narrow, "Succeed even if another grant still gives a revoked access")
+        ->needs(yes);
 }
 
 void add_no_wait(CLI::App* command, bool& no_wait) {

@@ -7,8 +7,9 @@
 namespace loyal::cli {
 
 void add_within(CLI::App* command, std::string& within);
+// Adds --yes, and the options that accept what the confirmation prompt would have warned of.
+void add_yes(CLI::App* command, ChangeChoice& choice);
 // Adds --no-wait, and explains the exit codes in the help text.
-void add_yes(CLI::App* command, bool& yes);
 void add_no_wait(CLI::App* command, bool& no_wait);
 
 }  // namespace loyal::cli

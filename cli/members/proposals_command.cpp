@@ -90,7 +90,7 @@ void add_decisions(CLI::App& group, CommandContext& context) {
         return command;
     };
     CLI::App* command = add("approve", "Approve a proposal\nIt shows the proposal, and asks for confirmation");
-    add_yes(command, choice->yes);
+    add_yes(command, *choice);
     add_no_wait(command, choice->no_wait);
     when_chosen(command, context, [&context, choice] { return approve_change(context.globals, *choice); });
 

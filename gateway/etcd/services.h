@@ -54,7 +54,7 @@ namespace loyal::gateway {
 [[nodiscard]] Reply<void> serve_proposals(Backend& backend, const CallPtr& call,
                                           const etcd::ProposalListRequest& request);
 [[nodiscard]] Reply<void> serve_proposal(Backend& backend, const CallPtr& call, const etcd::ProposalRequest& request);
-[[nodiscard]] Reply<void> serve_approve(Backend& backend, const CallPtr& call, const etcd::ProposalRequest& request);
+[[nodiscard]] Reply<void> serve_approve(Backend& backend, const CallPtr& call, const etcd::ApproveRequest& request);
 [[nodiscard]] Reply<void> serve_withdraw(Backend& backend, const CallPtr& call, const etcd::ProposalRequest& request);
 [[nodiscard]] Reply<void> serve_reject(Backend& backend, const CallPtr& call, const etcd::ProposalRequest& request);
 [[nodiscard]] Reply<void> serve_records(Backend& backend, const CallPtr& call, const etcd::RecordRangeRequest& request);

@@ -107,6 +107,10 @@ def test_proposing_the_value_that_a_key_already_has_needs_the_field_repeat(users
     assert [user("propose", **again, repeat=True)["state"] for user in (alice, bob)] == ["proposed", "done"]
     assert alice("propose", **again)["state"] == "done" and alice.stored()["version"] == "2"
 
+    third = alice("propose", **PAYMENT, mod_revision=alice.stored()["mod_revision"], repeat=True)["id"]
+    assert '"repeat": true' in bob("approve", 412, id=third) and bob.pending() == [third]
+    assert bob("approve", id=third, repeat=True)["state"] == "done"
+
 
 def test_a_proposal_that_lost_to_a_rival_stays_stale_after_its_key_is_deleted_and_compacted(cluster, users):
     alice, bob = users(alice=ON, bob=ON)

@@ -69,7 +69,8 @@ def test_suspensions_proposals_and_former_approvers_end_an_access_in_a_governed_
     shown = a.loyal("propose revoke ex read --prefix a/f --no-wait", 1)
     assert "gives ex read on keys that begin with a/." in shown
     assert "--yes needs the ID" in b.loyal("members approve --yes", 2)
-    assert "gives ex read" in b.loyal(f"{approval_of(shown)} --no-wait", 4)
+    assert "gives ex read" in b.loyal(f"{approval_of(shown)} --no-wait", 1)
+    b.loyal(f"{approval_of(shown)} --narrow --no-wait", 4)
     a.loyal("propose revoke ex read --prefix a/f --narrow --no-wait", 4)
     assert "has taken effect" in c.loyal("propose revoke ex read --prefix a/f", 1)
 
