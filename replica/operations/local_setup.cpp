@@ -23,7 +23,7 @@ constexpr std::int64_t day_s = 86'400, warned_days = 14;
 
 Result<crypto::Digest> read_token(const fs::path& file) {
     std::array<std::uint8_t, 2 * token_bytes_max> buffer{};
-    const std::size_t size = TRY(read_file(file, buffer, Secrecy::open_to_all));
+    const std::size_t size = TRY(read_file(file, buffer, Secrecy::owner_only));
     const std::string_view token = without_outer_whitespace(text_of(ByteView(buffer).first(size)));
     const auto invalid = [&file](const std::string& problem) {
         return fail(Errc::invalid_argument, fmt::format("the token in {} {}; generate one with `openssl rand -hex 32`",
@@ -123,7 +123,7 @@ std::shared_ptr<const HttpAccess> read_http_access(LocalSetup& setup) {
                 return tls.verify_clients(file, net::TlsContext::ClientCertificate::if_shown);
             });
     }
-    files.use_secret("[http] token_file", settings.token_file, [&](const fs::path& file) {
+    files.use("[http] token_file", settings.token_file, FatalCode::key, [&](const fs::path& file) {
         return read_token(file).map([&](const crypto::Digest& token) { access->token = token; });
     });
     return access;
@@ -181,12 +181,7 @@ void check_http_security(LocalSetup& setup, const config::ReplicaEntry& own, con
         has_tls     ? "authentication"
         : has_login ? "TLS"
                     : "TLS or authentication");
-    // A cluster.toml from before http_listen existed only gets a warning, unless a token would be sent in cleartext.
-    if (chosen.empty() && own.http_listen.empty() && !has_login) {
-        setup.warnings.push_back(problem_text(setup.file, {0, text}));
-    } else {
-        setup.errors.push_back({FatalCode::config, problem_text(setup.file, {settings.http_listen_line, text})});
-    }
+    setup.errors.push_back({FatalCode::config, problem_text(setup.file, {settings.http_listen_line, text})});
 }
 
 std::optional<std::int64_t> key_expiry(const config::LocalSettings& settings, const fs::path& key) {

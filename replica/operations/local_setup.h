@@ -34,8 +34,7 @@ struct LocalSetup {
 // Returns the address that the HTTP port binds. `chosen` is the `listen` value in the [http] table of the per-host
 // settings file, or empty if that is not set.
 [[nodiscard]] std::string http_host_of(const config::ReplicaEntry& own, const std::string& chosen);
-// Adds an error or a warning to `setup` if HTTP would listen on a non-loopback address without both TLS and
-// authentication.
+// Adds an error to `setup` if HTTP would listen on a non-loopback address without both TLS and authentication.
 void check_http_security(LocalSetup& setup, const config::ReplicaEntry& own, const std::string& chosen);
 
 // Returns the Unix time in seconds at which the replica's key is due for rotation. That is the key file's modification

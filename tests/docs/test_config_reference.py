@@ -95,5 +95,6 @@ def test_the_documented_example_of_a_per_host_config_file_loads_and_sets_every_k
     run("openssl req -x509 -newkey ed25519 -nodes -subj /CN=example -days 30 "
         f"-keyout {http['key_file']} -out {http['certificate_file']}", cwd=cluster)
     (cluster / http["client_ca_file"]).write_text((cluster / http["certificate_file"]).read_text())
+    (cluster / http["token_file"]).touch(0o600)
     (cluster / http["token_file"]).write_text(run("openssl rand -hex 32"))
     assert "replica-0.local.toml" in check_local_file(cluster, example(LOCAL_PAGE), 0)

@@ -21,6 +21,7 @@ def test_the_preflight_check_reports_every_config_error_with_its_line_number_and
              edit(file, f"client_port = {cluster.founder(2)['client_port']}", "client_port = 0")]
     for name in ("a", "b"):
         certificate(folder, name)
+    (folder / "token").touch(0o600)
     (folder / "token").write_text("short\n")
     Local(cluster).file.write_text('[http]\ncertificate_file = "a.pem"\nkey_file = "b.key"\ntoken_file = "token"\n'
                                    '[audit]\nfile = "audit.jsonl"\nprefix = "a"\n')

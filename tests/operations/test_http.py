@@ -18,6 +18,7 @@ def down(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, up=False)
     for name, authority in {"ca": "", "stranger": "", "server": "ca", "client": "ca"}.items():
         certificate(cluster.folder, name, authority)
+    (cluster.folder / "token").touch(0o600)
     (cluster.folder / "token").write_text(f"\ufeff{TOKEN} \t\r\n", encoding="utf-8")  # as an editor may save it
     return cluster
 
@@ -118,7 +119,7 @@ def test_stalled_tls_handshakes_are_closed(down, at_end):
     assert {each.recv(1) for each in stalled} == {b""}
 
 
-def test_non_loopback_http_requires_tls_and_authentication_unless_a_legacy_cluster_toml_configures_it(down, tmp_path):
+def test_non_loopback_http_requires_tls_and_authentication_with_a_private_token(down, tmp_path):
     assert "http_listen" not in (down.folder / "cluster.toml").read_text(), "release 2c1d6a4 would refuse it"
     run(f"loyal cluster init {tmp_path}/far --hosts a.example,b.example,c.example,d.example")
     assert (tmp_path / "far/cluster.toml").read_text().count('http_listen = "127.0.0.1"') == 4
@@ -134,11 +135,13 @@ def test_non_loopback_http_requires_tls_and_authentication_unless_a_legacy_clust
     assert "without authentication" in check(TLS + everywhere, 2)
     assert "HTTP on 0.0.0.0" in check(TLS + everywhere + token, 0)
     edit(down.folder / "cluster.toml", 'listen = "127.0.0.1"', 'listen = "0.0.0.0"')
-    said = check("", 0)
-    assert "HTTP on 0.0.0.0" in said and "non-loopback address" in said
+    assert "non-loopback address 0.0.0.0" in check("", 2)
+    assert "HTTP on 127.0.0.1" in check('[http]\nlisten = "127.0.0.1"\n', 0)
     check("[http]\n" + token, 2)
     edit(down.folder / "cluster.toml", 'listen = "0.0.0.0"', 'listen = "127.0.0.1"\nhttp_listen = "0.0.0.0"')
     check("", 2)
+    (down.folder / "token").chmod(0o644)
+    assert "chmod 600" in check(TLS + token, 5)
 
 
 def test_the_http_server_binds_its_own_configured_address(down, at_end):
