@@ -11,7 +11,7 @@ loyal_library(loyal_consensus
         core/suspicion.cpp core/unanimity.cpp core/view_changes.cpp core/vote_set.cpp core/voter.cpp
         core/voting_start.cpp core/distances.cpp core/ranking.cpp
         core/turnaround.cpp core/range_scheduler.cpp core/fetch/block_source.cpp core/fetch/fetched_blocks.cpp
-        core/fetch_budget.cpp core/leases/lease_timer.cpp core/leases/gap_witness.cpp
+        core/fetch_budget.cpp core/leases/lease_timer.cpp
         any_epoch.cpp policy.cpp
     PUBLIC loyal_base loyal_crypto)
 # In an object file of its own, this file is not linked into a test program that defines its only function itself.

@@ -148,15 +148,7 @@ class Core {
     // Reports how long this host takes to handle a request, in percent of the time that rule T7 assumes.
     void host_slowdown(std::uint64_t percent);
 
-    // ---- The time of leases (rules H7 and H8)
-    // Reports that the local clock has stepped. Call it before the next ClockReading.
-    void clock_stepped();
-    // Reports that the local clock has gained this much on real time, because it is approaching a later wall clock.
-    void clock_gained(std::uint64_t gained_us);
-    // Returns the time since which this replica has seen neither an outage nor a clock step.
-    [[nodiscard]] std::uint64_t calm_since_ms() const;
-    // Reports a peer's claim that it saw no outage and no clock step between these two readings of its clock.
-    void peer_was_calm(ReplicaIndex peer, std::uint64_t since_ms, std::uint64_t until_ms);
+    // ---- The time of leases (rule H7)
     // Reports that requests are stuck before they reach the core, for example behind a stalled disk.
     void report_outage();
     // Makes a primary propose the deferred block early.

@@ -1,8 +1,7 @@
-// A gap is the time between the timestamps of a block and its parent. At cluster feature version 8, the primary marks
-// how much of it counts for leases and the retention, and the voters check the mark (protocol rule H8).
+// A gap is the time between the timestamps of a block and its parent. A block of cluster feature version 8 has a mark
+// that says how much of its gap counts for leases and the retention (protocol rule H8). Such blocks are only replayed.
 //
-// The mark is the counter of the block's timestamp, which is otherwise unused when the milliseconds advance. Released
-// clients decode headers, and would reject a new field or flag.
+// The mark is the counter of the block's timestamp, which is otherwise unused when the milliseconds advance.
 #pragma once
 
 #include <cstdint>

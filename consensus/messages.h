@@ -373,8 +373,6 @@ struct ClockAnswer {
     std::uint64_t sent_us = 0;
     // The responder's system clock at `sent_us` (protocol rule H6), or 0 if it is unknown.
     std::uint64_t system_us = 0;
-    // The responder has seen neither an outage nor a clock step since this time (H8). Releases up to 0.4.0 leave it 0.
-    std::uint64_t calm_since_ms = 0;
 };
 
 // ---- Recovery of a replica that has lost its record of its votes (docs/internals/protocol/recovery.md)

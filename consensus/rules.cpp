@@ -10,7 +10,7 @@ const std::vector<std::string>& rule_switches() {
         "B3", "B3-bytes", "C2", "C2-copy", "C2-readmit", "C2-room", "C4", "C6", "D1", "D3", "G12", "G2", "G5",
         "G5-wait", "G8-echo", "G8-end", "G8-folder", "H1-parent", "H2", "H2-announced", "H3", "H4-kept", "H5-margin",
         "H6", "H7", "H7-adopt", "H7-all", "H7-committed", "H7-complete", "H7-credit", "H7-early", "H7-monotonic",
-        "H7-unknown", "H8",
+        "H7-unknown",
         "L1", "L2", "L2-transfer", "L3", "L4", "L4-once", "L5",
         "N10", "N10-arrives", "N10-asked", "N10-behind",
         "N10-budget", "N10-gap", "N10-transit", "N10-wanted", "N2-rules", "N3-birth", "N3-equal", "N3-rules",

@@ -301,9 +301,8 @@ class MessageVerifier::Builder {
     }
 
     static Result<ClockAnswer> build(ClockAnswer message) {
-        const auto [probe_us, received_us, sent_us, system_us, calm_since_ms] = message;
-        return ClockAnswer{claimed(probe_us), claimed(received_us), claimed(sent_us), claimed(system_us),
-                           claimed(calm_since_ms)};
+        const auto [probe_us, received_us, sent_us, system_us] = message;
+        return ClockAnswer{claimed(probe_us), claimed(received_us), claimed(sent_us), claimed(system_us)};
     }
 
  private:

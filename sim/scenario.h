@@ -345,8 +345,6 @@ struct Scenario {
     bool checks_traffic = false;
     // If true, the run fails as soon as a request has been pending for longer than request_wait_max().
     bool checks_waits = false;
-    // If true, leases must also expire on time before feature version 9, which does not promise that.
-    bool checks_old_leases = false;
     // If true, the Byzantine replicas state as little elapsed time as they can, and defer no block (rule H7).
     bool traitors_withhold_time = false;
     // The speed of their monotonic clocks. A faster clock makes them state time that has not passed.

@@ -421,7 +421,7 @@ class World final : private ClientWorld {
     ViewChangeChecker view_changes_{scenario_, disturbances_};
     LatencyChecker latency_{scenario_, disturbances_};
     BoundChecker bound_{scenario_, disturbances_};
-    LeaseChecker leases_{scenario_.window, scenario_.checks_old_leases};
+    LeaseChecker leases_{scenario_.window};
     TrafficChecker traffic_;
     std::optional<CalmTail> tail_;
     Endurance endurance_;

@@ -76,7 +76,7 @@ NUMBERS(Heartbeat, entered, promised, committed, prepared, hears, part, executio
 ONLY_NUMBERS(PeerFrame, pre_vote, PreVote, new_view)
 ONLY_NUMBERS(PeerFrame, pre_vote_grant, PreVoteGrant, new_view)
 NUMBERS(ClockProbe, sent_us)
-ONLY_NUMBERS(PeerFrame, clock_answer, ClockAnswer, probe_us, received_us, sent_us, system_us, calm_since_ms)
+ONLY_NUMBERS(PeerFrame, clock_answer, ClockAnswer, probe_us, received_us, sent_us, system_us)
 ONLY_NUMBERS(PeerFrame, recover, Recover, nonce)
 NUMBERS(RecoverAck, nonce, proven)
 

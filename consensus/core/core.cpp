@@ -66,30 +66,12 @@ void Core::host_slowdown(std::uint64_t percent) {
     dispatcher_->host_slowdown(percent);
 }
 
-void Core::clock_stepped() {
-    dispatcher_->gaps().clock_stepped();
-}
-
-void Core::clock_gained(std::uint64_t gained_us) {
-    dispatcher_->gaps().clock_gained(gained_us);
-}
-
-std::uint64_t Core::calm_since_ms() const {
-    return dispatcher_->gaps().calm_since_ms();
-}
-
-void Core::peer_was_calm(ReplicaIndex peer, std::uint64_t since_ms, std::uint64_t until_ms) {
-    dispatcher_->gaps().peer_was_calm(peer, since_ms, until_ms);
-}
-
 void Core::report_outage() {
     dispatcher_->lease_timer().outage();
-    dispatcher_->gaps().outage();
 }
 
 void Core::request_tick() {
     dispatcher_->lease_timer().request_tick();
-    dispatcher_->gaps().request_tick();
 }
 
 bool Core::is_lease_time_stale() const {

@@ -23,7 +23,6 @@ Core::Dispatcher::Dispatcher(const Setup& setup, const Recovered& recovered, Vot
       turnaround_(setup_, distances_),
       lease_timer_({setup_.quorum, setup_.crash_mode, setup_.options.heartbeat_ms, setup_.rules},
                    [this](const BlockRef& block) { return chain_.tree().header(block); }),
-      gaps_(setup_.quorum.n, setup_.quorum.q, setup_.options.self),
       ranking_(setup_, distances_),
       catch_up_(setup_, distances_),
       fetch_budget_(setup_, distances_, chain_.committed().height),
@@ -100,10 +99,7 @@ void Core::Dispatcher::dispatch(const Input& input) {
                        catch_up_.set_verifying(tick.is_verifying_proposal);
                        on_tick();
                    },
-                   [&](const ClockReading& reading) {
-                       wall_ms_ = reading.wall_ms;
-                       gaps_.clock(wall_ms_);
-                   },
+                   [&](const ClockReading& reading) { wall_ms_ = reading.wall_ms; },
                    [&](const Persisted& persisted) { on_persisted(persisted.id); },
                    [&](const Executed& result) { on_executed(result); },
                    [&](const CheckpointReady& ready) {

@@ -16,7 +16,6 @@
 //   Pacemaker       all timeouts
 //   Turnaround      how quickly the primary proposes requests
 //   LeaseTimer      how much time each block counts for leases
-//   GapWitness      the same at cluster feature version 8
 //   Ranking         which primaries get a trial or are skipped
 //   CatchUp         fetching missing blocks
 //   FetchBudget     how much each peer may fetch from this replica
@@ -39,7 +38,6 @@
 #include "consensus/core/feature_versions.h"
 #include "consensus/core/fetch_budget.h"
 #include "consensus/core/journal.h"
-#include "consensus/core/leases/gap_witness.h"
 #include "consensus/core/leases/lease_timer.h"
 #include "consensus/core/outbox.h"
 #include "consensus/core/pacemaker.h"
@@ -71,7 +69,6 @@ class Core::Dispatcher {
     void relays_queued(std::size_t bytes);
     void host_slowdown(std::uint64_t percent) { turnaround_.host_slowdown(percent); }
     [[nodiscard]] LeaseTimer& lease_timer() { return lease_timer_; }
-    [[nodiscard]] GapWitness& gaps() { return gaps_; }
     [[nodiscard]] bool is_lease_time_stale() const;
     [[nodiscard]] ReadTarget read_target() const { return voter_.read_target(); }
     [[nodiscard]] bool is_executed(const BlockRef& block) const;
@@ -97,7 +94,6 @@ class Core::Dispatcher {
     void hold_proposal(const BlockPtr& block);
     [[nodiscard]] bool may_propose() const;
     [[nodiscard]] Proposals::Place next_place() const;
-    [[nodiscard]] GapWitness::Parent gap_parent() const;
     [[nodiscard]] bool confirms_time(const Header& header, const Proposals::Place& place) const;
     void follow_head();
     void propose();
@@ -201,13 +197,11 @@ class Core::Dispatcher {
     [[nodiscard]] bool times_primary() const;
     void send_padded_probes();
     void check_primary();
-    void watch_for_outage(bool waits);
     [[nodiscard]] Pacemaker::ViewFacts view_facts() const;
     void check_view_change_timer();
     void help_amnesiacs();
     void resend();
     void heartbeat();
-    [[nodiscard]] bool reports_lease_time() const;
     void report_idle_time();
     [[nodiscard]] Heartbeat make_heartbeat();
     void on_heartbeat(MemberIndex from, const Heartbeat& message);
@@ -226,7 +220,6 @@ class Core::Dispatcher {
     Pacemaker pacemaker_;
     Turnaround turnaround_;
     LeaseTimer lease_timer_;
-    GapWitness gaps_;
     Ranking ranking_;
     CatchUp catch_up_;
     FetchBudget fetch_budget_;

@@ -8,16 +8,6 @@
 #include "consensus/core/dispatcher.h"
 
 namespace loyal::consensus {
-namespace {
-
-// A deferred block may be proposed as early as if it had not been deferred (H8).
-void allow_early_tick(Proposals::Place& place, const GapWitness::Parent& parent) {
-    if (parent.is_deferred && place.due) {
-        place.due = std::min(*place.due, Hlc(parent.hlc.wall_ms() + limits::lease_tick_ms, 0));
-    }
-}
-
-}  // namespace
 
 void Core::Dispatcher::on_submitted(const Envelope& envelope, std::optional<ReplicaIndex> relayed_by,
                                     const std::optional<Principal>& principal) {
@@ -78,22 +68,9 @@ Proposals::Place Core::Dispatcher::next_place() const {
     return place;
 }
 
-GapWitness::Parent Core::Dispatcher::gap_parent() const {
-    const Header* header = chain_.tree().header(voter_.head());
-    if (header == nullptr) {
-        return {};
-    }
-    const auto due = chain_.due_after(header->height);
-    return {header->hlc, due || header->height > chain_.executed(),
-            due && gap_mark_of(header->hlc, *due, header->execution_rules) == GapMark::witnessed};
-}
-
 bool Core::Dispatcher::is_lease_time_stale() const {
-    if (const auto wait_ms = chain_.wait_after(voter_.head().height)) {
-        return lease_timer_.is_stale(*wait_ms);
-    }
-    const GapWitness::Parent parent = gap_parent();
-    return parent.is_deferred && wall_ms_ > parent.hlc.wall_ms() + limits::lease_tick_ms;
+    const auto wait_ms = chain_.wait_after(voter_.head().height);
+    return wait_ms && lease_timer_.is_stale(*wait_ms);
 }
 
 // A replica that cannot vote, for example because it has left the view alone (V1), still commits blocks while its
@@ -108,10 +85,7 @@ void Core::Dispatcher::follow_head() {
 // Returns true if this replica agrees with the elapsed time that a proposal counts for leases. In crash mode the
 // primary is trusted not to state more time than has passed on its own clock, which is all that the lease margin needs.
 bool Core::Dispatcher::confirms_time(const Header& header, const Proposals::Place& place) const {
-    if (header.execution_rules < feature_version_elapsed_time) {
-        return gaps_.confirms(gap_parent(), header) || !setup_.rules.has("H8");
-    }
-    return setup_.crash_mode ||
+    return setup_.crash_mode || header.execution_rules < feature_version_elapsed_time ||
            lease_timer_.confirms(stated_elapsed_ms(place.parent_header->hlc, header.hlc), place.wait_ms.has_value());
 }
 
@@ -128,13 +102,8 @@ void Core::Dispatcher::propose() {
     }
     while (may_propose()) {
         Proposals::Place place = next_place();
-        const GapWitness::Parent parent = gap_parent();
         follow_head();
         place.elapsed_ms = lease_timer_.to_state(place.wait_ms);
-        place.mark = gaps_.mark(parent);
-        if (gaps_.wants_tick(parent)) {
-            allow_early_tick(place, parent);
-        }
         const bool needs_lock =
             !setup_.crash_mode && place.parent == setup_.genesis && amnesia_.somebody_recovers(tick_);
         const bool ends = !place.decision && (needs_lock || pacemaker_.tenure_over(voter_.blocks_of_view()));
@@ -162,7 +131,6 @@ void Core::Dispatcher::propose() {
         if (feature_versions_.is_birth(place.parent.height)) {
             feature_versions_.proposed_first_block();
         }
-        gaps_.proposed(parent, block->header);
         accept(block);
         if (proposals_.needs_announcement()) {
             Heartbeat announcement = make_heartbeat();
@@ -224,9 +192,7 @@ Height Core::Dispatcher::hold_floor() const {
 
 void Core::Dispatcher::accept_held() {
     while (voter_.in_view() && voter_.base_ready() && !chain_.halted() && proposals_.holds_next_to(voter_.head())) {
-        Proposals::Place place = next_place();
-        const GapWitness::Parent parent = gap_parent();
-        allow_early_tick(place, parent);
+        const Proposals::Place place = next_place();
         follow_head();
         const auto next = proposals_.next(place, wall_ms_);
         if (!next || ((next->needs_certificate || !confirms_time(next->block->header, place)) &&
@@ -236,9 +202,10 @@ void Core::Dispatcher::accept_held() {
         LOYAL_ASSERT(place.parent_header != nullptr && place.parent_header->hlc < next->block->header.hlc,
                      "I11: an accepted proposal must be later than its parent");
         if (const Header& header = next->block->header; header.execution_rules >= feature_version_elapsed_time) {
-            lease_timer_.accepted(stated_elapsed_ms(parent.hlc, header.hlc), place.wait_ms || parent.is_timed);
-        } else {
-            gaps_.accepted(parent, header);
+            // Until the parent is executed, the state may turn out to wait for some time.
+            const Height parent = place.parent.height;
+            const bool is_timed = place.wait_ms || chain_.due_after(parent) || parent > chain_.executed();
+            lease_timer_.accepted(stated_elapsed_ms(place.parent_header->hlc, header.hlc), is_timed);
         }
         accept(next->block);
         if (times_primary()) {
@@ -508,7 +475,6 @@ void Core::Dispatcher::commit(const BlockRef& block, std::optional<Certificate> 
     turnaround_.committed(block.height, instant());
     ranking_.committed();
     lease_timer_.committed();
-    gaps_.committed();
     view_changes_.cancel_pre_vote();
     execute_committed();
     for (const Header& header : headers) {

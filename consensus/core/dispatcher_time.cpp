@@ -104,7 +104,7 @@ void Core::Dispatcher::send_padded_probes() {
 
 void Core::Dispatcher::check_primary() {
     if (!voter_.in_view()) {
-        watch_for_outage(true);
+        lease_timer_.tick(true, proposals_.pool().size() > 0);
         return;
     }
     // Covers the case in which the END block was committed before this replica entered the view.
@@ -113,13 +113,13 @@ void Core::Dispatcher::check_primary() {
         return;
     }
     const Pacemaker::ViewFacts facts = view_facts();
-    watch_for_outage(facts.has_work);
+    lease_timer_.tick(facts.has_work, proposals_.pool().size() > 0);
     if (facts.executing || facts.catches_up) {
         turnaround_.busy();
     }
     if (const char* why = pacemaker_.why_leave(facts, tick_)) {
         time_out(why);
-    } else if ((lease_timer_.is_time_withheld() || gaps_.is_time_withheld()) && !setup_.crash_mode) {
+    } else if (lease_timer_.is_time_withheld() && !setup_.crash_mode) {
         time_out("the primary withholds lease time");
     } else if (!rotate()) {
         withdraw_complaint();
@@ -128,11 +128,6 @@ void Core::Dispatcher::check_primary() {
             ranking_.proved(voter_.primary());
         }
     }
-}
-
-void Core::Dispatcher::watch_for_outage(bool waits) {
-    lease_timer_.tick(waits, proposals_.pool().size() > 0);
-    gaps_.tick(waits, proposals_.pool().size() > 0);
 }
 
 // The progress, slowness and fairness timeouts (T1, T7, T5) are suspended while w peers, and so at least one correct
@@ -225,18 +220,11 @@ void Core::Dispatcher::resend() {
 
 void Core::Dispatcher::heartbeat() {
     const Height committed = chain_.committed().height;
-    if (!pacemaker_.heartbeat_due(may_propose(), committed, tick_) &&
-        !(lease_timer_.owes_report() && reports_lease_time())) {
+    if (!pacemaker_.heartbeat_due(may_propose(), committed, tick_) && !lease_timer_.owes_report()) {
         return;
     }
     pacemaker_.heartbeat_sent(committed, tick_);
     out_.send(std::nullopt, make_heartbeat());
-}
-
-// The block that activates feature version 9 states a deferred gap, so the reports begin one version earlier.
-bool Core::Dispatcher::reports_lease_time() const {
-    const Header* header = chain_.tree().header(voter_.head());
-    return header == nullptr || header->height.value == 0 || header->execution_rules >= feature_version_lease_time;
 }
 
 // Sends a heartbeat ahead of a VIEW-CHANGE, so that a new primary that has just restarted learns how much elapsed time
@@ -251,9 +239,7 @@ Heartbeat Core::Dispatcher::make_heartbeat() {
     Heartbeat beat{voter_.entered(), voter_.promised(), committed_to_report(), voter_.head().height};
     feature_versions_.committed(chain_.tree().header(chain_.committed()));
     beat.execution_rules = feature_versions_.version_report(tick_).packed();
-    if (reports_lease_time()) {
-        lease_timer_.add_report(beat);
-    }
+    lease_timer_.add_report(beat);
     return beat;
 }
 

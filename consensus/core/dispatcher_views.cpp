@@ -27,10 +27,8 @@ void Core::Dispatcher::start_view_change(View view, ViewChangeReason why) {
     const bool by_plan = voter_.view_ends() || amnesia_.somebody_recovers(tick_);
     rank_turn(why);
     if (voter_.in_view()) {
-        const bool has_proposal = voter_.head().height > chain_.committed().height || proposals_.holds_any();
         lease_timer_.left_view(voter_.view_ends());
         report_idle_time();
-        gaps_.left_view(has_proposal && !(voter_.view_ends() && why == ViewChangeReason::joined));
     }
     pacemaker_.left_view(why, voter_.entered(), voter_.promised(), by_plan);
     ranking_.promised(view, tick_ + pacemaker_.progress_ticks(view));

@@ -120,8 +120,6 @@ BlockPtr Proposals::propose(const Place& place, Height settled, bool ends, Insta
     header.execution_rules = std::max(parent.execution_rules, place.feature_version);
     if (header.execution_rules >= feature_version_elapsed_time) {
         header.hlc = timestamp_stating(parent.hlc, now.wall_ms, place.elapsed_ms);
-    } else if (header.execution_rules == feature_version_lease_time && gap_ms_between(parent.hlc, *hlc) > 0) {
-        header.hlc = marked(hlc->wall_ms(), place.mark);
     }
     crypto::Signature signature;
     if (!setup_.crash_mode) {

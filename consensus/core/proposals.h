@@ -60,9 +60,8 @@ class Proposals {
         // already uses the newest version that this replica supports, or the next block is the first block of a new
         // cluster.
         bool may_upgrade = false;
-        // What this replica proposes to count for leases: the elapsed time (protocol rule H7), or a mark (H8).
+        // The elapsed time that this replica proposes to count for leases (protocol rule H7).
         std::uint64_t elapsed_ms = 0;
-        GapMark mark = GapMark::none;
         [[nodiscard]] bool upgrades(std::uint8_t version) const {
             return may_upgrade && parent_header != nullptr && version > parent_header->execution_rules;
         }

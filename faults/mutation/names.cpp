@@ -52,7 +52,7 @@ constexpr MemberName member_names[] = {
     MEMBERS(consensus::PreVote, new_view)
     MEMBERS(consensus::PreVoteGrant, new_view)
     MEMBERS(consensus::ClockProbe, sent_us)
-    MEMBERS(consensus::ClockAnswer, probe_us, received_us, sent_us, system_us, calm_since_ms)
+    MEMBERS(consensus::ClockAnswer, probe_us, received_us, sent_us, system_us)
     MEMBERS(consensus::Echo, vote, view_change, settings)
     MEMBERS(consensus::Recover, nonce)
     MEMBERS(consensus::RecoverAck, nonce, proven, new_view, view_changes)

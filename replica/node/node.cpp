@@ -12,8 +12,6 @@ namespace {
 
 // Clients assume that the cluster's time advances, so they are told this often while it does not (C4).
 constexpr std::uint64_t standstill_notice_ms = 60'000;
-// A smaller lead of the wall clock is noise between two readings.
-constexpr std::int64_t slewing_lead_us_min = 1'000;
 
 // Correct clocks are within half of PRECISION of real time, so that any two are within it (rule H2).
 ClockSyncOptions clock_options(const NodeState& state) {
@@ -363,8 +361,7 @@ bool Node::on_clock_message(consensus::ReplicaIndex from, const consensus::PeerM
             return false;
         }
         const std::uint64_t own_us = port_.wall_us();
-        if (auto answer = clocks_.probed(from, *probe, own_us, port_.system_lead_us())) {
-            answer->calm_since_ms = core_->calm_since_ms();
+        if (const auto answer = clocks_.probed(from, *probe, own_us, port_.system_lead_us())) {
             peers_.send(from, *answer);
         } else {
             rejected_.add("too many clock probes");
@@ -375,7 +372,6 @@ bool Node::on_clock_message(consensus::ReplicaIndex from, const consensus::PeerM
         if (const auto elapsed_us = clocks_.answered(from, *answer, port_.wall_us());
             elapsed_us && !state_.is_guest()) {
             peers_.quorum_first().round_trip(from, *elapsed_us);
-            core_->peer_was_calm(from, answer->calm_since_ms, answer->sent_us / 1'000);
             step(consensus::RoundTrip{from, *elapsed_us});
         }
         return true;
@@ -393,9 +389,6 @@ void Node::compare_clocks() {
     const std::int64_t lead_us = port_.system_lead_us().value_or(0);
     const bool has_lasted = clocks_.track_agreement(lead_us) >= clock_agreement_ms;
     const ClockStep kind = clock_step();
-    if (lead_us > slewing_lead_us_min && kind != ClockStep::unconfirmed) {
-        core_->clock_gained(state_.options.core.tick_ms * 1'000 / SlewedClock::slew_divisor);
-    }
     if (kind == ClockStep::automatic && (has_lasted || clocks_.peers_have_stepped(lead_us))) {
         step_clock();
     }
@@ -437,7 +430,6 @@ std::int64_t Node::step_clock() {
     stepped_from_ms_ = std::max(stepped_from_ms_ + monotonic_ms_, state_.wall_ms) - monotonic_ms_;
     const std::int64_t lead_us = port_.system_lead_us().value_or(0);
     port_.step_clock();
-    core_->clock_stepped();
     clocks_.forget_samples();
     clock(port_.wall_us() / 1'000);
     if (lead_us < 0) {  // A client lowers its estimate when two successive WELCOMEs show no advance (C4).

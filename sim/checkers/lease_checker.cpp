@@ -47,7 +47,7 @@ TimeUs LeaseChecker::limit_us(std::uint64_t ttl_ms, const Account& since, TimeUs
 // An outage lasts until the blocks from before it are through and another one has committed, or else for its aftermath.
 Finding LeaseChecker::check(const ReferenceModel& model, const Conditions& conditions, TimeUs now) {
     const TimeUs passed = now - std::exchange(checked_at_, now);
-    const bool is_old = feature_version_ < consensus::feature_version_elapsed_time && !checks_old_;
+    const bool is_old = feature_version_ < consensus::feature_version_elapsed_time;
     if (conditions.has_outage || is_old || conditions.largest_write > 1'500 * ms) {
         outage_at_ = now;
         commits_since_outage_ = 0;

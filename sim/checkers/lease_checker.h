@@ -17,8 +17,7 @@ namespace loyal::sim {
 
 class LeaseChecker {
  public:
-    // `checks_old` is true if leases must also expire on time before feature version 9.
-    LeaseChecker(std::uint64_t window, bool checks_old) : window_(window), checks_old_(checks_old) {}
+    explicit LeaseChecker(std::uint64_t window) : window_(window) {}
 
     // What the faults do to the run at one moment (see sim/disturbances.h).
     struct Conditions {
@@ -44,7 +43,6 @@ class LeaseChecker {
     [[nodiscard]] TimeUs limit_us(std::uint64_t ttl_ms, const Account& since, TimeUs write) const;
 
     std::uint64_t window_;
-    bool checks_old_;
     std::unordered_map<std::uint64_t, TimeUs> proposed_;  // Both maps have the block's timestamp as their key.
     std::unordered_map<std::uint64_t, Account> committed_;
     Account account_;

@@ -90,9 +90,6 @@ constexpr SwitchSentence switch_sentences[] = {
      "Replicas measure the elapsed time of leases on a monotonic clock, which no change of the wall clock affects."},
     {"H7-unknown",
      "A replica that does not know the elapsed time yet reports none, and its peers keep using its previous report."},
-    {"H8",
-     "Before feature version 9, a replica refuses a block that counts an outage between two timestamps against "
-     "leases."},
     {"L1", "The primary's turn ends after a fixed time, even if it works well."},
     {"L2", "A primary that was recently replaced after a timeout gets less time to start its next view."},
     {"L2-transfer",

@@ -33,8 +33,6 @@ void add_safety_rules(std::vector<RuleEntry>& table) {
     }
     // This needs an idle cluster, a long lease, an outage and a lying primary together.
     add("H7", DirectedTest{"ConsensusLeaseTimer.a_primary_cannot_state_an_outage_that_the_backup_replicas_observed"});
-    add("H8", DirectedTest{"ConsensusLeaseTimeAccounting.a_primary_cannot_count_an_outage_against_lease_ttls_if_"
-                           "backups_observed_the_outage"});
     add("H7-credit", RuleSearch{"leases", Faults::byzantine});
     add("V1", RuleSearch{"rounds"});
     add("N9", RuleSearch{"ordinary", Faults::byzantine});

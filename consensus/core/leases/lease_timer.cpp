@@ -54,7 +54,7 @@ void LeaseTimer::begin_reading(std::uint64_t monotonic_ms) {
             peers_[i].last_seen_at = now_;
             // A heartbeat without figures leaves the sender's previous report in force. If there is none, it counts as
             // zero, so that the primary states nothing for which the sender would have to wait.
-            if (beat->credit_ms == 0 && peers_[i].reported && keeps_reports()) {
+            if (beat->credit_ms == 0 && peers_[i].reported && settings_.rules.has("H7-unknown")) {
                 continue;
             }
             // Witnessed time without the credit for it would make this replica refuse both short and long statements.
@@ -64,14 +64,6 @@ void LeaseTimer::begin_reading(std::uint64_t monotonic_ms) {
             peers_[i].is_carried = false;
         }
     }
-}
-
-// Before feature version 9 a peer may never send figures, so its heartbeats would not show that it has restarted. The
-// block that activates that version would then state more than the peer's credit.
-bool LeaseTimer::keeps_reports() const {
-    const Header* header = header_of_(committed_);
-    return (header == nullptr || header->execution_rules >= feature_version_elapsed_time) &&
-           settings_.rules.has("H7-unknown");
 }
 
 void LeaseTimer::follow(const BlockRef& head, const BlockRef& committed) {

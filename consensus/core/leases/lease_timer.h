@@ -101,7 +101,6 @@ class LeaseTimer {
         bool is_stalled = false;
     };
 
-    [[nodiscard]] bool keeps_reports() const;
     [[nodiscard]] std::vector<BlockRef> rewind_to_ancestor_of(const BlockRef& head, Height committed);
     void append(const BlockRef& block, const Header* parent, const Header* header);
     void carry_reports(std::size_t committed);

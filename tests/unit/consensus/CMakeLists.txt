@@ -9,7 +9,6 @@ loyal_test(consensus_test
         core/catch_up_test.cpp
         core/checkpoint_test.cpp
         core/due_test.cpp
-        core/leases/gap_witness_test.cpp
         core/leases/lease_timer_test.cpp
         core/fast_commit_test.cpp
         encoding_test.cpp

@@ -22,19 +22,6 @@ void TimedCluster::measure_round_trips() {
     }
 }
 
-void TimedCluster::report_calm() {
-    Packet packet;
-    packet.message = ClockAnswer{};
-    for (packet.from = {}; packet.from.value < cluster.shape.n; packet.from = packet.from.next()) {
-        for (packet.to = {}; packet.to.value < cluster.shape.n; packet.to = packet.to.next()) {
-            if (!down.contains(packet.from.value) && !down.contains(packet.to.value) && (!network || network(packet))) {
-                const std::uint64_t since_ms = cluster.replicas[packet.from.value].core->calm_since_ms();
-                cluster.replicas[packet.to.value].core->peer_was_calm(packet.from, since_ms, cluster.wall_ms);
-            }
-        }
-    }
-}
-
 void TimedCluster::run(std::uint64_t ms) {
     (void)run_until([] { return false; }, ms);
 }
@@ -61,9 +48,6 @@ void TimedCluster::step() {
     }
     if (one_way_ms_ && now_ms_ % 1'000 == 0) {
         measure_round_trips();
-    }
-    if (reports_calm && now_ms_ % 1'000 == 0) {
-        report_calm();
     }
     send_load();
     settle();

@@ -29,8 +29,6 @@ class TimedCluster {
     // Returns a packet's delay in ms, or nullopt to drop it. If unset, all packets arrive immediately.
     std::function<std::optional<std::uint64_t>(const Packet&)> network;
     Members down;  // These replicas do not tick, send or receive.
-    // If true, replicas exchange calm_since_ms() once per second, as real nodes do (rule H8).
-    bool reports_calm = false;
 
     // A Geography returns the one-way delay between two replicas. place() applies it to `network` and reports the
     // round-trip times to the cores.
@@ -51,7 +49,6 @@ class TimedCluster {
  private:
     void step();
     void measure_round_trips();
-    void report_calm();
     void send_load();
     void settle();
     void observe(std::size_t replica);

@@ -218,7 +218,7 @@ PeerMessage any_peer_message() {
         }
         case 15: return any_state_request();
         case 16: return any_state_chunk();
-        default: return ClockAnswer{number(), number(), number(), number(), number()};
+        default: return ClockAnswer{number(), number(), number(), number()};
     }
 }
 
@@ -563,7 +563,7 @@ bool equal(const ClockProbe& a, const ClockProbe& b) {
 }
 bool equal(const ClockAnswer& a, const ClockAnswer& b) {
     return a.probe_us == b.probe_us && a.received_us == b.received_us && a.sent_us == b.sent_us &&
-           a.system_us == b.system_us && a.calm_since_ms == b.calm_since_ms;
+           a.system_us == b.system_us;
 }
 bool equal(const PreVoteGrant& a, const PreVoteGrant& b) {
     return a.new_view == b.new_view;

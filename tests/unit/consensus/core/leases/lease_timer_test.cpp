@@ -404,27 +404,6 @@ TEST(ConsensusLeaseTimer, a_replica_reports_its_credit_after_a_restart_with_unco
     EXPECT_EQ(credit_at(3'000, 1'000), 2'000U) << "No more credit survives a block.";
 }
 
-TEST(ConsensusLeaseTimer, the_block_that_activates_version_9_assumes_no_credit_for_peers_that_report_none) {
-    const auto stated_after = [](std::uint8_t feature_version) {
-        Header header;
-        header.execution_rules = feature_version;
-        LeaseTimer timer({Quorum::of(FaultModel::byzantine, 4), false, 50, {}},
-                         [&](const BlockRef&) { return &header; });
-        const BlockRef committed{Height(10), {}};
-        Heartbeat beat;
-        beat.committed = committed.height;
-        for (const std::uint64_t now_ms : {0U, 30'000U}) {
-            timer.on_heartbeat(ReplicaIndex(1), beat);
-            timer.on_heartbeat(ReplicaIndex(2), beat);
-            timer.begin_reading(now_ms);
-            timer.follow(committed, committed);
-        }
-        return timer.to_state(std::nullopt);
-    };
-    EXPECT_EQ(stated_after(feature_version_clock_steps), 0U) << "They may have just restarted for the upgrade.";
-    EXPECT_GT(stated_after(feature_version_elapsed_time), 0U);
-}
-
 TEST(ConsensusLeaseTimer, rare_heartbeats_do_not_slow_lease_time) {
     Shape shape = LeaseCluster::shape_for(long_wait_ms, {}, FaultModel::byzantine, false);
     shape.tune = [](Options& options) {
