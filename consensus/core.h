@@ -6,6 +6,7 @@
 // same effects. One thread drives it by calling step() for each input, and ends each batch of inputs with EndOfBatch.
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -22,12 +23,10 @@ namespace loyal::consensus {
 
 // This replica's settings for an upgrade to a newer cluster feature version (protocol rule N2).
 struct UpgradeStance {
-    // True if an earlier release created this replica's data. Such a cluster must be upgraded to reach the newest
-    // cluster feature version. A new cluster starts at the newest version.
-    bool under_way = false;
-    // The feature version at which the earlier release starts a new cluster. If the cluster has no block yet, its first
-    // block gets at least this version.
-    std::uint8_t from = 0;
+    // The feature version that the data directory recorded at startup. The release that has this version can still
+    // start on the directory, until the replica logs a block of a newer one. A new cluster's directories have the
+    // newest.
+    std::uint8_t directory_version = feature_version_newest;
     bool held = false;  // True if the operator has put the upgrade on hold.
     // The members that an upgrade does not wait for. The operator has chosen to proceed even if they are not ready.
     ReplicaBits without = 0;
@@ -36,7 +35,8 @@ struct UpgradeStance {
 struct Options : Timers {
     ReplicaIndex self;
     std::uint64_t tick_ms = 10;
-    // The newest cluster feature version that this replica supports. A lower value emulates an older release.
+    // The newest cluster feature version that this replica supports. The simulator and the tests lower it to
+    // make the blocks of an older release.
     std::uint8_t feature_version = feature_version_newest;
     UpgradeStance upgrade = {};
     // The capacity of the pool of envelopes that wait to be ordered, all of which a client that is alone may use. Tests
@@ -45,6 +45,10 @@ struct Options : Timers {
     // Names of protocol rules to disable, so that a test can show that its scenario fails without the rule.
     std::vector<std::string> rules_off;
 
+    // Returns the oldest feature version that this replica proposes, or accepts from a peer (N2).
+    [[nodiscard]] std::uint8_t oldest_feature_version() const {
+        return std::min(feature_version, feature_version_oldest_made);
+    }
     friend bool operator==(const Options&, const Options&) = delete;  // That of Timers would ignore the other fields.
 };
 

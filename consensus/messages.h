@@ -87,6 +87,7 @@ enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, f
 //   approver or organization loses its permissions with the membership change. Withdrawals that leave too few parties
 //   end a proposal, and so does a change of its approvers (G24).
 inline constexpr std::uint8_t feature_version_newest = 10;
+inline constexpr std::uint8_t feature_version_oldest_made = 9;
 inline constexpr std::uint8_t feature_version_fast_commits = 2;
 inline constexpr std::uint8_t feature_version_lean_results = 3;
 inline constexpr std::uint8_t feature_version_etcd = 4;
@@ -258,8 +259,8 @@ struct Relay {
 
 // The extent to which a replica participates in the cluster, as reported in its own heartbeats.
 enum class Part : std::uint32_t {
-    untold = 0,  // The replica's heartbeat does not state whether it participates, as is the case in release 0.1.0.
-    whole = 1,   // The replica votes and accepts client writes.
+    untold = 0,          // No recent heartbeat states whether the replica participates.
+    whole = 1,           // The replica votes and accepts client writes.
     refuses_writes = 2,  // The replica votes but rejects client writes.
     none = 3,            // The replica does not participate, because it is recovering or is far behind.
 };
@@ -279,7 +280,6 @@ struct Heartbeat {
     // (VersionReport in core/feature_versions.h):
     // - the newest version that the sender is ready for
     // - the newest version that all members are ready for, as far as the sender knows
-    // Release 0.1.0 does not send this field.
     std::uint32_t execution_rules = 0;
     // The ID of the block at height `prepared`, if the sender is the primary and is about to send that block; otherwise
     // zero. A large block can take seconds to arrive, so receivers judge its timestamp by when this announcement

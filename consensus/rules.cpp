@@ -13,7 +13,7 @@ const std::vector<std::string>& rule_switches() {
         "H7-unknown",
         "L1", "L2", "L2-transfer", "L3", "L4", "L4-once", "L5",
         "N10", "N10-arrives", "N10-asked", "N10-behind",
-        "N10-budget", "N10-gap", "N10-transit", "N10-wanted", "N2-rules", "N3-birth", "N3-equal", "N3-rules",
+        "N10-budget", "N10-gap", "N10-transit", "N10-wanted", "N2-rules", "N3-equal", "N3-oldest", "N3-rules",
         "N5-lock", "N5-settle", "N5-wait", "N6", "N6-fast", "N6-locked", "N6-provable", "N6-second", "N8", "N9",
         "N9-late", "R2", "R2-vote", "R6", "R7", "S1-lean", "S3-wait", "S4-root", "S6-forward", "S6-others", "S6-own",
         "T1", "T1-behind", "T1-executing", "T1-leader", "T1-pending", "T1-transfer",

@@ -34,8 +34,7 @@ Result<void> check_upgrade(const UpgradeOptions& options, const config::Cluster&
 consensus::UpgradeStance upgrade_stance(const UpgradeOptions& options, const config::Cluster& cluster,
                                         std::uint8_t directory_feature_version) {
     consensus::UpgradeStance stance;
-    stance.under_way = directory_feature_version < consensus::feature_version_newest;
-    stance.from = directory_feature_version;
+    stance.directory_version = directory_feature_version;
     stance.held = options.hold;
     for (std::size_t index = 0; index < cluster.replicas.size(); ++index) {
         if (std::count(options.without.begin(), options.without.end(), cluster.replicas[index].id) > 0) {

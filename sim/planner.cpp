@@ -391,13 +391,17 @@ void Planner::add_hostile_client(std::size_t episodes, std::uint64_t envelopes_m
     sort_plan();
 }
 
+// Replicas refuse the releases whose blocks they only replay, so such an upgrade never stops halfway. It mostly
+// restarts all replicas at once, as the manual says.
 void Planner::upgrade_replicas() {
-    const std::size_t upgraded = random_.one_in(5) ? random_.below(s_.n) : s_.n;
+    const bool is_rolling = s_.core.feature_version >= consensus::feature_version_oldest_made;
+    const std::size_t upgraded = is_rolling && random_.one_in(5) ? random_.below(s_.n) : s_.n;
+    const TimeUs pause_max = is_rolling || random_.one_in(3) ? s_.faults_end_us / 2 / s_.n : 1;
     const std::uint16_t first = any();
-    TimeUs now = random_.between(50, s_.faults_end_us / ms / 4) * ms;
+    TimeUs now = random_.between(50, s_.faults_end_us / ms / (is_rolling ? 4 : 2)) * ms;
     for (std::size_t i = 0; i < upgraded; ++i) {
         add(now, SimFault{SimFault::Kind::upgrade, static_cast<std::uint16_t>((first + i) % s_.n)});
-        now += random_.below(s_.faults_end_us / 2 / s_.n);
+        now += random_.below(pause_max);
     }
     sort_plan();
 }

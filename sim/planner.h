@@ -26,8 +26,7 @@ class Planner {
     // Adds attacks by a client that breaks the protocol's rules. There are `episodes` bursts, each of at most
     // `envelopes_max` request batches. Call it after write() has generated the main plan.
     void add_hostile_client(std::size_t episodes, std::uint64_t envelopes_max);
-    // Adds a rolling upgrade to the fault plan. The upgrade may stop halfway. Call it after write() has generated the
-    // main plan.
+    // Adds an upgrade to the fault plan. Call it after write() has generated the main plan.
     void upgrade_replicas();
     // Leaves some or all replicas little free disk space. Call it after write() has generated the main plan.
     void fill_disks();

@@ -73,9 +73,8 @@ void SimReplica::start() {
         options.core.rules_off.emplace_back("H7-all");
     }
     if (upgraded_) {
-        options.core.upgrade.from = options.core.feature_version;
+        options.core.upgrade.directory_version = options.core.feature_version;
         options.core.feature_version = consensus::feature_version_newest;
-        options.core.upgrade.under_way = true;
     }
     if (const Scenario& scenario = context_.scenario; scenario.compares_settings) {
         options.settings = replica::founding_settings(scenario.window, scenario.checkpoint_interval,

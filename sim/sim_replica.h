@@ -112,6 +112,7 @@ class SimReplica final : private replica::NodePort,
     void crash();
     // Simulates a software upgrade: from its next start on, the replica supports the newest cluster feature version.
     void upgrade() { upgraded_ = true; }
+    [[nodiscard]] bool is_upgraded() const { return upgraded_; }
     void crash_after_calls(std::uint64_t calls) { calls_left_ = calls; }
     void crash_in_next_sync() { crash_in_sync_ = true; }
     // Makes the next disk commit fail with an I/O error, so that the process exits. The fault hits the key-value state

@@ -313,6 +313,11 @@ void World::note_disturbances() {
                         std::ranges::any_of(client_memberships_, [this](const consensus::Membership& known) {
                             return known.epoch() < membership_.epoch();
                         });
+    // Upgraded replicas refuse the peers whose blocks they only replay, which partitions the cluster.
+    const auto is_upgraded = [](const Host& host) { return host.process.is_upgraded(); };
+    is_disturbed =
+        is_disturbed || (scenario_.core.feature_version < consensus::feature_version_oldest_made &&
+                         std::ranges::any_of(hosts_, is_upgraded) && !std::ranges::all_of(hosts_, is_upgraded));
     std::vector<Disturbances::Member> members;
     for (ReplicaIndex index; index.value < n; index = index.next()) {
         const Host& host = member_at(index);

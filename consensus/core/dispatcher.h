@@ -125,8 +125,7 @@ class Core::Dispatcher {
     void start_view_change(View view, ViewChangeReason why);
     void rank_turn(ViewChangeReason why);
     [[nodiscard]] std::vector<Header> headers_to_report() const;
-    void learn_feature_versions();
-    [[nodiscard]] std::vector<Send> copies_of(const ViewChange& message, PersistId after);
+    [[nodiscard]] std::vector<Send> copies_of(const ViewChange& message, PersistId after) const;
     void on_view_change(MemberIndex from, const ViewChange& message);
     void join_view_change();
     void try_new_view();

@@ -44,19 +44,12 @@ Proposals::Place Core::Dispatcher::next_place() const {
         place.due.reset();
     }
     place.closed = voter_.view_ends();
-    if (place.parent_header == nullptr || place.parent_header->execution_rules < setup_.options.feature_version) {
-        place.may_upgrade = !feature_versions_.is_birth(place.parent.height);
-        place.feature_version = feature_versions_.to_propose(place.parent.height, tick_);
-        place.feature_version_max = feature_versions_.to_accept(tick_);
-        place.feature_version_min = place.may_upgrade ? 0 : feature_versions_.oldest_at_birth(tick_);
-        if (place.may_upgrade && place.parent.height.value == 0) {
-            // An earlier release created the cluster, so the members support its version even while one is down.
-            const std::uint8_t from = setup_.options.upgrade.from;
-            place.feature_version = std::max(place.feature_version, from);
-            place.feature_version_max = std::max(place.feature_version_max, from);
-            place.feature_version_min =
-                setup_.options.upgrade.held ? from : std::min(feature_versions_.oldest_at_birth(tick_), from);
-        }
+    if (const Header* parent = place.parent_header;
+        parent != nullptr && parent->execution_rules < setup_.options.feature_version) {
+        place.may_upgrade = !feature_versions_.is_birth(*parent);
+        place.feature_version = feature_versions_.to_propose(*parent, tick_);
+        place.feature_version_max = feature_versions_.to_accept(*parent, tick_);
+        place.feature_version_min = setup_.options.oldest_feature_version();
     }
     if (const auto& end = chain_.end(); end && (place.height() <= end->last || setup_.rules.has("G5"))) {
         // While the epoch is ending, a block is always due: the primary proposes without waiting for clients, and the
@@ -108,12 +101,14 @@ void Core::Dispatcher::propose() {
             !setup_.crash_mode && place.parent == setup_.genesis && amnesia_.somebody_recovers(tick_);
         const bool ends = !place.decision && (needs_lock || pacemaker_.tenure_over(voter_.blocks_of_view()));
         // The release that created a cluster would reject an empty first block of its own version.
-        const bool upgrades = place.upgrades(place.feature_version) &&
-                              (place.parent.height.value != 0 || place.feature_version > setup_.options.upgrade.from);
+        const bool upgrades =
+            place.upgrades(place.feature_version) &&
+            (place.parent.height.value != 0 || place.feature_version > setup_.options.upgrade.directory_version);
         const bool wanted = proposals_.pool().has_unproposed() || ends || upgrades ||
                             proposals_.is_due(place, wall_ms_) ||
                             (place.wait_ms && lease_timer_.is_due(*place.wait_ms));
-        if (!wanted || (place.closed && chain_.end()) || place.executed > chain_.executed()) {
+        if (!wanted || (place.closed && chain_.end()) || place.executed > chain_.executed() ||
+            place.feature_version < place.feature_version_min) {
             return;
         }
         const Height settled = setup_.crash_mode ? std::max(chain_.committed().height, voter_.base().height)
@@ -127,9 +122,6 @@ void Core::Dispatcher::propose() {
         // A proposal replaces a heartbeat, unless heartbeats are needed to advertise a newer feature version.
         if (block->header.execution_rules >= setup_.options.feature_version) {
             pacemaker_.proposal_sent(chain_.committed().height, tick_);
-        }
-        if (feature_versions_.is_birth(place.parent.height)) {
-            feature_versions_.proposed_first_block();
         }
         accept(block);
         if (proposals_.needs_announcement()) {

@@ -84,10 +84,9 @@ void Core::Dispatcher::rank_turn(ViewChangeReason why) {
 // given other replicas a chain with a newer feature version.
 std::vector<Header> Core::Dispatcher::headers_to_report() const {
     std::vector<Header> headers;
-    const bool knows = !setup_.crash_mode && setup_.options.feature_version >= feature_version_fast_commits;
-    const bool reports = voter_.on_fast_chain() || setup_.rules.has("V2-headers");
+    const bool reports = !setup_.crash_mode && (voter_.on_fast_chain() || setup_.rules.has("V2-headers"));
     BlockRef at = voter_.head();
-    while (knows && reports && headers.size() < votes_above_lock_max(setup_.window)) {
+    while (reports && headers.size() < votes_above_lock_max(setup_.window)) {
         const BlockTree::Node* node = chain_.tree().find(at.id);
         if (node == nullptr) {
             break;
@@ -98,52 +97,16 @@ std::vector<Header> Core::Dispatcher::headers_to_report() const {
     return headers;
 }
 
-// Infers which feature versions peers support: a peer that voted for a block supports that block's version, and a peer
-// that attaches headers to its VIEW-CHANGE can parse them. A peer that fakes either only harms itself.
-void Core::Dispatcher::learn_feature_versions() {
-    const auto showed = [&](const Vote& vote, const Header& header) {
-        if (const auto voter = setup_.members.find(vote.voter)) {
-            feature_versions_.showed(*voter, header.execution_rules);
-        }
-    };
-    const auto learn = [&](const std::optional<Certificate>& certificate) {
-        for (std::size_t i = 0; certificate && i < certificate->votes.size(); ++i) {
-            showed(certificate->votes[i], certificate->target);
-        }
-    };
-    learn(voter_.lock_certificate());
-    for (const Vote& vote : voter_.votes().all()) {
-        // After an equivocation the prepare head may be a block that is unknown here, while the commit head is known.
-        for (const BlockRef& head : {vote.prep, vote.com}) {
-            if (const auto header = chain_.tree().header(head)) {
-                showed(vote, *header);
-            }
-        }
-    }
-    for (const MemberIndex peer : setup_.members) {
-        if (const auto& change = view_changes_.latest(peer)) {
-            learn(change->certificate);
-            feature_versions_.showed(peer, change->headers.empty() ? 0 : feature_version_fast_commits);
-        }
-    }
-}
-
-// Returns the VIEW-CHANGE to send to each peer (V2). Releases without fast commits cannot parse the attached headers,
-// so a peer gets them only if it is known to support fast commits. A peer whose support becomes known later gets them
-// with the next retransmission.
-std::vector<Send> Core::Dispatcher::copies_of(const ViewChange& message, PersistId after) {
+// Returns the VIEW-CHANGE to send to each peer (V2).
+std::vector<Send> Core::Dispatcher::copies_of(const ViewChange& message, PersistId after) const {
     const auto is_skipped = [this](MemberIndex peer) { return view_changes_.skips(peer); };
-    if (message.headers.empty() && std::ranges::none_of(setup_.members, is_skipped)) {
+    if (std::ranges::none_of(setup_.members, is_skipped)) {
         return {Send{std::nullopt, message, after}};
     }
-    learn_feature_versions();
-    ViewChange brief = message;
-    brief.headers.clear();
     std::vector<Send> copies;
     for (const MemberIndex peer : setup_.members) {
         if (!setup_.is_self(peer) && !is_skipped(peer)) {
-            copies.push_back(
-                {peer, feature_versions_.knows(peer, feature_version_fast_commits) ? message : brief, after});
+            copies.push_back({peer, message, after});
         }
     }
     return copies;

@@ -1,6 +1,7 @@
 #include "consensus/core/feature_versions.h"
 
 #include <functional>
+#include <utility>
 
 #include "base/assert.h"
 
@@ -24,11 +25,25 @@ void FeatureVersions::committed(const Header* header) {
 }
 
 std::uint8_t FeatureVersions::own() const {
-    return setup_.options.upgrade.held ? in_force_ : setup_.options.feature_version;
+    const Options& options = setup_.options;
+    return options.upgrade.held ? std::max(in_force_, options.oldest_feature_version()) : options.feature_version;
 }
 
 VersionReport FeatureVersions::word_of(MemberIndex peer, std::uint64_t tick) const {
     return tick < peers_[peer].counts_until ? peers_[peer].word : VersionReport();
+}
+
+// Logging a block of the oldest version ends the rollback to a release before it. A replica that can still roll back
+// therefore waits until a quorum supports that version, and the old release cannot form a quorum any more.
+std::uint8_t FeatureVersions::unconditional(const Header& parent, std::uint64_t tick) const {
+    const std::uint8_t oldest = setup_.options.oldest_feature_version();
+    if (std::max(parent.execution_rules, setup_.options.upgrade.directory_version) >= oldest) {
+        return oldest;
+    }
+    const auto supports = [&](MemberIndex member) {
+        return setup_.is_self(member) || word_of(member, tick).own >= oldest;
+    };
+    return std::cmp_greater_equal(std::ranges::count_if(setup_.members, supports), setup_.quorum.q) ? oldest : 0;
 }
 
 bool FeatureVersions::is_waited_for(ReplicaIndex member) const {
@@ -57,39 +72,26 @@ std::uint8_t FeatureVersions::witnessed_by(std::size_t count, std::uint64_t tick
 // A new cluster starts at the newest version, whatever a Byzantine replica reports. A later upgrade needs a quorum of
 // replicas to confirm that all members are ready. At least w of them are correct, and send the same confirmation to the
 // voters.
-std::uint8_t FeatureVersions::to_propose(Height parent, std::uint64_t tick) const {
-    return is_birth(parent) || !setup_.rules.has("N2-rules") ? own()
-                                                             : std::min(own(), witnessed_by(setup_.quorum.q, tick));
+std::uint8_t FeatureVersions::to_propose(const Header& parent, std::uint64_t tick) const {
+    if (is_birth(parent) || !setup_.rules.has("N2-rules")) {
+        return own();
+    }
+    return std::max(unconditional(parent, tick), std::min(own(), witnessed_by(setup_.quorum.q, tick)));
 }
 
 // A version is acceptable if this replica has seen that all members are ready for it, or if w replicas confirm that,
 // one of which is correct.
-std::uint8_t FeatureVersions::to_accept(std::uint64_t tick) const {
-    return !setup_.rules.has("N3-rules") ? feature_version_newest
-                                         : std::max(everybody(tick), witnessed_by(setup_.quorum.w, tick));
-}
-
-// An older version is accepted only if w members report that they support nothing newer, so that one of them is
-// correct. A member that has sent no heartbeat counts as up to date. In crash mode the primary is trusted. A replica
-// whose own first block failed accepts any version, because a quorum may need a member that runs an older release.
-std::uint8_t FeatureVersions::oldest_at_birth(std::uint64_t tick) const {
-    if (setup_.crash_mode || proposed_first_block_ || !setup_.rules.has("N3-birth")) {
-        return 0;
-    }
-    std::vector<std::uint8_t> versions;
-    versions.reserve(peers_.size());
-    for (const Peer& peer : peers_) {
-        versions.push_back(tick < peer.counts_until ? std::min(peer.word.own, own()) : own());
-    }
-    std::sort(versions.begin(), versions.end());
-    return versions[setup_.quorum.w - 1];
+std::uint8_t FeatureVersions::to_accept(const Header& parent, std::uint64_t tick) const {
+    return !setup_.rules.has("N3-rules")
+               ? feature_version_newest
+               : std::max({unconditional(parent, tick), everybody(tick), witnessed_by(setup_.quorum.w, tick)});
 }
 
 FeatureVersionStatus FeatureVersions::status(const Header* committed, std::uint64_t tick) const {
     FeatureVersionStatus status;
     status.newest = setup_.options.feature_version;
-    const UpgradeStance& upgrade = setup_.options.upgrade;
-    const std::uint8_t known = in_force_ > 0 ? in_force_ : upgrade.under_way ? upgrade.from : status.newest;
+    const std::uint8_t known =
+        in_force_ > 0 ? in_force_ : std::min(setup_.options.upgrade.directory_version, status.newest);
     status.in_force = committed != nullptr && committed->height.value > 0 ? committed->execution_rules : known;
     if (status.in_force >= status.newest) {
         return status;

@@ -9,6 +9,9 @@
 // The primary proposes the new version when a quorum has sent the second report. A replica accepts the version if it
 // has seen for itself that all members are ready, or if f+1 replicas have sent the second report. A Byzantine replica
 // can therefore neither force an upgrade nor make correct replicas disagree about it.
+//
+// Blocks below Options::oldest_feature_version() are replayed, but never made. A cluster with such a chain goes to that
+// version with its next block, and waits only until a quorum runs a release that supports it.
 #pragma once
 
 #include <algorithm>
@@ -37,40 +40,32 @@ class FeatureVersions {
     explicit FeatureVersions(const Setup& setup) : setup_(setup), peers_(setup.members) {}
 
     void record_heartbeat(MemberIndex from, const Heartbeat& message, std::uint64_t tick);
-    // Records that a peer has shown that it supports `version`, for example by voting for a block of that version.
-    void showed(MemberIndex peer, std::uint8_t version) {
-        peers_[peer].showed = std::max(peers_[peer].showed, version);
-    }
     // Updates the cluster's current feature version from `header`, the newest committed block header (null if unknown).
     void committed(const Header* header);
 
-    // Returns true if the peer is known to support `version`. That is known from its heartbeats, or from its other
-    // messages, such as a vote for a block of that version. If false, the peer may be running an older release.
-    [[nodiscard]] bool knows(MemberIndex peer, std::uint8_t version) const {
-        return std::max(peers_[peer].word.own, peers_[peer].showed) >= version;
-    }
     [[nodiscard]] VersionReport version_report(std::uint64_t tick) const { return {own(), everybody(tick)}; }
-    // Returns true if the block that follows height `parent` is the first block of a new cluster. A cluster whose data
-    // was created by an earlier release never counts as new.
-    [[nodiscard]] bool is_birth(Height parent) const { return parent.value == 0 && !setup_.options.upgrade.under_way; }
-    [[nodiscard]] std::uint8_t to_propose(Height parent, std::uint64_t tick) const;
+    // Returns true if the block after `parent` is the first block of a new cluster. A cluster whose data was created by
+    // an earlier release never counts as new.
+    [[nodiscard]] bool is_birth(const Header& parent) const {
+        return parent.height.value == 0 && setup_.options.upgrade.directory_version >= setup_.options.feature_version;
+    }
+    // Returns the version to propose after `parent`. A result below the oldest version means that the primary waits.
+    [[nodiscard]] std::uint8_t to_propose(const Header& parent, std::uint64_t tick) const;
     // Returns the highest cluster feature version that this replica accepts when the primary proposes an upgrade.
-    [[nodiscard]] std::uint8_t to_accept(std::uint64_t tick) const;
-    void proposed_first_block() { proposed_first_block_ = true; }
-    // Returns the lowest feature version that this replica accepts in the first block of a new cluster.
-    [[nodiscard]] std::uint8_t oldest_at_birth(std::uint64_t tick) const;
+    [[nodiscard]] std::uint8_t to_accept(const Header& parent, std::uint64_t tick) const;
     [[nodiscard]] FeatureVersionStatus status(const Header* committed, std::uint64_t tick) const;
 
  private:
     struct Peer {
         VersionReport word;
-        std::uint8_t showed = 0;
         // Tick at which the peer's report of its supported feature versions expires. Reports expire because a peer that
         // is down may come back with an older release.
         std::uint64_t counts_until = 0;
     };
     [[nodiscard]] std::uint8_t own() const;
     [[nodiscard]] VersionReport word_of(MemberIndex peer, std::uint64_t tick) const;
+    // Returns the version that a block after `parent` may have without any report that all members are ready.
+    [[nodiscard]] std::uint8_t unconditional(const Header& parent, std::uint64_t tick) const;
     [[nodiscard]] bool is_waited_for(ReplicaIndex member) const;
     [[nodiscard]] std::uint8_t everybody(std::uint64_t tick) const;
     // Returns the highest cluster feature version for which at least `count` replicas have reported that all members
@@ -79,7 +74,6 @@ class FeatureVersions {
 
     const Setup& setup_;
     PerMember<Peer> peers_;
-    bool proposed_first_block_ = false;
     std::uint8_t in_force_ = 0;  // Feature version of the newest committed block, updated at each heartbeat.
 };
 

@@ -214,9 +214,9 @@ std::optional<Proposals::Candidate> Proposals::next(const Place& place, std::uin
         !ends && (header.flags & flag_empty) != 0 && !place.is_due(header.hlc) && !has_waited && !upgrades;
     // The primary cannot raise the feature version before the members are ready (N3).
     const bool premature = upgrades && header.execution_rules > place.feature_version_max;
-    // The first primary cannot start a new cluster at an old feature version, which it could then pin by claiming not
+    // A primary cannot make blocks of an old feature version, at which it could then hold the cluster by claiming not
     // to support a newer one (N3).
-    const bool outdated = header.execution_rules < place.feature_version_min;
+    const bool outdated = header.execution_rules < place.feature_version_min && setup_.rules.has("N3-oldest");
     // A timestamp that only counts on from the parent's does not advance time, so it is never too far ahead (H2).
     const bool counts_on = only_counts_on(parent, header.hlc, header.execution_rules) && setup_.rules.has("H1-parent");
     const bool timely = time == Time::timely || (counts_on && time != Time::late) ||

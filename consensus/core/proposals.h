@@ -53,8 +53,8 @@ class Proposals {
         // Highest cluster feature version that this replica accepts when the primary proposes an upgrade (protocol rule
         // N3).
         std::uint8_t feature_version_max = 0;
-        // The oldest cluster feature version that this replica accepts in the first block of a new cluster (protocol
-        // rule N3).
+        // The oldest cluster feature version that this replica proposes, or accepts without a certificate (protocol
+        // rules N2 and N3).
         std::uint8_t feature_version_min = 0;
         // True if the next block may raise the cluster feature version. It is false in two cases: the previous block
         // already uses the newest version that this replica supports, or the next block is the first block of a new

@@ -41,6 +41,9 @@ void send_to_all(const FaultContext& context, const consensus::PeerMessage& mess
 }
 
 consensus::Heartbeat announcement(consensus::Heartbeat beat, const consensus::Block& block) {
+    if (beat.execution_rules == 0) {  // The core has sent no heartbeat yet. Peers would refuse a sender of version 0.
+        beat.execution_rules = block.header.execution_rules;
+    }
     beat.entered = block.header.view;
     beat.promised = std::max(beat.promised, beat.entered);
     beat.prepared = block.header.height;

@@ -15,10 +15,6 @@
 
 namespace loyal::replica {
 
-// The name of the setting that only the replicas of a cluster created in state format 3 send. An older release ignores
-// that format in cluster.toml and does not send the setting, so a peer without it would compute a different state.
-inline constexpr const char* first_state_format_setting = "first_state_format";
-
 struct NodeOptions {
     // Options of the consensus core. They include `rules_off`, a list of safeguards to disable for testing. The node
     // itself implements these entries of that list:

@@ -4,6 +4,8 @@
 #include <bit>
 #include <functional>
 
+#include "consensus/core/feature_versions.h"
+
 namespace loyal::replica {
 namespace {
 
@@ -33,16 +35,9 @@ std::string difference(consensus::MemberNumber peer, const std::vector<Setting>&
     return there.empty() ? "" : "replica " + std::to_string(peer) + " has " + there + ", this replica has " + here;
 }
 
-bool names_state_format(const std::vector<Setting>& settings) {
-    return std::any_of(settings.begin(), settings.end(),
-                       [](const Setting& setting) { return setting.name == first_state_format_setting; });
-}
-
-// Release 0.1.0 reports neither `part` nor `hears`, so it is assumed to participate and to be connected to all.
 consensus::PeerParticipation participation_of(const Heartbeat& beat) {
-    const auto part = static_cast<Part>(beat.part);
-    const bool able = part != Part::none && beat.promised == beat.entered;
-    return {beat.entered, able, part == Part::untold ? ~consensus::ReplicaBits{0} : beat.hears};
+    const bool able = static_cast<Part>(beat.part) != Part::none && beat.promised == beat.entered;
+    return {beat.entered, able, beat.hears};
 }
 
 }  // namespace
@@ -51,8 +46,8 @@ std::vector<Setting> founding_settings(std::uint64_t window, std::uint64_t check
                                        std::uint64_t history_revisions, consensus::StateFormat format) {
     std::vector<Setting> settings = {
         {"window", window}, {"checkpoint_interval", checkpoint_interval}, {"history_revisions", history_revisions}};
-    if (format == consensus::StateFormat::tree) {
-        settings.push_back({first_state_format_setting, static_cast<std::uint64_t>(format)});
+    if (format == consensus::StateFormat::tree) {  // Release 0.6.0 refuses a peer that omits it.
+        settings.push_back({"first_state_format", static_cast<std::uint64_t>(format)});
     }
     return settings;
 }
@@ -77,9 +72,7 @@ std::vector<Setting> PeerReports::settings() const {
 void PeerReports::compare(ReplicaIndex peer, const std::vector<Setting>& theirs) {
     const consensus::MemberNumber number = state_.membership.id_of(peer);
     Peer& other = peers_[peer.value];
-    other.must_upgrade = names_state_format(state_.options.settings) && !names_state_format(theirs);
-    other.refused = other.must_upgrade ? "replica " + std::to_string(number) + " runs a release without state format 3"
-                                       : difference(number, state_.options.settings, theirs);
+    other.mismatch = difference(number, state_.options.settings, theirs);
     other.unlike = difference(number, state_.options.timers, theirs);
 }
 
@@ -92,10 +85,15 @@ bool PeerReports::take(ReplicaIndex from, const consensus::PeerMessage& message,
         }
         return true;  // An echo of our own messages is valid regardless of the peer's settings (A1).
     }
-    if (!peer.refused.empty()) {
+    const auto* beat = std::get_if<Heartbeat>(&message);
+    if (beat != nullptr) {
+        peer.must_upgrade =
+            consensus::VersionReport::of(beat->execution_rules).own < state_.options.core.oldest_feature_version();
+    }
+    if (peer.is_refused()) {
         return false;
     }
-    if (const auto* beat = std::get_if<Heartbeat>(&message)) {
+    if (beat != nullptr) {
         peer.last_heartbeat = *beat;
         peer.heartbeat_at_ms = now_ms;
     } else if (std::holds_alternative<consensus::Recover>(message)) {
@@ -105,11 +103,11 @@ bool PeerReports::take(ReplicaIndex from, const consensus::PeerMessage& message,
 }
 
 bool PeerReports::receives_from(std::size_t peer, std::uint64_t now_ms) const {
-    return is_recent(peers_[peer].received_at_ms, now_ms) && peers_[peer].refused.empty();
+    return is_recent(peers_[peer].received_at_ms, now_ms) && !peers_[peer].is_refused();
 }
 
 bool PeerReports::works(std::size_t peer, std::uint64_t now_ms) const {
-    return is_recent(peers_[peer].heartbeat_at_ms, now_ms) && peers_[peer].refused.empty();
+    return is_recent(peers_[peer].heartbeat_at_ms, now_ms) && !peers_[peer].is_refused();
 }
 
 consensus::Height PeerReports::committed() const {
@@ -163,7 +161,7 @@ void PeerReports::look(const Heartbeat& own, std::uint64_t now_ms) {
     if ((circle & consensus::bit_of(state_.self.value)) != 0) {
         // Just after startup, the heartbeats of a peer may predate its other connections. Replicas would then report
         // different quorums, from which `loyal status` would conclude that writes cannot commit.
-        const auto refused = std::ranges::count_if(peers_, [](const Peer& peer) { return !peer.refused.empty(); });
+        const auto refused = std::ranges::count_if(peers_, &Peer::is_refused);
         const bool is_complete = std::popcount(circle) + refused >= std::ssize(peers_);
         if (circle_ != 0 || is_complete || now_ms >= silence_ms_) {
             circle_ = circle;
@@ -179,9 +177,11 @@ PeersView PeerReports::view(std::uint64_t now_ms) const {
     for (std::size_t i = 0; i < peers_.size(); ++i) {
         const Peer& peer = peers_[i];
         PeerWord& word = view.words.emplace_back();
-        word.silent = peer.refused.empty() && !works(i, now_ms);
+        word.silent = !peer.is_refused() && !works(i, now_ms);
         word.part = works(i, now_ms) ? static_cast<Part>(peer.last_heartbeat.part) : Part::untold;
-        word.refused = peer.refused;
+        word.refused = peer.must_upgrade ? "replica " + std::to_string(state_.membership.id_of(ReplicaIndex(i))) +
+                                               " reports a release older than 0.6.0"
+                                         : peer.mismatch;
         word.unlike = peer.unlike;
         word.must_upgrade = peer.must_upgrade;
         word.amnesiac = is_recent(peer.recover_at_ms, now_ms) && word.part != Part::whole;

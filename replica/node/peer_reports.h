@@ -1,8 +1,9 @@
 // PeerReports is the part of Node that tracks what the other replicas report about themselves: their settings, which
 // replicas they receive messages from, and whether they participate in consensus.
 //
-// If a peer's settings would make it compute a different state, its messages are dropped. All other reports are used
-// only for status and health output.
+// A peer's messages are dropped if its settings would make it compute a different state, or if its latest heartbeat
+// reports a feature version that this replica no longer makes blocks for. All other reports are used only for status
+// and health output.
 //
 // A backup replica that sends false reports can make only itself appear disconnected. A Byzantine primary could make
 // all replicas appear disconnected, because every working quorum includes the primary. The primary's reports are
@@ -31,18 +32,18 @@ namespace loyal::replica {
                                                                 consensus::StateFormat format);
 
 struct PeerWord {
-    // True if no heartbeat has arrived from this peer recently. A peer whose messages are dropped because of mismatched
-    // settings does not count as silent.
+    // True if no heartbeat has arrived from this peer recently. A peer whose messages are dropped does not count as
+    // silent.
     bool silent = true;
     // How the peer participates in consensus, according to its last heartbeat. The value is `untold` (unknown) if no
     // recent heartbeat has arrived.
     consensus::Part part = consensus::Part::untold;
-    // Describes the settings mismatch for which this peer's messages are dropped. Empty if there is none.
+    // Describes why this peer's messages are dropped. Empty if they are not.
     std::string refused;
     // Describes how the peer's timer settings differ from this replica's. Empty if they are equal. Such a difference is
     // only reported, and the two replicas keep working together.
     std::string unlike;
-    bool must_upgrade = false;  // True if the peer is refused because its release lacks the cluster's state format.
+    bool must_upgrade = false;  // True if the peer is refused because its release is too old.
     bool amnesiac = false;      // True if the peer has recently asked for help to recover from lost votes (A3).
 };
 
@@ -66,7 +67,7 @@ class PeerReports {
 
     void link_up(consensus::ReplicaIndex peer);
     void link_down(consensus::ReplicaIndex peer) { peers_.at(peer.value) = {}; }
-    // Records a message from a peer. Returns false if the message must be dropped because the peer's settings differ.
+    // Records a message from a peer. Returns false if the message must be dropped.
     [[nodiscard]] bool take(consensus::ReplicaIndex from, const consensus::PeerMessage& message, std::uint64_t now_ms);
     // Fills in this replica's status in its outgoing heartbeat `own`. `serving` must be true if the replica can take
     // part in consensus. That requires an intact key-value state, an intact record of its past votes, and a log that it
@@ -76,8 +77,7 @@ class PeerReports {
     [[nodiscard]] std::vector<consensus::Setting> settings() const;
 
     [[nodiscard]] PeersView view(std::uint64_t now_ms) const;
-    // Returns true if this replica is receiving messages from the peer: one has arrived recently, and was not dropped
-    // because of mismatched settings.
+    // Returns true if this replica is receiving messages from the peer: one has arrived recently, and was not dropped.
     [[nodiscard]] bool receives_from(std::size_t peer, std::uint64_t now_ms) const;
 
  private:
@@ -85,8 +85,9 @@ class PeerReports {
         // Arrival times of the peer's last message of any kind, of its last heartbeat, and of its last RECOVER.
         std::optional<std::uint64_t> received_at_ms, heartbeat_at_ms, recover_at_ms;
         consensus::Heartbeat last_heartbeat;
-        std::string refused, unlike;
+        std::string mismatch, unlike;
         bool must_upgrade = false;
+        [[nodiscard]] bool is_refused() const { return must_upgrade || !mismatch.empty(); }
     };
     [[nodiscard]] bool is_recent(std::optional<std::uint64_t> at_ms, std::uint64_t now_ms) const {
         return at_ms && now_ms - *at_ms < silence_ms_;

@@ -115,9 +115,8 @@ constexpr SwitchSentence switch_sentences[] = {
      "A replica keeps a block that it fetched by ID only if the block has the height and view that it expected."},
     {"N2-rules",
      "The primary proposes a newer feature version only after a quorum has confirmed that all members support it."},
-    {"N3-birth",
-     "A replica refuses a first block that starts a new cluster on an older feature version than its members support."},
     {"N3-equal", "A replica refuses a block that contains the same client request twice."},
+    {"N3-oldest", "A replica accepts a block below feature version 9 only if a quorum has already voted for it."},
     {"N3-rules", "A replica accepts a newer feature version only if it knows that all members support it."},
     {"N5-lock",
      "In a view change, a replica reports its lock: the latest block for which it has stored a quorum of prepare "

@@ -88,7 +88,7 @@ void add_liveness_rules(std::vector<RuleEntry>& table) {
              "A4-longer", "C2", "C2-room", "H2-announced", "H3", "H4-kept", "H7-adopt", "H7-committed", "H7-complete",
              "H7-early", "H7-unknown",
              "L2-transfer", "N10", "N10-asked",
-             "N10-budget", "N10-gap", "N10-wanted", "N2-rules", "N3-birth", "N3-rules", "S6-own", "T1", "T1-behind",
+             "N10-budget", "N10-gap", "N10-wanted", "N2-rules", "N3-oldest", "N3-rules", "S6-own", "T1", "T1-behind",
              "T1-executing", "T1-leader", "T1-pending", "T1-transfer", "T4-backoff",
              "T5", "T6", "T6-keep", "T8-votes", "V1-complaint", "V2-after-commit", "V2-headers", "V4-body",
              "V4-time", "V5-lower-base", "V6-forks", "V6-log", "W1", "quorum-available"}) {

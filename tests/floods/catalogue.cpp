@@ -508,7 +508,9 @@ Variants variants(Of<Relay> /*type*/) {
 
 Variants variants(Of<Heartbeat> /*type*/) {
     return {"heartbeat",
-            [](const Sender&) { return only(Heartbeat{}); },
+            [](const Sender&) {
+                return only(Heartbeat{{}, {}, {}, {}, 0, 0, consensus::feature_version_newest});
+            },
             [](const Sender& s) { return padded(s.heartbeat()); },
             {{"ahead", [](const Sender& s) { return only(far_ahead(s)); }}}};
 }

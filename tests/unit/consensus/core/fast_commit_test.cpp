@@ -268,10 +268,12 @@ TEST(ConsensusFastCommit, one_view_change_suffices_after_a_byzantine_primary_sen
     EXPECT_FALSE(costs_a_view());
 }
 
-// R3's data directory was initialized by an earlier release, so it accepts a first block by any rules.
+// R3 accepts a first block by any rules, as it did under an earlier release.
 Shape upgraded_shape(const std::vector<std::string>& off) {
     Shape shape = shape_of(off, {0});
-    shape.tune = [](Options& options) { options.upgrade.under_way = options.self == ReplicaIndex(3); };
+    shape.tune = [](Options& options) {
+        options.feature_version = options.self == ReplicaIndex(3) ? 0 : feature_version_newest;
+    };
     return shape;
 }
 
@@ -380,8 +382,6 @@ TEST(ConsensusFastCommit, is_disabled_at_feature_version_1) {
     EXPECT_FALSE(cluster.executed_text(3, "second"));
     const Core& core = *cluster.replicas[1].core;
     EXPECT_EQ(core.read_target().block.height, Height(settled));
-    promise_alone(cluster, {0, 1, 2}, View(1));
-    EXPECT_TRUE(cluster.last_view_change(1)->headers.empty()) << "who is older could not read it";
 }
 
 // R3's votes are its own, but nobody else could tell: its link's word is enough to commit, and no certificate needs

@@ -8,16 +8,22 @@
 namespace loyal::consensus::test {
 namespace {
 
+constexpr std::uint8_t previous = feature_version_oldest_made;
+
 class Upgrade {
     // The cores are made with these.
     Members old_;
+    std::uint8_t old_version_;
     std::map<std::size_t, std::function<void(Options&)>> tunes_;
 
  public:
-    explicit Upgrade(const std::vector<std::string>& rules_off, Members old = {0, 1, 2, 3})
-        : old_(std::move(old)), timed(shape(rules_off)) {
+    explicit Upgrade(const std::vector<std::string>& rules_off, Members old = {0, 1, 2, 3},
+                     std::uint8_t old_version = previous)
+        : old_(std::move(old)), old_version_(old_version), timed(shape(rules_off)) {
         timed.network = [this](const Packet& packet) -> std::optional<std::uint64_t> {
-            return old_.contains(packet.to.value) && is_new(packet.message) ? std::nullopt : std::optional(1UL);
+            const bool is_for_old = old_.contains(packet.to.value);
+            const bool is_refused = old_version_ < previous && old_.contains(packet.from.value) && !is_for_old;
+            return is_refused || (is_for_old && is_new(packet.message)) ? std::nullopt : std::optional(1UL);
         };
     }
 
@@ -57,29 +63,23 @@ class Upgrade {
         shape.tune = [this](Options& options) {
             options.tenure_ms = 0;
             if (old_.contains(options.self.value)) {
-                options.feature_version = 0;
+                options.feature_version = old_version_;
             } else if (const auto tune = tunes_.find(options.self.value); tune != tunes_.end()) {
-                options.upgrade.under_way = true;
+                options.upgrade.directory_version = old_version_;
                 tune->second(options);
             }
         };
         return shape;
     }
-    // What release 2c1d6a4 refuses, or cannot even read.
-    static bool is_new(const PeerMessage& message) {
-        if (const auto* change = std::get_if<ViewChange>(&message)) {
-            return !change->headers.empty();
-        }
-        if (const auto* new_view = std::get_if<NewView>(&message)) {
-            return !new_view->headers.empty();
-        }
+    // True if the old release rejects the message.
+    [[nodiscard]] bool is_new(const PeerMessage& message) const {
         if (const auto* proposal = std::get_if<Propose>(&message)) {
-            return proposal->block->header.execution_rules > 0;
+            return proposal->block->header.execution_rules > old_version_;
         }
         const auto* blocks = std::get_if<Blocks>(&message);
         return blocks != nullptr &&
                std::any_of(blocks->blocks.begin(), blocks->blocks.end(),
-                           [](const BlockPtr& block) { return block->header.execution_rules > 0; });
+                           [&](const BlockPtr& block) { return block->header.execution_rules > old_version_; });
     }
 
     std::uint64_t seq_ = 0;
@@ -107,7 +107,7 @@ TEST(ConsensusRollingUpgrade, the_feature_version_rises_when_the_last_replica_is
     for (const std::size_t replica : {3UL, 2UL, 1UL}) {
         cluster.restart_as_new(replica);
         ASSERT_TRUE(cluster.write("without " + std::to_string(replica)));
-        EXPECT_EQ(cluster.newest_feature_version(), 0);
+        EXPECT_EQ(cluster.newest_feature_version(), previous);
     }
     EXPECT_EQ(cluster.timed.cluster.status(1).feature_version.waits_for, bit_of(0));
     cluster.restart_as_new(0);
@@ -123,7 +123,7 @@ TEST(ConsensusRollingUpgrade, a_new_cluster_of_two_releases_starts_at_the_older_
     cluster.write("first");
     ASSERT_TRUE(cluster.timed.run_until([&] { return cluster.timed.cluster.executed_text(1, "first"); }, 20'000));
     EXPECT_TRUE(cluster.write("second"));
-    EXPECT_EQ(cluster.newest_feature_version(), 0);
+    EXPECT_EQ(cluster.newest_feature_version(), previous);
 }
 
 // R0 alone says that it is old, which could be a lie, but there is no quorum without it.
@@ -132,27 +132,29 @@ TEST(ConsensusRollingUpgrade, a_new_cluster_of_two_releases_begins_although_a_me
     cluster.timed.down = {3};
     cluster.write("first");
     ASSERT_TRUE(cluster.timed.run_until([&] { return cluster.timed.cluster.executed_text(1, "first"); }, 60'000));
-    EXPECT_EQ(cluster.newest_feature_version(), 0);
+    EXPECT_EQ(cluster.newest_feature_version(), previous);
 }
 
-// R0 proposes a first block by the oldest rules, and from then on claims that it knows no others.
-TEST(ConsensusRollingUpgrade, a_faulty_first_primary_cannot_hold_a_new_cluster_at_an_old_feature_version) {
-    expect_rule_matters(
-        [](const std::vector<std::string>& off) {
-            TestCluster cluster(shape_of(off, {0}));
-            cluster.shape.feature_version = 0;
-            const BlockPtr first = cluster.block(0, View(0), cluster.genesis(), Hlc(), "first");
-            const Members correct{1, 2, 3};
-            for (const std::size_t i : correct) {
-                cluster.inject(0, i, Heartbeat{});
-                cluster.inject(0, i, Propose{first, Height()});
-                cluster.submit(i, "second", 2);
-            }
-            cluster.run(200, correct);
-            EXPECT_TRUE(cluster.executed_text(1, "second"));
-            return cluster.replicas[1].executed.at(0)->header.execution_rules != feature_version_newest;
-        },
-        {"N3-birth"});
+// R0 proposes a first block by old rules, and from then on claims that it knows no others.
+TEST(ConsensusRollingUpgrade, a_faulty_first_primary_cannot_start_a_new_cluster_below_feature_version_9) {
+    for (const std::uint8_t version : {std::uint8_t{0}, feature_version_lease_time}) {
+        expect_rule_matters(
+            [version](const std::vector<std::string>& off) {
+                TestCluster cluster(shape_of(off, {0}));
+                cluster.shape.feature_version = version;
+                const BlockPtr first = cluster.block(0, View(0), cluster.genesis(), Hlc(), "first");
+                const Members correct{1, 2, 3};
+                for (const std::size_t i : correct) {
+                    cluster.inject(0, i, Heartbeat{});
+                    cluster.inject(0, i, Propose{first, Height()});
+                    cluster.submit(i, "second", 2);
+                }
+                cluster.run(200, correct);
+                EXPECT_TRUE(cluster.executed_text(1, "second"));
+                return cluster.replicas[1].executed.at(0)->header.execution_rules != feature_version_newest;
+            },
+            {"N3-oldest"});
+    }
 }
 
 TEST(ConsensusRollingUpgrade, status_reports_the_committed_feature_version_even_if_the_latest_block_header_is_missing) {
@@ -166,23 +168,93 @@ TEST(ConsensusRollingUpgrade, status_reports_the_committed_feature_version_even_
     EXPECT_EQ(versions.status(nullptr, 0).in_force, feature_version_tree);
 }
 
-// An earlier release started the cluster, and it was upgraded before its first write. R3 is down and reports no
-// version. Version 0 suits a cluster of release 0.1.0, but is too old for state format 3 and for governance.
-TEST(ConsensusRollingUpgrade,
-     a_cluster_upgraded_before_its_first_write_starts_at_the_feature_version_of_the_old_release) {
-    for (const std::uint8_t from : {std::uint8_t{0}, feature_version_tree}) {
+// R3 is down and reports no version.
+TEST(ConsensusRollingUpgrade, a_cluster_upgraded_before_its_first_write_starts_at_feature_version_9) {
+    for (const std::uint8_t from : {std::uint8_t{0}, feature_version_tree, previous}) {
         Shape shape = shape_of({});
-        shape.tune = [from](Options& options) { options.upgrade = {.under_way = true, .from = from}; };
+        shape.tune = [from](Options& options) { options.upgrade.directory_version = from; };
         TestCluster cluster(shape);
         const Members up{0, 1, 2};
-        cluster.run(20, up);
-        EXPECT_TRUE(cluster.replicas[0].executed.empty()) << "the earlier release would reject an empty first block";
-        EXPECT_EQ(cluster.status(0).feature_version.in_force, from);
+        cluster.run(50, up);
+        EXPECT_EQ(cluster.replicas[0].executed.empty(), from == previous) << "0.6.0 rejects an empty first block";
+        EXPECT_EQ(cluster.status(0).feature_version.in_force, previous);
         cluster.submit(0, "first");
         cluster.run(20, up);
         ASSERT_TRUE(cluster.executed_text(1, "first"));
-        EXPECT_EQ(cluster.replicas[1].executed.front()->header.execution_rules, from);
+        EXPECT_EQ(cluster.replicas[1].executed.front()->header.execution_rules, previous);
     }
+}
+
+// Returns true if the replica has logged a block that its old release could not open.
+bool has_logged_new_block(const Upgrade& cluster, std::size_t replica) {
+    return std::ranges::any_of(cluster.timed.cluster.replicas[replica].log, [](const LogRecord& record) {
+        const auto* block = std::get_if<BlockRecord>(&record);
+        return block != nullptr && block->block->header.execution_rules >= previous;
+    });
+}
+
+// Only R0 commits the last old block before all replicas stop. R0 then stays down, so the others have to find it.
+TEST(ConsensusUpgradeOfOldBlocks, a_view_change_keeps_an_old_block_that_only_one_replica_has_committed) {
+    for (std::uint8_t version = 0; version < previous; ++version) {
+        SCOPED_TRACE(+version);
+        Upgrade cluster({}, {0, 1, 2, 3}, version);
+        ASSERT_TRUE(cluster.write("old"));
+        cluster.timed.run(500);
+        TestCluster& replicas = cluster.timed.cluster;
+        const Height last = replicas.status(0).committed.height.next();
+        const auto network = std::exchange(cluster.timed.network, [&](const Packet& packet) {
+            const auto* vote = std::get_if<Vote>(&packet.message);
+            const bool commits = vote != nullptr && (vote->com.height == last || packet.from.value == 3);
+            const bool is_passed = is<Propose>(packet) || (vote != nullptr && (!commits || packet.to.value == 0));
+            return is_passed ? std::optional(1UL) : std::nullopt;
+        });
+        replicas.submit(0, "tail", 100);
+        ASSERT_TRUE(cluster.timed.run_until([&] { return replicas.executed_text(0, "tail"); }, 200));
+        ASSERT_FALSE(replicas.executed_text(1, "tail") || replicas.executed_text(2, "tail"));
+        cluster.timed.network = network;
+        cluster.timed.down = {0, 1, 2, 3};
+        for (const std::size_t replica : {1UL, 2UL, 3UL}) {
+            cluster.restart_as_new(replica);
+        }
+        cluster.timed.down = {0};
+        ASSERT_TRUE(cluster.timed.run_until([&] { return replicas.executed_text(1, "tail"); }, 20'000));
+        ASSERT_TRUE(cluster.write("new"));
+        EXPECT_EQ(replicas.replicas[1].executed_ever.at(last)->header.execution_rules, version);
+        EXPECT_EQ(cluster.newest_feature_version(), previous) << "R0 is down, so the newest version waits";
+        replicas.check_agreement();
+    }
+}
+
+// R0 leads view 0, and R1 the next view.
+TEST(ConsensusUpgradeOfOldBlocks, replicas_can_roll_back_until_a_quorum_runs_the_new_release) {
+    Upgrade cluster({}, {0, 1, 2, 3}, feature_version_lease_time);
+    ASSERT_TRUE(cluster.write("old"));
+    for (const std::size_t replica : {1UL, 0UL}) {
+        cluster.restart_as_new(replica);
+    }
+    EXPECT_FALSE(cluster.write("split"));
+    cluster.timed.run(10'000);
+    EXPECT_FALSE(has_logged_new_block(cluster, 0) || has_logged_new_block(cluster, 1));
+    cluster.restart_as_new(2);
+    EXPECT_TRUE(cluster.timed.run_until([&] { return cluster.timed.cluster.executed_text(1, "split"); }, 60'000));
+    EXPECT_EQ(cluster.newest_feature_version(), previous);
+}
+
+// R0 leads, and claims that every member is ready. R1 is the only other replica of the new release.
+TEST(ConsensusUpgradeOfOldBlocks, a_faulty_primary_cannot_end_the_rollback_of_a_replica_that_was_upgraded_alone) {
+    expect_rule_matters(
+        [](const std::vector<std::string>& off) {
+            Shape shape = shape_of(off, {0});
+            shape.tune = [](Options& options) { options.upgrade.directory_version = feature_version_lease_time; };
+            TestCluster cluster(shape);
+            cluster.shape.feature_version = previous;
+            Heartbeat claim;
+            claim.execution_rules = VersionReport{feature_version_newest, feature_version_newest}.packed();
+            cluster.inject(0, 1, claim);
+            cluster.inject(0, 1, Propose{cluster.block(0, View(0), cluster.genesis(), Hlc(), "first"), Height()});
+            return cluster.status(1).prep.height > Height(0);
+        },
+        {"N3-rules"});
 }
 
 TEST(ConsensusRollingUpgrade,
@@ -197,7 +269,7 @@ TEST(ConsensusRollingUpgrade,
     cluster.timed.run(90'000);
     for (const std::size_t replica : {2UL, 1UL, 0UL}) {
         ASSERT_TRUE(cluster.write("before " + std::to_string(replica)));
-        EXPECT_EQ(cluster.newest_feature_version(), 0);
+        EXPECT_EQ(cluster.newest_feature_version(), previous);
         cluster.restart_as_new(replica, [](Options& options) { options.upgrade.without = bit_of(3); });
     }
     ASSERT_TRUE(cluster.write("new"));
@@ -213,7 +285,7 @@ TEST(ConsensusRollingUpgrade, the_feature_version_does_not_rise_while_one_replic
                                    [holds = replica == holder](Options& options) { options.upgrade.held = holds; });
         }
         ASSERT_TRUE(cluster.write("held"));
-        EXPECT_EQ(cluster.newest_feature_version(), 0);
+        EXPECT_EQ(cluster.newest_feature_version(), previous);
         EXPECT_EQ(cluster.timed.cluster.status(1).feature_version.waits_for, bit_of(holder));
         cluster.restart_as_new(holder);
         ASSERT_TRUE(cluster.write("new"));
@@ -233,7 +305,7 @@ TEST(ConsensusRollingUpgrade, a_primary_cannot_raise_the_feature_version_alone) 
             EXPECT_GE(cluster.timed.highest_view(), View(1));
             cluster.write("forced");
             cluster.timed.run(5'000);
-            return !cluster.timed.cluster.executed_text(3, "forced") || cluster.newest_feature_version() != 0;
+            return !cluster.timed.cluster.executed_text(3, "forced") || cluster.newest_feature_version() != previous;
         },
         {"N3-rules"});
 }
@@ -255,7 +327,7 @@ TEST(ConsensusRollingUpgrade, a_replica_that_announces_inconsistent_feature_vers
         cluster.timed.run(10);
     }
     EXPECT_TRUE(cluster.write("still old"));
-    EXPECT_EQ(cluster.newest_feature_version(), 0);
+    EXPECT_EQ(cluster.newest_feature_version(), previous);
     EXPECT_EQ(cluster.timed.highest_view(), view);
 }
 

@@ -148,20 +148,28 @@ struct Alone {
     std::uint64_t now_ms = 10'000;
 };
 
+constexpr std::uint8_t newest = consensus::feature_version_newest;
+
+Heartbeat heartbeat_of(std::uint8_t feature_version) {
+    Heartbeat heartbeat;
+    heartbeat.execution_rules = feature_version;
+    return heartbeat;
+}
+
 TEST(PeerStatusAndSettings, a_refused_peer_is_accepted_after_it_corrects_its_settings_or_reconnects) {
     Alone alone;
     const consensus::Echo wrong{std::nullopt, std::nullopt, {{"window", 4}}};
     const consensus::Echo right{std::nullopt, std::nullopt, {{"window", 8}}};
-    EXPECT_TRUE(alone.hear(2, Heartbeat()));
+    EXPECT_TRUE(alone.hear(2, heartbeat_of(newest)));
     EXPECT_TRUE(alone.hear(2, wrong)) << "it may hold a vote that this replica forgot";
-    EXPECT_FALSE(alone.hear(2, Heartbeat()));
+    EXPECT_FALSE(alone.hear(2, heartbeat_of(newest)));
     EXPECT_EQ(alone.speak().hears & consensus::bit_of(2), 0U);
-    EXPECT_TRUE(alone.hear(3, Heartbeat())) << "nobody else is cut off by it";
+    EXPECT_TRUE(alone.hear(3, heartbeat_of(newest))) << "nobody else is cut off by it";
     EXPECT_TRUE(alone.hear(2, right));
-    EXPECT_TRUE(alone.hear(2, Heartbeat()));
+    EXPECT_TRUE(alone.hear(2, heartbeat_of(newest)));
     EXPECT_TRUE(alone.hear(2, wrong));
     alone.words->link_up(replica(2));
-    EXPECT_TRUE(alone.hear(2, Heartbeat()));
+    EXPECT_TRUE(alone.hear(2, heartbeat_of(newest)));
 }
 
 TEST(PeerStatusAndSettings, a_settings_mismatch_message_lists_every_differing_setting_and_omits_unknown_ones) {
@@ -174,22 +182,25 @@ TEST(PeerStatusAndSettings, a_settings_mismatch_message_lists_every_differing_se
     EXPECT_EQ(alone.of(0).unlike, "replica 0 has heartbeat_ms 500, this replica has 50");
 }
 
-TEST(PeerStatusAndSettings, a_peer_whose_release_does_not_support_the_initial_state_format_of_the_cluster_is_refused) {
-    const std::vector<Setting> settings = {{"window", 8}, {first_state_format_setting, 3}};
-    Alone alone(settings);
-    EXPECT_TRUE(alone.hear(0, consensus::Echo{std::nullopt, std::nullopt, {{"window", 8}}}));
-    EXPECT_FALSE(alone.hear(0, Heartbeat()));
-    EXPECT_EQ(alone.of(0).refused, "replica 0 runs a release without state format 3");
-    EXPECT_TRUE(alone.of(0).must_upgrade);
-    EXPECT_TRUE(alone.hear(0, consensus::Echo{std::nullopt, std::nullopt, settings}));
-    EXPECT_TRUE(alone.hear(0, Heartbeat()));
-    EXPECT_FALSE(alone.of(0).must_upgrade);
+TEST(PeerStatusAndSettings, a_peer_is_refused_while_its_latest_heartbeat_reports_a_release_older_than_0_6_0) {
+    Alone alone;
+    for (const std::uint8_t version : {std::uint8_t{0}, consensus::feature_version_lease_time}) {
+        EXPECT_FALSE(alone.hear(0, heartbeat_of(version)));
+        EXPECT_FALSE(alone.hear(0, consensus::Recover{1}));
+        EXPECT_EQ(alone.speak().hears & consensus::bit_of(0), 0U);
+        EXPECT_EQ(alone.of(0).refused, "replica 0 reports a release older than 0.6.0");
+        EXPECT_TRUE(alone.of(0).must_upgrade);
+        EXPECT_TRUE(alone.hear(0, heartbeat_of(consensus::feature_version_oldest_made)));
+        EXPECT_TRUE(alone.hear(0, consensus::Recover{1}));
+        EXPECT_EQ(alone.of(0).refused, "");
+        EXPECT_FALSE(alone.of(0).must_upgrade);
+    }
 }
 
 TEST(PeerStatusAndSettings, a_peer_with_different_timer_settings_is_still_accepted) {
     Alone alone({{"window", 8}}, {{"tenure_ms", 0}});
     EXPECT_TRUE(alone.hear(0, consensus::Echo{std::nullopt, std::nullopt, {{"window", 8}, {"tenure_ms", 9}}}));
-    EXPECT_TRUE(alone.hear(0, Heartbeat()));
+    EXPECT_TRUE(alone.hear(0, heartbeat_of(newest)));
     EXPECT_EQ(alone.of(0).refused, "");
     EXPECT_EQ(alone.of(0).unlike, "replica 0 has tenure_ms 9, this replica has 0");
 }
@@ -197,8 +208,8 @@ TEST(PeerStatusAndSettings, a_peer_with_different_timer_settings_is_still_accept
 TEST(PeerStatusAndSettings, a_heartbeat_reports_reachable_peers_and_participation) {
     Alone alone;
     EXPECT_EQ(alone.speak().hears, 0U);
-    EXPECT_TRUE(alone.hear(0, Heartbeat()));
-    EXPECT_TRUE(alone.hear(3, Heartbeat()));
+    EXPECT_TRUE(alone.hear(0, heartbeat_of(newest)));
+    EXPECT_TRUE(alone.hear(3, heartbeat_of(newest)));
     EXPECT_EQ(alone.speak().hears, 0b1001U);
     EXPECT_EQ(alone.speak().part, static_cast<std::uint32_t>(Part::whole));
     EXPECT_EQ(alone.speak(true, true).part, static_cast<std::uint32_t>(Part::refuses_writes));
@@ -210,7 +221,7 @@ TEST(PeerStatusAndSettings, a_heartbeat_reports_reachable_peers_and_participatio
 
 TEST(PeerStatusAndSettings, a_replica_far_behind_f_plus_one_peers_reports_not_participating) {
     Alone alone;
-    Heartbeat ahead;
+    Heartbeat ahead = heartbeat_of(newest);
     ahead.committed = consensus::Height(1'000);
     EXPECT_TRUE(alone.hear(0, ahead));
     EXPECT_EQ(alone.speak().part, static_cast<std::uint32_t>(Part::whole)) << "one may lie";
@@ -219,7 +230,7 @@ TEST(PeerStatusAndSettings, a_replica_far_behind_f_plus_one_peers_reports_not_pa
 }
 
 Heartbeat beat(Part part) {
-    Heartbeat heartbeat;
+    Heartbeat heartbeat = heartbeat_of(newest);
     heartbeat.hears = 0b1111;
     heartbeat.part = static_cast<std::uint32_t>(part);
     return heartbeat;
@@ -293,7 +304,7 @@ TEST(PeerStatusAndSettings, an_outage_is_timed_from_the_loss_of_the_quorum) {
     (void)alone.speak();
     EXPECT_EQ(alone.words->view(alone.now_ms + 700).apart_ms, 700U);
     EXPECT_EQ(alone.words->view(alone.now_ms).circle, 0b0111U) << "the last one";
-    EXPECT_TRUE(alone.hear(2, Heartbeat())) << "release 2c1d6a4 says nothing of its part";
+    EXPECT_TRUE(alone.hear(2, beat(Part::whole)));
     (void)alone.speak();
     EXPECT_FALSE(alone.words->view(alone.now_ms).apart_ms);
 }
