@@ -167,7 +167,7 @@ class SessionWrites {
     std::uint64_t outcomes_ = 0;
     // The feature version that the cluster is taken to have. No new block has a version below 9. It rises when the
     // cluster executes a newer operation.
-    std::uint8_t feature_version_ = 9;
+    std::uint8_t feature_version_ = consensus::feature_version_oldest_made;
 };
 
 }  // namespace loyal::client

@@ -11,6 +11,7 @@
 
 #include "base/bytes.h"
 #include "consensus/envelope.h"
+#include "consensus/feature_version.h"
 #include "consensus/types.h"
 #include "crypto/digest.h"
 #include "crypto/signature.h"
@@ -55,66 +56,6 @@ enum class SignDomain : std::uint8_t {
 // - flag_last marks a LAST block, the last one before a membership change. It is empty, and its body_root field holds
 //   the ID of that change (Decision in configuration.h).
 enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, flag_last = 4 };
-
-// The newest cluster feature version.
-//
-// Releases can execute the same operation differently, but all replicas must get the same result, even when they replay
-// an old block. Each block therefore states which feature version to execute it with. A replica rejects a block whose
-// version it does not support. The versions are:
-// - 0: The behavior of release 0.1.0.
-// - 1: A block must not contain the same envelope twice. Leases get a safety margin.
-// - 2: Blocks can commit in one round, and view changes preserve such blocks (protocol rules N6, V4).
-// - 3: Results are hashed only for receipts (protocol rule S1). The change history is packed into pages. Compaction
-//   continues in empty blocks when no client is writing (protocol rule B5).
-// - 4: Adds the operations that etcd clients need (kvstore::feature_version_of). Each change records its author.
-// - 5: Adds membership changes (protocol rule G16). This is the version of release 0.2.0.
-// - 6: Every operation is charged against the block's work budget (kvstore/state/block_budget.h). Adds values
-//   over 1 MiB, lease IDs that the client chooses, deeper transactions, compactions that keep their last changes,
-//   membership changes that set the timers (protocol rule G18), governed clusters (G20), and the roles auditor and
-//   backup. This is the version of release 0.3.0, and the first that supports state format 3.
-// - 7: In state format 3, a read of the current state is not charged for deleted keys, erasure takes checkpoints
-//   between the regular ones (protocol rule S8), and readers can request snapshots for state proofs (S7).
-//   A governed cluster limits guests, and applies its limits and budgets per organization (G22). A long gap
-//   between two blocks, such as a step of the clocks, uses up no lease time and no retention (H8). Adds prefix rules
-//   (G23) and proposals that start no epoch (G24). Withdrawing removes only the caller's approval (G3).
-// - 8: The bytes in the log trigger checkpoints (S8), the records of free locks, idle sessions (C4) and removed clients
-//   are reclaimed, and an idle cluster keeps the time of its leases with fewer blocks (H8).
-// - 9: Blocks state the elapsed time that counts for leases (H7). A client at its limit of leases loses the unused ones
-//   of earlier puts. A session outlives the envelopes that its client may still sign again (C4). A write of its key
-//   or a change of its rule ends a proposal, and parties can reject one (G24). A journal's rule can limit each party's
-//   share (G25). This is the version of release 0.6.0.
-// - 10: The cluster records which prefixes are encrypted, and refuses plaintext values under them (G26). A replaced
-//   approver or organization loses its permissions with the membership change. Withdrawals that leave too few parties
-//   end a proposal, and so does a change of its approvers (G24).
-inline constexpr std::uint8_t feature_version_newest = 10;
-inline constexpr std::uint8_t feature_version_oldest_made = 9;
-inline constexpr std::uint8_t feature_version_fast_commits = 2;
-inline constexpr std::uint8_t feature_version_lean_results = 3;
-inline constexpr std::uint8_t feature_version_etcd = 4;
-inline constexpr std::uint8_t feature_version_authors = 4;
-inline constexpr std::uint8_t feature_version_members = 5;
-inline constexpr std::uint8_t feature_version_block_budget = 6;
-inline constexpr std::uint8_t feature_version_etcd_limits = 6;
-inline constexpr std::uint8_t feature_version_timers = 6;
-inline constexpr std::uint8_t feature_version_governed = 6;
-inline constexpr std::uint8_t feature_version_tree = 6;
-inline constexpr std::uint8_t feature_version_live_scans = 7;
-inline constexpr std::uint8_t feature_version_extra_checkpoints = 7;
-inline constexpr std::uint8_t feature_version_proof_snapshots = 7;
-inline constexpr std::uint8_t feature_version_organization_limits = 7;
-inline constexpr std::uint8_t feature_version_provisional_nodes = 7;
-inline constexpr std::uint8_t feature_version_clock_steps = 7;
-inline constexpr std::uint8_t feature_version_shared_records = 7;
-inline constexpr std::uint8_t feature_version_backward_steps = 8;
-inline constexpr std::uint8_t feature_version_byte_checkpoints = 8;
-inline constexpr std::uint8_t feature_version_reclaimed_locks = 8;
-inline constexpr std::uint8_t feature_version_reclaimed_sessions = 8;
-inline constexpr std::uint8_t feature_version_lease_time = 8;
-inline constexpr std::uint8_t feature_version_elapsed_time = 9;
-inline constexpr std::uint8_t feature_version_spare_leases = 9;
-inline constexpr std::uint8_t feature_version_lasting_sessions = 9;
-inline constexpr std::uint8_t feature_version_encrypted_prefixes = 10;
-inline constexpr std::uint8_t feature_version_replaced_approvers = 10;
 
 // The names that releases up to 0.3.0 gave these constants.
 inline constexpr std::uint8_t execution_rules_newest = feature_version_newest;

@@ -312,7 +312,8 @@ class MessageVerifier::Builder {
         std::set<crypto::Digest> seen;
         for (const Envelope& envelope : block.envelopes) {
             const bool again = !seen.insert(envelope.digest).second;
-            if (violates("envelope-twice", again && block.header.execution_rules >= 1) && rules_.has("N3-equal")) {
+            if (violates("envelope-twice", again && block.header.execution_rules >= feature_version_unique_envelopes) &&
+                rules_.has("N3-equal")) {
                 return rejected("block with the same envelope twice");
             }
             if (!crash_model_) {

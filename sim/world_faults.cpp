@@ -273,8 +273,7 @@ bool World::awaits_clock_step() {
         }
         const std::int64_t lead_us = host.process.system_lead_us().value_or(0);
         return std::abs(lead_us) > replica::clock_step_min_us &&
-               scenario_.core.feature_version >=
-                   (lead_us > 0 ? consensus::feature_version_clock_steps : consensus::feature_version_backward_steps);
+               (lead_us < 0 || scenario_.core.feature_version >= consensus::feature_version_clock_steps);
     });
 }
 

@@ -7,11 +7,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "consensus/feature_version.h"
+
 namespace loyal::cli {
 
 namespace {
-
-constexpr std::uint64_t oldest_supported_version = 9;  // The feature version of release 0.6.0.
 
 // Names the replicas that report an unsupported release, and the remedy. Returns nullopt if there are none.
 std::optional<UpgradeProgress> unsupported_releases(const health::ReportedStatuses& replicas, std::size_t needed) {
@@ -19,12 +19,12 @@ std::optional<UpgradeProgress> unsupported_releases(const health::ReportedStatus
     std::size_t activated = 0;
     bool can_roll_back = true;
     for (const health::ReportedStatus& replica : replicas) {
-        if (replica.reachable && replica.feature_version < oldest_supported_version) {
+        if (replica.reachable && replica.feature_version < consensus::feature_version_oldest_made) {
             too_old.insert(replica.id);
             // Release 0.1.0 reports no feature version, and cannot read its log once this release has converted it.
             can_roll_back = can_roll_back && replica.feature_version != 0;
         }
-        activated += replica.feature_version_in_force.value_or(0) >= oldest_supported_version ? 1U : 0U;
+        activated += replica.feature_version_in_force.value_or(0) >= consensus::feature_version_oldest_made ? 1U : 0U;
     }
     if (too_old.empty()) {
         return std::nullopt;

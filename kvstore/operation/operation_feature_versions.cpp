@@ -24,8 +24,6 @@ std::uint8_t version_for(const std::optional<Bytes>& value) {
     return value ? version_for(*value) : 0;
 }
 
-constexpr std::uint8_t feature_version_approval_states = 8;
-
 std::uint8_t version_for_rights(std::uint8_t rights) {
     return (rights & rights_of_roles) != 0 ? consensus::feature_version_governed : 0;
 }
@@ -62,17 +60,18 @@ struct LowestVersion {
     }
     std::uint8_t operator()(const LeaseQuery& query) const { return etcd_version_if(!query.after_key.empty()); }
     std::uint8_t operator()(const SnapshotTake& take) const {
-        return take.for_proof ? consensus::feature_version_proof_snapshots : 1;
+        return take.for_proof ? consensus::feature_version_proof_snapshots : consensus::feature_version_snapshots;
     }
     std::uint8_t operator()(const MembersStep&) const { return consensus::feature_version_members; }
     std::uint8_t operator()(const MembersQuery& query) const {
         return query.retractions ? consensus::feature_version_shared_records : consensus::feature_version_members;
     }
     std::uint8_t operator()(const ApprovalQuery& query) const {
-        return query.rejections ? feature_version_final_proposals : feature_version_approval_states;
+        return query.rejections ? consensus::feature_version_final_proposals
+                                : consensus::feature_version_approval_states;
     }
-    std::uint8_t operator()(const ProposalQuery&) const { return feature_version_final_proposals; }
-    std::uint8_t operator()(const ShareQuery&) const { return feature_version_journal_shares; }
+    std::uint8_t operator()(const ProposalQuery&) const { return consensus::feature_version_final_proposals; }
+    std::uint8_t operator()(const ShareQuery&) const { return consensus::feature_version_journal_shares; }
     std::uint8_t operator()(const UsageQuery& query) const {
         return query.guests ? consensus::feature_version_organization_limits : consensus::feature_version_governed;
     }
@@ -83,7 +82,7 @@ struct LowestVersion {
     std::uint8_t operator()(const GuestLimit&) const { return consensus::feature_version_organization_limits; }
     std::uint8_t operator()(const PrefixEncryption&) const { return consensus::feature_version_encrypted_prefixes; }
     std::uint8_t operator()(const ProposalStep& step) const {
-        return step.kind == ProposalStep::Kind::reject ? feature_version_final_proposals
+        return step.kind == ProposalStep::Kind::reject ? consensus::feature_version_final_proposals
                                                        : consensus::feature_version_shared_records;
     }
     std::uint8_t operator()(const RightGrant& grant) const { return version_for_rights(grant.rights); }

@@ -118,7 +118,7 @@ Range range_of(const ChangeQuery& query) {
 
 bool allows(const ClientRecord& client, const Operation& operation, std::uint8_t feature_version) {
     return std::visit(Needs{client, feature_version >= consensus::feature_version_shared_records,
-                            feature_version >= feature_version_journal},
+                            feature_version >= consensus::feature_version_journal},
                       operation);
 }
 

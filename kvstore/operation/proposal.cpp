@@ -178,8 +178,8 @@ std::uint8_t feature_version_of(const std::vector<Action>& actions) {
     };
     const auto records_encryption = [](const Action& each) { return std::holds_alternative<PrefixEncryption>(each); };
     return std::ranges::any_of(actions, records_encryption)        ? consensus::feature_version_encrypted_prefixes
-           : std::ranges::any_of(actions, sets_share)              ? feature_version_journal_shares
-           : std::ranges::any_of(actions, needs_feature_version_8) ? feature_version_rule_options
+           : std::ranges::any_of(actions, sets_share)              ? consensus::feature_version_journal_shares
+           : std::ranges::any_of(actions, needs_feature_version_8) ? consensus::feature_version_rule_options
                                                                    : std::uint8_t{0};
 }
 

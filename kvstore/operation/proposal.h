@@ -34,15 +34,6 @@ inline constexpr std::size_t proposal_actions_max = 64;
 // How many unexpired proposals one party may have made, including those that were withdrawn.
 inline constexpr std::size_t proposals_per_approver_max = 64, changes_per_party_max = 1'000;
 
-// From this feature version on, the kinds 6 to 8 exist, and refusals name their Obstacle.
-inline constexpr std::uint8_t feature_version_rule_options = 8;
-// From this version on, a write of its key or a change of its rule ends a proposed change, parties can reject
-// proposals, and those of a removed organization end.
-inline constexpr std::uint8_t feature_version_final_proposals = 9;
-// From this version on, withdrawals alone can end a proposal, and a change of the cluster's approvers ends those that
-// need them.
-inline constexpr std::uint8_t feature_version_dead_proposals = 10;
-inline constexpr std::uint8_t feature_version_journal_shares = 9;  // The kind 9 exists from this version on.
 // One step of a proposal stops deleting keys for its rules once it reaches one of these limits. A key's bytes count
 // several times, because a journal stores them again.
 inline constexpr std::size_t step_deleted_keys_max = 256, step_deleted_bytes_max = 2U << 20U, step_key_byte_weight = 8;

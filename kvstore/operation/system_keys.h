@@ -19,7 +19,6 @@
 
 namespace loyal::kvstore {
 
-inline constexpr std::uint8_t feature_version_journal = 8;
 inline constexpr std::size_t journal_number_digits = 20;
 
 inline constexpr std::string_view system_prefix = "!loyal/";

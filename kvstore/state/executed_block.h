@@ -92,7 +92,7 @@ struct ExecutionRules {
     // Returns the grace period, in ms, that is added to a lease's TTL before it expires. It depends on the block's
     // cluster feature version.
     [[nodiscard]] std::uint64_t lease_margin_ms(std::uint8_t feature_version) const {
-        return margin && feature_version >= 1 ? limits::lease_margin_ms : 0;
+        return margin && feature_version >= consensus::feature_version_lease_margin ? limits::lease_margin_ms : 0;
     }
 };
 

@@ -341,7 +341,7 @@ void Governor::note_departures(const consensus::Policy& next) {
             departed_.push_back(id);
         }
     }
-    if (policy() == nullptr || writer_.feature_version() < feature_version_final_proposals) {
+    if (policy() == nullptr || writer_.feature_version() < consensus::feature_version_final_proposals) {
         return;
     }
     for (const consensus::Organization& each : policy()->organizations) {

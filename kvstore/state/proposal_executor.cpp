@@ -160,7 +160,7 @@ bool ProposalExecutor::has_too_few_parties() const {
     const std::size_t withdrawals = refusals - rejections, needed = approvals_needed();
     const std::size_t parties = rule_ ? rule_->parties.size() : governor_.configuration().approvers.size();
     return (are_proposals_final() && is_rejected(rejections, withdrawals, parties, needed)) ||
-           (writer_.feature_version() >= feature_version_dead_proposals &&
+           (writer_.feature_version() >= consensus::feature_version_dead_proposals &&
             is_ended_by_withdrawals(withdrawals, parties, needed));
 }
 

@@ -74,7 +74,7 @@ class ProposalExecutor {
     // Returns true from feature version 9 on, where a proposal can end before it expires: by rejection, by the removal
     // of its organization or, for a key change, by a write of the key or a change of its rule.
     [[nodiscard]] bool are_proposals_final() const {
-        return writer_.feature_version() >= feature_version_final_proposals;
+        return writer_.feature_version() >= consensus::feature_version_final_proposals;
     }
 
     [[nodiscard]] Result<Status> plan_actions();
@@ -84,7 +84,9 @@ class ProposalExecutor {
     [[nodiscard]] Result<void> execute();
 
     // ---- Rules and erasures (proposal_rules.cpp)
-    [[nodiscard]] bool has_rule_options() const { return writer_.feature_version() >= feature_version_rule_options; }
+    [[nodiscard]] bool has_rule_options() const {
+        return writer_.feature_version() >= consensus::feature_version_rule_options;
+    }
     [[nodiscard]] Status refuse(Status status, Obstacle::Cause cause, ByteView name = {});
     [[nodiscard]] bool may_look_at(const Bytes& begin, const std::optional<Bytes>& end) const;
     [[nodiscard]] bool may_organization_look_at(const Bytes& key);

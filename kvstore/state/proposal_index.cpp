@@ -48,7 +48,7 @@ bool is_stored_after(const std::map<Bytes, Revision>& revisions, const Bytes& na
 }
 
 bool ends_proposals(const StateWriter& writer) {
-    return writer.feature_version() >= feature_version_final_proposals;
+    return writer.feature_version() >= consensus::feature_version_final_proposals;
 }
 
 }  // namespace
@@ -120,7 +120,7 @@ void ProposalIndex::note_rules(StateWriter& writer, const RuleBook& before, cons
 }
 
 void ProposalIndex::note_new_approvers(StateWriter& writer) {
-    if (writer.has_seals() && writer.feature_version() >= feature_version_dead_proposals) {
+    if (writer.has_seals() && writer.feature_version() >= consensus::feature_version_dead_proposals) {
         store_revision(writer, Upkeep::rule_change, Bytes(), rule_changes_);
     }
 }

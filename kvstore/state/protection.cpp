@@ -36,7 +36,7 @@ Result<std::optional<RuleViolation>> violation_by(StateWriter& writer, ByteView 
             return violation;
         }
         for (const ClosedPrefix& closed : writer.closed_prefixes()) {
-            if (writer.feature_version() >= feature_version_rule_options &&
+            if (writer.feature_version() >= consensus::feature_version_rule_options &&
                 closed.until_ms > writer.meta().hlc.wall_ms() && text_of(key).starts_with(text_of(closed.prefix))) {
                 return RuleViolation{ClosedPrefix::violation_flag, closed.prefix};
             }

@@ -228,7 +228,7 @@ class ApprovalLookup {
         const std::string_view value = text_of(approval.value);
         // A restored state can have rejections before feature version 9, and release 0.5.0 does not find them.
         const bool is_rejection =
-            value == approval_rejected && source_.feature_version >= feature_version_final_proposals;
+            value == approval_rejected && source_.feature_version >= consensus::feature_version_final_proposals;
         if (!approval.seal.has(seal_system) ||
             (value != approval_given && value != approval_withdrawn && !is_rejection)) {
             return Found();

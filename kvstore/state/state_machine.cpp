@@ -374,7 +374,7 @@ Result<ReadAnswer> StateMachine::read_as(const ClientRecord* caller, const Query
 Result<ReadAnswer> StateMachine::read_versions(const consensus::ClientId& client, const Query& query,
                                                std::size_t bytes_max, const ReadCancel& cancel) const {
     const auto* range = std::get_if<Range>(&query);
-    if (format_ != StateFormat::tree || last_feature_version_ < feature_version_version_pages ||
+    if (format_ != StateFormat::tree || last_feature_version_ < consensus::feature_version_version_pages ||
         live_.meta.height.value == 0 || range == nullptr || !KeyReader::lists_versions(*range) ||
         !may_query(client, query)) {
         return read(client, query, cancel);

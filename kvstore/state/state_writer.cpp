@@ -434,7 +434,7 @@ Result<void> StateWriter::record(ChangeView change, std::optional<ByteView> repl
     if (change.previous && change.previous->lease.value != 0) {
         live_.proposals.remove(*this, change.key, change.previous->lease);
     }
-    const bool may_drop_previous = feature_version_ == 0 && !ledger_.is_active();
+    const bool may_drop_previous = !limits_replaced_bytes() && !ledger_.is_active();
     if (may_drop_previous && previous_bytes > 0 && replaced_bytes_ + previous_bytes > limits::history_block_bytes_max) {
         change.previous.reset();
         change.previous_dropped = true;

@@ -70,7 +70,7 @@ class StateWriter {
     [[nodiscard]] JournalShares& journal_shares() { return live_.journal_shares; }
     // Returns false if no journal limits the share of a party.
     [[nodiscard]] bool limits_journals() const {
-        return feature_version_ >= feature_version_journal_shares && !live_.journal_shares.empty();
+        return feature_version_ >= consensus::feature_version_journal_shares && !live_.journal_shares.empty();
     }
     // Returns the name of the current operation's author.
     [[nodiscard]] const std::string& client_name() const { return author_; }
@@ -156,16 +156,16 @@ class StateWriter {
     // Returns true once the block has reached its limit on the bytes of values overwritten or deleted
     // (limits::replaced_block_bytes). Further writes are then restricted. Always false in cluster feature version 0.
     [[nodiscard]] bool is_full() const {
-        return feature_version_ > 0 && replaced_bytes_ >= limits::replaced_block_bytes;
+        return limits_replaced_bytes() && replaced_bytes_ >= limits::replaced_block_bytes;
     }
     [[nodiscard]] std::size_t replaced_bytes() const { return replaced_bytes_; }
     // A block may overwrite or delete only a limited number of bytes. This method resets that byte count before leases
     // are expired at the end of the block, so that lease expiry can use the whole limit again. It does nothing in
     // cluster feature version 0, where lease expiry and the block's operations share one limit.
-    void reset_replaced_bytes() { replaced_bytes_ = feature_version_ > 0 ? 0 : replaced_bytes_; }
+    void reset_replaced_bytes() { replaced_bytes_ = limits_replaced_bytes() ? 0 : replaced_bytes_; }
     // Returns true if a single operation may overwrite or delete this many bytes of values.
     [[nodiscard]] bool may_replace(std::size_t bytes) const {
-        return feature_version_ == 0 || bytes <= limits::replaced_bytes_max;
+        return !limits_replaced_bytes() || bytes <= limits::replaced_bytes_max;
     }
     // Writes buffered changes to the `history` table, so that reads at older revisions can see them.
     void flush_history() { recorder_->flush(); }
@@ -200,6 +200,9 @@ class StateWriter {
     [[nodiscard]] StorageLedger& ledger() { return ledger_; }
 
  private:
+    [[nodiscard]] bool limits_replaced_bytes() const {
+        return feature_version_ >= consensus::feature_version_replaced_bytes;
+    }
     // A restored cluster can have encrypted prefixes before it has activated their feature version.
     [[nodiscard]] bool enforces_encryption() const {
         return feature_version_ >= consensus::feature_version_encrypted_prefixes && !live_.encryption.list().empty();

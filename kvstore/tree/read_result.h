@@ -14,9 +14,6 @@
 
 namespace loyal::kvstore {
 
-// The cluster feature version from which replicas send pages of versions.
-inline constexpr std::uint8_t feature_version_version_pages = 7;
-
 struct StoredVersion {
     ByteView encoded;
     crypto::Digest digest;

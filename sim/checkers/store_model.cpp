@@ -160,7 +160,7 @@ void StoreModel::begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, 
     now_ = now;
     data_.begin_block(now, lease_margin_ms, feature_version);
     std::erase_if(pending_, [&](const auto& each) { return data_.current(each.first) == nullptr; });
-    if (has_new_approvers_ && feature_version >= kvstore::feature_version_dead_proposals) {
+    if (has_new_approvers_ && feature_version >= consensus::feature_version_dead_proposals) {
         for (auto& [key, pending] : pending_) {
             pending.has_outlived_approvers = pending.proposal.key_change() == nullptr;
         }

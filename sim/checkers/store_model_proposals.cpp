@@ -219,7 +219,7 @@ StoreModel::Answer StoreModel::approve(const kvstore::ProposalStep& step, Pendin
     if (is_closed && step.kind != kvstore::ProposalStep::Kind::propose) {
         return {Status::not_found, {}};
     }
-    if (feature_version_ >= kvstore::feature_version_dead_proposals && approvals_needed(proposal) > 1 &&
+    if (feature_version_ >= consensus::feature_version_dead_proposals && approvals_needed(proposal) > 1 &&
         has_too_few_parties(pending)) {
         ++refused_after_withdrawal_;
         return {Status::not_found, {}};
@@ -275,7 +275,7 @@ StoreModel::Answer StoreModel::approve(const kvstore::ProposalStep& step, Pendin
             return wanted != nullptr &&
                    ((erasure != nullptr && erasure->key == wanted->key) || (put != nullptr && put->key == wanted->key));
         };
-        rival.is_overtaken = rival.is_overtaken || (feature_version_ >= kvstore::feature_version_final_proposals &&
+        rival.is_overtaken = rival.is_overtaken || (feature_version_ >= consensus::feature_version_final_proposals &&
                                                     std::ranges::any_of(proposal.actions, writes_its_key));
     }
     if (!clear(plan)) {
@@ -289,7 +289,7 @@ StoreModel::Answer StoreModel::approve(const kvstore::ProposalStep& step, Pendin
 // ---- Checking the actions
 
 StoreModel::Answer StoreModel::obstacle(const Plan& plan, Status status, Obstacle::Cause cause, ByteView name) const {
-    const bool is_named = feature_version_ >= kvstore::feature_version_rule_options;
+    const bool is_named = feature_version_ >= consensus::feature_version_rule_options;
     return {status, is_named ? kvstore::encode_obstacle({cause, plan.action, {name.begin(), name.end()}}) : Bytes()};
 }
 
@@ -300,7 +300,7 @@ bool StoreModel::may_look(const Plan& plan, kvstore::Range range) const {
 
 bool StoreModel::may_organization_look(const Plan& plan, const Bytes& key) const {
     const std::string& organization = data_.author().organization;
-    return feature_version_ >= kvstore::feature_version_final_proposals && plan.pending.signers.empty() &&
+    return feature_version_ >= consensus::feature_version_final_proposals && plan.pending.signers.empty() &&
            !organization.empty() && std::ranges::any_of(clients_, [&](const auto& each) {
                return each.second.affiliation->organization == organization &&
                       allows(each.first, kvstore::Range{.begin = key, .keys_only = true});
@@ -321,7 +321,7 @@ StoreModel::Refusal StoreModel::check_key_change(const kvstore::KeyChange& chang
     const auto versions = data_.changes_of(change.key);
     const bool is_written_since =
         !versions.empty() && versions.back().revision > std::max(pending.proposed_at, data_.discarded());
-    if (feature_version_ >= kvstore::feature_version_final_proposals &&
+    if (feature_version_ >= consensus::feature_version_final_proposals &&
         (is_written_since || end_of(pending, data_.rule_of(change.key)->prefix) != kvstore::ProposalEnd::none)) {
         ++refused_revivals_;
         return Answer{Status::mismatch, {}};
@@ -462,7 +462,7 @@ StoreModel::Refusal StoreModel::check_erasure(const kvstore::RecordErasure& eras
             return obstacle(plan, Status::mismatch, Obstacle::Cause::creator_remains);
         }
     }
-    const bool is_rewritten = feature_version_ >= kvstore::feature_version_final_proposals &&
+    const bool is_rewritten = feature_version_ >= consensus::feature_version_final_proposals &&
                               data_.is_written_since_erasure(erasure.key) &&
                               data_.changes_of(erasure.key).back().revision > plan.pending.proposed_at;
     const bool matches =
@@ -534,7 +534,7 @@ void StoreModel::execute(const Plan& plan) {
         std::map<Bytes, kvstore::Revision> set_at;
         for (const kvstore::PrefixRule& rule : plan.book.rules) {
             const bool is_new = std::ranges::count(before.rules, rule) == 0 &&
-                                feature_version_ >= kvstore::feature_version_final_proposals;
+                                feature_version_ >= consensus::feature_version_final_proposals;
             if (rule.has(kvstore::seal_approved)) {
                 set_at[rule.prefix] = is_new ? data_.revision() : rules_set_at_[rule.prefix];
             }

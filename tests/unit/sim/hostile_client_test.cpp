@@ -33,10 +33,10 @@ TEST(SimOperationGeneratorTest, generates_valid_operations_of_every_kind_for_old
     }
     EXPECT_EQ(kinds.size(), std::variant_size_v<kvstore::Operation> - 2) << "all but the two for membership changes";
     EXPECT_EQ(feature_versions,
-              (std::set<std::uint8_t>{0, 1, consensus::feature_version_etcd, consensus::feature_version_etcd_limits,
-                                      consensus::feature_version_organization_limits,
-                                      kvstore::feature_version_rule_options, kvstore::feature_version_final_proposals,
-                                      consensus::feature_version_encrypted_prefixes}));
+              (std::set<std::uint8_t>{
+                  0, 1, consensus::feature_version_etcd, consensus::feature_version_etcd_limits,
+                  consensus::feature_version_organization_limits, consensus::feature_version_rule_options,
+                  consensus::feature_version_final_proposals, consensus::feature_version_encrypted_prefixes}));
     EXPECT_TRUE(kvstore::check_operation(OperationSource(random, "h", {}, true).largest_txn()));
 }
 

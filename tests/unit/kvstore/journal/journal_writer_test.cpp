@@ -319,7 +319,7 @@ TEST(AuditJournalWriter, a_multi_step_erasure_of_a_key_keeps_values_written_afte
 TEST(AuditJournalPermissions,
      an_auditor_can_read_journal_entries_but_journaled_values_need_read_permission_on_their_key) {
     const auto readable = [](const std::string& prefix, std::uint8_t rights,
-                             std::uint8_t version = feature_version_journal) {
+                             std::uint8_t version = consensus::feature_version_journal) {
         const ClientRecord client{"c", {}, {{bytes_of(prefix), rights}}};
         const auto may_get = [&](const Bytes& key) { return allows(client, Operation(Range{key}), version); };
         EXPECT_FALSE(allows(client, Operation(test::between(journals_key, "!loyal/l")), version));

@@ -311,10 +311,11 @@ std::vector<Action> BlockGenerator::proposed_actions(const StateMachine& state, 
     if (rule == nullptr || rule->kinds == 0) {
         made.kinds = dice_.any_of<std::uint8_t>(
             {seal_write_once, seal_creator_only, seal_approved, seal_write_once | seal_approved});
-        if (const std::uint64_t turn = state.executed().value; feature_version_ >= feature_version_rule_options) {
+        if (const std::uint64_t turn = state.executed().value;
+            feature_version_ >= consensus::feature_version_rule_options) {
             made.journal = turn % 2 == 0;
             made.deletes = static_cast<KeysToDelete>(turn % 3);
-            if (feature_version_ >= feature_version_journal_shares && turn % 4 == 0) {
+            if (feature_version_ >= consensus::feature_version_journal_shares && turn % 4 == 0) {
                 made.journal_share = 4'000;
             }
         }
@@ -330,7 +331,7 @@ std::vector<Action> BlockGenerator::proposed_actions(const StateMachine& state, 
 consensus::Envelope BlockGenerator::proposal_envelope(const StateMachine& state) {
     const crypto::PublicKey key = dice_.one_in(10) ? client_key() : key_of(dice_.any_of<char>({'x', 'y'}));
     if (last_proposal_ && dice_.one_in(2)) {
-        const bool rejects = feature_version_ >= feature_version_final_proposals && sent_.size() % 2 == 0;
+        const bool rejects = feature_version_ >= consensus::feature_version_final_proposals && sent_.size() % 2 == 0;
         const auto kind = !dice_.one_in(4) ? ProposalStep::Kind::approve
                           : rejects        ? ProposalStep::Kind::reject
                                            : ProposalStep::Kind::withdraw;
@@ -358,7 +359,7 @@ consensus::Envelope BlockGenerator::proposal_envelope(const StateMachine& state)
             operations.emplace_back(ApprovalQuery{bytes_of(string_of(last_proposal_->key) + party)});
         }
     }
-    if (feature_version_ >= feature_version_final_proposals) {
+    if (feature_version_ >= consensus::feature_version_final_proposals) {
         const Bytes prefix = rule != nullptr ? rule->prefix : bytes_of("k");
         operations.insert(operations.end(), {ProposalQuery{prefix, prefix, true}, ShareQuery{}});
     }

@@ -17,8 +17,8 @@ using test::must;
 
 class ReadState : public test::SteppedState {
  public:
-    explicit ReadState(std::uint8_t version = feature_version_version_pages, StateFormat format = StateFormat::tree,
-                       StateMachineOptions options = test::two_clients())
+    explicit ReadState(std::uint8_t version = consensus::feature_version_version_pages,
+                       StateFormat format = StateFormat::tree, StateMachineOptions options = test::two_clients())
         : SteppedState(std::move(options), format), version_(version) {}
 
     void write(const Operation& operation) {
@@ -80,7 +80,7 @@ TEST(StorageEncodedRangeResponse,
         if (seed % 3 == 0) {
             options.work_limits = {64, 100, 5'000};  // Reads of old revisions are interrupted.
         }
-        ReadState state(feature_version_version_pages, StateFormat::tree, options);
+        ReadState state(consensus::feature_version_version_pages, StateFormat::tree, options);
         const int steps = seed == 1 ? 40 : 300;
         int pages = 0;
         for (int step = 0; step < steps; ++step) {
@@ -142,8 +142,8 @@ TEST(StorageEncodedRangeResponse, the_digest_of_a_range_response_changes_with_an
 
 TEST(StorageEncodedRangeResponse,
      range_responses_in_the_storage_encoding_need_state_format_3_and_a_recent_feature_version) {
-    ReadState current, earlier(feature_version_version_pages - 1),
-        format_2(feature_version_version_pages, StateFormat::linked_tables);
+    ReadState current, earlier(consensus::feature_version_version_pages - 1),
+        format_2(consensus::feature_version_version_pages, StateFormat::linked_tables);
     for (ReadState* state : {&current, &earlier, &format_2}) {
         state->write(test::put("k", "v"));
         EXPECT_EQ(state->versions(test::get("k")).digest.has_value(), state == &current);
