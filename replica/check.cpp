@@ -101,7 +101,7 @@ class StartCheck {
                 warning(next.error().message);
             }
             if (const Result<void> valid =
-                    file_is_sound_ && !other_.init ? other_.validate_fault(*found) : Result<void>();
+                    file_is_sound_ && !other_.init ? other_.validate_for_host(*found) : Result<void>();
                 !valid) {
                 error({FatalCode::config, valid.error().message});
             }

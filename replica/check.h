@@ -13,8 +13,8 @@ struct OtherOptions {
     bool init = false;  // True if --init was given.
     // Validates the remaining command-line options against the cluster.
     std::function<Result<void>(const config::Cluster&)> validate;
-    // Validates the fault that the replica would start with.
-    std::function<Result<void>(const Host&)> validate_fault;
+    // Validates the options that depend on this replica, such as the fault that it would start with.
+    std::function<Result<void>(const Host&)> validate_for_host;
 };
 
 // Runs the startup checks and prints one line per finding to standard output. Returns 0 if the replica could start.

@@ -253,12 +253,19 @@ int run(const Arguments& arguments) {
         return loyal::replica::check_start(
             arguments.config, arguments.host, arguments.local,
             {arguments.init, [&](const loyal::config::Cluster& cluster) { return check_options(arguments, cluster); },
-             [&](const Host& host) { return check_fault(arguments, host); }});
+             [&](const Host& host) {
+                 return check_hold(arguments.upgrade, host.data()).and_then([&] {
+                     return check_fault(arguments, host);
+                 });
+             }});
     }
     Host host = or_fatal(Host::find(load(arguments), arguments.host));
     log_as(host.label());
     if (const auto sound = check_options(arguments, host.cluster()); !sound) {
         fatal(FatalCode::config, sound.error().message);
+    }
+    if (const auto possible = check_hold(arguments.upgrade, host.data()); !possible) {
+        fatal(FatalCode::config, possible.error().message);
     }
     if (const auto budget = loyal::replica::descriptor_budget(host.cluster().replicas.size()); !budget.is_enough) {
         fatal(FatalCode::system, budget.shortage);

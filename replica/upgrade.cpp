@@ -4,6 +4,9 @@
 #include <bit>
 #include <string>
 
+#include "config/data_directory.h"
+#include "config/directory_feature_version.h"
+
 namespace loyal::replica {
 
 const char* release_version() {
@@ -29,6 +32,19 @@ Result<void> check_upgrade(const UpgradeOptions& options, const config::Cluster&
                                                 " replicas, so list at most " + std::to_string(quorum.n - quorum.q));
     }
     return {};
+}
+
+// A missing or corrupt identity file is left to the code that opens the directory.
+Result<void> check_hold(const UpgradeOptions& options, const std::filesystem::path& data) {
+    const auto version = config::read_directory_feature_version(data);
+    if (!options.hold || !version || *version >= consensus::feature_version_oldest_made ||
+        config::holds_only_identity(data)) {
+        return {};
+    }
+    return fail(Errc::invalid_argument,
+                "--hold-upgrade (LOYAL_HOLD_UPGRADE) cannot keep a rollback open, because " + data.string() +
+                    " has the feature version of a release before 0.6.0. Nothing was changed. Take a backup with the "
+                    "old release, stop all replicas, and start them without this option");
 }
 
 consensus::UpgradeStance upgrade_stance(const UpgradeOptions& options, const config::Cluster& cluster,
