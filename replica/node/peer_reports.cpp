@@ -76,6 +76,16 @@ void PeerReports::compare(ReplicaIndex peer, const std::vector<Setting>& theirs)
     other.unlike = difference(number, state_.options.timers, theirs);
 }
 
+// A peer that holds the upgrade reports the version of its last block, which is 0 if it has lost its data. Release
+// 0.6.0 is then recognized by its lease figures, which no older release sends.
+void PeerReports::check_release(Peer& peer, const Heartbeat& beat) const {
+    const consensus::Options& options = state_.options.core;
+    const std::uint8_t oldest = options.oldest_feature_version();
+    peer.reports_credit = peer.reports_credit || beat.credit_ms != 0;
+    const bool may_catch_up = peer.reports_credit && options.upgrade.directory_version >= oldest;
+    peer.must_upgrade = consensus::VersionReport::of(beat.execution_rules).own < oldest && !may_catch_up;
+}
+
 bool PeerReports::take(ReplicaIndex from, const consensus::PeerMessage& message, std::uint64_t now_ms) {
     Peer& peer = peers_.at(from.value);
     peer.received_at_ms = now_ms;
@@ -86,9 +96,8 @@ bool PeerReports::take(ReplicaIndex from, const consensus::PeerMessage& message,
         return true;  // An echo of our own messages is valid regardless of the peer's settings (A1).
     }
     const auto* beat = std::get_if<Heartbeat>(&message);
-    if (beat != nullptr) {
-        peer.must_upgrade =
-            consensus::VersionReport::of(beat->execution_rules).own < state_.options.core.oldest_feature_version();
+    if (beat != nullptr && !state_.is_guest()) {  // The heartbeats that a non-voter gets hold only a height.
+        check_release(peer, *beat);
     }
     if (peer.is_refused()) {
         return false;

@@ -124,8 +124,10 @@ TEST(PeerStatusAndSettings, an_old_release_that_sends_no_settings_is_accepted) {
 }
 
 struct Alone {
-    explicit Alone(std::vector<Setting> settings = {{"window", 8}}, std::vector<Setting> timers = {}) {
+    explicit Alone(std::vector<Setting> settings = {{"window", 8}}, std::vector<Setting> timers = {},
+                   std::uint8_t directory_version = consensus::feature_version_newest) {
         NodeOptions options;
+        options.core.upgrade.directory_version = directory_version;
         options.core.self = replica(1);
         options.settings = std::move(settings);
         options.timers = std::move(timers);
@@ -195,6 +197,18 @@ TEST(PeerStatusAndSettings, a_peer_is_refused_while_its_latest_heartbeat_reports
         EXPECT_EQ(alone.of(0).refused, "");
         EXPECT_FALSE(alone.of(0).must_upgrade);
     }
+}
+
+TEST(PeerStatusAndSettings, a_held_replica_of_release_0_6_0_without_its_data_may_catch_up_with_an_activated_cluster) {
+    Heartbeat with_credit = heartbeat_of(0);
+    with_credit.credit_ms = 50;
+    Alone activated({}, {}, consensus::feature_version_oldest_made);
+    EXPECT_TRUE(activated.hear(0, with_credit));
+    EXPECT_TRUE(activated.hear(0, heartbeat_of(0))) << "it sends no figures while it replays old blocks";
+    activated.words->link_up(replica(0));
+    EXPECT_FALSE(activated.hear(0, heartbeat_of(0)));
+    Alone held({}, {}, consensus::feature_version_lease_time);
+    EXPECT_FALSE(held.hear(0, with_credit));
 }
 
 TEST(PeerStatusAndSettings, a_peer_with_different_timer_settings_is_still_accepted) {
