@@ -139,13 +139,16 @@ Pacemaker::ViewFacts Core::Dispatcher::view_facts() const {
     const bool lags_behind =
         catch_up_.peers_beyond(executed.plus(setup_.window)) >= setup_.quorum.w && setup_.rules.has("T1-behind");
     const Proposals::Place place = next_place();
+    // An idle primary must not keep the chain below the oldest version, where leases have no upper bound (N2).
+    const std::uint8_t oldest = place.feature_version_min;
+    const bool must_upgrade = head.value > 0 && place.upgrades(oldest) && place.feature_version >= oldest;
     Pacemaker::ViewFacts facts;
     facts.view = voter_.entered();
     facts.blocks = voter_.blocks_of_view();
     facts.end_in_chain = voter_.view_ends();
     facts.has_work = head > chain_.committed().height || proposals_.holds_any() || !voter_.base_ready() ||
                      proposals_.is_due(place, wall_ms_) || (place.wait_ms && lease_timer_.is_overdue(*place.wait_ms)) ||
-                     proposals_.pool().primary_has_any();
+                     proposals_.pool().primary_has_any() || must_upgrade;
     facts.left_out_since = proposals_.pool().left_out_since();
     facts.oldest_request = proposals_.pool().oldest_tick();
     facts.catches_up =

@@ -225,6 +225,24 @@ TEST(ConsensusUpgradeOfOldBlocks, a_view_change_keeps_an_old_block_that_only_one
     }
 }
 
+// R1 leads the first view after the restart, and sends only heartbeats.
+TEST(ConsensusUpgradeOfOldBlocks, an_idle_primary_cannot_keep_the_chain_at_an_old_feature_version) {
+    Upgrade cluster({}, {0, 1, 2, 3}, feature_version_lease_time);
+    ASSERT_TRUE(cluster.write("old"));
+    cluster.timed.network = [](const Packet& packet) {
+        const bool is_withheld = packet.from.value == 1 && !is<Heartbeat>(packet) && !is<NewView>(packet);
+        return is_withheld ? std::nullopt : std::optional(1UL);
+    };
+    cluster.timed.down = {0, 1, 2, 3};
+    for (const std::size_t replica : {0UL, 1UL, 2UL, 3UL}) {
+        cluster.restart_as_new(replica);
+    }
+    cluster.timed.down = {};
+    ASSERT_TRUE(cluster.timed.run_until([&] { return cluster.timed.all_in(View(1)); }, 10'000));
+    EXPECT_TRUE(cluster.timed.run_until(
+        [&] { return cluster.timed.cluster.status(2).feature_version.in_force >= previous; }, 10'000));
+}
+
 // R0 leads view 0, and R1 the next view.
 TEST(ConsensusUpgradeOfOldBlocks, replicas_can_roll_back_until_a_quorum_runs_the_new_release) {
     Upgrade cluster({}, {0, 1, 2, 3}, feature_version_lease_time);
