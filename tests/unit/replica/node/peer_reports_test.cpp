@@ -211,6 +211,15 @@ TEST(PeerStatusAndSettings, a_held_replica_of_release_0_6_0_without_its_data_may
     EXPECT_FALSE(held.hear(0, with_credit));
 }
 
+TEST(PeerStatusAndSettings, a_non_voter_accepts_heartbeats_that_hold_only_a_height) {
+    const test::Cluster cluster{4};
+    NodeOptions options;
+    options.core.self = replica(4);
+    const NodeState state(std::move(options), cluster.membership);
+    PeerReports reports(state);
+    EXPECT_TRUE(reports.take(replica(0), Heartbeat(), 10'000));
+}
+
 TEST(PeerStatusAndSettings, a_peer_with_different_timer_settings_is_still_accepted) {
     Alone alone({{"window", 8}}, {{"tenure_ms", 0}});
     EXPECT_TRUE(alone.hear(0, consensus::Echo{std::nullopt, std::nullopt, {{"window", 8}, {"tenure_ms", 9}}}));

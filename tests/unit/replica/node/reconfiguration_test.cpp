@@ -30,9 +30,9 @@ class ReadyRequest : public testing::Test {
         for (int beat = 0; beat < 20; ++beat) {
             now_ms_ += state_.options.core.heartbeat_ms;
             for (std::size_t peer = 1; peer < 4; ++peer) {
-                consensus::Heartbeat beat;  // Members report no feature version to a non-voter.
-                beat.execution_rules = state_.is_guest() ? 0 : consensus::feature_version_newest;
-                EXPECT_TRUE(reports_.take(test::replica(peer), beat, now_ms_));
+                consensus::Heartbeat heartbeat;
+                heartbeat.execution_rules = consensus::feature_version_newest;
+                EXPECT_TRUE(reports_.take(test::replica(peer), heartbeat, now_ms_));
             }
             if (reconfiguration_.tick(now_ms_, true)) {
                 return true;
