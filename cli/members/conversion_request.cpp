@@ -9,7 +9,7 @@ namespace {
 
 using consensus::StateFormat;
 
-// A cautious figure for the size of the old state that a replica converts per second (docs/reference/performance.md).
+// A cautious figure for the size of the old state that a replica converts per second (docs/operate/upgrade.md).
 constexpr std::uint64_t converted_bytes_per_s = std::uint64_t{50} << 20U;
 
 std::uint64_t whole_mib(std::uint64_t bytes) {
