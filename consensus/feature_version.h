@@ -75,4 +75,17 @@ inline constexpr std::uint8_t
     // Withdrawals that leave too few parties end a proposal, and so does a change of its approvers (G24).
     feature_version_dead_proposals = 10;
 
+// A replica's report of its readiness for a rolling upgrade. It consists of two cluster feature versions: one that the
+// sender is ready for, and one that all members are ready for. Each heartbeat carries the report, in the lowest two
+// bytes of Heartbeat::execution_rules.
+struct VersionReport {
+    std::uint8_t own = 0;  // The newest feature version that the sender is ready for.
+    // The newest feature version that, as far as the sender knows, every member is ready for.
+    std::uint8_t everybody = 0;
+    [[nodiscard]] std::uint32_t packed() const { return own | std::uint32_t{everybody} << 8U; }
+    [[nodiscard]] static VersionReport of(std::uint32_t packed) {
+        return {static_cast<std::uint8_t>(packed), static_cast<std::uint8_t>(packed >> 8U)};
+    }
+};
+
 }  // namespace loyal::consensus

@@ -218,7 +218,7 @@ struct Heartbeat {
     // values.
     std::uint32_t part = 0;
     // The sender's readiness for a rolling upgrade. Two cluster feature versions are packed into this field
-    // (VersionReport in core/feature_versions.h):
+    // (VersionReport in feature_version.h):
     // - the newest version that the sender is ready for
     // - the newest version that all members are ready for, as far as the sender knows
     std::uint32_t execution_rules = 0;

@@ -21,7 +21,7 @@
 #include <string>
 #include <vector>
 
-#include "consensus/gap_mark.h"
+#include "consensus/elapsed_time.h"
 #include "consensus/governance.h"
 #include "crypto/canonical.h"
 #include "kvstore/journal/journal.h"

@@ -4,8 +4,6 @@
 #include <bit>
 #include <functional>
 
-#include "consensus/core/feature_versions.h"
-
 namespace loyal::replica {
 namespace {
 

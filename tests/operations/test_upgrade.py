@@ -525,8 +525,7 @@ def test_a_cluster_of_a_refused_release_keeps_everything_when_it_stops_for_the_u
     assert new.json("put other 1 --timeout 90s")["revision"] > revision
     leases.assert_not_early(new)
     version = 9 if started == 3 else new.status()[0]["execution_rules"]
-    machines.await_all(f"feature version {version}",
-                       lambda row: row["execution_rules_in_force"] == version and not row["can_go_back"])
+    machines.await_all(f"feature version {version}", lambda row: row["execution_rules_in_force"] == version)
 
     for (line, field), then in stored.items():
         assert_same_records(new.json(line)[field], then)

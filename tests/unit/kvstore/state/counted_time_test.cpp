@@ -1,5 +1,5 @@
 // How execution counts the time between blocks, and when it defers the next block (rules H7 and H8).
-#include "consensus/gap_mark.h"
+#include "consensus/elapsed_time.h"
 #include "tests/unit/kvstore/state/consortium.h"
 
 namespace loyal::kvstore {
