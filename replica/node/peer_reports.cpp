@@ -186,9 +186,9 @@ PeersView PeerReports::view(std::uint64_t now_ms) const {
         PeerWord& word = view.words.emplace_back();
         word.silent = !peer.is_refused() && !works(i, now_ms);
         word.part = works(i, now_ms) ? static_cast<Part>(peer.last_heartbeat.part) : Part::untold;
-        word.refused = peer.must_upgrade ? "replica " + std::to_string(state_.membership.id_of(ReplicaIndex(i))) +
-                                               " reports a release older than 0.6.0"
-                                         : peer.mismatch;
+        const consensus::MemberNumber id = state_.membership.id_of(ReplicaIndex(static_cast<std::uint16_t>(i)));
+        word.refused =
+            peer.must_upgrade ? "replica " + std::to_string(id) + " reports a release older than 0.6.0" : peer.mismatch;
         word.unlike = peer.unlike;
         word.must_upgrade = peer.must_upgrade;
         word.amnesiac = is_recent(peer.recover_at_ms, now_ms) && word.part != Part::whole;
