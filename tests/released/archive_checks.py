@@ -132,10 +132,10 @@ class Check:
         cluster.start(cluster.replicas[1])
         replace = ("members", "replace", "1", "newcomer.toml", "--as", cluster.admin)
         if approvers:
-            self.loyal(*replace, "--no-wait")
+            change = json.loads(self.loyal(*replace, "--no-wait", "-w", "json").stdout)["change"]
             for approver in approvers[:-1]:
-                self.loyal("members", "approve", "--yes", "--no-wait", "--as", approver)
-            self.succeeds("members", "approve", "--yes", "--as", approvers[-1])
+                self.loyal("members", "approve", change, "--yes", "--no-wait", "--as", approver)
+            self.succeeds("members", "approve", change, "--yes", "--as", approvers[-1])
         else:
             self.succeeds(*replace)
         self.succeeds("put", "a/replaced", "1", "--as", cluster.admin)
