@@ -37,7 +37,7 @@ class SimViewChangeAndLatencyChecker : public ::testing::Test {
         members_[host].is_able = false;
     }
     void recover(std::uint16_t replica) { views_.sent(consensus::ReplicaIndex(replica), consensus::Recover{1}, now_); }
-    // Primary 0 proposes its first block after `idle`, and is replaced after a crash 36 s into its view.
+    // Primary 0 proposes its first block after `idle`, and is replaced after a crash 36 s into its view. It restarts.
     void fail_first_primary(TimeUs idle) {
         pass(idle);
         views_.sent(consensus::ReplicaIndex(0), consensus::Propose{std::make_shared<consensus::Block>(), {}}, now_);
@@ -45,6 +45,7 @@ class SimViewChangeAndLatencyChecker : public ::testing::Test {
         crash(0);
         pass(100 * ms);
         EXPECT_EQ(enter(1), "");
+        members_[0].is_able = true;
     }
     [[nodiscard]] std::string enter(std::uint64_t view) {
         record_.requested(consensus::View(view));
