@@ -207,7 +207,8 @@ TEST(CliStatusReport, a_replica_cannot_spoof_its_id_and_is_shown_as_unreachable_
 
 TEST(CliStatusReport, the_table_has_one_row_per_replica_even_with_odd_values) {
     client::ReplicaStatus odd = answer(1, "backup");
-    odd.json = R"({"role":["x"],"view":"many","clock":7,"suspicion":[],"alarms":[{"a":1}],"db_bytes":"big"})";
+    odd.json = R"({"execution_rules":10,"role":["x"],"view":"many","clock":7,)"
+               R"("suspicion":[],"alarms":[{"a":1}],"db_bytes":"big"})";
     const std::string text = output_for({answer(0, "primary"), odd, silence(2)}).table;
     EXPECT_EQ(std::count(text.begin(), text.end(), '\n'), 6);
     EXPECT_THAT(text, HasSubstr("primary"));

@@ -195,7 +195,7 @@ TEST_F(ClientSessionWrite, the_largest_value_is_sent_and_a_larger_one_is_refused
 
 TEST_F(ClientSessionWrite, an_operation_that_older_clusters_reject_is_not_batched_with_others) {
     cluster.write(put("before"));
-    cluster.write(kvstore::LeaseGrant{60'000, kvstore::LeaseId(7)});
+    cluster.write(kvstore::PrefixEncryption{bytes_of("secret/")});
     cluster.write(put("after"));
     cluster.connect_all();
     const auto sent = cluster.take_envelopes();
@@ -206,9 +206,8 @@ TEST_F(ClientSessionWrite, an_operation_that_older_clusters_reject_is_not_batche
 }
 
 TEST_F(ClientSessionWrite, operations_of_a_newer_release_are_batched_once_the_cluster_has_shown_that_it_supports_them) {
-    const auto grant = [this](std::uint64_t id) { cluster.write(kvstore::LeaseGrant{60'000, kvstore::LeaseId(id)}); };
-    for (std::uint64_t id = 1; id <= 6; ++id) {
-        grant(id);
+    for (int number = 1; number <= 6; ++number) {
+        cluster.write(kvstore::PrefixEncryption{bytes_of(std::to_string(number) + "/")});
     }
     cluster.connect_all();
     const consensus::Envelope first = cluster.take_envelopes().at(0).second;

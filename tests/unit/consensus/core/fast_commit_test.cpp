@@ -310,8 +310,7 @@ TEST(ConsensusFastCommit, a_primary_that_mixes_feature_versions_cannot_stall_the
         {"V2-headers"});
 }
 
-// No heartbeat says what anybody can read. R3 finds out by the certificates of the others.
-TEST(ConsensusFastCommit, a_new_view_starts_in_an_upgraded_cluster_even_if_a_view_change_at_first_lacks_block_headers) {
+TEST(ConsensusFastCommit, the_next_view_starts_after_mixed_feature_versions_even_without_heartbeats) {
     TestCluster cluster(upgraded_shape({}));
     mix_feature_versions(cluster);
     for (int i = 0; i < 500; ++i) {
@@ -323,7 +322,7 @@ TEST(ConsensusFastCommit, a_new_view_starts_in_an_upgraded_cluster_even_if_a_vie
         return is<ViewChange>(packet) && from_to(packet, 3, 1);
     });
     ASSERT_NE(first, cluster.history.end());
-    EXPECT_TRUE(std::get<ViewChange>(first->message).headers.empty());
+    EXPECT_FALSE(std::get<ViewChange>(first->message).headers.empty());
     EXPECT_TRUE(cluster.executed_text(3, "later"));
     EXPECT_TRUE(std::any_of(cluster.history.begin(), cluster.history.end(), [](const Packet& packet) {
         return is<NewView>(packet) && std::get<NewView>(packet.message).view == View(1);
