@@ -60,17 +60,15 @@ use_conda_environment
 # Runs script/bootstrap, and uses the packages that it has chosen.
 bootstrap() { "$root/script/bootstrap" "$@" && use_conda_environment; }
 
-# Prints the name of an installed clang tool. Tries Debian's unversioned default first, then versions 14 and 19.
+# Prints the name of an installed clang tool: version 22, except for clang-format, which is the distribution's default.
 find_clang() {
-    local name
-    for name in "$1" "$1-14" "$1-19"; do
-        if command -v "$name" > /dev/null; then
-            printf '%s' "$name"
-            return 0
-        fi
-    done
-    complain "no $1 found; script/bootstrap installs it"
-    return 1
+    local name="$1-22"
+    [[ "$1" != clang-format ]] || name="$1"
+    if ! command -v "$name" > /dev/null; then
+        complain "no $name found; script/bootstrap installs it"
+        return 1
+    fi
+    printf '%s' "$name"
 }
 
 # in_npm_package DIRECTORY COMMAND...: runs a command there, after installing its package-lock.json if necessary.
