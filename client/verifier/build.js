@@ -3,17 +3,16 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 
-process.chdir(fileURLToPath(new URL('.', import.meta.url)));
+process.chdir(import.meta.dirname);
 const run = (program, ...args) =>
   execFileSync(program, args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] });
-const bundle = (...args) => run('esbuild', '--bundle', '--format=esm', '--target=es2022', '--log-level=error', ...args);
+const bundle = (...args) => run('esbuild', '--bundle', '--format=esm', '--log-level=error', ...args);
 const read = (path) => readFileSync(path, 'utf8');
 const source = (text) => `'sha256-${createHash('sha256').update(text).digest('base64')}'`;
 
 rmSync('dist', { recursive: true, force: true });
-bundle('src/index.ts', 'src/command.ts', '--platform=node', '--outdir=dist');
+bundle('src/index.ts', 'src/command.ts', '--platform=node', '--target=node26', '--outdir=dist');
 run(
   'node_modules/.bin/tsc',
   '--noEmit',
@@ -35,7 +34,7 @@ const notices = ['@noble/curves', '@noble/hashes', 'smol-toml']
   .join('\n\n');
 writeFileSync('dist/THIRD-PARTY-NOTICES.txt', notices);
 
-const [script, style] = [bundle('page/main.ts'), read('page/page.css')];
+const [script, style] = [bundle('page/main.ts', '--target=es2022'), read('page/page.css')];
 if (/<\/script|<!--/i.test(script)) throw new Error('the script cannot be inlined in HTML');
 const parts = {
   '@policy@': `default-src 'none'; script-src ${source(script)}; style-src ${source(style)}; base-uri 'none'; form-action 'none'; require-trusted-types-for 'script'`,
