@@ -1,9 +1,18 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(LoyalKV VERSION 0.7.0 LANGUAGES CXX)
 
-set(CMAKE_CXX_STANDARD 20)
+# Clang serves for the sanitizers and clang-tidy, with GCC's standard library.
+if((CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
+        OR (CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 22))
+    message(FATAL_ERROR "LoyalKV needs GCC 16 or Clang 22, but ${CMAKE_CXX_COMPILER} is version "
+        "${CMAKE_CXX_COMPILER_VERSION}. Set CXX to a newer compiler; see docs/operate/install.md.")
+endif()
+
+# The library's installed headers must also compile as C++20 (client/library/CMakeLists.txt).
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # There are no modules, and scanning would turn off unity builds.
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 if(PROJECT_IS_TOP_LEVEL)
     set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
@@ -97,7 +106,7 @@ target_compile_options(loyal_flags INTERFACE -Wall -Wextra -Wpedantic -Wshadow -
 # conversion of a replica's ID to its index.
 target_compile_definitions(loyal_flags INTERFACE LOYAL_INTERNAL)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-    # GCC 12 reports these warnings inside the standard library's and Boost's headers.
+    # These warnings give false positives inside the standard library's and Boost's headers.
     target_compile_options(loyal_flags INTERFACE -Wno-maybe-uninitialized -Wno-restrict -Wno-stringop-overflow
         -Wno-array-bounds -Wno-dangling-pointer)
 endif()
