@@ -22,7 +22,7 @@ def cluster_id(text: str) -> str:
     data = sized(head["instance"]) + struct.pack("<HBH", head["protocol_version"], model, len(file["replica"]))
     data += b"".join(struct.pack("<H", each["id"]) + base64.b64decode(each["public_key"]) for each in file["replica"])
     data += struct.pack("<I", len(file["client"]))
-    for each in sorted(file["client"], key=lambda client: client["name"]):
+    for each in sorted(file["client"], key=lambda client: str(client["name"])):
         rights = sum({"read": 1, "write": 2, "admin": 4}[right] for right in each["rights"])
         data += sized(each["name"]) + base64.b64decode(each["public_key"]) + bytes([rights])
     data += sized(head["hash"]) + sized(head["signature"])
