@@ -151,7 +151,7 @@ def test_check_restore_rejects_a_tampered_cluster_toml_even_if_its_cluster_id_wa
                             ('name = "default"', 'name = "other"', "lacks the client default"),
                             ("epoch = 0", "epoch = 0\napprovals = 1", "approvals = 1"),
                             (head["genesis_cluster"], "ab" * 32, "misstates the origin"),
-                            (head["instance"], "ab" * 16, "misstates the origin or the format")]:
+                            (head["instance"], "ab" * 16, "a restore produces format 3")]:
         forged = honest.replace(old, new)
         file.write_text(forged.replace(head["id"], cluster_id(forged)))
         assert error in check(code=6)
