@@ -24,7 +24,8 @@ def orgs(tmp_path, at_end):
 
 
 def change_in(shown):
-    return re.search(r"^change (\w{32})\b", shown, re.M)[1]
+    """Returns the 32 digits that an approval needs. The first line of release 0.6.0 has only 16."""
+    return (re.search(r"^change (\w{32})\b", shown, re.M) or re.search(r"loyal members wait (\w{32})", shown))[1]
 
 
 def propose(party, line):
