@@ -51,8 +51,9 @@ class Tidy:
         self.scratch = os.path.join(options.folder, "tidy")
         os.makedirs(self.scratch, exist_ok=True)
 
-    def single(self, name, checks):
-        command = [self.options.tidy, "-p", self.options.folder, "--quiet", name] + checks
+    def single(self, name, flags, checks):
+        # With -p, clang-tidy would miss clang's configuration file, which may select the standard library.
+        command = [self.options.tidy, "--quiet", name, *checks, "--", *flags]
         done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, check=False)
         return "" if done.returncode == 0 else f"{done.stdout}{name}: clang-tidy ended with {done.returncode}\n"
 
@@ -99,7 +100,7 @@ class Tidy:
             print(f"  in halves: {len(names)} files from {os.path.relpath(names[0])}, because {said}", flush=True)
             half = len(names) // 2
             return self.style(f"{number}a", flags, names[:half]) + self.style(f"{number}b", flags, names[half:])
-        return self.single(names[0], checks)
+        return self.single(names[0], flags, checks)
 
 
 def main():
@@ -119,7 +120,7 @@ def main():
 
     tidy = Tidy(options)
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-        work = [pool.submit(tidy.single, name, []) for name in analysed]
+        work = [pool.submit(tidy.single, name, flags_of(entries[name]), []) for name in analysed]
         work += [pool.submit(tidy.style_unless_known, number, compiler_of(entries[names[0]]), flags, names)
                  for number, (flags, names) in enumerate(batches)]
         findings = 0
