@@ -5,10 +5,11 @@ channels:
   - nodefaults
 dependencies:
   # Tools
-  - gxx
+  - gxx >=16
   - binutils
   - lld
-  - cmake >=3.25
+  - cmake >=4.4
+  - nodejs >=26
   - ninja
   - pkg-config
   - ccache

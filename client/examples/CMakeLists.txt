@@ -1,5 +1,5 @@
 # The examples are a standalone project that builds against an installed LoyalKV.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(examples LANGUAGES CXX)
 
 find_package(LoyalKV REQUIRED)

@@ -1,6 +1,6 @@
 # A test application whose target and header names deliberately collide with LoyalKV's. With -DFROM=URL -DAT=COMMIT it
 # gets LoyalKV through FetchContent, and otherwise through find_package.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(host LANGUAGES CXX)
 set(CMAKE_CXX_STANDARD 17)
 enable_testing()
