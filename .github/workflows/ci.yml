@@ -27,16 +27,7 @@ jobs:
           - {name: arm64, image: 'debian:12', runner: ubuntu-24.04-arm, command: script/demo && script/test}
           - {name: tsan, image: 'debian:12', command: script/test tsan}
           - {name: conda-forge, image: 'condaforge/miniforge3', command: LOYAL_PACKAGES=conda script/demo && script/test}
-    container:
-      image: ${{ matrix.image }}
-      # The tests create network namespaces and mount file systems, and an init process must reap the stopped replicas.
-      options: --privileged --init
     steps:
-      - name: Install Git
-        run: |
-          apt-get update
-          apt-get install --yes --no-install-recommends ca-certificates git
-          git config --system --add safe.directory '*'
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0
@@ -46,7 +37,13 @@ jobs:
           path: ${{ env.CCACHE_DIR }}
           key: ccache-${{ matrix.name }}-${{ github.sha }}
           restore-keys: ccache-${{ matrix.name }}-
-      - run: ${{ matrix.command }}
+      - if: matrix.name != 'conda-forge'
+        run: docker build --file docs/containers/Dockerfile --target toolchain --build-arg BASE=${{ matrix.image }} --tag toolchain .
+      # The tests create network namespaces and mount file systems, and an init process must reap the stopped replicas.
+      - run: >
+          docker run --privileged --init --env CCACHE_DIR --volume "$CCACHE_DIR:$CCACHE_DIR" --volume "$PWD:/source"
+          --workdir /source ${{ matrix.name == 'conda-forge' && matrix.image || 'toolchain' }}
+          bash -ec 'git config --system --add safe.directory "*"; ${{ matrix.command }}'
 
   release:
     if: github.ref_type == 'tag'
@@ -57,20 +54,14 @@ jobs:
       matrix:
         # Each distribution needs its own packages. The archive from Debian 12 runs on both.
         debian: [12, 13]
-    container:
-      image: debian:${{ matrix.debian }}
-      options: --init
     steps:
-      - name: Install Git
-        run: |
-          apt-get update
-          apt-get install --yes --no-install-recommends ca-certificates git
-          git config --system --add safe.directory '*'
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - run: script/release build/dist
-      - run: tests/package/release build/dist
+      - run: docker build --file docs/containers/Dockerfile --target toolchain --build-arg BASE=debian:${{ matrix.debian }} --tag toolchain .
+      - run: >
+          docker run --init --volume "$PWD:/source" --workdir /source toolchain
+          bash -ec 'git config --system --add safe.directory "*"; script/release build/dist; tests/package/release build/dist'
       - uses: actions/upload-artifact@v7
         with:
           name: loyalkv-debian-${{ matrix.debian }}

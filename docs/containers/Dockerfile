@@ -1,5 +1,15 @@
 # Run from the root of the source tree: docker build --file docs/containers/Dockerfile --tag loyalkv .
-FROM debian:12 AS build
+# The GitHub workflow runs in the stage `toolchain`, and sets BASE.
+ARG BASE=debian:12
+FROM condaforge/miniforge3 AS conda
+
+FROM $BASE AS toolchain
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates git
+COPY --from=conda /opt/conda /opt/conda
+COPY .ci/install-toolchain /tmp/
+RUN PATH="$PATH:/opt/conda/bin" /tmp/install-toolchain
+
+FROM toolchain AS build
 COPY . /source
 RUN /source/script/package
 
