@@ -41,6 +41,8 @@ class System:
         (directory / "calls").touch()
         for tool in "awk basename bash cat cmp cp cut dirname env head id mkdir nproc rm touch tr uname".split():
             (directory / "bin" / tool).symlink_to(shutil.which(tool))
+        self.stub("c++", "echo 16.2.0")
+        self.stub("cmake", "echo cmake version 4.4.0")
 
     def stub(self, name, body=""):
         path = self.directory / "bin" / name
@@ -95,6 +97,17 @@ def test_another_system_gets_two_lines_of_advice_or_the_environment(system, glib
     with (system.directory / "environment.yml").open("a") as file:
         file.write("  - another-package\n")
     assert "micromamba env create" in system.run("script/bootstrap", "test")[1]
+
+
+@pytest.mark.parametrize(("tool", "version", "wanted"), [("c++", "12.2.0", "GCC 16"), ("cmake", "4.3.9", "CMake 4.4")])
+def test_an_old_tool_gets_advice_or_the_environment(system, tool, version, wanted):
+    system.with_apt("2.36-9")
+    system.stub(tool, f"echo {version}")
+    errors, calls = system.run("script/bootstrap", "build", code=1)
+    assert wanted in errors and "micromamba" in errors and "apt-get" not in calls
+    system.with_conda()
+    assert "Node.js 26" in system.run("script/bootstrap", "release", code=1)[0]
+    assert "micromamba env create" in system.run("script/bootstrap", "build")[1]
 
 
 def test_a_variable_chooses_the_source_of_the_packages_until_it_chooses_the_other(system):
