@@ -286,6 +286,22 @@ TEST(ViewChangeLockPitfall14, a_view_change_message_resent_after_a_restart_is_id
         {"V2-frozen"});
 }
 
+// The VIEW-CHANGE has reported the old lock, so a newer one would let R1 vote to commit what no new view must keep.
+TEST(ViewChangeLockPitfall14, a_replica_locks_nothing_after_it_has_sent_a_view_change_message) {
+    expect_rule_matters(
+        [](const std::vector<std::string>& off) {
+            TestCluster cluster(shape_of(off));
+            const BlockRef b = propose_to(cluster, 0, {1, 2}, "b");
+            time_out(cluster, 1);
+            for (const std::size_t voter : {0UL, 2UL, 3UL}) {
+                cluster.inject(voter, 1, cluster.vote(voter, View(0), b));
+            }
+            cluster.run(10, {1});
+            return cluster.status(1).lock.block == b;
+        },
+        {"V2-frozen"});
+}
+
 // 21. R2's lock is of a block that the others have long forgotten; R3 is silent. A new leader needs no body of it.
 TEST(TruncatedLockedBlockPitfall21, a_lock_on_a_truncated_block_does_not_stall_a_view_change) {
     expect_rule_matters(
