@@ -177,7 +177,7 @@ TEST_P(SimDiskFaultRecoveryTest, the_simulator_reports_a_corrupt_log_if_online_l
     scenario.plan = log_rots_while_it_runs();
     const RunResult result = run_scenario(scenario);
     EXPECT_FALSE(result.passed);
-    EXPECT_NE(result.failure.find("the log of replica 2, which begins at height 1, is corrupt"), std::string::npos)
+    EXPECT_NE(result.failure.find("the log of replica 2, which begins at height 1, has corrupt"), std::string::npos)
         << result.failure;
 }
 
