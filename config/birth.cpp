@@ -80,13 +80,13 @@ std::string owner_in(const DataDirIdentity& birth) {
                : "the replica with key " + to_hex(ByteView(birth.joined_with.bytes).first(8));
 }
 
-Result<void> write_birth_record(const std::filesystem::path& data, const DataDirIdentity& birth,
-                                std::uint8_t feature_version) {
+}  // namespace
+
+Result<void> write_birth_file(const std::filesystem::path& data, const DataDirIdentity& birth,
+                              std::uint8_t feature_version) {
     remove_temporary_files_of(data / birth_name);
     return write_new_file(data / birth_name, view_of(render_birth(birth, feature_version)), 0600);
 }
-
-}  // namespace
 
 Result<void> write_birth(const std::filesystem::path& data, const DataDirIdentity& birth) {
     return write_birth_with_feature_version(data, birth, 0);
@@ -106,11 +106,7 @@ Result<void> write_birth_with_feature_version(const std::filesystem::path& data,
     } else if (!is_unused_directory(data)) {
         return fail(Errc::conflict, "cannot initialize " + data.string() + ": it is not an empty directory");
     }
-    return write_birth_record(data, birth, feature_version);
-}
-
-Result<void> write_birth_file(const std::filesystem::path& data, const DataDirIdentity& birth) {
-    return write_birth_record(data, birth, 0);
+    return write_birth_file(data, birth, feature_version);
 }
 
 Result<DataDirIdentity> read_birth(const std::filesystem::path& data) {

@@ -47,7 +47,8 @@ void remove_temporary_files_in(const std::filesystem::path& data);
 
 // Writes the identity file `birth` into an existing data directory. Unlike write_birth(), it accepts a directory that
 // is not empty. It never replaces an existing identity file.
-[[nodiscard]] Result<void> write_birth_file(const std::filesystem::path& data, const DataDirIdentity& birth);
+[[nodiscard]] Result<void> write_birth_file(const std::filesystem::path& data, const DataDirIdentity& birth,
+                                            std::uint8_t feature_version);
 
 // Deletes the files that loyald created under `data`, and then the directories that this leaves empty, including `data`
 // itself. Files that loyald did not create are kept. The identity file is deleted first, so that a half-deleted

@@ -188,8 +188,7 @@ Result<void> create_data_directory(const config::Cluster& cluster, std::uint16_t
         (void)config::remove_state_directory(data / first_state_name);
         return filled;
     }
-    TRY(config::write_birth_file(data, {cluster.cluster_id, id}));
-    return config::raise_directory_feature_version(data, config::initial_directory_feature_version(cluster));
+    return config::write_birth_file(data, {cluster.cluster_id, id}, config::initial_directory_feature_version(cluster));
 }
 
 }  // namespace loyal::backup

@@ -91,9 +91,8 @@ StartResult<std::string> reinitialize(const config::DataDirIdentity& birth, cons
     if (votes == PriorVotes::possible) {
         TRY(set_mark(path, "opened"));
     }
-    TRY(or_refuse(config::write_birth_file(path, birth)));
     // With the marker `opened` and no version, the directory would look like one of release 0.1.0 that lost its log.
-    TRY(or_refuse(config::raise_directory_feature_version(path, consensus::feature_version_newest)));
+    TRY(or_refuse(config::write_birth_file(path, birth, consensus::feature_version_newest)));
     return aside.empty() ? std::string() : "; its old files were moved to " + aside;
 }
 
