@@ -214,6 +214,8 @@ add_subdirectory(gateway)
 if(LOYAL_TESTS)
     find_package(GTest REQUIRED)
     find_package(rapidcheck REQUIRED)
+    # RapidCheck uses std::aligned_storage, which C++23 deprecates, and Clang reports that even in a system header.
+    target_compile_options(rapidcheck INTERFACE $<$<CXX_COMPILER_ID:Clang>:-Wno-deprecated-declarations>)
     include(GoogleTest)
     enable_testing()
     add_subdirectory(tests)
