@@ -28,11 +28,71 @@ class EtcdFailed(Exception):
 
 
 class EtcdCluster:
-    def __init__(self, program: str, processes: list["subprocess.Popen[bytes]"], ports: list[int]) -> None:
-        self.program = program
-        self.ports = ports
-        self.pids = [process.pid for process in processes]
+    def __init__(self, program: str, folder: Path, ports: list[int], peer_ports: list[int]) -> None:
+        self.program, self.folder, self.ports, self.peer_ports = program, folder, ports, peer_ports
+        self.processes: list["subprocess.Popen[bytes]"] = []
+        self.pids: list[int] = []
         self.loader = Loader(self.pids)
+
+    def data_directory(self, number: int) -> Path:
+        return self.folder / f"n{number}"
+
+    def member_options(self, number: int) -> list[str]:
+        """Returns the options that both `etcd` and `snapshot restore` need."""
+        members = ",".join(f"n{i}=http://127.0.0.1:{port}" for i, port in enumerate(self.peer_ports))
+        return [
+            f"--name=n{number}",
+            f"--data-dir={self.data_directory(number)}",
+            f"--initial-advertise-peer-urls=http://127.0.0.1:{self.peer_ports[number]}",
+            f"--initial-cluster={members}",
+            f"--initial-cluster-token={self.folder.name}",
+        ]
+
+    def start_node(self, number: int) -> None:
+        client = f"http://127.0.0.1:{self.ports[number]}"
+        command = [
+            "etcd",
+            *self.member_options(number),
+            f"--listen-client-urls={client}",
+            f"--advertise-client-urls={client}",
+            f"--listen-peer-urls=http://127.0.0.1:{self.peer_ports[number]}",
+            "--initial-cluster-state=new",
+            f"--quota-backend-bytes={8 * 2**30}",
+            "--logger=zap",
+            "--log-level=warn",
+            "--log-outputs=stderr",
+        ]
+        with open(self.folder / f"n{number}.log", "wb") as log:
+            self.processes.append(subprocess.Popen(command, stdout=log, stderr=log, env={"PATH": ETCDCTL["PATH"]}))
+        self.pids.append(self.processes[-1].pid)
+
+    def start(self) -> bool:
+        """Waits for a leader. Returns False if a node exited, usually because its port was taken meanwhile."""
+        for number in range(len(self.ports)):
+            self.start_node(number)
+        end = time.monotonic() + START_S
+        while time.monotonic() < end:
+            if any(process.poll() is not None for process in self.processes):
+                return False
+            if all(map(listens_at, self.pids, self.ports)) and self.leader_port() is not None:
+                return True
+            time.sleep(0.02)
+        raise EtcdFailed(f"etcd did not elect a leader within {START_S:.0f} s")
+
+    def start_again(self) -> None:
+        if not self.start():
+            raise EtcdFailed(f"etcd did not start again; its logs:\n{self.logs()}")
+
+    def kill(self) -> None:
+        """A leader that is stopped gracefully would look for a successor for 7 s."""
+        for process in self.processes:
+            process.kill()
+            process.wait()
+        self.processes.clear()
+        self.pids.clear()
+
+    def logs(self) -> str:
+        return "\n".join(log.read_text(errors="replace") for log in self.folder.glob("*.log"))
 
     def endpoints(self) -> list[str]:
         return ["--endpoints", ",".join(f"http://127.0.0.1:{port}" for port in self.ports)]
@@ -87,79 +147,20 @@ class EtcdCluster:
 ETCDCTL = {"ETCDCTL_API": "3", "PATH": os.environ.get("PATH", os.defpath)}
 
 
-def start_node(folder: Path, number: int, client_port: int, peer_ports: list[int]) -> "subprocess.Popen[bytes]":
-    client = f"http://127.0.0.1:{client_port}"
-    peer = f"http://127.0.0.1:{peer_ports[number]}"
-    members = ",".join(f"n{i}=http://127.0.0.1:{port}" for i, port in enumerate(peer_ports))
-    command = [
-        "etcd",
-        "--name",
-        f"n{number}",
-        "--data-dir",
-        str(folder / f"n{number}"),
-        "--listen-client-urls",
-        client,
-        "--advertise-client-urls",
-        client,
-        "--listen-peer-urls",
-        peer,
-        "--initial-advertise-peer-urls",
-        peer,
-        "--initial-cluster",
-        members,
-        "--initial-cluster-token",
-        folder.name,
-        "--initial-cluster-state",
-        "new",
-        "--quota-backend-bytes",
-        str(8 * 2**30),
-        "--logger",
-        "zap",
-        "--log-level",
-        "warn",
-        "--log-outputs",
-        "stderr",
-    ]
-    with open(folder / f"n{number}.log", "wb") as log:
-        return subprocess.Popen(command, stdout=log, stderr=log, env={"PATH": ETCDCTL["PATH"]})
-
-
-def is_up(processes: list["subprocess.Popen[bytes]"], cluster: EtcdCluster) -> bool:
-    """False: one of them ended, as a rule because its port was taken meanwhile."""
-    end = time.monotonic() + START_S
-    while time.monotonic() < end:
-        if any(process.poll() is not None for process in processes):
-            return False
-        if all(map(listens_at, cluster.pids, cluster.ports)) and cluster.leader_port() is not None:
-            return True
-        time.sleep(0.1)
-    raise EtcdFailed(f"etcd did not elect a leader within {START_S:.0f} s")
-
-
-def stop(processes: list["subprocess.Popen[bytes]"]) -> None:
-    """At once: its data is not needed, and a leader would look for a successor for 7 s."""
-    for process in processes:
-        process.kill()
-        process.wait()
-
-
 @contextmanager
 def etcd_cluster(place: Place, nodes: int = 3, generator: str = MINIMAL_LOAD) -> Iterator[EtcdCluster]:
     last_words = ""
     for _ in range(ATTEMPTS):
         folder = Path(tempfile.mkdtemp(prefix="etcd-", dir=place.scratch))
         ports = free_ports(2 * nodes)
-        processes: list["subprocess.Popen[bytes]"] = []
+        cluster = EtcdCluster(place.tool(generator), folder, ports[:nodes], ports[nodes:])
         try:
-            for number in range(nodes):
-                processes.append(start_node(folder, number, ports[number], ports[nodes:]))
-            cluster = EtcdCluster(place.tool(generator), processes, ports[:nodes])
-            if is_up(processes, cluster):
+            if cluster.start():
                 yield cluster
                 return
-            last_words = "\n".join(log.read_text(errors="replace") for log in folder.glob("*.log"))
+            last_words = cluster.logs()
         finally:
-            stop(processes)
+            cluster.kill()
             shutil.rmtree(folder, ignore_errors=True)
     raise EtcdFailed(f"etcd did not start in {ATTEMPTS} attempts; its logs:\n{last_words}")
 
