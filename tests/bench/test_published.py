@@ -14,6 +14,10 @@ from versus import published
 from versus.figures import Figures
 from versus.headlines import rows
 from versus.history import Answered
+from versus.jobs import tables
+from versus.jobs.data import DATASETS
+from versus.jobs.interfaces import JOBS
+from versus.jobs.timing import Cost
 from versus.load import Load, Loader, Measured, combined, interpolated, measured_of, run_once
 from versus.parts import failover, gateway_floods, independent, size, upkeep
 from versus.parts.against_etcd import native_points
@@ -58,7 +62,7 @@ def sample(name):
             figures.add(independent.BUSIEST_THREAD, independent.label(256), "", build, 50)
 
         figures = compared(independent.etcd_points(4, 3, Effort(1, 1)))
-        stubs = {"climb": climb, "measure_busiest_thread": threads, "first_line": lambda *_: "loyal 0.5.0"}
+        stubs = {"climb": climb, "measure_busiest_thread": threads, "release_name": lambda _: "release 0.5.0"}
         with patch.multiple(independent, **stubs):
             independent.scaling_round(Place(TREE, TREE, release=TREE), 1, figures)
     if name == "keys":
@@ -67,6 +71,11 @@ def sample(name):
                 add_measured(figures, Point(what, Load()), count, measured(value))
             for group in (size.PAUSE, size.MEMORY, size.RESTART):
                 figures.add(group, "then", "s", count, value)
+    if name == "jobs":
+        seconds = {tables.COMMAND_LINE: 4, tables.GATEWAY: 8, ETCD: 2}
+        costs = {who: dict.fromkeys((*JOBS, tables.COLD_LIST), Cost(each, 10, 20)) for who, each in seconds.items()}
+        for data in (DATASETS["10k"].label, DATASETS["100k"].label, tables.COLD_LIST_DATA):
+            tables.add_round(figures, data, costs)
     if name == "failover":
         for event in (failover.KILLED, failover.SLOW):
             figures.add(event, "", "s", LOYAL, 1)
@@ -253,7 +262,8 @@ def test_a_published_benchmark_table_reports_failures_next_to_the_results(result
     assert note in text and " / failed |" in text
 
 
-@pytest.mark.parametrize("name, goals", [("clients", 8), ("independent", 4), ("gateway", 17), ("state", 1)])
+@pytest.mark.parametrize("name, goals", [("clients", 8), ("independent", 4), ("gateway", 17), ("state", 1),
+                                         ("jobs", 9)])
 def test_each_performance_goal_has_a_matching_measurement_in_the_benchmark_results(name, goals):
     assert len(rows([PartReport(name, "", Effort(1, 1), 1, sample(name))])) == goals
 
@@ -297,8 +307,9 @@ def tree(tmp_path):
 
 
 def other_text(root, names):
-    """Returns both pages without the blocks and rows of the named parts."""
+    """Returns both pages without the blocks and rows of the named parts, and without the README's etcd version."""
     performance, readme = (root / PERFORMANCE).read_text(), (root / README).read_text()
+    readme = published.with_block(readme, "etcd", "")
     for name in names:
         performance = published.with_block(performance, name, "")
         for row in README_ROWS.get(name, {}):
@@ -347,6 +358,44 @@ def test_publishing_benchmark_results_fails_without_editing_the_docs_if_the_read
     assert (tree / PERFORMANCE).read_text() == (TREE / PERFORMANCE).read_text()
 
 
+def test_the_readme_names_the_etcd_versions_of_the_performance_page():
+    readme = (TREE / README).read_text()
+    assert published.with_block(readme, "etcd", published.etcd_versions((TREE / PERFORMANCE).read_text())) == readme
+
+
+def test_the_readme_warns_about_an_old_etcd_until_all_its_rows_are_measured_against_a_recent_one(tree):
+    def publish(version, *names):
+        for name in names:
+            published.publish(Report("", "", version), PartReport(name, "", Effort(1, 1), 1, sample(name)), tree, tree)
+        return (tree / README).read_text().split("<!-- bench: etcd -->")[1].split("<!-- /bench -->")[0].strip()
+
+    assert publish("3.4.23", *README_ROWS).startswith("These figures are against etcd 3.4.23. **etcd 3.5 reads")
+    mixed = publish("3.5.16", "jobs", "wan")
+    assert "client) and etcd 3.5.16 (the jobs on 100,000 keys, three continents)." in mixed and "flatter" in mixed
+    assert publish("3.5.16", "gateway", "independent", "clients") == "These figures are against etcd 3.5.16."
+
+
+@pytest.mark.parametrize("version, is_refused", [("3.4.23", True), ("unknown", True), ("3.5.0", False),
+                                                 ("3.10.1", False), ("4.0.0-rc.1", False)])
+def test_only_publishing_refuses_an_etcd_older_than_3_5(version, is_refused, monkeypatch):
+    monkeypatch.setattr(command_line, "etcd_version", lambda: version)
+    monkeypatch.setattr("shutil.which", lambda program: program)
+    monkeypatch.setattr("signal.signal", lambda *_: None)
+    monkeypatch.setattr("sys.argv", "bench --check clients".split())
+    assert command_line.main() == 0
+    monkeypatch.setattr("sys.argv", "bench --check published clients".split())
+    with pytest.raises(SystemExit, match=f"{version}. Put .* first in PATH") if is_refused else nullcontext():
+        command_line.main()
+
+
+def test_the_readme_rows_of_jobs_divide_etcds_time_by_ours_and_admit_a_size_that_was_not_measured():
+    found = published.readme_rows(PartReport("jobs", "", Effort(1, 1), 1, sample("jobs")))
+    assert list(found.values())[:2] == ["| etcd client: list 100,000 keys | 8,000 ms | 2,000 ms | 0.25 |",
+                                        "| `loyal`: list 100,000 keys | 4,000 ms | 2,000 ms | 0.50 |"]
+    found = published.readme_rows(PartReport("jobs", "", Effort(1, 1), 1, Figures()))
+    assert all(row.endswith("| not measured | not measured |  |") for row in found.values())
+
+
 def test_a_failing_benchmark_does_not_discard_the_results_of_the_other_benchmarks(tmp_path, monkeypatch):
     monkeypatch.setitem(PARTS, "clients", replace(PARTS["clients"], run=lambda *_: 1 / 0))
     monkeypatch.setitem(PARTS, "gateway", replace(PARTS["gateway"], run=lambda *_: sample("gateway")))
@@ -361,7 +410,7 @@ def test_the_benchmark_script_accepts_parts_after_an_option():
 
 
 @pytest.mark.parametrize(
-    "words", ["published --no-etcd", "published --only 1m", "clients --write-docs"]
+    "words", ["published --no-etcd", "published --only 1m", "published jobs state --only 1m", "clients --write-docs"]
 )
 def test_the_benchmark_script_refuses_to_publish_results_with_custom_settings_or_a_subset_of_cases(words):
     with pytest.raises(SystemExit):

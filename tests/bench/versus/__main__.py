@@ -16,9 +16,10 @@ from versus.headlines import table
 from versus.page import page
 from versus.parts.catalogue import PARTS, PUBLISHED, QUICK
 from versus.parts.effort import Effort
+from versus.parts.jobs import JOB_CASES
 from versus.progress import say
-from versus.published import publish
-from versus.report import PartReport, Report, new_report, part_text
+from versus.published import is_recent_etcd, publish
+from versus.report import PartReport, Report, etcd_version, new_report, part_text
 from versus.systems import BUILT, TREE, Place
 from versus.wan.cases import CASES
 
@@ -35,6 +36,7 @@ def directory(text: str) -> Path:
 def arguments(words: list[str]) -> argparse.Namespace:
     listed = "\n".join(f"  {name:14} {part.what}" for name, part in PARTS.items())
     choices = [f"rows of the part {name}: {', '.join(part.rows)}" for name, part in PARTS.items() if part.rows]
+    choices.append(f"cases of the part jobs: {', '.join(JOB_CASES)}")
     choices.append(f"cases of the part wan: {', '.join(CASES)}")
     parser = argparse.ArgumentParser(
         prog="script/bench",
@@ -42,7 +44,7 @@ def arguments(words: list[str]) -> argparse.Namespace:
         description="Benchmark LoyalKV and etcd alternately on this machine, and measure LoyalKV under faults.",
         epilog=f"parts:\n{listed}\n  quick          short versions of {', '.join(QUICK)}; takes under three minutes\n"
         "                 (if you also name parts, runs short versions of those instead)\n"
-        "  published      the figures of README.md and docs/reference/performance.md; takes about an hour\n"
+        "  published      the figures of README.md and docs/reference/performance.md; takes over an hour\n"
         f"                 (runs {', '.join(PUBLISHED)}, or those of them that you name)\n\n"
         + "\n".join(textwrap.fill(line, 100, subsequent_indent="  ", break_on_hyphens=False) for line in choices),
     )
@@ -54,13 +56,13 @@ def arguments(words: list[str]) -> argparse.Namespace:
         nargs="+",
         default=[],
         metavar="NAME",
-        help="rows (listed below), cases (parts state and wan), behaviors and the roles primary or backup "
+        help="rows (listed below), cases (parts jobs, state and wan), behaviors and the roles primary or backup "
         "(part traitors), fast paths (part paths), or messages, variants, senders and modes (part floods) to measure, "
         "separated by spaces or commas",
     )
     parser.add_argument(
         "--shrink", type=int, default=1, metavar="N",
-        help="divide the numbers of keys by N (parts keys, state, upkeep, journal, independent)",
+        help="divide the numbers of keys by N (parts keys, state, upkeep, journal, jobs, independent)",
     )
     parser.add_argument(
         "--write-docs",
@@ -75,7 +77,10 @@ def arguments(words: list[str]) -> argparse.Namespace:
         help=f"compare with the programs in DIR instead of etcd (parts {', '.join(COMPARING)}; default: clients)",
     )
     parser.add_argument(
-        "--release", type=directory, metavar="DIR", help="in the part independent, also measure the programs in DIR"
+        "--release",
+        type=directory,
+        metavar="DIR",
+        help="in the parts independent and jobs, also measure the programs in DIR",
     )
     parser.add_argument("--no-etcd", action="store_true", help="measure only LoyalKV")
     parser.add_argument(
@@ -106,8 +111,10 @@ def arguments(words: list[str]) -> argparse.Namespace:
     if not 1 <= chosen.shrink <= 1_000:
         parser.error("--shrink must be between 1 and 1000")
     chosen.published = "published" in chosen.part
-    if chosen.published and (not chosen.with_etcd or chosen.only or "quick" in chosen.part):
-        parser.error("`published` has fixed cases: remove quick, --only, --no-etcd and --against")
+    # Each size of the part jobs is published with all its jobs, so leaving one out hides no result of the others.
+    omits_rows = chosen.only and set(chosen.part) != {"published", "jobs"}
+    if chosen.published and (not chosen.with_etcd or omits_rows or "quick" in chosen.part):
+        parser.error("`published` has fixed cases: remove quick, --no-etcd, --against and --only (allowed for jobs)")
     if chosen.write_docs and not chosen.published:
         parser.error("--write-docs needs the part `published`")
     return chosen
@@ -152,9 +159,10 @@ def tools_of(names: list[str], chosen: argparse.Namespace) -> list[str]:
 
 
 def check_directories(names: list[str], chosen: argparse.Namespace) -> None:
-    has_gateway = {"gateway", "gateway-floods", "state", "wan"} & set(names)
+    has_gateway = {"gateway", "gateway-floods", "jobs", "state", "wan"} & set(names)
     servers = ["loyal", "loyald", *(["loyal-gateway"] if has_gateway else [])]
-    needed = {"bin": servers, "against": servers, "release": ["loyal", "loyald"], "tools": tools_of(names, chosen)}
+    released = servers if "jobs" in names else ["loyal", "loyald"]
+    needed = {"bin": servers, "against": servers, "release": released, "tools": tools_of(names, chosen)}
     for option, programs in needed.items():
         given: Path | None = getattr(chosen, option)
         for program in programs:
@@ -162,14 +170,22 @@ def check_directories(names: list[str], chosen: argparse.Namespace) -> None:
                 sys.exit(f"--{option}: {given} does not contain {program}")
 
 
-def check_etcd(names: list[str]) -> None:
+def check_etcd(names: list[str], is_published: bool) -> None:
+    if not any(PARTS[name].beside_etcd for name in names):
+        return
     needed = {"etcd": "etcd-server", "etcdctl": "etcd-client"}
     missing = [package for program, package in needed.items() if shutil.which(program) is None]
-    if missing and any(PARTS[name].beside_etcd for name in names):
+    if missing:
         sys.exit(
             f"the comparison with etcd needs {' and '.join(missing)}. Installing etcd-server starts a system service, "
             "so etcd is not installed automatically: run `script/bootstrap bench`. You can stop that service, "
             "because script/bench starts its own etcd. To measure only LoyalKV, pass --no-etcd"
+        )
+    if is_published and not is_recent_etcd(version := etcd_version()):
+        sys.exit(
+            f"`published` needs etcd 3.5 or later, because earlier versions read much more slowly, but the etcd in "
+            f"PATH has version {version}. Put a directory with a newer etcd, etcdctl and etcdutl first in PATH; "
+            "tests/bench/README.md shows how to unpack those of Debian 13"
         )
 
 
@@ -228,7 +244,7 @@ def main() -> int:
     names = parts_to_run(chosen)
     check_directories(names, chosen)
     if chosen.with_etcd:
-        check_etcd(names)
+        check_etcd(names, chosen.published)
     if chosen.check:
         print(*(() if chosen.bin else PROGRAMS), *(() if chosen.tools else tools_of(names, chosen)))
         return 0

@@ -5,6 +5,9 @@ from statistics import median
 
 from versus import words
 from versus.figures import Figure, Spread
+from versus.jobs.data import DATASETS
+from versus.jobs.interfaces import BACKUP, DELETE, LIST, RESTORE
+from versus.jobs.tables import COLD_LIST, COLD_LIST_DATA, COMMAND_LINE, GATEWAY, SPEED, speed_point
 from versus.load import Load
 from versus.parts.against_etcd import native_points
 from versus.parts.effort import Effort
@@ -66,6 +69,24 @@ def row_headlines(part: str, points: dict[str, Point]) -> Iterator[Headline]:
             yield ratio(what, part, point.what + ending, [point.label], bound, more=ending == RATE)
 
 
+# The goals for etcd's time divided by ours, by job and data.
+JOB_GOALS = {
+    (BACKUP, DATASETS["100k"].label): {COMMAND_LINE: 0.6},
+    (RESTORE, DATASETS["100k"].label): {COMMAND_LINE: 0.8},
+    (DELETE, DATASETS["100k"].label): {COMMAND_LINE: 1.0, GATEWAY: 0.9},
+    (LIST, DATASETS["100k"].label): {COMMAND_LINE: 1.3, GATEWAY: 1.1},
+    (LIST, DATASETS["10k"].label): {COMMAND_LINE: 1.0, GATEWAY: 0.9},
+    (COLD_LIST, COLD_LIST_DATA): {GATEWAY: 0.6},
+}
+
+
+def job_headlines() -> Iterator[Headline]:
+    for (job, data), goals in JOB_GOALS.items():
+        for contender, goal in goals.items():
+            point = speed_point(data, contender)
+            yield Headline(f"{job}, {point}{SPEED}", "jobs", job + SPEED, (point,), "", goal)
+
+
 WRITES, MANY = "writes" + RATE, Load(256).who()
 KEY_COUNTS = [point_of("", SHAPES[case]).label for case in ("10k", "100k", "1m")]
 VALUE_SIZES = [point_of("", SHAPES[case]).label for case in ("4k", "16k")]
@@ -73,6 +94,7 @@ INDEPENDENT_READS = etcd_points(4, 3, Effort(1, 1))[0].label
 HEADLINES = (
     *row_headlines("clients", native_points(1)),
     *row_headlines("gateway", gateway_points(1)),
+    *job_headlines(),
     Headline(f"{KEEP_ALIVE_TAIL}, worst flood of the gateway", "gateway-floods", KEEP_ALIVE_TAIL, (), "ms", 100, False),
     Headline(f"{SIGNATURES}, including votes, 256 clients", "independent", SIGNATURES, (label(256),), "", 4.1, False),
     ratio("busiest thread per write: LoyalKV / release 0.5.0", "independent", BUSIEST_THREAD, [], 0.35, more=False),

@@ -1,14 +1,18 @@
 """Formats the results of `script/bench published` as Markdown, and puts them into the pages that show them.
 
 The performance page marks a part's block with the lines `<!-- bench: PART -->` and `<!-- /bench -->`. The README's rows
-are found by their first cell, because a comment between two rows would end the table."""
+are found by their first cell, because a comment between two rows would end the table. The README's block `etcd`
+names the versions of etcd, which it takes from the performance page, because the parts can be measured separately."""
 import re
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable
 from pathlib import Path
 from statistics import median
 
 from versus import words
 from versus.figures import Figure, Figures, spread_of
+from versus.jobs import interfaces
+from versus.jobs import tables as jobs
+from versus.jobs.data import DATASETS
 from versus.parts import failover, independent, size
 from versus.parts.gateway import LISTS, gateway_points
 from versus.parts.gateway_floods import KEEP_ALIVE_TAIL
@@ -16,11 +20,12 @@ from versus.report import PartReport, Report
 from versus.systems import ETCD, LOYAL
 from versus.turns import BUSIEST_CPU, MEDIAN, RATE, TOTAL_CPU
 from versus.wan import cases
+from versus.words import capitalized, table
 
 PERFORMANCE, README = "docs/reference/performance.md", "README.md"
 
 # The README's table: for each part, the name of each row with the group and the point of its figure.
-# The point is None if the group has only one figure.
+# The point is None if the group has only one figure. The part `jobs` has the job and the contender instead.
 README_ROWS: dict[str, dict[str, tuple[str, str | None]]] = {
     "gateway": {
         "etcd clients: 64 readers, uncached, 4 KiB values": ("cold reads of 4 KiB" + RATE, "64 callers in 64 clients"),
@@ -33,21 +38,28 @@ README_ROWS: dict[str, dict[str, tuple[str, str | None]]] = {
         "Native clients: 64 independent writers": ("writes" + RATE, "4 replicas / 3 nodes, 64 callers in 64 clients"),
     },
     "clients": {"Native client shared by 64 writers": ("writes" + RATE, "64 callers in 1 client")},
+    "jobs": {
+        "etcd client: list 100,000 keys": (interfaces.LIST, jobs.GATEWAY),
+        "`loyal`: list 100,000 keys": (interfaces.LIST, jobs.COMMAND_LINE),
+        "`loyal`: delete 100,000 keys": (interfaces.DELETE, jobs.COMMAND_LINE),
+        "`loyal`: back up 100,000 keys": (interfaces.BACKUP, jobs.COMMAND_LINE),
+        "`loyal`: restore 100,000 keys": (interfaces.RESTORE, jobs.COMMAND_LINE),
+    },
     "wan": {
         "Three continents: native client shared by 64 writers": (cases.SMALL_ROW.what, None),
         "Three continents: latency of one write": (cases.LONE_ROW.what, None),
     },
     "failover": {"Failover: write pause after `kill -9` of the primary": (failover.KILLED, None)},
 }
-
-
-def table(heading: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
-    lines = [f"| {' | '.join(row)} |" for row in (heading, *rows)]
-    return "\n".join([lines[0], "|---" * len(heading) + "|", *lines[1:]])
-
-
-def capitalized(text: str) -> str:
-    return text[0].upper() + text[1:]
+# What the README calls the rows of each part that has figures of etcd.
+README_SUBJECTS = {
+    "gateway": "readers and writers through the gateway",
+    "independent": "independent native clients",
+    "clients": "the shared native client",
+    "jobs": "the jobs on 100,000 keys",
+    "wan": "three continents",
+}
+ETCD_MIN = (3, 5)  # Earlier versions read so slowly that a comparison with them flatters LoyalKV.
 
 
 def cell(figure: Figure, contender: str) -> str:
@@ -155,6 +167,7 @@ BLOCKS: dict[str, Callable[[Figures], str]] = {
     "gateway": cold_first,
     "gateway-floods": flooded_gateway,
     "state": comparison,
+    "jobs": jobs.tables,
     "keys": sizes,
     "failover": failover_times,
     "wan": wide_area,
@@ -164,8 +177,8 @@ BLOCKS: dict[str, Callable[[Figures], str]] = {
 def block(report: Report, part: PartReport) -> str:
     """Returns a part's Markdown for the performance page, with how long it ran, what failed, and on which machine."""
     runs = "One run" if part.effort.rounds == 1 else f"Medians of {part.effort.rounds} rounds"
-    # The duration of a failover is the result, and not a setting.
-    length = "" if part.name == "failover" else f" of {part.effort.seconds:g} s"
+    # The duration of a failover or a job is the result, and not a setting.
+    length = "" if part.name in ("failover", "jobs") else f" of {part.effort.seconds:g} s"
     setup = f"Setup: {report.machine}, etcd {report.etcd}."
     return f"{BLOCKS[part.name](part.figures)}\n\n" + " ".join([f"{runs}{length}.", *part.figures.notes, setup])
 
@@ -178,12 +191,43 @@ def readme_row(name: str, figure: Figure) -> str:
     return f"| {name} | {loyal} | {etcd} | {median_ratio(figure) if is_rate else ''} |"
 
 
+def job_row(name: str, part: PartReport, job: str, contender: str) -> str:
+    """The ratio is etcd's time divided by ours, so that it too is below 1 if etcd is faster."""
+    data = DATASETS["100k"].label
+    times = [jobs.median_text(part.figures, job + jobs.TIME, data, each) for each in (contender, ETCD)]
+    loyal, etcd = (f"{time} ms" if time else "not measured" for time in times)
+    ratio = jobs.median_text(part.figures, job + jobs.SPEED, jobs.speed_point(data, contender), jobs.RATIO)
+    return f"| {name} | {loyal} | {etcd} | {ratio} |"
+
+
 def readme_rows(part: PartReport) -> dict[str, str]:
     """Returns a part's lines of the README's table, by row name."""
+    if part.name == "jobs":
+        return {name: job_row(name, part, job, str(who)) for name, (job, who) in README_ROWS["jobs"].items()}
     return {
         name: readme_row(name, part.figures.all[group, point] if point else part.figures.groups()[group][0])
         for name, (group, point) in README_ROWS.get(part.name, {}).items()
     }
+
+
+def is_recent_etcd(version: str) -> bool:
+    found = re.match(r"(\d+)\.(\d+)", version)
+    return found is not None and (int(found[1]), int(found[2])) >= ETCD_MIN
+
+
+def etcd_versions(performance: str) -> str:
+    """Returns the README's sentences about the versions of etcd, given the text of the performance page."""
+    subjects: dict[str, list[str]] = {}
+    for name, subject in README_SUBJECTS.items():
+        content = performance.partition(f"<!-- bench: {name} -->")[2].partition("<!-- /bench -->")[0]
+        if found := re.search(r"(?m)Setup: .*, etcd (\S+)\.$", content):
+            subjects.setdefault(found[1], []).append(subject)
+    versions = [f"etcd {version}" + (f" ({', '.join(names)})" if len(subjects) > 1 else "")
+                for version, names in subjects.items()]
+    text = f"These figures are against {' and '.join(versions)}."
+    if not all(map(is_recent_etcd, subjects)):
+        text += " **etcd 3.5 reads much faster than 3.4, so the read ratios against 3.4 flatter LoyalKV.**"
+    return text
 
 
 def with_row(text: str, name: str, row: str) -> str:
@@ -220,5 +264,6 @@ def publish(report: Report, part: PartReport, out: Path, tree: Path | None) -> N
     pages[PERFORMANCE] = with_block(pages[PERFORMANCE], part.name, content)
     for name, row in rows.items():
         pages[README] = with_row(pages[README], name, row)
+    pages[README] = with_block(pages[README], "etcd", etcd_versions(pages[PERFORMANCE]))
     for page, text in pages.items():
         (tree / page).write_text(text, encoding="utf-8")

@@ -64,12 +64,16 @@ def first_line(command: list[str], folder: Path) -> str:
     return (done.stdout.splitlines() or ["unknown"])[0]
 
 
+def etcd_version() -> str:
+    return first_line(["etcd", "--version"], Path.cwd()).removeprefix("etcd Version: ")
+
+
+def release_name(programs: Path) -> str:
+    return "release " + first_line([str(programs / "loyal"), "--version"], programs).split()[-1]
+
+
 def new_report(command: str, tree: Path) -> Report:
-    return Report(
-        command,
-        first_line(["git", "describe", "--always", "--dirty"], tree),
-        first_line(["etcd", "--version"], tree).removeprefix("etcd Version: "),
-    )
+    return Report(command, first_line(["git", "describe", "--always", "--dirty"], tree), etcd_version())
 
 
 def row_of(figure: Figure) -> list[str]:

@@ -22,7 +22,7 @@ class Place:
     out: Path = TREE / "build/bench"
     against: Path | None = None  # the programs of another build
     with_etcd: bool = True
-    release: Path | None = None  # the programs of an earlier release, for the part `independent`
+    release: Path | None = None  # the programs of an earlier release, for the parts `independent` and `jobs`
 
     def program(self, name: str) -> str:
         return str(self.programs / name)

@@ -1,4 +1,6 @@
-"""Formats numbers and ratios for display."""
+"""Formats numbers, ratios and tables for display."""
+from collections.abc import Iterable, Sequence
+
 from versus.figures import Spread
 
 
@@ -20,3 +22,12 @@ def ratio(spread: Spread | None) -> str:
     if spread.low == spread.high:
         return number(spread.median)
     return f"{number(spread.median)} ({number(spread.low)} to {number(spread.high)})"
+
+
+def table(heading: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    lines = [f"| {' | '.join(row)} |" for row in (heading, *rows)]
+    return "\n".join([lines[0], "|---" * len(heading) + "|", *lines[1:]])
+
+
+def capitalized(text: str) -> str:
+    return text[0].upper() + text[1:]

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 from versus.etcd_cluster import GO_LOAD, MINIMAL_LOAD
 from versus.figures import Figures
+from versus.jobs import timing
 from versus.parts.against_etcd import clients, crash, native_points, values, ycsb
 from versus.parts.effort import Effort
 from versus.parts.failover import failover
@@ -11,6 +12,7 @@ from versus.parts.floods import floods
 from versus.parts.gateway import gateway, gateway_points
 from versus.parts.gateway_floods import FLOOD_ROWS, gateway_floods
 from versus.parts.independent import independent
+from versus.parts.jobs import jobs
 from versus.parts.journal import journal
 from versus.parts.paths import paths
 from versus.parts.pauses import pauses
@@ -99,6 +101,16 @@ PARTS = {
         beside_etcd=True,
         published=Effort(1, 10, only=("100k",)),
     ),
+    "jobs": Part(
+        "time and memory of whole commands, from a load to a restore, compared with etcd and with --release",
+        jobs,
+        Effort(3, 10),
+        Effort(1, 1, True, only=("10k", "100k", "lists")),
+        beside_etcd=True,
+        needs_etcd=True,
+        missing=timing.missing_prerequisite,
+        published=Effort(2, 10, only=("10k", "100k", "1m", "4k", "lists")),
+    ),
     "upkeep": Part(
         "memory and pauses during a replacement, a backup and restarts with 2 GiB (quick: 128 MiB)",
         upkeep,
@@ -161,5 +173,5 @@ PARTS = {
     ),
     "simulator": Part("simulator seeds per second", simulator, Effort(3, 1), Effort(1, 1, True)),
 }
-PUBLISHED = tuple(name for name, part in PARTS.items() if part.published)  # about an hour together
+PUBLISHED = tuple(name for name, part in PARTS.items() if part.published)  # over an hour together
 QUICK = ("clients", "idle", "commands", "simulator")  # under three minutes together

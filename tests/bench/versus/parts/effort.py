@@ -10,7 +10,7 @@ class Effort:
     seconds: float  # of one measurement
     quick: bool = False  # fewer points
     only: tuple[str, ...] = ()  # the behaviors, fast paths or cases to measure; empty selects all
-    shrink: int = 1  # divides the numbers of keys of the parts keys, state, upkeep, journal and independent
+    shrink: int = 1  # divides the numbers of keys of the parts keys, state, upkeep, journal, jobs and independent
 
     def chosen(self, known: Sequence[str]) -> Sequence[str]:
         if unknown := [name for name in self.only if name not in known]:

@@ -16,7 +16,7 @@ from versus.machine import cpu_seconds_by_thread
 from versus.metrics import scrape
 from versus.parts.effort import Effort
 from versus.progress import say
-from versus.report import first_line
+from versus.report import release_name
 from versus.systems import LOYAL, Place
 from versus.turns import Point, in_turns
 
@@ -118,7 +118,7 @@ def scaling_round(place: Place, seconds: float, figures: Figures) -> None:
     measure_busiest_thread(place, LOYAL, POOL_OF_SIX, seconds, figures)
     if place.release:
         released = replace(place, programs=place.release)
-        name = "release " + first_line([released.program("loyal"), "--version"], place.scratch).split()[-1]
+        name = release_name(place.release)
         for clients, rate in climb(released, name, list(COMPARED), seconds, figures).items():
             figures.add(VERSUS, label(clients), "/s", LOYAL, rates[clients])
             figures.add(VERSUS, label(clients), "/s", name, rate)
