@@ -177,14 +177,12 @@ void SimReplica::stable(const consensus::Stable& stable) {
     context_.trace.event("stable", id_.value, stable.checkpoint.height.value);
     supervisor_.log_release().stable(stable.checkpoint.height);
     upkeep_->stable(stable.checkpoint.height);
-    const auto regular =
-        log_->checkpoints().has(stable.checkpoint.height) ? std::nullopt : upkeep_->newest_proof(false);
-    if (regular && regular->block.height < log_->first_height()) {
-        context_.trace.event("retained", id_.value, regular->block.height.value);
-        const auto tree = recovery_->servable()->tree(regular->block.height);
-        if (!disk_touched_ && (!tree || tree->root.node.digest != regular->root().root)) {
+    if (const auto offered = upkeep_->newest_proof(); offered && !log_->checkpoints().has(offered->block.height)) {
+        context_.trace.event("offers-extra", id_.value, offered->block.height.value);
+        const auto tree = recovery_->servable()->tree(offered->block.height);
+        if (!disk_touched_ && (!tree || tree->root.node.digest != offered->root().root)) {
             context_.world.violation(fmt::format("replica {} offers checkpoint {}, but does not have its state (S8)",
-                                                 id_.value, regular->block.height.value));
+                                                 id_.value, offered->block.height.value));
         }
     }
     background_soon();

@@ -52,9 +52,6 @@ class ConvertingCheckpoints final : public Checkpoints {
         }
     }
 
-    std::vector<Height> retained() const override { return tree_->retained(); }
-    bool retains_below(Height height) const override { return tree_->retains_below(height); }
-
     std::optional<Snapshot> snapshot() const override {
         const auto newer = tree_->snapshot();
         return newer || !linked_ ? newer : linked_->snapshot();

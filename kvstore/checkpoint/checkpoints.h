@@ -55,11 +55,6 @@ class Checkpoints {
     // Reports that the checkpoint at `height` is stable. Returns immediately; later calls to work() gradually delete
     // the older checkpoints.
     virtual void release_below(consensus::Height height) = 0;
-    // Returns the regular checkpoints that stay readable for clients although an extra one has followed them (S8), in
-    // ascending order. Only a later regular checkpoint releases them, or an eviction.
-    [[nodiscard]] virtual std::vector<consensus::Height> retained() const { return {}; }
-    // Returns true if one of them is below `height`, and no regular checkpoint above it can be certified yet.
-    [[nodiscard]] virtual bool retains_below(consensus::Height /*height*/) const { return false; }
 
     // Describes the most recently requested snapshot (protocol rule S7). snapshot() returns nullopt if none is kept.
     struct Snapshot {

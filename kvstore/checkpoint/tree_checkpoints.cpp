@@ -17,8 +17,6 @@ using consensus::Height;
 // whichever is more. A Byzantine peer can therefore delay the freeing of garbage only by a bounded amount.
 constexpr std::uint64_t fetched_intervals_max = 4, fetched_blocks_max = 2048;
 constexpr std::size_t fetched_checkpoints_max = 5;
-// A certified regular checkpoint and the next one, and a third until the proof of the second has been stored.
-constexpr std::size_t retained_checkpoints_max = 3;
 // A snapshot is discarded if no backup has read it for this many blocks, or to keep their number within the limit.
 // The limit discards the least recently read one, but never the one that a backup has read last.
 constexpr std::uint64_t unread_snapshot_blocks_max = 8192;
@@ -84,15 +82,6 @@ class TreeCheckpoints final : public Checkpoints {
         while (checkpoints_.size() > 1 && checkpoints_.front().height < height) {
             checkpoints_.erase(checkpoints_.begin());
         }
-        if (options_.grid.has(height)) {
-            retained_.erase(retained_.begin(), retained_.lower_bound(height));
-        }
-    }
-
-    std::vector<Height> retained() const override { return {retained_.begin(), retained_.end()}; }
-    bool retains_below(Height height) const override {
-        return !retained_.empty() && *retained_.begin() < height &&
-               adopted_ < options_.grid.carrier_of(options_.grid.after(height));
     }
 
     std::optional<Snapshot> snapshot() const override {
@@ -244,7 +233,6 @@ class TreeCheckpoints final : public Checkpoints {
             }
         }));
         evicted_ = std::move(evicted);
-        std::erase_if(retained_, [this](Height each) { return is_evicted(each); });
         next_unpinned_.emplace();
         return {};
     }
@@ -257,9 +245,6 @@ class TreeCheckpoints final : public Checkpoints {
             adopt_snapshot(root);
         }
         if (root.is_checkpoint(options_.grid)) {
-            if (!options_.grid.has(root.height)) {
-                retain_regular();
-            }
             checkpoints_.push_back({root.height, root.node.digest});
         }
         // A checkpoint is stable by the time that the next one is taken, so only the newest two can still be needed.
@@ -267,17 +252,6 @@ class TreeCheckpoints final : public Checkpoints {
         if (checkpoints_.size() > 2) {
             const bool is_replaced = checkpoints_[1].height == options_.grid.up_to(root.height);
             checkpoints_.erase(checkpoints_.begin() + (is_replaced ? 1 : 0));
-        }
-    }
-
-    void retain_regular() {
-        for (const StateRoot& each : checkpoints_) {
-            if (each.height != Height(0) && options_.grid.has(each.height) && !is_evicted(each.height)) {
-                retained_.insert(each.height);
-            }
-        }
-        while (retained_.size() > retained_checkpoints_max) {
-            retained_.erase(retained_.begin());
         }
     }
 
@@ -321,7 +295,7 @@ class TreeCheckpoints final : public Checkpoints {
     [[nodiscard]] bool is_needed(const TreeRoot& root) const {
         const auto is_it = [&](const StateRoot& each) { return each.height == root.height; };
         return std::any_of(checkpoints_.begin(), checkpoints_.end(), is_it) || snapshots_.contains(root.height) ||
-               retained_.contains(root.height) || (!root.is_evicted && last_read_.contains(root.height));
+               (!root.is_evicted && last_read_.contains(root.height));
     }
 
     [[nodiscard]] Result<bool> collect() {
@@ -344,7 +318,7 @@ class TreeCheckpoints final : public Checkpoints {
     CheckpointOptions options_;
     std::optional<Height> adopted_;       // The height of the newest kept root that is known to be durable.
     std::vector<StateRoot> checkpoints_;  // In ascending order. The first one may be genesis.
-    std::set<Height> evicted_, retained_;
+    std::set<Height> evicted_;
     std::optional<Bytes> next_unpinned_ = Bytes();  // Where unpin_garbage() continues, after a root was released.
     mutable std::map<Height, KeptSnapshot> snapshots_;
     mutable std::uint64_t uses_ = 0;

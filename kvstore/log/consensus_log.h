@@ -172,10 +172,9 @@ class ConsensusLog {
     [[nodiscard]] const consensus::CheckpointGrid& checkpoints() const { return options_.checkpoints; }
     // Returns the proof that a quorum certified the checkpoint's state root, or nullopt if the log lacks any part of
     // it. The root is published in the header of a later block, so the proof consists of block headers and a commit
-    // certificate that covers that block. A caller that passes the header of the checkpoint's own `block` also gets a
-    // proof after that block has been truncated.
+    // certificate that covers that block.
     [[nodiscard]] Result<std::optional<consensus::CheckpointProof>> checkpoint_proof(
-        consensus::Height checkpoint, const consensus::Header* block = nullptr) const;
+        consensus::Height checkpoint) const;
     // Returns the highest checkpoint for which checkpoint_proof() succeeds, or 0 if there is none.
     [[nodiscard]] consensus::Height newest_checkpoint() const;
     // Allows the log to be truncated below `height`. That height must not exceed a stable checkpoint, and the state
@@ -318,9 +317,8 @@ class ConsensusLog {
     [[nodiscard]] Result<RangePlan> plan_range(consensus::Height from, consensus::Height top) const;
     [[nodiscard]] Result<CommittedRange> read_range(consensus::Height from, consensus::Height top,
                                                     std::size_t bytes_max, Suspect& suspect) const;
-    [[nodiscard]] std::optional<ProofPlan> plan_proof(consensus::Height checkpoint, bool needs_block) const;
+    [[nodiscard]] std::optional<ProofPlan> plan_proof(consensus::Height checkpoint) const;
     [[nodiscard]] Result<std::optional<consensus::CheckpointProof>> read_proof(consensus::Height checkpoint,
-                                                                               const consensus::Header* block,
                                                                                Suspect& suspect) const;
 
     std::unique_ptr<LogRecords> records_;

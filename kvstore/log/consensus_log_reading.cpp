@@ -253,19 +253,19 @@ struct ConsensusLog::ProofPlan {
     std::optional<LogSequence> certificate;
 };
 
-std::optional<ConsensusLog::ProofPlan> ConsensusLog::plan_proof(Height checkpoint, bool needs_block) const {
+std::optional<ConsensusLog::ProofPlan> ConsensusLog::plan_proof(Height checkpoint) const {
     const std::shared_lock guard(mutex_);
     const consensus::CheckpointGrid& grid = options_.checkpoints;
     const Height carrier = grid.carrier_of(checkpoint);
     if (checkpoint.value == 0 || !grid.any() || carrier > index_.committed().height ||
-        (needs_block ? checkpoint : carrier) < index_.base().height) {
+        checkpoint < index_.base().height) {
         return std::nullopt;
     }
     ProofPlan plan;
     plan.installed = index_.installed(checkpoint);
     if (const auto own = index_.steps(checkpoint, checkpoint); !own.empty()) {
         plan.block = own.front();
-    } else if (!plan.installed && needs_block) {
+    } else if (!plan.installed) {
         return std::nullopt;
     }
     Height certified = carrier;
@@ -282,23 +282,18 @@ std::optional<ConsensusLog::ProofPlan> ConsensusLog::plan_proof(Height checkpoin
     return whole ? std::optional(std::move(plan)) : std::nullopt;
 }
 
-Result<std::optional<consensus::CheckpointProof>> ConsensusLog::read_proof(Height checkpoint,
-                                                                           const consensus::Header* block,
-                                                                           Suspect& suspect) const {
+Result<std::optional<consensus::CheckpointProof>> ConsensusLog::read_proof(Height checkpoint, Suspect& suspect) const {
     using Proof = std::optional<consensus::CheckpointProof>;
-    const auto plan = plan_proof(checkpoint, block == nullptr);
+    const auto plan = plan_proof(checkpoint);
     if (!plan) {
         return Proof();
     }
-    LOYAL_ASSERT(block != nullptr || plan->block || plan->installed,
-                 "a proof needs the header of the checkpoint's block");
+    LOYAL_ASSERT(plan->block || plan->installed, "a proof needs the header of the checkpoint's block");
     LOYAL_ASSERT(!plan->headers.empty(), "a proof needs the header that carries the root");
     const auto view = TRY(records_->look());
     const RecordReader reader(*view, context_);
     consensus::CheckpointProof proof;
-    if (block != nullptr) {
-        proof.block = *block;
-    } else if (plan->block) {
+    if (plan->block) {
         proof.block = TRY(reader.header(plan->block->id, plan->block->sequence, suspect));
     } else {
         const auto installed = TRY(reader.record<consensus::InstalledRecord>(*plan->installed));
@@ -317,9 +312,8 @@ Result<std::optional<consensus::CheckpointProof>> ConsensusLog::read_proof(Heigh
     return Proof(std::move(proof));
 }
 
-Result<std::optional<consensus::CheckpointProof>> ConsensusLog::checkpoint_proof(Height checkpoint,
-                                                                                 const consensus::Header* block) const {
-    return despite_damage([&](Suspect& suspect) { return read_proof(checkpoint, block, suspect); });
+Result<std::optional<consensus::CheckpointProof>> ConsensusLog::checkpoint_proof(Height checkpoint) const {
+    return despite_damage([&](Suspect& suspect) { return read_proof(checkpoint, suspect); });
 }
 
 Height ConsensusLog::newest_checkpoint() const {

@@ -26,19 +26,15 @@ Result<ErasureRound> read_erased_round(const ReadTxn& txn) {
     return in.finish() ? ErasureRound{height, revision} : ErasureRound();
 }
 
-Result<StateMeta> read_stored_meta(const ReadTxn& txn) {
+Result<ErasureRound> read_newest_round(const ReadTxn& txn) {
     const TreeRoots roots = TRY(read_complete_tree_roots(txn));
     if (roots.current.node.number == 0) {
-        return StateMeta();
+        return ErasureRound();
     }
     InnerNodeCache cache;
     const auto content =
         TRY(find_in_tree(txn, roots.current.node, tree_key(StateTable::meta, view_of(meta_key)), cache));
-    return decode_meta(content.value_or(ByteView()));
-}
-
-Result<ErasureRound> read_newest_round(const ReadTxn& txn) {
-    const StateMeta meta = TRY(read_stored_meta(txn));
+    const StateMeta meta = TRY(decode_meta(content.value_or(ByteView())));
     return ErasureRound{meta.erasure.height, meta.erasure.revision};
 }
 
@@ -59,15 +55,7 @@ Result<bool> Reclaimer::step(Store& store, Checkpoints& checkpoints, consensus::
         TRY(look_for_round(store, now));
     }
     bool erases = false;
-    bool waits = false;
-    if (erasing_ && !is_state_erased_ && checkpoints.retains_below(erasing_->height)) {
-        // Until the round needs empty blocks, it can wait for a regular checkpoint to replace the one that clients use.
-        const StateMeta meta = TRY(store.begin_read().and_then([](auto txn) { return read_stored_meta(*txn); }));
-        waits = meta.erasure.height == erasing_->height && meta.hlc < meta.erasure.fill_at;
-    }
-    if (waits) {
-        erasing_.reset();
-    } else if (erasing_ && !is_state_erased_) {
+    if (erasing_ && !is_state_erased_) {
         const bool is_overdue = now - erasing_since_ >= snapshot_patience;
         erases = TRY(checkpoints.evict_below(erasing_->height, is_overdue));
         if (erases) {
@@ -100,9 +88,6 @@ Result<void> Reclaimer::look_for_round(Store& store, Clock::time_point now) {
 // Lets the pass that is about to begin cover the newest round too, if no state from before that round is kept either.
 Result<void> Reclaimer::extend_round(Store& store, Checkpoints& checkpoints) {
     const ErasureRound newest = TRY(store.begin_read().and_then([](auto txn) { return read_newest_round(*txn); }));
-    if (checkpoints.retains_below(newest.height)) {
-        return {};
-    }
     const bool is_covered = TRY(checkpoints.evict_below(newest.height, false));
     if (is_covered) {
         erasing_ = newest;

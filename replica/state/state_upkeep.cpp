@@ -1,6 +1,7 @@
 #include "replica/state/state_upkeep.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 #include <vector>
 
@@ -43,7 +44,6 @@ void StateUpkeep::adopt(std::uint64_t generation, std::shared_ptr<kvstore::Store
         newest_root_ = roots.empty() ? consensus::Height(0) : roots.back().height;
     }
     store_ = store;
-    retained_ = {};
     reclaimer_ = kvstore::Reclaimer(has_tree_);
     recovery_.adopt(generation, std::move(store), std::move(checkpoints));
 }
@@ -62,25 +62,16 @@ consensus::StateChunk StateUpkeep::serve(const consensus::StateRequest& request)
     return std::move(served.chunk);
 }
 
-std::optional<consensus::CheckpointProof> StateUpkeep::newest_proof(bool may_be_extra) const {
+std::optional<consensus::CheckpointProof> StateUpkeep::newest_proof() const {
     const kvstore::Checkpoints* checkpoints = recovery_.servable();
     if (checkpoints == nullptr) {
         return std::nullopt;
     }
-    const kvstore::ConsensusLog& log = recovery_.log();
-    std::vector<consensus::Height> heights = checkpoints->retained();
-    for (const kvstore::StateRoot& root : checkpoints->roots()) {
-        // An evicted checkpoint cannot be served: its data was freed for disk space, and only its root hash is left.
-        if (!checkpoints->is_evicted(root.height) && (may_be_extra || log.checkpoints().has(root.height))) {
-            heights.push_back(root.height);
+    for (const kvstore::StateRoot& root : checkpoints->roots() | std::views::reverse) {
+        if (checkpoints->is_evicted(root.height)) {
+            continue;  // Its data was freed for disk space, and only its root hash is left.
         }
-    }
-    std::sort(heights.begin(), heights.end(), std::greater<>());
-    for (const consensus::Height height : heights) {
-        if (auto proof = retained_.find(height)) {
-            return proof;
-        }
-        if (auto proof = log.checkpoint_proof(height); proof && *proof) {
+        if (auto proof = recovery_.log().checkpoint_proof(root.height); proof && *proof) {
             return std::move(*proof);
         }
     }
@@ -96,13 +87,6 @@ StateUpkeep::Work StateUpkeep::take_checkpoints(std::size_t records_max) {
     if (!worked) {
         write_failed(worked.error());
         return Work::failed;
-    }
-    // This precedes the report of a root, which lets the log be truncated. A full disk must not delay that report.
-    if (const auto saved = retained_.update(*store_.lock(), *checkpoints, recovery_.log()); !saved) {
-        write_failed(saved.error());
-        if (saved.error().code != Errc::disk_full) {
-            return Work::failed;
-        }
     }
     const std::vector<kvstore::StateRoot> roots = checkpoints->roots();
     is_checkpoint_evicted_ = !roots.empty() && checkpoints->is_evicted(roots.front().height);

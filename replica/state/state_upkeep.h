@@ -9,7 +9,6 @@
 
 #include "kvstore/state/reclaimer.h"
 #include "kvstore/transfer/log_release.h"
-#include "replica/state/retained_proofs.h"
 #include "replica/state/state_recovery.h"
 
 namespace loyal::replica {
@@ -48,7 +47,7 @@ class StateUpkeep {
     void stable(consensus::Height height);
     [[nodiscard]] consensus::StateChunk serve(const consensus::StateRequest& request);
     // Returns the proof of the newest certified checkpoint whose state this replica can serve.
-    [[nodiscard]] std::optional<consensus::CheckpointProof> newest_proof(bool may_be_extra) const;
+    [[nodiscard]] std::optional<consensus::CheckpointProof> newest_proof() const;
 
     enum class Work : std::uint8_t { more, done, failed };
     // Does one step toward computing or deleting a checkpoint, and reports new roots. Fails if usable() is null. The
@@ -69,7 +68,6 @@ class StateUpkeep {
     const bool has_tree_;
     std::weak_ptr<kvstore::Store> store_;  // `recovery_` decides when the store is closed.
     kvstore::Reclaimer reclaimer_{false};
-    RetainedProofs retained_;
     consensus::Height newest_root_;  // Height of the highest checkpoint that the core has received.
     bool is_damaged_ = false;
     bool is_checkpoint_evicted_ = false;

@@ -106,7 +106,7 @@ void StateKeeper::serve_client(std::uint64_t link, std::uint64_t nonce,
         }
         notify_(AnswerClient{link, nonce, part_of(*request)});
     } else {
-        notify_(AnswerClient{link, nonce, upkeep_.newest_proof(true)});
+        notify_(AnswerClient{link, nonce, upkeep_.newest_proof()});
     }
 }
 
@@ -129,12 +129,12 @@ void StateKeeper::prove(std::uint64_t link, const ProofTask& task) {
     notify_(AnswerClient{link, task.request.nonce, proof_of(task)});
 }
 
-// Returns a state proof that has only its root. It never uses an extra checkpoint (S8).
+// Returns a state proof that has only its root.
 Result<kvstore::StateProof> StateKeeper::newest_certified_root() const {
-    const auto checkpoint = upkeep_.newest_proof(false);
+    const auto checkpoint = upkeep_.newest_proof();
     if (!checkpoint) {
         return fail(Errc::unavailable,
-                    "this replica has no stable checkpoint yet, or has discarded it for an erasure or for disk space: "
+                    "this replica has no stable checkpoint yet, or has discarded it for disk space: "
                     "a checkpoint is taken every " +
                         std::to_string(options_.setup.checkpoints.grid.interval()) +
                         " blocks, and becomes stable after the same number of further blocks (see "

@@ -118,7 +118,7 @@ class StateKeeper final : private RecoveryListener, private UpkeepListener {
     // crash fault model, which has no certificates.
     void prove(std::uint64_t link, const ProofTask& task);
     // Serves a part of a checkpoint for a client's backup. If `request` is nullopt, serves the newest checkpoint's
-    // certificate instead, which may be that of an extra checkpoint (protocol rule S8).
+    // certificate instead.
     void serve_client(std::uint64_t link, std::uint64_t nonce, const std::optional<consensus::StateRequest>& request);
     // Sends a client the status of the newest snapshot. Snapshots below height `from` are ignored.
     void send_snapshot_status(std::uint64_t link, std::uint64_t nonce, consensus::Height from);

@@ -129,7 +129,7 @@ class Aging:
         return int(self.cluster.metrics(OBSERVED)["loyal_executed_height"])
 
     def take_regular_checkpoints(self) -> None:
-        """A cluster keeps two regular checkpoints, each with its history, so a younger one uses less disk space."""
+        """Until then, a cluster keeps fewer checkpoints or less of its log, and so uses less disk space."""
         for checkpoint in (CHECKPOINT_INTERVAL, 2 * CHECKPOINT_INTERVAL):
             while (blocks := checkpoint - self.height()) > 0:
                 self.overwrite_document(min(blocks, 500), 16 if blocks > 1_000 else DOCUMENT_BYTES, writers=1)

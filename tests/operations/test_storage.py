@@ -111,7 +111,7 @@ def test_concurrent_state_proof_requests_share_snapshots_under_write_load(tmp_pa
     assert len({cluster.json(f"verify {number}.proof")["sequence"] for number in range(8)}) <= 4
 
 
-def test_the_checkpoint_forced_by_an_erasure_serves_state_transfer_and_backup(tmp_path, at_end):
+def test_the_checkpoint_forced_by_an_erasure_serves_state_transfer_backup_and_proofs(tmp_path, at_end):
     cluster = rig.Cluster(tmp_path / "cluster", at_end, "--replicas 4 --checkpoint-interval 300")
     cluster.loyal("put secret SECRET-value")
     commit_blocks(cluster, 305)
@@ -123,7 +123,8 @@ def test_the_checkpoint_forced_by_an_erasure_serves_state_transfer_and_backup(tm
 
     assert cluster.json("backup --checkpoint extra.lkv")["height"] == rows[0]["stable_checkpoint"]
     cluster.loyal("backup verify extra.lkv")
-    assert "no stable checkpoint" in cluster.loyal("get tick --proof-state state --checkpoint", 3)
+    cluster.loyal("get tick --proof-state state --checkpoint")
+    assert cluster.json("verify state")["sequence"] == rows[0]["stable_checkpoint"]
 
     # Replica 3 learns the root of checkpoint 300 only from the fetched state, and its vote is needed for block 600.
     replace_disk(cluster, 3)
@@ -204,7 +205,7 @@ def test_full_disks_trigger_log_truncation_even_if_the_log_is_smaller_than_the_s
     cluster.loyal("put more 1")
 
 
-def test_a_periodic_checkpoint_survives_log_truncation_and_a_lagging_replica_fetches_the_state(tmp_path, at_end):
+def test_an_extra_checkpoint_serves_a_lagging_replica_and_proofs_after_a_restart(tmp_path, at_end):
     cluster = rig.Cluster(tmp_path / "cluster", at_end,
                           "--replicas 4 --checkpoint-interval 400 --history-revisions 100")
     cluster.loyal("cluster down --only 3")
@@ -220,9 +221,27 @@ def test_a_periodic_checkpoint_survives_log_truncation_and_a_lagging_replica_fet
     cluster.loyal("cluster down")
     for replica in (0, 1):
         cluster.loyal(f"cluster up --only {replica}", None)
-    proven = cluster.json("get doc --proof-state regular --checkpoint --timeout 10s")
-    assert (proven["path"], proven["state"]["sequence"]) == ("checkpoint", 400)
-    cluster.loyal("verify regular")
+    proven = cluster.json("get doc --proof-state extra --checkpoint --timeout 10s")
+    assert proven["path"] == "checkpoint" and 900 < proven["state"]["sequence"] < 1200
+    cluster.loyal("verify extra")
+
+
+def test_a_range_proof_of_many_pages_is_completed_while_extra_checkpoints_replace_its_own(tmp_path, at_end):
+    cluster = rig.Cluster(tmp_path / "cluster", at_end, "--replicas 4 --history-revisions 100")
+    cluster.loyal("import -", stdin="".join(f"k/{number:05}\t{'v' * 200}\n" for number in range(20_000)))
+    overwrite(cluster, 400)
+    rig.soon(lambda: cluster.status()[0]["stable_checkpoint"], "an extra checkpoint")
+    rig.Running(f"{cluster.command} bench --clients 2 --keys 1 --value-bytes 65536 --seconds 600", tmp_path / "load",
+                at_end)
+    heights = set()
+
+    def has_proven_three_checkpoints():
+        cluster.loyal("get --prefix k/ --proof-state range --checkpoint")
+        proven = cluster.json("verify range")
+        assert len(proven["items"]) == 20_000 and proven["sequence"] % 8192 != 0
+        heights.add(proven["sequence"])
+        return len(heights) == 3
+    rig.soon(has_proven_three_checkpoints, "proofs of three checkpoints")
 
 
 def test_a_lagging_replica_skips_state_transfer_if_the_missing_log_is_much_smaller_than_the_state(tmp_path, at_end):

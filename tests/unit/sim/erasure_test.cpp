@@ -31,7 +31,7 @@ TEST(SimDataWipeRandomRuns, random_runs_cover_every_flush_repair_and_install_pat
     crypto::initialize();
     std::set<std::string> missing{"flush-synced", "flush-lazy", "awaits-flush", "overlay-full", "flush-waits",
                                   "thaw",         "root",       "reclaim",      "install",      "repair-in-place",
-                                  "retained"};
+                                  "offers-extra"};
     RunOptions options;
     options.trace = [&](const std::string& line) {
         const std::size_t name = line.find("ms  ") + 4;

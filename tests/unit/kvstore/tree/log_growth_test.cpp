@@ -147,21 +147,20 @@ TEST(LogSizeCheckpointTrigger,
     EXPECT_EQ(state.machine->executed(), Height(3 * 64 + 2));
 }
 
-TEST(LogSizeCheckpointTrigger,
-     periodic_checkpoints_stay_readable_between_size_triggered_ones_and_retain_no_unneeded_records) {
+TEST(LogSizeCheckpointTrigger, a_regular_checkpoint_that_extra_ones_follow_is_released_but_its_root_is_remembered) {
     GrowingState state(400);
-    state.write(1'150, 3);
+    state.write(800, 3);
+    state.flush();
+    const StateRoot regular{Height(800), must(state.checkpoints->tree(Height(800))).root.node.digest};
+    state.open();  // This forgets the read, which would keep the checkpoint.
+    state.write(350, 3);
     state.flush();
     state.open();
     state.flush();
-    EXPECT_EQ(state.checkpoints->retained(), (std::vector{Height(400), Height(800)}));
+    EXPECT_FALSE(state.checkpoints->tree(Height(400)));
+    EXPECT_FALSE(state.checkpoints->tree(Height(800)));
     EXPECT_TRUE(test::holds_only_what_is_needed(state.store));
-    EXPECT_EQ(state.machine->regular_checkpoint(),
-              (StateRoot{Height(800), must(state.checkpoints->tree(Height(800))).root.node.digest}));
-    state.checkpoints->release_below(Height(800));
-    EXPECT_EQ(state.checkpoints->retained(), std::vector{Height(800)});
-    must(state.checkpoints->give_back_room());
-    EXPECT_TRUE(state.checkpoints->retained().empty());
+    EXPECT_EQ(state.machine->regular_checkpoint(), regular);
 }
 
 TEST(LogSizeCheckpointTrigger, a_stream_of_small_deletes_does_not_postpone_the_checkpoint_that_is_due_when_puts_stop) {
@@ -204,19 +203,21 @@ TEST(LogSizeCheckpointTrigger, reading_newer_checkpoints_does_not_evict_an_older
     EXPECT_FALSE(state.checkpoints->tree(state.extras.at(2)));
 }
 
-TEST(LogSizeCheckpointTrigger,
-     an_automatic_wipe_of_deleted_values_evicts_the_periodic_checkpoint_only_when_the_wipe_is_urgent) {
-    GrowingState state(1'000);
-    state.write(1'001, 1);
-    Reclaimer reclaimer(true);
-    Reclaimer::Clock::time_point now;
-    for (const bool is_urgent : {false, true}) {
-        state.now_ms += erasure_delay_ms;
-        state.write(350, 1);
+TEST(LogSizeCheckpointTrigger, an_extra_checkpoint_outlives_newer_ones_for_2048_blocks_after_each_page_of_a_proof) {
+    GrowingState state(8'192);
+    state.write(150, 1);
+    state.flush();
+    const Height proven = state.extras.at(0);
+    const auto is_readable_after = [&](int blocks) {
+        state.write(blocks, 1);
         state.flush();
-        must(reclaimer.step(state.store, *state.checkpoints, {}, now += std::chrono::seconds(1)));
-        EXPECT_EQ(state.checkpoints->retained().empty(), is_urgent);
-    }
+        return state.checkpoints->tree(proven).has_value();
+    };
+    EXPECT_TRUE(is_readable_after(0));
+    EXPECT_TRUE(is_readable_after(1'900));
+    EXPECT_TRUE(is_readable_after(1'900));
+    EXPECT_GT(state.extras.size(), 30U);
+    EXPECT_FALSE(is_readable_after(2'300));
 }
 
 TEST(LogSizeCheckpointTrigger, checkpoint_heights_and_root_digests_do_not_depend_on_flush_timing_or_restarts) {
