@@ -6,8 +6,7 @@ namespace loyal::replica {
 
 std::optional<wire::Refusal> refusal_of_old_client(const wire::ClientMessage& request, consensus::ReplicaIndex self) {
     const auto refusal = [self](std::uint64_t nonce, wire::RefusalCode code) {
-        constexpr const char* why = "clients before release 0.6.0 are no longer supported; upgrade the client";
-        return wire::Refusal{self, code, true, {}, nonce, why};
+        return wire::Refusal{self, code, true, {}, nonce, old_client_text};
     };
     // Each code is the one with which the client is most likely to show the text. After any other code than `busy`, it
     // would send a read through consensus instead.

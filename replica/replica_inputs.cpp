@@ -272,17 +272,21 @@ void Replica::on_client_request(LinkId link, const consensus::ClientId& client, 
     if (node_.state().is_guest() && !is_from_operator(request)) {
         return;
     }
-    if (const auto refusal = refusal_of_old_client(request, node_.state().self)) {
+    const auto refusal = refusal_of_old_client(request, node_.state().self);
+    auto* watch = std::get_if<wire::Watch>(&request);
+    if (refusal || (watch != nullptr && watch->is_from_old_client())) {
         rejected_.add("client: old release");
         if (old_client_log_.is_due()) {
             const AuditLog::Caller caller = caller_of(clients_, link, client);
             spdlog::warn("event=old_client client={} address={} why=\"{}\"",
-                         caller.client != nullptr ? caller.client->name : "", caller.address, refusal->why);
+                         caller.client != nullptr ? caller.client->name : "", caller.address, old_client_text);
         }
+    }
+    if (refusal) {
         sockets_.send(link, *refusal);
     } else if (auto* read_request = std::get_if<wire::Read>(&request)) {
         on_read(link, client, std::move(*read_request));
-    } else if (auto* watch = std::get_if<wire::Watch>(&request)) {
+    } else if (watch != nullptr) {
         node_.client_watch(link, client, std::move(*watch));
     } else if (const auto* unwatch = std::get_if<wire::Unwatch>(&request)) {
         node_.client_unwatch(link, *unwatch);

@@ -35,12 +35,13 @@ struct Watch {
     Bytes begin;               // Start of the range, or the single key if `end` is absent.
     std::optional<Bytes> end;  // Exclusive end of the range. An empty value means that there is no upper bound.
     bool want_previous = false;
-    // If true, each event includes the client that made the change.
+    // If true, each event includes the client that made the change, and its organization.
     bool want_authors = false;
-    // If true, each author includes its organization.
-    bool want_organizations = false;
+    bool want_organizations = false;  // Required with `want_authors` (protocol rule C7).
     // If true, the events have no values, so the auditor role suffices.
     bool keys_only = false;
+
+    [[nodiscard]] bool is_from_old_client() const { return want_authors && !want_organizations; }
 };
 struct Unwatch {
     WatchId id;

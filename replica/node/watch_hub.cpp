@@ -79,10 +79,7 @@ void sort_by_watch(auto& matches) {
 class Run {
  public:
     explicit Run(const wire::Watch& spec)
-        : want_previous_(spec.want_previous),
-          want_authors_(spec.want_authors),
-          want_organizations_(spec.want_organizations),
-          keys_only_(spec.keys_only) {}
+        : want_previous_(spec.want_previous), want_authors_(spec.want_authors), keys_only_(spec.keys_only) {}
     [[nodiscard]] bool full() const {
         return changes.size() >= limits::watch_run_changes_max || bytes >= limits::watch_run_bytes_max;
     }
@@ -105,13 +102,11 @@ class Run {
         }
         if (want_authors_) {
             copy.author = change.author;
-        }
-        if (want_authors_ && want_organizations_) {
             copy.organization = change.organization;
         }
     }
 
-    bool want_previous_, want_authors_, want_organizations_, keys_only_;
+    bool want_previous_, want_authors_, keys_only_;
 };
 
 }  // namespace
@@ -133,6 +128,17 @@ void WatchHub::subscribe(std::uint64_t link, wire::Watch request) {
         remove_closed(*closed_.begin(), 1);  // A client that reconnects must not be refused for its old watches.
     }
     LinkState& state = links_[link];
+    if (state.watches.empty()) {
+        state.owner = port_.principal_of(link);
+    }
+    const auto refuse = [&](wire::WatchEndReason reason) {
+        ++counters_.refused;
+        state.sent_since_progress = true;
+        port_.send_on_link(link, wire::WatchEnd{request.id, request.nonce, ++state.sent, reason, {}});
+    };
+    if (request.is_from_old_client()) {
+        return refuse(wire::WatchEndReason::invalid);
+    }
     const auto known = state.watches.find(request.id.value);
     if (known != state.watches.end()) {
         const Handle old = known->second;
@@ -154,19 +160,13 @@ void WatchHub::subscribe(std::uint64_t link, wire::Watch request) {
         }
         remove(old);
     }
-    if (state.watches.empty()) {
-        state.owner = port_.principal_of(link);
-    }
     const auto evict = [this](const consensus::Principal& victim, Handle handle) {
         port_.throttled(victim);
         end(handle, wire::WatchEndReason::too_many);
     };
     if (!holdings_.make_room(state.owner, long_key_bytes_of(request), evict)) {
-        ++counters_.refused;
         port_.throttled(state.owner);
-        wire::WatchEnd refusal{request.id, request.nonce, ++state.sent, wire::WatchEndReason::too_many, {}};
-        state.sent_since_progress = true;
-        return port_.send_on_link(link, refusal);
+        return refuse(wire::WatchEndReason::too_many);
     }
     add(link, std::move(request));
     begin_reads();

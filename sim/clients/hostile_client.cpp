@@ -262,6 +262,7 @@ wire::ClientMessage HostileClient::draw_read(Episode& episode) const {
     wire::Watch watch{id, nonce, {}, {}, Bytes()};
     watch.after.revision = kvstore::Revision(one_of(random, 0, present.revision.value, UINT64_MAX));
     watch.want_previous = watch.want_authors = random.one_in(2);
+    watch.want_organizations = watch.id.value != 1;  // Without it, a request for authors is refused (C7).
     return watch;
 }
 

@@ -66,6 +66,25 @@ TEST(ReplicaWatchServer, sends_the_history_and_then_live_changes) {
     EXPECT_EQ(world.hub.counters().reads, 1U);  // the rest was at hand
 }
 
+TEST(ReplicaWatchServer, a_watch_for_authors_without_organizations_is_refused_and_holds_nothing) {
+    const Committed log = some_writes(4);
+    HubWorld world(log);
+    world.execute_all();
+    wire::Watch watch = watch_of(1, "a");
+    watch.want_authors = true;
+    world.hub.subscribe(link, watch);
+    world.answer_reads();
+    EXPECT_TRUE(world.told_of<WatchEvents>(link).empty());
+    ASSERT_EQ(world.told_of<WatchEnd>(link).size(), 1U);
+    EXPECT_EQ(world.told_of<WatchEnd>(link)[0].reason, WatchEndReason::invalid);
+
+    watch.want_organizations = true;  // With the same nonce, which a watch that the hub held would ignore.
+    world.hub.subscribe(link, watch);
+    world.answer_reads();
+    EXPECT_EQ(world.changes_told(link, WatchId(1)).size(), 2U);
+    EXPECT_EQ(world.told_of<WatchEvents>(link).at(0).number, 2U) << "the refusal counts in the connection's sequence";
+}
+
 TEST(ReplicaWatchServer, a_keys_only_watch_omits_values_and_is_reauthorized_when_it_requests_values) {
     const Committed log = some_writes(4);
     HubWorld world(log);
