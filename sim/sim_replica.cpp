@@ -16,8 +16,7 @@ namespace {
 
 // Lookups are refused from the end of a conversion until the state machine has switched to the new format.
 bool is_conversion_ending(const kvstore::StateMachine& machine, const Error& error) {
-    return error.code == Errc::unavailable && machine.format() == consensus::StateFormat::linked_tables &&
-           machine.freeze_due();
+    return error.code == Errc::unavailable && machine.is_conversion_due();
 }
 
 }  // namespace

@@ -196,7 +196,7 @@ void SimReplica::check_recovered_log(const consensus::Recovered& recovered) {
 // ---- Disk space
 
 std::shared_ptr<SimStore> SimReplica::make_store(Random random) {
-    return std::make_shared<SimStore>(kvstore::StateMachine::state_tables(kvstore::StateFormat::tree).size(), random,
+    return std::make_shared<SimStore>(kvstore::StateMachine::state_tables().size(), random,
                                       [this] { return free_bytes(); });
 }
 

@@ -18,15 +18,14 @@ constexpr std::size_t records_a_step = 256;
 constexpr int fetch_steps_a_turn = 64;
 constexpr TimeUs recovery_poll_us = 10 * ms;
 
-// Keeps the proportions of loyald's limits: format 3 takes larger and rarer batches, and the overlay holds a few.
+// Keeps the proportions of loyald's limits: flushes are rarer under load, and the overlay holds a few batches.
 replica::FlushLimits flush_limits_of(const DiskShape& disk) {
     replica::FlushLimits limits;
     limits.freeze_ms = disk.write_back_us / ms;
-    limits.tree_freeze_ms = 2 * limits.freeze_ms;
+    limits.postponed_freeze_ms = 2 * limits.freeze_ms;
     limits.sync_every = disk.write_back_synced ? 1 : limits.sync_every;
     if (disk.write_back_bytes != 0) {
-        limits.freeze_bytes = disk.write_back_bytes;
-        limits.tree_freeze_bytes = 2 * disk.write_back_bytes;
+        limits.freeze_bytes = 2 * disk.write_back_bytes;
         limits.bulk_freeze_bytes = (disk.write_back_bytes + 3) / 4;
         limits.overlay_bytes_max = 4 * disk.write_back_bytes;
     }

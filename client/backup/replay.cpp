@@ -115,10 +115,7 @@ Result<void> Replay::write() {
         TRY(machine_->write_frozen(kvstore::Durability::lazy));
         machine_->drop_frozen();
     }
-    for (bool more = is_tree(); more;) {
-        more = TRY(kvstore::collect_garbage(store_));
-    }
-    return {};
+    return machine_->free_garbage(kvstore::CollectOptions().step_bytes);
 }
 
 Result<void> Replay::execute(const std::function<Result<consensus::BlockPtr>(consensus::Height)>& next) {

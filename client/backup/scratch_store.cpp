@@ -24,7 +24,7 @@ Result<std::unique_ptr<ScratchStore>> ScratchStore::open(const std::filesystem::
     std::filesystem::permissions(file, std::filesystem::perms(0600), error);
     kvstore::LmdbOptions lmdb;
     lmdb.path = scratch->directory_;
-    lmdb.tables = kvstore::StateMachine::state_tables(kvstore::StateFormat::tree);
+    lmdb.tables = kvstore::StateMachine::state_tables();
     lmdb.lazy = true;
     scratch->store_ = TRY(kvstore::LmdbStore::open(lmdb));
     scratch->remove_directory();

@@ -114,7 +114,7 @@ void StoppedReplica::open(const consensus::Membership& membership) {
     // A replica may have stopped before it learned of a conversion, and then has no tables for format 3.
     const consensus::StateFormats formats = membership.state_formats();
     if (auto opened = open_if_sound(directory, kvstore::StateMachine::state_tables(formats.newest()),
-                                    kvstore::StateMachine::state_tables(consensus::StateFormat::linked_tables))) {
+                                    kvstore::StateMachine::required_tables())) {
         state = std::move(*opened);
         state_file = directory / "data.mdb";
         disowns_state = generation_in(path / "state.lost") >= generation;

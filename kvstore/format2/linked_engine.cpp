@@ -68,6 +68,11 @@ class LinkedRecords final : public StoredRecords {
     std::unique_ptr<ReadTxn> txn_;
 };
 
+constexpr FlushPolicy linked_flush_policy{.batch_bytes = 16U << 20U,
+                                          .overlay_bytes_max = limits::overlay_bytes_max,
+                                          .replay_batch_bytes = 8U << 20U,
+                                          .is_postponed = false};
+
 class LinkedEngine final : public StateEngine {
  public:
     LinkedEngine(Store& store, CheckpointOptions options) : store_(store), options_(std::move(options)) {}
@@ -82,6 +87,9 @@ class LinkedEngine final : public StateEngine {
         TRY(write_generation(*txn, generation, from, options_, sparing, &checkpoint_seen_));
         return txn->commit(durability);
     }
+
+    const FlushPolicy& flush_policy() const override { return linked_flush_policy; }
+    Result<void> free_garbage(std::size_t) override { return {}; }  // write() replaces records in place.
 
  private:
     Store& store_;

@@ -6,6 +6,7 @@
 #include "consensus/messages.h"
 #include "kvstore/state/state_engine.h"
 #include "kvstore/state/tree_records.h"
+#include "kvstore/tree/garbage.h"
 #include "kvstore/tree/snapshot_pace.h"
 #include "kvstore/tree/tree_commit.h"
 
@@ -52,6 +53,13 @@ class SortedChanges {
     std::vector<TreeChange> changes_;
 };
 
+// A flush rewrites each changed leaf once. A replay holds the two batches that a crash can lose: the one that was being
+// flushed, and the next one.
+constexpr FlushPolicy tree_flush_policy{.batch_bytes = 48U << 20U,
+                                        .overlay_bytes_max = 2 * limits::overlay_bytes_max,
+                                        .replay_batch_bytes = 96U << 20U,
+                                        .is_postponed = true};
+
 class TreeEngine final : public StateEngine {
  public:
     TreeEngine(Store& store, consensus::CheckpointGrid grid) : store_(store), grid_(std::move(grid)) {}
@@ -81,6 +89,15 @@ class TreeEngine final : public StateEngine {
         TRY(is_kept && is_only_for_proofs ? commit_and_charge(commit, meta.hlc, durability)
                                           : commit_tree(store_, commit, durability));
         reached_.raise(meta.height);
+        return {};
+    }
+
+    const FlushPolicy& flush_policy() const override { return tree_flush_policy; }
+
+    Result<void> free_garbage(std::size_t step_bytes) override {
+        for (bool has_more = true; has_more;) {
+            has_more = TRY(collect_garbage(store_, {step_bytes}));
+        }
         return {};
     }
 

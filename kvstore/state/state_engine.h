@@ -10,6 +10,16 @@
 
 namespace loyal::kvstore {
 
+// How a state format wants the changes in memory to be flushed.
+struct FlushPolicy {
+    std::size_t batch_bytes;         // The changes are flushed when they reach this size.
+    std::size_t overlay_bytes_max;   // Execution waits for a flush while the unflushed changes exceed this size.
+    std::size_t replay_batch_bytes;  // Replaces `batch_bytes` while the log is replayed.
+    // If true, a flush is slow but costs less per write the more it covers. It is then postponed under load, and the
+    // replica does not wait for one at startup.
+    bool is_postponed;
+};
+
 class StateEngine {
  public:
     virtual ~StateEngine() = default;
@@ -25,6 +35,10 @@ class StateEngine {
     // holds. The call may run on another thread than the reads.
     [[nodiscard]] virtual Result<void> write(const Generation& generation, consensus::Height from,
                                              Durability durability, bool sparing) = 0;
+    [[nodiscard]] virtual const FlushPolicy& flush_policy() const = 0;  // The result outlives the engine.
+    // Frees all that earlier calls of write() have replaced and no checkpoint needs, in transactions of about
+    // `step_bytes`. It is for a store whose Checkpoints do no background work.
+    [[nodiscard]] virtual Result<void> free_garbage(std::size_t step_bytes) = 0;
 };
 
 // `store` must outlive the engine.

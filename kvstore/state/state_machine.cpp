@@ -151,6 +151,7 @@ void StateMachine::use_format(StateFormat format) {
     format_ = format;
     const auto open_engine = format == StateFormat::tree ? tree_engine : linked_tables_engine;
     engine_ = open_engine(store_, {options_.salt, options_.checkpoints});
+    flush_policy_ = &engine_->flush_policy();
 }
 
 Result<ExecutedBlock> StateMachine::execute(const consensus::Block& block, Changes changes) {
@@ -250,8 +251,8 @@ Result<AdmissionResult> StateMachine::admit(const Envelope& envelope) const {
         return AdmissionResult{*refused, {}};
     }
     StateView view(*engine_, overlay_);
-    const auto session = TRY(unless_converted(view.session({envelope.client, envelope.session}),
-                                              is_conversion_due(live_.meta), store_, options_.formats));
+    const auto session = TRY(unless_converted(view.session({envelope.client, envelope.session}), is_conversion_due(),
+                                              store_, options_.formats));
     AdmissionResult result = check_admission(envelope, session.get());
     if (result.verdict == Admission::admit) {
         classify(envelope, result);
@@ -405,8 +406,8 @@ Result<ReadAnswer> StateMachine::read_versions(const consensus::ClientId& client
 
 Result<ChangePage> StateMachine::changes(const ChangeQuery& query) const {
     StateView view(*engine_, overlay_);
-    return unless_converted(KeyReader(view, live_.meta, last_feature_version_).changes(query),
-                            is_conversion_due(live_.meta), store_, options_.formats);
+    return unless_converted(KeyReader(view, live_.meta, last_feature_version_).changes(query), is_conversion_due(),
+                            store_, options_.formats);
 }
 
 Result<bool> StateMachine::has_history_to_drop() const {
@@ -508,8 +509,7 @@ bool StateMachine::is_conversion_due(const StateMeta& meta) const {
 }
 
 bool StateMachine::freeze_due() const {
-    return !failed_ &&
-           ((frozen_height_ != live_.meta.height && ends_generation(live_.meta)) || is_conversion_due(live_.meta));
+    return !failed_ && ((frozen_height_ != live_.meta.height && ends_generation(live_.meta)) || is_conversion_due());
 }
 
 std::size_t StateMachine::bulk_bytes() const {
@@ -522,8 +522,7 @@ std::size_t StateMachine::bulk_bytes() const {
 }
 
 bool StateMachine::freeze() {
-    if (failed_ || overlay_.frozen() != nullptr ||
-        (frozen_height_ == live_.meta.height && !is_conversion_due(live_.meta))) {
+    if (failed_ || overlay_.frozen() != nullptr || (frozen_height_ == live_.meta.height && !is_conversion_due())) {
         return false;
     }
     overlay_.freeze(live_.meta, last_feature_version_);

@@ -103,6 +103,8 @@ class StateMachine {
     [[nodiscard]] static Result<std::unique_ptr<StateMachine>> open(Store& kv, StateMachineOptions options);
     // Pass StateFormats::newest(). The tables of format 3 include those of format 2.
     [[nodiscard]] static std::vector<std::string> state_tables(StateFormat format = StateFormat::tree);
+    // Returns the tables that a store of any format has.
+    [[nodiscard]] static std::vector<std::string> required_tables() { return state_tables(StateFormat::linked_tables); }
 
     // Executes a block. Asserts that it directly follows the last executed block and that freeze_due() is false.
     //
@@ -140,6 +142,11 @@ class StateMachine {
     [[nodiscard]] std::uint64_t lock_idle_ms() const { return live_.free_locks.idle_ms(); }
     // Returns the format of the state that reads currently use.
     [[nodiscard]] StateFormat format() const { return format_; }
+    // Returns true if a cluster with these formats has converted its state, and this replica has yet to.
+    [[nodiscard]] bool awaits_conversion(const StateFormats& formats) const { return format_ != formats.newest(); }
+    // Returns true if the next flush converts the state. Reads fail with Errc::unavailable from its end until
+    // drop_frozen().
+    [[nodiscard]] bool is_conversion_due() const { return is_conversion_due(live_.meta); }
     [[nodiscard]] consensus::Height executed() const { return live_.meta.height; }
     // Returns the height and ID of the last executed block. The ID is zero at height 0.
     [[nodiscard]] consensus::BlockRef executed_block() const { return {live_.meta.height, live_.meta.block}; }
@@ -178,6 +185,7 @@ class StateMachine {
     }
 
     // ---- Methods for flushing the in-memory write buffer (overlay) to the store in the background
+    [[nodiscard]] const FlushPolicy& flush_policy() const { return *flush_policy_; }  // Safe to call from any thread.
     [[nodiscard]] std::size_t overlay_bytes() const { return overlay_.bytes(); }
     // Returns the size of the large values (about 64 KiB or more) that the next flush would write, if they make up at
     // least four fifths of it. Returns 0 otherwise, and always in format 2 or before feature version 7.
@@ -206,6 +214,7 @@ class StateMachine {
     // Undoes freeze(), as an alternative to retrying a failed write_frozen(). The frozen changes are merged with the
     // newer ones, so the next freeze() covers both.
     void thaw();
+    [[nodiscard]] Result<void> free_garbage(std::size_t step_bytes) { return engine_->free_garbage(step_bytes); }
 
  private:
     StateMachine(Store& store, StateFormat format, StateMachineOptions options);
@@ -234,6 +243,7 @@ class StateMachine {
     Store& store_;
     StateFormat format_ = StateFormat::tree;
     std::unique_ptr<StateEngine> engine_;
+    std::atomic<const FlushPolicy*> flush_policy_;  // That of `engine_`, which a conversion replaces.
     StateMachineOptions options_;
     ExecutionRules rules_;
     // The cluster feature version of the last executed block. After startup, it is the newest version until

@@ -199,7 +199,7 @@ StartResult<void> reopen_data_directory(const config::Cluster& cluster, OpenedDa
     data.crashed_before = false;
     // A conversion needs tables that the open store does not have.
     const bool keeps_store = state_is_whole && data.state.machine &&
-                             data.state.machine->format() == cluster.membership().state_formats().newest();
+                             !data.state.machine->awaits_conversion(cluster.membership().state_formats());
     data.state.machine.reset();
     data.log->set_checkpoints(cluster.membership().grid());
     const auto resume = [&]() -> Result<void> {

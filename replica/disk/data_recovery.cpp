@@ -166,8 +166,7 @@ StartResult<void> open_state(const StateSetup& setup, OpenedData& data) {
     if (!data.recovered.state_lost.empty() && !there) {
         return {};
     }
-    // A store of any format has the tables of format 2. It lacks the others until a conversion has begun.
-    const auto required = kvstore::StateMachine::state_tables(kvstore::StateFormat::linked_tables);
+    const auto required = kvstore::StateMachine::required_tables();
     const auto damage =
         TRY(find_corruption(generation_path(data.path, data.state.generation), required, StoreAccess::repair));
     if (!damage.empty()) {
@@ -188,7 +187,7 @@ StartResult<void> open_state(const StateSetup& setup, OpenedData& data) {
         data.state.machine.reset();
         return {};
     }
-    const bool converts = data.state.machine->format() != setup.machine.formats.newest();
+    const bool converts = data.state.machine->awaits_conversion(setup.machine.formats);
     if (converts) {
         spdlog::info("event=state_conversion format=3 height={}", setup.machine.formats.tree_from->value);
     }
@@ -196,7 +195,7 @@ StartResult<void> open_state(const StateSetup& setup, OpenedData& data) {
     if (!again) {
         return lose_state(data, again.error());
     }
-    if (converts && data.state.machine->format() == kvstore::StateFormat::tree) {
+    if (converts && !data.state.machine->awaits_conversion(setup.machine.formats)) {
         spdlog::info("event=state_converted format=3");
     }
     data.executed_again = *again;

@@ -92,7 +92,7 @@ StartResult<StartPlan> plan_init(const config::Cluster& cluster, const config::D
     }
     const Result<void> fits = config::check_birth(path, birth);
     if (fits && config::holds_only_identity(path) &&
-        (cluster.first_state_format() == consensus::StateFormat::tree ||
+        (config::initial_directory_feature_version(cluster) != 0 ||
          config::read_directory_feature_version(path) == 0)) {
         return StartPlan{StartPlan::Step::keep};
     }

@@ -226,7 +226,7 @@ std::uint64_t StateDirectory::stored_bytes(std::uint64_t generation) {
 
 // LMDB trusts its pages, so writing to a store with a corrupt one could destroy intact records.
 Result<void> StateDirectory::prepare_repair(std::uint64_t generation, const consensus::StateLost& loss) {
-    const auto tables = kvstore::StateMachine::state_tables(kvstore::StateFormat::tree);
+    const auto tables = kvstore::StateMachine::state_tables();
     const auto damage = TRY(kvstore::check_store_here({generation_path(setup_.data, generation), tables, {}, true}));
     if (damage) {
         return fail(Errc::corrupted, "the state store has corrupt pages: " + *damage);

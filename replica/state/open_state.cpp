@@ -5,12 +5,6 @@
 namespace loyal::replica {
 namespace {
 
-// Replay flushes the in-memory changes to the store when they reach this size. In format 3, that is the two
-// batches that a crash can lose: the one that was being flushed, and the next one.
-std::size_t replay_freeze_bytes(const kvstore::StateMachine& machine) {
-    return std::size_t{machine.format() == kvstore::StateFormat::tree ? 96U : 8U} << 20U;
-}
-
 Result<void> write_frozen(kvstore::StateMachine& machine, kvstore::Durability durability) {
     if (!machine.freeze()) {
         return {};
@@ -36,7 +30,7 @@ Result<std::uint64_t> replay_blocks(kvstore::StateMachine& machine, const kvstor
         if (!executed) {
             return tl::unexpected(executed.error());
         }
-        if (machine.freeze_due() || machine.overlay_bytes() >= replay_freeze_bytes(machine)) {
+        if (machine.freeze_due() || machine.overlay_bytes() >= machine.flush_policy().replay_batch_bytes) {
             const auto durability = machine.freeze_due() ? kvstore::Durability::synced : kvstore::Durability::lazy;
             TRY(write_frozen(machine, durability));
         }
@@ -69,8 +63,8 @@ Result<std::uint64_t> execute_again(kvstore::StateMachine& machine, const kvstor
 
 Result<std::uint64_t> replay_at_startup(kvstore::StateMachine& machine, const kvstore::ConsensusLog& log,
                                         ExecutionWitness* witness) {
-    return machine.format() == kvstore::StateFormat::tree ? replay_blocks(machine, log, witness, UINT64_MAX)
-                                                          : execute_again(machine, log, witness);
+    return machine.flush_policy().is_postponed ? replay_blocks(machine, log, witness, UINT64_MAX)
+                                               : execute_again(machine, log, witness);
 }
 
 Result<consensus::Recovered> recover_without_state(const kvstore::ConsensusLog& log) {

@@ -46,8 +46,8 @@ struct StateOptions {
 [[nodiscard]] Result<std::uint64_t> execute_again(kvstore::StateMachine& machine, const kvstore::ConsensusLog& log,
                                                   ExecutionWitness* witness,
                                                   std::uint64_t blocks_max = ~std::uint64_t{0});
-// Works like execute_again(), but in state format 3 it leaves the last changes in memory for the executor to flush.
-// Flushing a large tree takes longer than the replay, and the replica can serve meanwhile.
+// Works like execute_again(), but leaves the last changes in memory for the executor to flush if
+// FlushPolicy::is_postponed is set, so that the replica can serve meanwhile.
 [[nodiscard]] Result<std::uint64_t> replay_at_startup(kvstore::StateMachine& machine, const kvstore::ConsensusLog& log,
                                                       ExecutionWitness* witness);
 // Collects from the log and the state everything that the consensus core needs to start. `state.machine` must not be

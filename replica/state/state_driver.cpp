@@ -69,19 +69,16 @@ Result<kvstore::ChangePage> StateDriver::changes(const kvstore::ChangeQuery& que
 // ---- Flushing
 
 std::size_t StateDriver::overlay_bytes_max() const {
-    if (limits_.overlay_bytes_max != 0) {
-        return limits_.overlay_bytes_max;
-    }
-    return limits::overlay_bytes_max * (machine_.format() == kvstore::StateFormat::tree ? 2 : 1);
+    return limits_.overlay_bytes_max != 0 ? limits_.overlay_bytes_max : machine_.flush_policy().overlay_bytes_max;
 }
 
-// When disk space is low, a compaction must reach the store soon, so the short interval applies to both formats.
+// When disk space is low, a compaction must reach the store soon, so no flush is postponed.
 std::uint64_t StateDriver::freeze_deadline_us() const {
     const std::uint64_t soon_us = limits_.freeze_ms * 1'000;
-    if (machine_.format() != kvstore::StateFormat::tree || port_.is_sparing()) {
+    if (!machine_.flush_policy().is_postponed || port_.is_sparing()) {
         return last_freeze_us_ + soon_us;
     }
-    return std::min(last_executed_us_ + soon_us, last_freeze_us_ + limits_.tree_freeze_ms * 1'000);
+    return std::min(last_executed_us_ + soon_us, last_freeze_us_ + limits_.postponed_freeze_ms * 1'000);
 }
 
 std::optional<std::uint64_t> StateDriver::next_freeze_us() const {
@@ -93,8 +90,7 @@ std::optional<std::uint64_t> StateDriver::next_freeze_us() const {
 
 bool StateDriver::is_freeze_due() const {
     const std::size_t bytes = machine_.overlay_bytes();
-    const bool is_tree = machine_.format() == kvstore::StateFormat::tree;
-    return machine_.freeze_due() || bytes >= (is_tree ? limits_.tree_freeze_bytes : limits_.freeze_bytes) ||
+    return machine_.freeze_due() || bytes >= std::min(limits_.freeze_bytes, machine_.flush_policy().batch_bytes) ||
            machine_.bulk_bytes() >= limits_.bulk_freeze_bytes ||
            (bytes > 0 && port_.monotonic_us() >= freeze_deadline_us());
 }

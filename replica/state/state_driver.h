@@ -14,15 +14,13 @@
 namespace loyal::replica {
 
 struct FlushLimits {
-    std::size_t freeze_bytes = 16U << 20U;
+    std::size_t freeze_bytes = SIZE_MAX;  // Lowers FlushPolicy::batch_bytes.
     std::uint64_t freeze_ms = 2'000;
-    // In state format 3, a flush rewrites each changed leaf once, so larger batches cost less per write. Under load it
-    // uses these two limits instead, which also bound the replay after a crash.
-    std::size_t tree_freeze_bytes = 48U << 20U;
-    std::uint64_t tree_freeze_ms = 30'000;
+    // Replaces `freeze_ms` under load if FlushPolicy::is_postponed is set. It bounds the replay after a crash.
+    std::uint64_t postponed_freeze_ms = 30'000;
     // A batch of mostly large values gains little from growing further (StateMachine::bulk_bytes()).
     std::size_t bulk_freeze_bytes = 4U << 20U;
-    // Maximum size of the unflushed changes in memory; 0 selects a default that suits the state format.
+    // Maximum size of the unflushed changes in memory; 0 selects that of the FlushPolicy.
     std::size_t overlay_bytes_max = 0;
     // An unsynced flush can be lost in a power failure. Syncing every Nth flush bounds the replay at startup.
     std::uint64_t sync_every = 8;

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "kvstore/transfer/tree_fetch.h"
-#include "kvstore/tree/garbage.h"
 
 namespace loyal::replica {
 namespace {
@@ -393,13 +392,9 @@ Result<void> StateRecovery::replay_step() {
     if (!blocks) {
         return build_failed(blocks.error());
     }
-    // Each step replaces nodes of the tree. A long replay would fill the disk with them.
-    for (bool has_garbage = next_.machine->format() == kvstore::StateFormat::tree; has_garbage;) {
-        const auto collected = kvstore::collect_garbage(*next_.store, {options_.tree_limits.transaction_bytes});
-        if (!collected) {
-            return build_failed(collected.error());
-        }
-        has_garbage = *collected;
+    // A long replay would otherwise fill the disk with what its steps replace.
+    if (const auto freed = next_.machine->free_garbage(options_.tree_limits.transaction_bytes); !freed) {
+        return build_failed(freed.error());
     }
     if (*blocks < replayed_blocks_per_step) {
         checkpoints_.reset();  // install() closes their store

@@ -134,9 +134,7 @@ ExecutorOptions ExecutorOptions::for_disk(std::uint64_t total_bytes) {
     constexpr std::uint64_t parts = 256;
     ExecutorOptions options;
     options.short_tasks_here = takes(FastPath::work_on_loop);
-    for (std::size_t* bytes : {&options.flush.freeze_bytes, &options.flush.tree_freeze_bytes}) {
-        *bytes = static_cast<std::size_t>(std::clamp<std::uint64_t>(total_bytes / parts, 256U << 10U, *bytes));
-    }
+    options.flush.freeze_bytes = std::max<std::uint64_t>(total_bytes / parts, 256U << 10U);
     return options;
 }
 

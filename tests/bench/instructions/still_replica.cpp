@@ -70,7 +70,7 @@ void StillReplica::execute(consensus::BlockPtr block) {
             operations_ += envelope.count;
         }
         if (operations_ >= operations_a_generation || data_.state.machine->freeze_due() ||
-            data_.state.machine->overlay_bytes() >= replica::FlushLimits().freeze_bytes) {
+            data_.state.machine->overlay_bytes() >= (std::size_t{16} << 20U)) {
             write_state();
         }
     });

@@ -77,10 +77,9 @@ std::vector<consensus::BlockPtr> blocks(std::size_t count) {
     return blocks_with_values(std::vector<std::size_t>(count, 1'000), consensus::feature_version_newest);
 }
 
-// A test sets only `freeze_bytes` and `freeze_ms`. Format 3 has two limits of its own, which follow them.
+// A test sets only `freeze_ms`, so the limit for postponed flushes follows it.
 ExecutorOptions for_both_formats(ExecutorOptions options) {
-    options.flush.tree_freeze_bytes = options.flush.freeze_bytes;
-    options.flush.tree_freeze_ms = std::max(options.flush.tree_freeze_ms, options.flush.freeze_ms);
+    options.flush.postponed_freeze_ms = std::max(options.flush.postponed_freeze_ms, options.flush.freeze_ms);
     return options;
 }
 
@@ -575,7 +574,7 @@ TEST(BlockExecutorTest, format_3_flushes_early_if_the_buffered_changes_are_mostl
         Waiter waiter;
         Inbox<ExecutorResult> results{waiter.wake_signal};
         DiskSpace space;
-        const FlushLimits flush{.freeze_ms = 1'000'000, .tree_freeze_ms = 1'000'000, .bulk_freeze_bytes = 500'000};
+        const FlushLimits flush{.freeze_ms = 1'000'000, .postponed_freeze_ms = 1'000'000, .bulk_freeze_bytes = 500'000};
         Executor executor(*machine, disk, results, space, {.flush = flush});
         const int writes_before = disk.writes;
         std::vector<std::size_t> sizes(small_values, 50'000);
