@@ -63,8 +63,7 @@ void SimReplica::start_recovery() {
     replica::RecoveryListener& listener = *this;
     recovery_.emplace(std::move(options), *log_, storage, listener);
     replica::UpkeepListener& upkeep_listener = *this;
-    upkeep_.emplace(*recovery_, upkeep_listener,
-                    context_.membership.state_formats().newest() == kvstore::StateFormat::tree);
+    upkeep_.emplace(*recovery_, upkeep_listener);
     adopt_state();
 }
 

@@ -1,7 +1,9 @@
 // Chooses the implementation of Checkpoints, and combines both while a cluster converts its state.
 #include "kvstore/checkpoint/checkpoints.h"
 
+#include "kvstore/checkpoint/state_proof.h"
 #include "kvstore/checkpoint/tree_checkpoints.h"
+#include "kvstore/checkpoint/tree_proof_check.h"
 #include "kvstore/tree/tree_tables.h"
 #include "kvstore/tree/tree_writer.h"
 
@@ -57,12 +59,14 @@ class ConvertingCheckpoints final : public Checkpoints {
         return newer || !linked_ ? newer : linked_->snapshot();
     }
 
-    void note_backup(Height height) override {
-        (linked_ && format_at(height) != StateFormat::tree ? linked_ : tree_)->note_backup(height);
-    }
+    std::optional<StateRoot> snapshot_for_proofs() const override { return tree_->snapshot_for_proofs(); }
+    void note_backup(Height height) override { holder_of(height).note_backup(height); }
 
     std::optional<crypto::Digest> genesis_root() const override {
         return linked_ ? linked_->genesis_root() : std::nullopt;
+    }
+    Result<void> prove(const PageRequest& request, const ClientRecord& reader, StateProof& proof) const override {
+        return holder_of(proof.root().height).prove(request, reader, proof);
     }
     StateFormat format_at(Height height) const override { return options_.formats.at(height); }
     Result<KeptTree> tree(Height height) const override { return tree_->tree(height); }
@@ -88,6 +92,7 @@ class ConvertingCheckpoints final : public Checkpoints {
     }
     bool is_evicted(Height checkpoint) const override { return tree_->is_evicted(checkpoint); }
 
+    bool supports_erasure() const override { return true; }
     Result<bool> evict_below(Height height, bool is_overdue) override {
         return next_erased_ < tree_tables.front().index ? Result<bool>(false) : tree_->evict_below(height, is_overdue);
     }
@@ -102,6 +107,9 @@ class ConvertingCheckpoints final : public Checkpoints {
 
  private:
     [[nodiscard]] const Checkpoints& for_format_2() const { return linked_ ? *linked_ : *tree_; }
+    [[nodiscard]] Checkpoints& holder_of(Height height) const {
+        return linked_ && format_at(height) != StateFormat::tree ? *linked_ : *tree_;
+    }
 
     [[nodiscard]] Result<bool> are_linked_obsolete() const {
         if (options_.grid.any()) {
@@ -153,6 +161,20 @@ Result<void> check_first_interval(const CheckpointOptions& options, std::uint64_
                                     std::to_string(stored) + " in cluster.toml");
 }
 
+Result<void> check_provable(const CheckpointOptions& options, std::optional<Height> height,
+                            const PageRequest& request) {
+    const StateFormat format = height ? options.formats.at(*height) : options.formats.newest();
+    if (format == StateFormat::tree || (!request.end && request.begin.size() <= limits::key_bytes_max)) {
+        return {};
+    }
+    if (options.formats.newest() == StateFormat::tree) {
+        return fail(Errc::unavailable,
+                    "this proof needs a checkpoint of state format 3, and none has become stable since the "
+                    "conversion; try again after two checkpoint intervals");
+    }
+    return fail(Errc::invalid_argument, needs_format_3_text(request.end ? "a proof of a range" : "a key this long"));
+}
+
 Result<std::unique_ptr<Checkpoints>> Checkpoints::open(Store& state, CheckpointOptions options) {
     if (options.formats.newest() == StateFormat::linked_tables) {
         return open_linked_checkpoints(state, options);
@@ -170,6 +192,10 @@ Result<std::unique_ptr<Checkpoints>> Checkpoints::open(Store& state, CheckpointO
 
 tl::unexpected<Error> Checkpoints::no_checkpoint(Height height) {
     return fail(Errc::not_found, "this replica has no checkpoint at height " + std::to_string(height.value));
+}
+
+Result<void> Checkpoints::prove(const PageRequest&, const ClientRecord&, StateProof& proof) const {
+    return no_checkpoint(proof.root().height);
 }
 
 Result<KeptTree> Checkpoints::tree(Height height) const {

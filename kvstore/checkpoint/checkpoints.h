@@ -23,7 +23,10 @@ namespace loyal::kvstore {
 
 using consensus::StateFormat;
 using consensus::StateFormats;
-struct KeptTree;  // Defined in tree_checkpoints.h.
+struct ClientRecord;
+struct KeptTree;
+struct PageRequest;
+struct StateProof;
 
 struct CheckpointOptions {
     Salt salt;
@@ -37,6 +40,10 @@ struct CheckpointOptions {
 
 // Fails with Errc::conflict if the state was created with another checkpoint interval than `options` has.
 [[nodiscard]] Result<void> check_first_interval(const CheckpointOptions& options, std::uint64_t stored);
+// Checks that a checkpoint at `height` can prove the requested keys, or the newest one if `height` is nullopt. Fails
+// with Errc::unavailable if only a later checkpoint can, and otherwise with Errc::invalid_argument.
+[[nodiscard]] Result<void> check_provable(const CheckpointOptions& options, std::optional<consensus::Height> height,
+                                          const PageRequest& request);
 
 class Checkpoints {
  public:
@@ -63,6 +70,8 @@ class Checkpoints {
         Bucket looked_at = 0;
     };
     [[nodiscard]] virtual std::optional<Snapshot> snapshot() const { return std::nullopt; }
+    // Returns the newest snapshot, if state proofs can use it. Only format 3 supports this.
+    [[nodiscard]] virtual std::optional<StateRoot> snapshot_for_proofs() const { return std::nullopt; }
     // Reports that a backup is reading the state at `height`. If that is a snapshot, later ones do not displace it.
     virtual void note_backup(consensus::Height /*height*/) { (void)snapshot(); }
 
@@ -70,7 +79,12 @@ class Checkpoints {
     [[nodiscard]] virtual std::optional<crypto::Digest> genesis_root() const { return std::nullopt; }
 
     // ---- Reading the state at one of roots() or at the snapshot. These fail with Errc::not_found for any other
-    // height. tree() reads format 3, and the other three methods read format 2.
+    // height.
+    // Completes `proof`, which has only its root, for a request that has passed check_provable(). `reader` may read the
+    // requested keys, and its permissions decide which boundary keys the proof reveals.
+    [[nodiscard]] virtual Result<void> prove(const PageRequest& request, const ClientRecord& reader,
+                                             StateProof& proof) const;
+    // tree() reads format 3, and the three methods after it read format 2.
     [[nodiscard]] virtual StateFormat format_at(consensus::Height height) const = 0;
     [[nodiscard]] virtual Result<KeptTree> tree(consensus::Height height) const;
     [[nodiscard]] virtual Result<std::vector<crypto::Digest>> subtree(consensus::Height checkpoint,
@@ -97,6 +111,8 @@ class Checkpoints {
     // Returns true if the state of that checkpoint has been evicted, so that only its root is left.
     [[nodiscard]] virtual bool is_evicted(consensus::Height /*checkpoint*/) const { return false; }
 
+    // Returns true if the store can have rounds of erasure and garbage, which only format 3 has.
+    [[nodiscard]] virtual bool supports_erasure() const { return false; }
     // Stops keeping the state below `height` for peers that are fetching it. A snapshot stays while it is being read,
     // unless `is_overdue` is set. Returns true once no such state is kept. Only format 3 supports this.
     [[nodiscard]] virtual Result<bool> evict_below(consensus::Height /*height*/, bool /*is_overdue*/) { return false; }

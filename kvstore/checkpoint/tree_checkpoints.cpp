@@ -4,6 +4,8 @@
 #include <map>
 #include <set>
 
+#include "kvstore/checkpoint/state_proof.h"
+#include "kvstore/checkpoint/tree_prover.h"
 #include "kvstore/tree/garbage.h"
 #include "kvstore/tree/tree_scrubber.h"
 
@@ -92,6 +94,10 @@ class TreeCheckpoints final : public Checkpoints {
         return Snapshot{{height, newest.root}, true, buckets};
     }
 
+    std::optional<StateRoot> snapshot_for_proofs() const override {
+        return snapshot().transform([](const Snapshot& newest) { return newest.state; });
+    }
+
     // Records a read by a backup. tree() does not record its reads this way, because a Byzantine peer could then keep a
     // snapshot and all later garbage forever.
     void note_backup(Height height) override {
@@ -110,6 +116,13 @@ class TreeCheckpoints final : public Checkpoints {
             return is_kept ? checkpoints_.front().root : crypto::Digest();
         }
         return std::nullopt;
+    }
+
+    Result<void> prove(const PageRequest& request, const ClientRecord& reader, StateProof& proof) const override {
+        const KeptTree kept = TRY(tree(proof.root().height));
+        TreeProof records = TRY(make_tree_proof(kept, request, reader));
+        proof.set_tree(std::move(records));
+        return {};
     }
 
     StateFormat format_at(Height) const override { return StateFormat::tree; }
@@ -162,6 +175,8 @@ class TreeCheckpoints final : public Checkpoints {
     }
 
     bool is_evicted(Height checkpoint) const override { return evicted_.contains(checkpoint); }
+
+    bool supports_erasure() const override { return true; }
 
     Result<bool> evict_below(Height height, bool is_overdue) override {
         if (!checkpoints_.empty() && checkpoints_.front().height < height) {

@@ -9,6 +9,8 @@
 #include <algorithm>
 
 #include "kvstore/checkpoint/checkpoints.h"
+#include "kvstore/checkpoint/state_proof.h"
+#include "kvstore/checkpoint/tree_proof_check.h"
 #include "kvstore/format2/checkpoint_reader.h"
 #include "kvstore/format2/checkpoint_taker.h"
 #include "kvstore/format2/snapshot_taker.h"
@@ -24,6 +26,7 @@ class StoredCheckpoints final : public Checkpoints {
  public:
     StoredCheckpoints(Store& store, const CheckpointOptions& options)
         : store_(store),
+          salt_(options.salt),
           taker_(store, options),
           snapshots_(store, taker_),
           snapshot_rest_(options.snapshot_rest),
@@ -55,6 +58,12 @@ class StoredCheckpoints final : public Checkpoints {
     }
     Result<ScrubStep> scrub(std::size_t records_max) override { return scrubber_.step(records_max); }
 
+    Result<void> prove(const PageRequest& request, const ClientRecord&, StateProof& proof) const override {
+        StateProof records = TRY(make_state_proof(*this, proof.root().height, salt_, StateTable::keys, request.begin));
+        proof.record = std::move(records.record);
+        proof.meta = std::move(records.meta);
+        return {};
+    }
     Result<std::vector<crypto::Digest>> subtree(Height checkpoint, std::uint32_t index) const override;
     Result<std::vector<Leaf>> leaves(Height checkpoint, Bucket bucket) const override;
     Result<std::vector<StateRecord>> records(Height checkpoint, const std::vector<LeafName>& names,
@@ -72,6 +81,7 @@ class StoredCheckpoints final : public Checkpoints {
     [[nodiscard]] const DigestTree* readable(Height checkpoint) const;
 
     Store& store_;
+    Salt salt_;
     mutable CheckpointTaker taker_;  // these two remember what was read
     mutable SnapshotTaker snapshots_;
     std::chrono::milliseconds snapshot_rest_;

@@ -51,7 +51,7 @@ Result<bool> Reclaimer::step(Store& store, Checkpoints& checkpoints, consensus::
         }
         return true;
     }
-    if (has_tree_ && !erasing_ && now >= next_look_) {
+    if (checkpoints.supports_erasure() && !erasing_ && now >= next_look_) {
         TRY(look_for_round(store, now));
     }
     bool erases = false;
@@ -68,7 +68,7 @@ Result<bool> Reclaimer::step(Store& store, Checkpoints& checkpoints, consensus::
         TRY(complete_round(store));
     }
     if (erases || wanted_ > passes_) {
-        pass_ = Pass{has_tree_ ? Pass::Phase::garbage : Pass::Phase::first_clearing, erases};
+        pass_ = Pass{checkpoints.supports_erasure() ? Pass::Phase::garbage : Pass::Phase::first_clearing, erases};
     }
     return pass_.has_value();
 }

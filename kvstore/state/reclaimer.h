@@ -30,9 +30,6 @@ class Reclaimer {
     // A snapshot that is being read delays a round for at most this long.
     static constexpr std::chrono::hours snapshot_patience{1};
 
-    // `has_tree` tells whether the store has the tables of format 3.
-    explicit Reclaimer(bool has_tree) : has_tree_(has_tree) {}
-
     // Requests a pass. It is complete once passes() has reached the returned number.
     [[nodiscard]] std::uint64_t defragment() { return wanted_ = passes_ + (pass_ ? 2 : 1); }
     [[nodiscard]] std::uint64_t passes() const { return passes_; }
@@ -59,7 +56,6 @@ class Reclaimer {
     [[nodiscard]] Result<void> complete_round(Store& store);
     [[nodiscard]] Result<bool> advance(Store& store, Pass& pass) const;
 
-    bool has_tree_;
     std::uint64_t passes_ = 0, wanted_ = 0;
     std::optional<Pass> pass_;
     ErasureRound erased_;

@@ -33,8 +33,8 @@ consensus::Height first_useful_block(const kvstore::ConsensusLog& log, consensus
 
 }  // namespace
 
-StateUpkeep::StateUpkeep(StateRecovery& recovery, UpkeepListener& listener, bool has_tree)
-    : recovery_(recovery), listener_(listener), has_tree_(has_tree) {}
+StateUpkeep::StateUpkeep(StateRecovery& recovery, UpkeepListener& listener)
+    : recovery_(recovery), listener_(listener) {}
 
 void StateUpkeep::adopt(std::uint64_t generation, std::shared_ptr<kvstore::Store> store,
                         std::unique_ptr<kvstore::Checkpoints> checkpoints) {
@@ -44,7 +44,7 @@ void StateUpkeep::adopt(std::uint64_t generation, std::shared_ptr<kvstore::Store
         newest_root_ = roots.empty() ? consensus::Height(0) : roots.back().height;
     }
     store_ = store;
-    reclaimer_ = kvstore::Reclaimer(has_tree_);
+    reclaimer_ = {};
     recovery_.adopt(generation, std::move(store), std::move(checkpoints));
 }
 

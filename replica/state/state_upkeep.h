@@ -30,8 +30,8 @@ class UpkeepListener {
 // when the state is corrupt or lost. In loyald, StateKeeper paces it on the background thread.
 class StateUpkeep {
  public:
-    // All references must outlive this object. `has_tree` tells whether the stores have the tables of format 3.
-    StateUpkeep(StateRecovery& recovery, UpkeepListener& listener, bool has_tree);
+    // All references must outlive this object.
+    StateUpkeep(StateRecovery& recovery, UpkeepListener& listener);
 
     // Calls StateRecovery::adopt(). The roots that `checkpoints` already has are not reported, because the core
     // received them when it started.
@@ -65,9 +65,8 @@ class StateUpkeep {
  private:
     StateRecovery& recovery_;
     UpkeepListener& listener_;
-    const bool has_tree_;
     std::weak_ptr<kvstore::Store> store_;  // `recovery_` decides when the store is closed.
-    kvstore::Reclaimer reclaimer_{false};
+    kvstore::Reclaimer reclaimer_;
     consensus::Height newest_root_;  // Height of the highest checkpoint that the core has received.
     bool is_damaged_ = false;
     bool is_checkpoint_evicted_ = false;

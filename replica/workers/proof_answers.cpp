@@ -15,37 +15,16 @@ kvstore::PageRequest page_request_of(const wire::StateProofAsk& request) {
 
 Result<void> check_proof_request(const wire::StateProofAsk& request, const kvstore::CheckpointOptions& options,
                                  std::optional<consensus::Height> height) {
-    using consensus::StateFormat;
-    const StateFormat format = height ? options.formats.at(*height) : options.formats.newest();
     const bool names_checkpoint = request.checkpoint != consensus::Height(0);
     if (names_checkpoint ? !request.end : request.wants_gap) {
         return fail(Errc::invalid_argument, "a request for a page or a gap must name a checkpoint and a range");
     }
-    if (format == StateFormat::tree || (!request.end && request.key.size() <= limits::key_bytes_max)) {
-        return {};
-    }
-    if (options.formats.newest() == StateFormat::tree) {
-        return fail(Errc::unavailable,
-                    "this proof needs a checkpoint of state format 3, and none has become stable since the "
-                    "conversion; try again after two checkpoint intervals");
-    }
-    return fail(Errc::invalid_argument,
-                kvstore::needs_format_3_text(request.end ? "a proof of a range" : "a key this long"));
+    return kvstore::check_provable(options, height, page_request_of(request));
 }
 
-Result<wire::StateProofAnswer> answer_with_proof(const kvstore::Checkpoints& checkpoints, const kvstore::Salt& salt,
-                                                 const ProofTask& task, kvstore::StateProof proof) {
-    const consensus::Height height = proof.root().height;
-    if (checkpoints.format_at(height) == consensus::StateFormat::tree) {
-        const kvstore::KeptTree tree = TRY(checkpoints.tree(height));
-        kvstore::TreeProof records = TRY(kvstore::make_tree_proof(tree, page_request_of(task.request), task.reader));
-        proof.set_tree(std::move(records));
-    } else {
-        kvstore::StateProof records =
-            TRY(kvstore::make_state_proof(checkpoints, height, salt, kvstore::StateTable::keys, task.request.key));
-        proof.record = std::move(records.record);
-        proof.meta = std::move(records.meta);
-    }
+Result<wire::StateProofAnswer> answer_with_proof(const kvstore::Checkpoints& checkpoints, const ProofTask& task,
+                                                 kvstore::StateProof proof) {
+    TRY(checkpoints.prove(page_request_of(task.request), task.reader, proof));
     return wire::StateProofAnswer{task.request.nonce, std::move(proof)};
 }
 

@@ -23,8 +23,7 @@ struct ProofTask {
                                                std::optional<consensus::Height> height);
 // Completes `proof`, which has only its root, for a request that names no checkpoint.
 [[nodiscard]] Result<wire::StateProofAnswer> answer_with_proof(const kvstore::Checkpoints& checkpoints,
-                                                               const kvstore::Salt& salt, const ProofTask& task,
-                                                               kvstore::StateProof proof);
+                                                               const ProofTask& task, kvstore::StateProof proof);
 // Returns a page, or a statement about a gap, for a request that names a checkpoint.
 [[nodiscard]] Result<wire::StateProofAnswer> answer_with_part(const kvstore::Checkpoints& checkpoints,
                                                               const ProofTask& task, consensus::ReplicaIndex self);

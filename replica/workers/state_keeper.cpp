@@ -45,7 +45,7 @@ StateKeeper::StateKeeper(KeeperOptions options, const kvstore::ConsensusLog& log
       notify_(std::move(notify)),
       directory_(options_.setup),
       recovery_(recovery_options(options_), log, directory_, *this),
-      upkeep_(recovery_, *this, options_.setup.checkpoints.formats.newest() == kvstore::StateFormat::tree) {}
+      upkeep_(recovery_, *this) {}
 
 StateKeeper::~StateKeeper() = default;
 
@@ -159,32 +159,30 @@ Result<kvstore::StateProof> StateKeeper::newest_certified_root() const {
 
 Result<kvstore::StateProof> StateKeeper::newest_snapshot_root() const {
     const kvstore::Checkpoints* checkpoints = upkeep_.usable();
-    const bool has_tree = options_.setup.checkpoints.formats.newest() == kvstore::StateFormat::tree;
-    const auto snapshot = checkpoints != nullptr && has_tree ? checkpoints->snapshot() : std::nullopt;
-    if (!snapshot || checkpoints->format_at(snapshot->state.height) != kvstore::StateFormat::tree) {
+    const auto snapshot = checkpoints != nullptr ? checkpoints->snapshot_for_proofs() : std::nullopt;
+    if (!snapshot) {
         return fail(Errc::unavailable, "this replica has no snapshot of state format 3");
     }
     kvstore::StateProof proof;
-    proof.vouched = kvstore::SignedRoot{snapshot->state, options_.self, {}};
+    proof.vouched = kvstore::SignedRoot{*snapshot, options_.self, {}};
     return proof;
 }
 
 Result<wire::StateProofAnswer> StateKeeper::proof_of(const ProofTask& task) {
-    const kvstore::CheckpointOptions& settings = options_.setup.checkpoints;
     const bool names_checkpoint = task.request.checkpoint != consensus::Height(0);
     auto root = names_checkpoint             ? kvstore::StateProof()
                 : task.request.from_snapshot ? newest_snapshot_root()
                                              : newest_certified_root();
     const auto height =
         !root ? std::nullopt : std::optional(names_checkpoint ? task.request.checkpoint : root->root().height);
-    TRY(check_proof_request(task.request, settings, height));
+    TRY(check_proof_request(task.request, options_.setup.checkpoints, height));
     if (!root) {
         return tl::unexpected(root.error());
     }
     const kvstore::Checkpoints* checkpoints = recovery_.servable();
     auto answer = checkpoints == nullptr ? fail(Errc::unavailable, "no state")
                   : names_checkpoint     ? answer_with_part(*checkpoints, task, options_.self)
-                                         : answer_with_proof(*checkpoints, settings.salt, task, std::move(*root));
+                                         : answer_with_proof(*checkpoints, task, std::move(*root));
     if (answer || answer.error().code == Errc::invalid_argument) {
         return answer;
     }

@@ -30,7 +30,7 @@ class DeletedDataWipe : public testing::Test {
         options.formats = StateFormats::always(format);
         machine_ = must(StateMachine::open(*store_, options));
         checkpoints_ = must(Checkpoints::open(*store_, {{}, grid_, std::chrono::hours(9), options.formats}));
-        reclaimer_ = Reclaimer(format == StateFormat::tree);
+        reclaimer_ = {};
     }
     // Executes one block, and returns the status of its last operation.
     Status execute(std::vector<Operation> operations, char client = 'o') {
@@ -97,7 +97,7 @@ class DeletedDataWipe : public testing::Test {
         must(LmdbStore::open({directory_.path() / "kv", StateMachine::state_tables(StateFormat::tree), true}));
     std::unique_ptr<StateMachine> machine_;
     std::unique_ptr<Checkpoints> checkpoints_;
-    Reclaimer reclaimer_{true};
+    Reclaimer reclaimer_;
     consensus::BlockPtr last_;
     std::uint64_t now_ms_ = test::start_ms;
     std::optional<consensus::Hlc> due_;
