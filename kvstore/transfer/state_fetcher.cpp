@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "kvstore/transfer/tree_fetch.h"
+
 namespace loyal::kvstore {
 
 using consensus::ReplicaIndex;
@@ -14,6 +16,25 @@ constexpr std::uint64_t tick_ms_max = 100;
 constexpr double mean_weight_max = 4'096;
 
 }  // namespace
+
+Result<std::unique_ptr<StateFetcher>> StateFetcher::begin(const FetchOptions& options, const StateRoot& target,
+                                                          const TransferStores& stores,
+                                                          const CheckpointOptions& store_options,
+                                                          const TreeBuilderLimits& limits) {
+    if (options.formats.at(target.height) == StateFormat::linked_tables) {
+        if (options.formats.tree_from) {
+            TRY(TreeBuilder::check_has_no_tree(stores.destination));
+        }
+        return begin_linked_fetch(options, target, stores.destination, store_options, stores.old_checkpoints);
+    }
+    std::unique_ptr<TreeBuilder> builder;
+    if (stores.is_in_place) {
+        builder = TreeBuilder::begin_in_place(stores.destination, target, limits);
+    } else {
+        builder = TRY(TreeBuilder::begin(stores.destination, stores.old, target, limits));
+    }
+    return std::make_unique<TreeFetch>(options, target, std::move(builder));
+}
 
 StateFetcher::StateFetcher(const FetchOptions& options, const StateRoot& target)
     : options_(options), peers_(options.self, options.replicas, options.peers, options.is_linked), target_(target) {}

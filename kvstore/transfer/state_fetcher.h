@@ -31,6 +31,7 @@ struct FetchOptions {
     FetchPeers::IsLinked is_linked = {};
     // The most records that one request fetches. At most limits::state_names_max.
     std::size_t names_per_request = 512;
+    StateFormats formats = {};
     // The next two fields apply only to state format 2.
     std::size_t buckets_per_step = 64;  // The number of buckets that one call to work() examines.
     std::size_t gathered_bytes_max = std::size_t{16} << 20;
@@ -59,8 +60,31 @@ struct DroppedPeer {
     std::string why;
 };
 
+struct TreeBuilderLimits;
+
+// The stores of a transfer, which must outlive its StateFetcher.
+struct TransferStores {
+    Store& destination;
+    // The state that is being replaced, whose records are reused. Either may be null.
+    Store* old = nullptr;
+    const Checkpoints* old_checkpoints = nullptr;
+    bool is_in_place = false;  // True if `destination` holds that state, which is to be repaired (tree_repair.h).
+};
+
 class StateFetcher {
  public:
+    // Starts or resumes a transfer, with the subclass for the target's state format. Fails with Errc::conflict if the
+    // destination holds a complete state or a part of one that the target cannot reuse, or with the store's errors.
+    [[nodiscard]] static Result<std::unique_ptr<StateFetcher>> begin(const FetchOptions& options,
+                                                                     const StateRoot& target,
+                                                                     const TransferStores& stores,
+                                                                     const CheckpointOptions& store_options,
+                                                                     const TreeBuilderLimits& limits);
+    // Returns true if the checkpoint at `target` can be fetched with TransferStores::is_in_place.
+    [[nodiscard]] static bool can_fetch_in_place(const CheckpointOptions& store_options, consensus::Height target) {
+        return store_options.formats.at(target) == StateFormat::tree;
+    }
+
     StateFetcher(const StateFetcher&) = delete;
     StateFetcher& operator=(const StateFetcher&) = delete;
     virtual ~StateFetcher() = default;
@@ -70,8 +94,12 @@ class StateFetcher {
     // - Too few peers still serve the current target: all of the remaining ones could be faulty.
     // - The current target is complete. The transfer then fetches only the differences, which reduces the replica's
     //   lag.
-    // The checkpoint must have the same state format as the current target.
+    // The checkpoint must have passed can_switch_to().
     void want(const StateRoot& newer);
+    // Returns false if the checkpoint at `height` needs a new transfer, because it has another state format.
+    [[nodiscard]] bool can_switch_to(consensus::Height height) const {
+        return options_.formats.at(height) == options_.formats.at(target_.height);
+    }
 
     virtual void on_chunk(consensus::ReplicaIndex from, const consensus::StateChunk& chunk) = 0;
     // Reports that a part of a large message, presumably a chunk, has arrived from a peer.

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "kvstore/transfer/tree_fetch.h"
-
 namespace loyal::replica {
 namespace {
 
@@ -64,7 +62,7 @@ void StateRecovery::fetch(const consensus::FetchState& target, std::uint64_t now
         case TransferPhase::fetching:
         case TransferPhase::opening:
             (same ? target_ : newer_) = target;
-            if (fetch_ && format_of(target) != format_of(*target_)) {
+            if (fetch_ && !fetch_->can_switch_to(target.checkpoint.height)) {
                 begin();
             } else if (!same && fetch_) {
                 fetch_->want(root_of(target));
@@ -146,7 +144,7 @@ void StateRecovery::begin() {
         target_ = std::exchange(newer_, std::nullopt);
     }
     close_next();
-    status_.in_place = status_.in_place && format_of(*target_) == kvstore::StateFormat::tree;
+    status_.in_place = status_.in_place && can_fetch_in_place();
     const bool lacks_space = is_paused_ || full_disk_failures_ > 0 ||
                              static_cast<std::int64_t>(estimate_bytes_left()) > storage_.spare_bytes();
     if (lacks_space && may_switch_to_repair()) {
@@ -186,7 +184,7 @@ void StateRecovery::begin() {
 
 // The switch discards the partial copy, so it is not made if the old state is too small to make up for the shortage.
 bool StateRecovery::may_switch_to_repair() {
-    if (status_.in_place || repairs_left_ == 0 || !store_ || format_of(*target_) != kvstore::StateFormat::tree) {
+    if (status_.in_place || repairs_left_ == 0 || !store_ || !can_fetch_in_place()) {
         return false;
     }
     return storage_.stored_bytes(generation_) >=
@@ -245,21 +243,10 @@ Result<void> StateRecovery::start_fetcher(const kvstore::StateRoot& wanted) {
     options.is_linked = options_.is_linked;
     options.peers = options_.peers;
     options.salt = options_.state.checkpoints.salt;
-    if (format_of(*target_) == kvstore::StateFormat::tree) {
-        std::unique_ptr<kvstore::TreeBuilder> builder;
-        if (status_.in_place) {
-            builder = kvstore::TreeBuilder::begin_in_place(*next_.store, wanted, options_.tree_limits);
-        } else {
-            builder = TRY(kvstore::TreeBuilder::begin(*next_.store, store_.get(), wanted, options_.tree_limits));
-        }
-        fetch_ = std::make_unique<kvstore::TreeFetch>(options, wanted, std::move(builder));
-        return {};
-    }
-    if (options_.state.checkpoints.formats.tree_from) {
-        TRY(kvstore::TreeBuilder::check_has_no_tree(*next_.store));
-    }
+    options.formats = options_.state.checkpoints.formats;
+    const kvstore::TransferStores stores{*next_.store, store_.get(), checkpoints_.get(), status_.in_place};
     fetch_ =
-        TRY(kvstore::begin_linked_fetch(options, wanted, *next_.store, options_.state.checkpoints, checkpoints_.get()));
+        TRY(kvstore::StateFetcher::begin(options, wanted, stores, options_.state.checkpoints, options_.tree_limits));
     return {};
 }
 

@@ -168,8 +168,8 @@ class StateRecovery {
     enum class Leftover : std::uint8_t { keep, remove };
 
     [[nodiscard]] kvstore::StateRoot root_of(const consensus::FetchState& target) const;
-    [[nodiscard]] kvstore::StateFormat format_of(const consensus::FetchState& target) const {
-        return options_.state.checkpoints.formats.at(target.checkpoint.height);
+    [[nodiscard]] bool can_fetch_in_place() const {
+        return kvstore::StateFetcher::can_fetch_in_place(options_.state.checkpoints, target_->checkpoint.height);
     }
     void begin();
     [[nodiscard]] bool may_switch_to_repair();
