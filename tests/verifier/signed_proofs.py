@@ -186,9 +186,11 @@ def many(contents: dict[bytes, Any], bounds: tuple[bytes, bytes | None], restore
 
 def state(edit: Edit = flat, value: bytes = b"v", author: bytes = b"app", version: int = 1, key: bytes = b"k",
           bounds: tuple[bytes, bytes] | None = None, cluster: Cluster = CRASH, signers: Signers = None,
-          voters: Signers = None, gap_signers: Signers = None) -> bytes:
-    """Proves `key`, or the range `bounds` around it, whose upper end is a gap. With `voters`, the root is certified."""
-    height = 9 if voters is None else 8192
+          voters: Signers = None, gap_signers: Signers = None, checkpoint: int = 8192, carrier: int = 16384,
+          feature_version: int = 0) -> bytes:
+    """Proves `key`, or the range `bounds` around it, whose upper end is a gap. With `voters`, the root is that of
+    `checkpoint`, and is certified in the header at height `carrier`."""
+    height = 9 if voters is None else checkpoint
     stored, meta = edit(content(value, author, version)), edit(state_meta(height))
     first = digest("tree-entry", b"\1", key, digest("tree-content", stored))
     second = digest("tree-entry", b"\3state", digest("tree-content", meta))
@@ -198,7 +200,8 @@ def state(edit: Edit = flat, value: bytes = b"v", author: bytes = b"app", versio
         further = counted(1, signatures[1:]) if signatures[1:] else []
         head = [u(1, 5 if further else 4), root, signatures[:1], further]
     else:
-        header = flat([u(8, 0, 2 * height), bytes(64), u(4, 0, 0), u(8, HLC, 0), bytes(32), root, u(1, 0)])
+        header = flat([u(8, 0, carrier), bytes(64), u(4, 0, 0), u(8, HLC, feature_version << 56), bytes(32),
+                       root, u(1, 0)])
         head = [u(1, 3), u(1, 1), header, u(8, 0), cluster.votes(header, voters)]
     span, gaps = [sized(2, key), u(1, 0)], []
     if bounds:

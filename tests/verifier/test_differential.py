@@ -315,6 +315,17 @@ def test_cpp_and_typescript_verifiers_enforce_the_byzantine_signature_thresholds
     assert compare(cluster.toml, invalid) == {6: len(invalid)}
 
 
+def test_cpp_and_typescript_verifiers_accept_an_extra_checkpoint_only_from_the_header_that_must_carry_it(compare):
+    def state(checkpoint, carrier, feature_version=9):
+        return signed.state(cluster=signed.BYZANTINE, voters=[0, 1, 2], checkpoint=checkpoint, carrier=carrier,
+                            feature_version=feature_version)
+    valid = [state(100, 132), state(100, 132, 7), state(8159, 8191), state(8193, 8225)]
+    assert compare(signed.BYZANTINE.toml, valid) == {0: len(valid)}
+    invalid = [state(100, 131), state(100, 133), state(100, 132, 6), state(100, 8192), state(8160, 8192),
+               state(8192, 8224), state(0, 32)]
+    assert compare(signed.BYZANTINE.toml, invalid) == {6: len(invalid)}
+
+
 def test_cpp_and_typescript_verifiers_reject_element_counts_that_do_not_match_the_data(compare):
     head, content, _ = split(signed.state())
     proofs = []
