@@ -177,7 +177,7 @@ void SimReplica::stable(const consensus::Stable& stable) {
     upkeep_->stable(stable.checkpoint.height);
     if (const auto offered = upkeep_->newest_proof(); offered && !log_->checkpoints().has(offered->block.height)) {
         context_.trace.event("offers-extra", id_.value, offered->block.height.value);
-        const auto tree = recovery_->servable()->tree(offered->block.height);
+        const auto tree = recovery_->servable()->peek_tree(offered->block.height);
         if (!disk_touched_ && (!tree || tree->root.node.digest != offered->root().root)) {
             context_.world.violation(fmt::format("replica {} offers checkpoint {}, but does not have its state (S8)",
                                                  id_.value, offered->block.height.value));

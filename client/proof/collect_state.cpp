@@ -33,8 +33,8 @@ constexpr milliseconds page_wait{1'000};
 constexpr milliseconds snapshot_retry{limits::proof_snapshot_pause_ms / 8}, snapshot_poll{50};
 // How long the replicas may take to write a snapshot before another one is requested.
 constexpr milliseconds snapshot_wait{5'000};
-// The number of attempts to collect a range whose checkpoint keeps being discarded.
-constexpr int range_attempts_max = 3;
+// The number of attempts to collect a proof whose checkpoint keeps being discarded.
+constexpr int proof_attempts_max = 3;
 
 Error invalid_proof_from(ReplicaId replica, const Error& why) {
     return {Errc::unauthentic,
@@ -522,11 +522,18 @@ Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& v
     TRY(check_proof_key(key));
     const auto deadline = Clock::now() + milliseconds(timeout_ms);
     const PageRequest request{Bytes(key.begin(), key.end())};
-    return in_present_epoch(client, deadline, [&](const config::Cluster& cluster) -> Result<Proof> {
-        StateCollection collection(client, cluster, verifier);
-        Proof proof = TRY(await_first_page(client, cluster, collection, request, options, deadline));
-        return collection.finish(std::move(proof), options, deadline);
-    });
+    for (int attempt = 1;; ++attempt) {
+        bool has_begun = false;
+        auto proof = in_present_epoch(client, deadline, [&](const config::Cluster& cluster) -> Result<Proof> {
+            StateCollection collection(client, cluster, verifier);
+            Proof first = TRY(await_first_page(client, cluster, collection, request, options, deadline));
+            has_begun = true;
+            return collection.finish(std::move(first), options, deadline);
+        });
+        if (!has_begun || !is_unavailable(proof) || attempt == proof_attempts_max) {
+            return proof;
+        }
+    }
 }
 
 Result<Proof> collect_range_proof(client::Client& client, const ProofVerifier& verifier, const ProofRange& range,
@@ -552,7 +559,7 @@ Result<Proof> collect_range_proof(client::Client& client, const ProofVerifier& v
             return collection.finish(std::move(whole), options, Clock::now() + timeout);
         });
         const bool may_restart = is_unavailable(proof) || (!proof && epoch_of(client) != epoch);
-        if (!has_begun || !may_restart || attempt == range_attempts_max) {
+        if (!has_begun || !may_restart || attempt == proof_attempts_max) {
             return proof;
         }
     }

@@ -70,6 +70,7 @@ class ConvertingCheckpoints final : public Checkpoints {
     }
     StateFormat format_at(Height height) const override { return options_.formats.at(height); }
     Result<KeptTree> tree(Height height) const override { return tree_->tree(height); }
+    Result<KeptTree> peek_tree(Height height) const override { return tree_->peek_tree(height); }
 
     Result<std::vector<crypto::Digest>> subtree(Height checkpoint, std::uint32_t index) const override {
         return for_format_2().subtree(checkpoint, index);
@@ -199,6 +200,10 @@ Result<void> Checkpoints::prove(const PageRequest&, const ClientRecord&, StatePr
 }
 
 Result<KeptTree> Checkpoints::tree(Height height) const {
+    return peek_tree(height);
+}
+
+Result<KeptTree> Checkpoints::peek_tree(Height height) const {
     return no_checkpoint(height);
 }
 

@@ -84,9 +84,12 @@ class Checkpoints {
     // requested keys, and its permissions decide which boundary keys the proof reveals.
     [[nodiscard]] virtual Result<void> prove(const PageRequest& request, const ClientRecord& reader,
                                              StateProof& proof) const;
-    // tree() reads format 3, and the three methods after it read format 2.
     [[nodiscard]] virtual StateFormat format_at(consensus::Height height) const = 0;
+    // These two read format 3. tree() expects further reads, and keeps the checkpoint for a while after newer ones have
+    // replaced it. peek_tree() does not.
     [[nodiscard]] virtual Result<KeptTree> tree(consensus::Height height) const;
+    [[nodiscard]] virtual Result<KeptTree> peek_tree(consensus::Height height) const;
+    // These three read format 2.
     [[nodiscard]] virtual Result<std::vector<crypto::Digest>> subtree(consensus::Height checkpoint,
                                                                       std::uint32_t /*index*/) const {
         return no_checkpoint(checkpoint);

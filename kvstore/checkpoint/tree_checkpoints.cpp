@@ -119,8 +119,11 @@ class TreeCheckpoints final : public Checkpoints {
     }
 
     Result<void> prove(const PageRequest& request, const ClientRecord& reader, StateProof& proof) const override {
-        const KeptTree kept = TRY(tree(proof.root().height));
+        const KeptTree kept = TRY(peek_tree(proof.root().height));
         TreeProof records = TRY(make_tree_proof(kept, request, reader));
+        if (records.range.begin != request.begin || records.range.end != request.end) {
+            expect_reads(kept.root);  // The client will ask for the other pages.
+        }
         proof.set_tree(std::move(records));
         return {};
     }
@@ -128,13 +131,16 @@ class TreeCheckpoints final : public Checkpoints {
     StateFormat format_at(Height) const override { return StateFormat::tree; }
 
     Result<KeptTree> tree(Height height) const override {
+        KeptTree kept = TRY(peek_tree(height));
+        expect_reads(kept.root);
+        return kept;
+    }
+
+    Result<KeptTree> peek_tree(Height height) const override {
         auto txn = TRY(store_.begin_read());
         const TreeRoots stored = TRY(read_tree_roots(*txn));
         for (const TreeRoot& root : stored.kept) {
             if (root.height == height && !root.is_evicted) {
-                if (root.is_checkpoint(options_.grid)) {
-                    last_read_[height] = std::nullopt;
-                }
                 if (const auto snapshot = snapshots_.find(height); snapshot != snapshots_.end()) {
                     snapshot->second.use = ++uses_;
                 }
@@ -220,6 +226,12 @@ class TreeCheckpoints final : public Checkpoints {
     [[nodiscard]] Result<TreeRoots> read_roots() const {
         const auto txn = TRY(store_.begin_read());
         return read_complete_tree_roots(*txn);
+    }
+
+    void expect_reads(const TreeRoot& root) const {
+        if (root.is_checkpoint(options_.grid)) {
+            last_read_[root.height] = std::nullopt;
+        }
     }
 
     void discard_snapshots_below(Height height, bool despite_backups) {

@@ -31,7 +31,8 @@ Result<wire::StateProofAnswer> answer_with_proof(const kvstore::Checkpoints& che
 Result<wire::StateProofAnswer> answer_with_part(const kvstore::Checkpoints& checkpoints, const ProofTask& task,
                                                 consensus::ReplicaIndex self) {
     const wire::StateProofAsk& request = task.request;
-    const kvstore::KeptTree tree = TRY(checkpoints.tree(request.checkpoint));
+    const kvstore::KeptTree tree =
+        TRY(request.wants_gap ? checkpoints.peek_tree(request.checkpoint) : checkpoints.tree(request.checkpoint));
     wire::StateProofAnswer answer{request.nonce, {}};
     if (!request.wants_gap) {
         answer.page = TRY(kvstore::prove_page(tree, page_request_of(request), task.reader));

@@ -440,6 +440,10 @@ def test_an_old_client_backs_up_and_proves_a_checkpoint_that_an_erasure_forced(t
         reader.loyal(f"backup verify {name}.lkv")
         writer.loyal(f"get k --proof-state {name}.proof")
         assert reader.json(f"verify {name}.proof")["value"] == "v"
+    # The old client asks for a checkpoint by default, and the new one only with an option.
+    assert new.json("verify old.proof")["sequence"] % 200 != 0
+    new.loyal("get k --proof-state extra.proof --checkpoint")
+    assert old.json("verify extra.proof")["sequence"] == new.status()[0]["stable_checkpoint"]
 
 
 # ---- Release 0.5.0, whose replicas are refused

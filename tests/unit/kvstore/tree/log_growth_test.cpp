@@ -5,7 +5,9 @@
 
 #include <random>
 
+#include "kvstore/checkpoint/state_proof.h"
 #include "kvstore/checkpoint/tree_checkpoints.h"
+#include "kvstore/checkpoint/tree_proof_check.h"
 #include "kvstore/state/erasure.h"
 #include "kvstore/state/reclaimer.h"
 #include "tests/unit/kvstore/tree/tree_support.h"
@@ -151,8 +153,7 @@ TEST(LogSizeCheckpointTrigger, a_regular_checkpoint_that_extra_ones_follow_is_re
     GrowingState state(400);
     state.write(800, 3);
     state.flush();
-    const StateRoot regular{Height(800), must(state.checkpoints->tree(Height(800))).root.node.digest};
-    state.open();  // This forgets the read, which would keep the checkpoint.
+    const StateRoot regular{Height(800), must(state.checkpoints->peek_tree(Height(800))).root.node.digest};
     state.write(350, 3);
     state.flush();
     state.open();
@@ -218,6 +219,24 @@ TEST(LogSizeCheckpointTrigger, an_extra_checkpoint_outlives_newer_ones_for_2048_
     EXPECT_TRUE(is_readable_after(1'900));
     EXPECT_GT(state.extras.size(), 30U);
     EXPECT_FALSE(is_readable_after(2'300));
+}
+
+TEST(LogSizeCheckpointTrigger, a_proof_keeps_its_checkpoint_only_if_more_pages_follow) {
+    const auto is_kept_by = [](const PageRequest& request) {
+        GrowingState state(8'192);
+        state.write(150, 3);
+        state.flush();
+        StateProof proof;
+        proof.vouched = SignedRoot{state.checkpoints->roots().front(), {}, {}};
+        must(state.checkpoints->prove(request, *state.machine->clients()->find(test::client_of('o')), proof));
+        state.write(300, 3);
+        state.flush();
+        return state.checkpoints->peek_tree(proof.root().height).has_value();
+    };
+    EXPECT_FALSE(is_kept_by({bytes_of("1")}));
+    EXPECT_FALSE(is_kept_by({bytes_of("0"), bytes_of("9")}));
+    EXPECT_TRUE(is_kept_by({bytes_of("0"), bytes_of("9"), 1}));
+    EXPECT_TRUE(is_kept_by({bytes_of("0"), bytes_of("9"), 1, true}));
 }
 
 TEST(LogSizeCheckpointTrigger, checkpoint_heights_and_root_digests_do_not_depend_on_flush_timing_or_restarts) {
