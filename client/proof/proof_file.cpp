@@ -1,6 +1,9 @@
 #include "client/proof/proof_file.h"
 
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <fstream>
 #include <string>
 #include <utility>
 
@@ -12,7 +15,7 @@ namespace loyal::proof {
 
 namespace {
 
-constexpr std::string_view magic = "LKVPROOF";
+constexpr std::string_view magic = "LKVPROOF", checksum_tag = "proof-file";
 constexpr std::uint16_t version_plain = 1, version_with_epoch_certificates = 2;
 constexpr std::uint16_t version_tree_offset = 2;      // Added to the version in state format 3.
 constexpr std::uint16_t version_cosigned_offset = 4;  // Added instead for a snapshot with several signatures.
@@ -23,6 +26,10 @@ constexpr std::size_t head_bytes = 8 + 2 + 1 + 32 + 4;
 
 tl::unexpected<Error> damaged(const std::string& why) {
     return fail(Errc::corrupted, "a corrupt proof file: " + why);
+}
+
+Result<void> check_checksum(const crypto::Digest& computed, ByteView stored) {
+    return std::ranges::equal(computed.bytes, stored) ? Result<void>() : damaged("its checksum does not match");
 }
 
 std::uint16_t version_of(const Proof& proof) {
@@ -71,6 +78,52 @@ Result<SignedReceipt> decode_signed(ByteView bytes) {
                        : fail(Errc::invalid_argument, "it is truncated or has trailing bytes");
 }
 
+// Reads the start of a file of `file_bytes`, and checks that size.
+Result<std::uint16_t> read_proof_version(crypto::CanonicalReader& in, std::uintmax_t file_bytes) {
+    if (text_of(in.raw(magic.size())) != magic) {
+        return fail(Errc::invalid_argument,
+                    "not a proof file; create one with `loyal put|cas|del|get --proof` or `loyal get --proof-state`");
+    }
+    const auto version = in.number<std::uint16_t>();
+    if (in.ok() && (version < version_plain || version > version_with_epoch_certificates + version_cosigned_offset)) {
+        return fail(Errc::invalid_argument,
+                    "a proof file of version " + std::to_string(version) +
+                        ", but this program supports only versions 1 to 6; use a newer release");
+    }
+    if (file_bytes < head_bytes + checksum_bytes) {
+        return damaged("it is truncated");
+    }
+    const std::size_t bytes_max = version > version_tree_offset ? range_proof_bytes_max : proof_bytes_max;
+    if (file_bytes > bytes_max) {
+        return damaged("it is larger than the limit of " + std::to_string(bytes_max) + " bytes");
+    }
+    return version;
+}
+
+// Checks the start and the checksum of a large file, without holding the file in memory.
+Result<void> check_large_file(const std::filesystem::path& path, std::uintmax_t file_bytes) {
+    std::ifstream file(path, std::ios::binary);
+    std::string chunk(std::size_t{64} << 10U, '\0');
+    const auto read = [&](std::uintmax_t most) {
+        file.read(chunk.data(), static_cast<std::streamsize>(std::min<std::uintmax_t>(most, chunk.size())));
+        return view_of(chunk).first(static_cast<std::size_t>(file.gcount()));
+    };
+    const ByteView head = read(head_bytes);
+    if (!file) {
+        return fail(Errc::io, std::string("unreadable: ") + std::strerror(errno));
+    }
+    crypto::CanonicalReader in(head);
+    TRY(read_proof_version(in, file_bytes));
+    crypto::Hasher hasher(checksum_tag);
+    hasher.update(head);
+    for (std::uintmax_t left = file_bytes - head_bytes - checksum_bytes; left > 0 && file;) {
+        const ByteView bytes = read(left);
+        hasher.update(bytes);
+        left -= bytes.size();
+    }
+    return check_checksum(hasher.finish(), read(checksum_bytes));
+}
+
 }  // namespace
 
 Bytes encode_proof(const Proof& proof) {
@@ -83,40 +136,20 @@ Bytes encode_proof(const Proof& proof) {
     if (!proof.handovers.empty()) {
         out.sized(proof.handovers);
     }
-    const crypto::Digest checksum = crypto::digest_of("proof-file", out.view());
+    const crypto::Digest checksum = crypto::digest_of(checksum_tag, out.view());
     return out.digest(checksum).take();
 }
 
 Result<Proof> decode_proof(ByteView bytes) {
     crypto::CanonicalReader in(bytes);
-    if (text_of(in.raw(magic.size())) != magic) {
-        return fail(Errc::invalid_argument,
-                    "not a proof file; create one with `loyal put|cas|del|get --proof` or `loyal get --proof-state`");
-    }
-    const auto version = in.number<std::uint16_t>();
-    if (in.ok() && (version < version_plain || version > version_with_epoch_certificates + version_cosigned_offset)) {
-        return fail(Errc::invalid_argument,
-                    "a proof file of version " + std::to_string(version) +
-                        ", but this program supports only versions 1 to 6; use a newer release");
-    }
-    if (bytes.size() < head_bytes + checksum_bytes) {
-        return damaged("it is truncated");
-    }
-    const bool is_tree = version > version_tree_offset;
+    const std::uint16_t version = TRY(read_proof_version(in, bytes.size()));
     const bool has_epoch_certificates = version % 2 == version_with_epoch_certificates % 2;
-    const std::size_t bytes_max = is_tree ? range_proof_bytes_max : proof_bytes_max;
-    if (bytes.size() > bytes_max) {
-        return damaged("it is larger than the limit of " + std::to_string(bytes_max) + " bytes");
-    }
     const ByteView covered = bytes.first(bytes.size() - checksum_bytes);
-    const crypto::Digest checksum = crypto::digest_of("proof-file", covered);
-    if (!std::equal(checksum.bytes.begin(), checksum.bytes.end(), bytes.end() - checksum_bytes)) {
-        return damaged("its checksum does not match");
-    }
+    TRY(check_checksum(crypto::digest_of(checksum_tag, covered), bytes.last(checksum_bytes)));
     const auto kind = in.number<std::uint8_t>();
     Proof proof;
     proof.cluster_id = in.digest();
-    const ByteView content = in.sized(bytes_max);
+    const ByteView content = in.sized(bytes.size());
     if (has_epoch_certificates) {
         const ByteView epoch_certificates = in.sized(proof_bytes_max);
         proof.handovers.assign(epoch_certificates.begin(), epoch_certificates.end());
@@ -148,13 +181,15 @@ Result<void> write_proof_file(const std::filesystem::path& path, const Proof& pr
 }
 
 Result<Proof> read_proof_file(const std::filesystem::path& path) {
+    const auto with_path = [&](const Error& why) { return Error{why.code, path.string() + " is " + why.message}; };
     std::error_code error;
     const std::uintmax_t whole = std::filesystem::file_size(path, error);
-    Bytes buffer(error ? 0 : std::min<std::uintmax_t>(whole, range_proof_bytes_max));
+    if (!error && whole > proof_bytes_max) {
+        TRY(check_large_file(path, whole).map_error(with_path));
+    }
+    Bytes buffer(error ? 0 : whole);
     const auto size = TRY(read_file(path, buffer, Secrecy::open_to_all));
-    return decode_proof(ByteView(buffer).first(size)).map_error([&](const Error& why) {
-        return Error{why.code, path.string() + " is " + why.message};
-    });
+    return decode_proof(ByteView(buffer).first(size)).map_error(with_path);
 }
 
 }  // namespace loyal::proof

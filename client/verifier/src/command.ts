@@ -1,9 +1,10 @@
 #!/usr/bin/env node
-import { readFileSync } from 'node:fs';
+import { closeSync, fstatSync, openSync, readFileSync, readSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { hex, utf8 } from './bytes.js';
 import { explain, parseCluster, type Proof, VerifyError, verifyProof } from './index.js';
 import type { Fields } from './phrases.js';
+import { checkHead, HEAD_BYTES } from './proof.js';
 import { ascii, showPath } from './quote.js';
 
 const USAGE = `Usage: loyal-verify FILE... --cluster cluster.toml [--json]
@@ -31,6 +32,21 @@ function toText(file: string, proof: Proof): string {
     section('Signed by:', signedBy),
     section('Not proven:', notProven),
   ].join('\n');
+}
+
+/** Checks the start and the size of a regular file before it reads the whole file into memory. */
+function readProof(file: string): Uint8Array {
+  const descriptor = openSync(file, 'r');
+  try {
+    const status = fstatSync(descriptor);
+    if (status.isFile()) {
+      const head = new Uint8Array(HEAD_BYTES);
+      checkHead(head.subarray(0, readSync(descriptor, head, 0, head.length, 0)), status.size);
+    }
+    return readFileSync(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
 }
 
 function report(file: string, error: unknown, json = false): number {
@@ -87,7 +103,7 @@ function main(): number {
   let exit = 0;
   for (const file of positionals) {
     try {
-      const proof = verifyProof(readFileSync(file), cluster, expected);
+      const proof = verifyProof(readProof(file), cluster, expected);
       console.log(values.json ? JSON.stringify({ file, proven: true, ...proof }, toJson) : toText(file, proof));
     } catch (error) {
       exit = Math.max(exit, report(file, error, values.json));

@@ -14,20 +14,28 @@ export type Proof = (Receipt | StateProof) & { clusterId: Bytes; byzantine: bool
 export const MAX_FILE_BYTES = 1 << 30;
 export const looksLikeProof = (file: Bytes): boolean => equal(file.subarray(0, 8), utf8('LKVPROOF'));
 
-/** Returns what `file` proves, or throws a `VerifyError`. Byte strings in the result are views into `file`. */
-export function verifyProof(file: Bytes, cluster: Cluster, expected: Expectations = {}): Proof {
-  if (!looksLikeProof(file)) throw new VerifyError('not_a_proof', 'the file is not a LoyalKV proof');
-  check(file.length >= 10, 'the file is truncated');
-  const version = file[8]! + 256 * file[9]!;
+export const HEAD_BYTES = 10;
+
+/** Returns the version of a file of `size` bytes that starts with `head`, or throws a `VerifyError`. */
+export function checkHead(head: Bytes, size: number): number {
+  if (!looksLikeProof(head)) throw new VerifyError('not_a_proof', 'the file is not a LoyalKV proof');
+  check(size >= HEAD_BYTES, 'the file is truncated');
+  const version = head[8]! + 256 * head[9]!;
   if (!within(version, 1, 6))
     throw new VerifyError('not_a_proof', `the file has version ${version}; use a newer verifier`);
-  check(file.length <= (version <= 2 ? 32 << 20 : MAX_FILE_BYTES), 'the file is too large');
+  check(size <= (version <= 2 ? 32 << 20 : MAX_FILE_BYTES), 'the file is too large');
+  return version;
+}
+
+/** Returns what `file` proves, or throws a `VerifyError`. Byte strings in the result are views into `file`. */
+export function verifyProof(file: Bytes, cluster: Cluster, expected: Expectations = {}): Proof {
+  const version = checkHead(file, file.length);
   const body = file.subarray(0, -32);
   check(
     equal(hash('proof-file', body), file.subarray(-32)),
     'the checksum is wrong, so the file is corrupt or truncated',
   );
-  const { kind, clusterId, content, chain } = decode(body.subarray(10), (r) => ({
+  const { kind, clusterId, content, chain } = decode(body.subarray(HEAD_BYTES), (r) => ({
     kind: r.uint(1),
     clusterId: r.take(32),
     content: r.sized(4),
