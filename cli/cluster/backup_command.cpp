@@ -304,10 +304,17 @@ Answer<void> verify_file(const Globals& globals, const BackupVerifyArguments& ar
             progress.show(ProgressLine::bar(fraction));
         }
     };
-    Result<backup::BackupFacts> verified = backup::verify_backup(file, {}, show, {}, decryption);
+    std::optional<Result<void>> origin;  // It is checked at the first record, which every valid backup has.
+    const auto check_origin = [&](const backup::BackupFacts& so_far, const kvstore::StateRecord&) {
+        if (!origin) {
+            origin = check_backup_origin(globals, arguments.origin, file, so_far);
+        }
+        return *origin;
+    };
+    Result<backup::BackupFacts> verified = backup::verify_backup(file, check_origin, show, {}, decryption);
     progress.clear();
+    TRY(origin.value_or(Result<void>()).map_error(origin_failure_of));
     const backup::BackupFacts facts = TRY(std::move(verified).map_error(input_failure_of));
-    TRY(check_backup_origin(globals, arguments.origin, file, facts).map_error(origin_failure_of));
     if (arguments.skipped != 0) {
         return verify_restored(globals, arguments, file, facts, decryption);
     }

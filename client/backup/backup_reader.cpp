@@ -180,6 +180,9 @@ Result<Section> BackupReader::next() {
         kind > static_cast<std::uint8_t>(SectionKind::versions)) {
         return state_->damaged("unknown section kind " + std::to_string(kind));
     }
+    if (size == 0) {  // A few kilobytes would decompress to millions of such sections.
+        return state_->damaged("a section is empty");
+    }
     if (size > section_bytes_max) {
         return state_->damaged("a section has " + std::to_string(size) + " bytes, but the limit is " +
                                std::to_string(section_bytes_max));

@@ -60,6 +60,9 @@ Result<BackupFacts> Restoring::verify() {
     kvstore::SortedRecordFeed tree(nodes);
     const auto add = [&](const BackupFacts& so_far, const kvstore::StateRecord& record) -> Result<void> {
         if (!linked) {
+            if (options_.check_origin) {
+                TRY(options_.check_origin(so_far));
+            }
             linked.emplace(kvstore::salt_of(so_far.cluster.salt_id()));
             if (skipped_ == 0) {
                 skipped_ = numbers_to_skip(age_ms_of(so_far.proof.block.hlc, now_ms_));
@@ -80,9 +83,6 @@ Result<BackupFacts> Restoring::verify() {
     };
     BackupFacts facts = TRY(verify_backup(
         options_.file, add, [this](double fraction) { show(0, fraction); }, {}, options_.decryption));
-    if (options_.check_origin) {
-        TRY(options_.check_origin(facts));
-    }
     if (facts.format == StateFormat::tree) {
         const kvstore::NodeRef root = TRY(tree.finish());
         root_ = root.digest;

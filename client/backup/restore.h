@@ -47,7 +47,8 @@ struct RestoreOptions {
     bool ungoverned = false;       // If false, the restore fails rather than replace the clients of a governed cluster.
     bool drops_approvers = false;  // See keep_clients().
     Decryption decryption = {};
-    // Callback that may refuse the verified backup, because it belongs to another cluster (check_is_of).
+    // Callback that may refuse a backup of another cluster (check_is_of). It gets the cluster and the verified proof,
+    // before the state is read.
     std::function<Result<void>(const BackupFacts&)> check_origin = {};
 };
 struct RestoreReport {

@@ -73,17 +73,20 @@ Result<void> Verification::read_cluster() {
 
 Result<void> Verification::read_proof() {
     auto section = TRY(reader_->next());
+    consensus::Membership membership = facts_.cluster.membership();
+    const crypto::Ed25519Verifier signatures;
     while (section.kind == SectionKind::epoch_certificates) {
+        const consensus::Epoch before = membership.epoch();
         // These certificates are trusted as much as the embedded cluster file. check_is_of() verifies them in full.
-        auto later = config::with_epoch_certificates(facts_.cluster, section.payload, {.all = true});
-        if (!later) {
-            return wrong("its epoch-change certificates are invalid: " + later.error().message);
+        if (const auto learnt = membership.learn(section.payload, signatures, {.all = true}); !learnt) {
+            return wrong("its epoch-change certificates are invalid: " + learnt.error().message);
         }
-        facts_.cluster = std::move(*later);
+        if (membership.epoch_certificates_from(before) != section.payload) {
+            return wrong("there must be exactly one epoch-change certificate per epoch");
+        }
         section = TRY(reader_->next());
     }
-    const consensus::Membership membership = facts_.cluster.membership();
-    const crypto::Ed25519Verifier signatures;
+    facts_.cluster = config::in_epoch(facts_.cluster, membership);
     const consensus::MessageVerifier verifier(membership, signatures);
     Result<void> checked;
     if (section.kind == SectionKind::proof) {
@@ -229,7 +232,7 @@ Result<void> check_is_of(const BackupFacts& facts, const config::Cluster& cluste
     const consensus::Membership known = cluster.membership();
     TRY(consensus::carried_epoch(known, crypto::Ed25519Verifier(),
                                  facts.cluster.membership().epoch_certificates_from({})));
-    return consensus::check_within(known, facts.signers().epoch(), facts.meta.height);
+    return consensus::check_within(known, facts.signers().epoch(), facts.proof.block.height);
 }
 
 }  // namespace loyal::backup

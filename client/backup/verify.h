@@ -65,7 +65,7 @@ using OnProgress = std::function<void(double fraction)>;
                                                 const Decryption& decryption = {});
 
 // Checks that the backup belongs to `cluster`, which may be in an earlier or later epoch than the backup. Fails with
-// Errc::unauthentic otherwise.
+// Errc::unauthentic otherwise. The facts that come with the first record suffice.
 [[nodiscard]] Result<void> check_is_of(const BackupFacts& facts, const config::Cluster& cluster);
 
 }  // namespace loyal::backup

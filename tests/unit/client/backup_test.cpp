@@ -698,7 +698,7 @@ TEST_F(ForgedMerkleTreeBackup, missing_extra_or_reordered_file_sections_are_reje
     Sections swapped = untouched(), mixed = untouched(), late = untouched(), without_versions = untouched();
     std::swap(swapped[2], swapped[3]);
     EXPECT_THAT(refusal_of(swapped), HasSubstr("not in order"));
-    mixed.insert(mixed.begin() + 3, Section{SectionKind::records, {}});
+    mixed.insert(mixed.begin() + 3, Section{SectionKind::records, {0}});
     EXPECT_THAT(refusal_of(mixed), HasSubstr("not in order"));
     late.insert(late.begin() + 4, late[2]);
     EXPECT_THAT(refusal_of(late), HasSubstr("records and versions of the state are out of order"));
