@@ -41,6 +41,8 @@ Result<void> copy_durably(const fs::path& from, const fs::path& to) {
         if (auto put = write_all(out.get(), ByteView(buffer).first(got), to); !put) {
             return put;
         }
+        // The disk works while the copy continues. Without waiting, this leaves any error to the final sync.
+        (void)::sync_file_range(out.get(), 0, 0, SYNC_FILE_RANGE_WRITE);
     }
     return sync_file(out.get(), to);
 }
@@ -89,6 +91,7 @@ Result<void> build_genesis(const config::Cluster& cluster, const fs::path& direc
     lmdb.path = directory;
     lmdb.tables = kvstore::StateMachine::state_tables();
     lmdb.lazy = true;
+    lmdb.syncs_commits = false;
     auto store = TRY(kvstore::LmdbStore::open(lmdb));
     TRY(load_tree(*store, {consensus::Height(0), cluster.genesis_state}, state.stream));
     return store->sync();

@@ -26,6 +26,7 @@ Result<std::unique_ptr<ScratchStore>> ScratchStore::open(const std::filesystem::
     lmdb.path = scratch->directory_;
     lmdb.tables = kvstore::StateMachine::state_tables();
     lmdb.lazy = true;
+    lmdb.syncs_commits = false;
     scratch->store_ = TRY(kvstore::LmdbStore::open(lmdb));
     scratch->remove_directory();
     return scratch;

@@ -115,7 +115,8 @@ Result<void> LmdbStore::Environment::commit(MDB_txn* txn, const std::string& wha
     const int rc = mdb_txn_commit(txn);
     if (rc == MDB_SUCCESS) {
         // A transaction without changes writes nothing, and does not use up its ID.
-        if (MDB_envinfo info{}; !are_hooks_checked && mdb_env_info(env, &info) == 0 && info.me_last_txnid == id) {
+        if (MDB_envinfo info{};
+            syncs_commits && !are_hooks_checked && mdb_env_info(env, &info) == 0 && info.me_last_txnid == id) {
             check_disk_hooks(calls);
             are_hooks_checked = true;
         }

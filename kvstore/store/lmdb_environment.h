@@ -25,6 +25,7 @@ struct LmdbStore::Environment {
     // If true, LMDB runs with MDB_NOMETASYNC: a commit syncs its data pages but not its meta page, so a power failure
     // can undo the last commit unless sync() follows.
     bool lazy = false;
+    bool syncs_commits = true;  // If false, LMDB runs with MDB_NOSYNC.
     std::size_t page_bytes = 0;
     std::mutex mutex;  // Guards idle_readers.
     std::mutex sync_mutex;

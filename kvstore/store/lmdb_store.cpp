@@ -138,7 +138,7 @@ Result<void> open_environment(Environment& environment, const LmdbOptions& optio
     mdb_env_set_mapsize(environment.env, map_bytes);
     mdb_env_set_maxdbs(environment.env, static_cast<MDB_dbi>(options.tables.size()));
     mdb_env_set_maxreaders(environment.env, readers_max);
-    const unsigned flags = MDB_NOTLS | (options.lazy ? MDB_NOMETASYNC : 0U);
+    const unsigned flags = MDB_NOTLS | (options.lazy ? MDB_NOMETASYNC : 0U) | (options.syncs_commits ? 0U : MDB_NOSYNC);
     TRY(environment.reader_table.show(options.path));
     const int opened = mdb_env_open(environment.env, environment.path.c_str(), flags, 0600);
     environment.reader_table.hide();
@@ -198,6 +198,7 @@ Result<std::unique_ptr<LmdbStore>> LmdbStore::open(const LmdbOptions& options) {
     environment->register_directory(canonical.string());
     environment->path = options.path.string();
     environment->lazy = options.lazy;
+    environment->syncs_commits = options.syncs_commits;
     TRY(open_environment(*environment, options));
     return std::unique_ptr<LmdbStore>(new LmdbStore(std::move(environment)));
 }

@@ -41,6 +41,9 @@ struct LmdbOptions {
     std::vector<std::string> tables;  // Table names, in TableIndex order. Missing tables are created.
     bool lazy = false;
     std::size_t map_bytes = 0;  // Size of the sparse memory map. Only tests set it; 0 selects the size in map_size.h.
+    // If false, only sync() syncs, and a power failure before it can corrupt the store. That suits a temporary store,
+    // or a new one that nothing refers to yet. It requires `lazy`.
+    bool syncs_commits = true;
 };
 
 class LmdbStore final : public Store {

@@ -224,7 +224,7 @@ class LmdbWriteTxn final : public WriteTxn {
         if (environment_.map) {
             environment_.map->look_again();
         }
-        if (environment_.lazy && durability == Durability::synced) {
+        if (environment_.lazy && environment_.syncs_commits && durability == Durability::synced) {
             return environment_.sync();
         }
         return {};
