@@ -420,7 +420,7 @@ bool TreeBuilder::append_first(const ReadTxn* old) {
 // ---- The stores
 
 void TreeBuilder::report_missing(const TreePart& part, const PendingNode& node) {
-    missing_.emplace(part.name, node);
+    missing_.emplace_hint(missing_.end(), part.name, node);
     newly_missing_.push_back(part);
 }
 

@@ -58,7 +58,9 @@ TreePartName name_of_node(std::size_t level, std::uint64_t records_before) {
 }
 
 TreePartName name_of_version(const ChangeId& id) {
-    Bytes name{version_name_kind};
+    Bytes name;
+    name.reserve(sizeof(TreePartName));
+    name.push_back(version_name_kind);
     append_big_endian(name, id.revision.value);
     append_big_endian(name, id.part);
     return padded_name(name);
@@ -94,19 +96,24 @@ bool is_for_another_request(ByteView response, std::uint64_t request_id) {
 }
 
 Result<Bytes> read_tree_parts(const KeptTree& tree, const std::vector<TreePartName>& names, std::size_t bytes_max) {
-    crypto::CanonicalWriter out;
-    out.number(tree_request_id(names));
-    const std::size_t header_bytes = out.view().size();
+    std::vector<ByteView> contents;
+    std::size_t bytes = sizeof(std::uint64_t);  // The request ID.
     for (const TreePartName& name : names) {
         const auto content = TRY(find_named_part(tree, name));
         if (!content) {
             return fail(Errc::not_found, "the checkpoint has no part named " + to_hex(name));
         }
-        const std::size_t used = out.view().size();
-        if (used > header_bytes && used + sizeof(std::uint32_t) + content->size() > bytes_max) {
+        const std::size_t more = sizeof(std::uint32_t) + content->size();
+        if (!contents.empty() && bytes + more > bytes_max) {
             break;
         }
-        out.sized(*content);
+        contents.push_back(*content);
+        bytes += more;
+    }
+    crypto::CanonicalWriter out(bytes);
+    out.number(tree_request_id(names));
+    for (const ByteView content : contents) {
+        out.sized(content);
     }
     return out.take();
 }
