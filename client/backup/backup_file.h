@@ -5,7 +5,7 @@
 // tagged hash. The list below gives each section's kind number, name and payload.
 //
 //   "LKVBACK1" | zstd stream of sections | H("backup", all bytes before) 32
-//   section = kind u8 | length u32 | payload, in this order:
+//   section = kind u8 | length u32 | payload (never empty), in this order:
 //     1 cluster   the text of cluster.toml (public)
 //     6 handovers a batch of epoch-change certificates (Membership::epoch_certificates_from), repeated until they reach
 //                 the epoch of the backup; absent in epoch 0
@@ -34,6 +34,7 @@
 #include "base/bytes.h"
 #include "base/result.h"
 #include "client/backup/encrypted_file.h"
+#include "crypto/digest.h"
 
 namespace loyal::backup {
 
@@ -67,10 +68,11 @@ class BackupWriter {
     BackupWriter(const BackupWriter&) = delete;
     BackupWriter& operator=(const BackupWriter&) = delete;
 
+    // The section may be written in the background, so the next add() or finish() returns its error.
     [[nodiscard]] Result<void> add(SectionKind kind, ByteView payload);
     // Writes the checksum, syncs the file and closes it. The caller must still sync the parent directory.
     [[nodiscard]] Result<void> finish();
-    [[nodiscard]] std::uint64_t bytes() const;  // Returns the number of bytes written so far.
+    [[nodiscard]] std::uint64_t bytes() const;  // Returns the size of the file, after finish().
 
  private:
     struct State;
@@ -89,10 +91,12 @@ class BackupReader {
     BackupReader& operator=(const BackupReader&) = delete;
 
     // Returns the next section. Returns the end section only after verifying the checksum of the whole file and that no
-    // data follows it.
+    // data follows it. After a large section, the following one is read in the background.
     [[nodiscard]] Result<Section> next();
     [[nodiscard]] std::uint64_t bytes() const;  // Returns the size of the file.
     [[nodiscard]] double fraction() const;      // Returns the fraction of the file read so far.
+    // Returns the verified checksum of the file, after next() has returned the end section.
+    [[nodiscard]] crypto::Digest checksum() const;
     // Returns the public keys to which the file is encrypted, or an empty list if it is not encrypted.
     [[nodiscard]] std::vector<crypto::PublicKey> recipients() const;
 

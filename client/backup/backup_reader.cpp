@@ -5,7 +5,9 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cerrno>
+#include <future>
 #include <string>
 
 #include "base/files.h"
@@ -20,7 +22,7 @@ namespace loyal::backup {
 
 namespace {
 
-// Limits the decompression window that a file may demand to 8 MiB. The writer's compression level needs 2 MiB.
+// Limits the decompression window that a file may demand to 8 MiB. No release's writer needs more than 2 MiB.
 constexpr int window_log_max = 23;
 
 }  // namespace
@@ -30,18 +32,16 @@ struct BackupReader::State {
     FileHandle file;
     std::unique_ptr<DecryptingReader> decrypting;  // Null if the backup is not encrypted.
     std::uint64_t size = 0;
-    std::uint64_t left = 0;  // compressed bytes that were not read yet
+    std::atomic<std::uint64_t> left = 0;  // compressed bytes that were not read yet
     crypto::Hasher hasher{digest_tag};
-    ZSTD_DCtx* context = nullptr;
+    crypto::Digest checksum;
+    std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)> context{ZSTD_createDCtx(), ZSTD_freeDCtx};
     Bytes in;
     std::size_t in_begin = 0, in_end = 0;
     bool frame_ended = false;
-    bool ended = false;
-
-    State() = default;
-    State(const State&) = delete;
-    State& operator=(const State&) = delete;
-    ~State() { ZSTD_freeDCtx(context); }
+    // The next section, unless the last one was the end or an error. Reading it uses the other members, so it must be
+    // destroyed first.
+    std::future<Result<Section>> ahead;
 
     [[nodiscard]] tl::unexpected<Error> damaged(const std::string& why) const { return corrupt_backup(path, why); }
     [[nodiscard]] Result<std::size_t> read_plain(std::span<std::uint8_t> out) const {
@@ -51,6 +51,7 @@ struct BackupReader::State {
     // Reads exactly out.size() decompressed bytes.
     [[nodiscard]] Result<void> read(std::span<std::uint8_t> out);
     [[nodiscard]] Result<void> check_end();
+    [[nodiscard]] Result<Section> read_section();
 };
 
 Result<void> BackupReader::State::refill() {
@@ -78,7 +79,7 @@ Result<void> BackupReader::State::read(std::span<std::uint8_t> out) {
             }
         }
         ZSTD_inBuffer from{in.data() + in_begin, in_end - in_begin, 0};
-        const std::size_t hint = ZSTD_decompressStream(context, &to, &from);
+        const std::size_t hint = ZSTD_decompressStream(context.get(), &to, &from);
         if (ZSTD_isError(hint) != 0U) {
             return damaged(std::string("zstd: ") + ZSTD_getErrorName(hint));
         }
@@ -99,7 +100,7 @@ Result<void> BackupReader::State::check_end() {
         std::uint8_t extra = 0;
         ZSTD_outBuffer to{&extra, 1, 0};
         ZSTD_inBuffer from{in.data() + in_begin, in_end - in_begin, 0};
-        const std::size_t hint = ZSTD_decompressStream(context, &to, &from);
+        const std::size_t hint = ZSTD_decompressStream(context.get(), &to, &from);
         if (ZSTD_isError(hint) != 0U) {
             return damaged(std::string("zstd: ") + ZSTD_getErrorName(hint));
         }
@@ -112,9 +113,8 @@ Result<void> BackupReader::State::check_end() {
     if (in_begin != in_end || left != 0) {
         return damaged("there is extra data after its last section");
     }
-    crypto::Digest stored;
-    const auto got = TRY(read_plain(stored.bytes));
-    if (got != stored.bytes.size() || hasher.finish() != stored) {
+    const auto got = TRY(read_plain(checksum.bytes));
+    if (got != checksum.bytes.size() || hasher.finish() != checksum) {
         return damaged("its checksum does not match");
     }
     return {};
@@ -158,42 +158,53 @@ Result<std::unique_ptr<BackupReader>> BackupReader::open(const std::filesystem::
         return state->damaged("it does not start with the backup file header");
     }
     state->hasher.update(magic);
-    state->context = ZSTD_createDCtx();
     if (state->context == nullptr ||
-        ZSTD_isError(ZSTD_DCtx_setParameter(state->context, ZSTD_d_windowLogMax, window_log_max)) != 0U) {
+        ZSTD_isError(ZSTD_DCtx_setParameter(state->context.get(), ZSTD_d_windowLogMax, window_log_max)) != 0U) {
         return fail(Errc::internal, "cannot initialize zstd");
     }
     state->in.resize(ZSTD_DStreamInSize());
+    state->ahead = std::async(std::launch::deferred, &State::read_section, state.get());
     return std::unique_ptr<BackupReader>(new BackupReader(std::move(state)));
 }
 
-Result<Section> BackupReader::next() {
-    if (state_->ended) {
-        return state_->damaged("attempt to read past its last section");
-    }
+Result<Section> BackupReader::State::read_section() {
     std::array<std::uint8_t, 5> head{};
-    TRY(state_->read(head));
-    crypto::CanonicalReader in(head);
-    const auto kind = in.number<std::uint8_t>();
-    const auto size = in.number<std::uint32_t>();
+    TRY(read(head));
+    crypto::CanonicalReader fields(head);
+    const auto kind = fields.number<std::uint8_t>();
+    const auto length = fields.number<std::uint32_t>();
     if (kind < static_cast<std::uint8_t>(SectionKind::cluster) ||
         kind > static_cast<std::uint8_t>(SectionKind::versions)) {
-        return state_->damaged("unknown section kind " + std::to_string(kind));
+        return damaged("unknown section kind " + std::to_string(kind));
     }
-    if (size == 0) {  // A few kilobytes would decompress to millions of such sections.
-        return state_->damaged("a section is empty");
+    if (length == 0) {  // A few kilobytes would decompress to millions of such sections.
+        return damaged("a section is empty");
     }
-    if (size > section_bytes_max) {
-        return state_->damaged("a section has " + std::to_string(size) + " bytes, but the limit is " +
-                               std::to_string(section_bytes_max));
+    if (length > section_bytes_max) {
+        return damaged("a section has " + std::to_string(length) + " bytes, but the limit is " +
+                       std::to_string(section_bytes_max));
     }
-    Section section{static_cast<SectionKind>(kind), Bytes(size)};
-    TRY(state_->read(section.payload));
+    Section section{static_cast<SectionKind>(kind), Bytes(length)};
+    TRY(read(section.payload));
     if (section.kind == SectionKind::end) {
-        TRY(state_->check_end());
-        state_->ended = true;
+        TRY(check_end());
     }
     return section;
+}
+
+Result<Section> BackupReader::next() {
+    if (!state_->ahead.valid()) {
+        return state_->damaged("attempt to read past its last section");
+    }
+    Result<Section> section = state_->ahead.get();
+    if (section && section->kind != SectionKind::end) {
+        state_->ahead = std::async(launch_policy_for(section->payload.size()), &State::read_section, state_.get());
+    }
+    return section;
+}
+
+crypto::Digest BackupReader::checksum() const {
+    return state_->checksum;
 }
 
 std::uint64_t BackupReader::bytes() const {

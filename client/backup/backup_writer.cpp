@@ -5,6 +5,7 @@
 #include <zstd.h>
 
 #include <cerrno>
+#include <future>
 #include <string>
 #include <string_view>
 
@@ -17,21 +18,27 @@
 
 namespace loyal::backup {
 
+namespace {
+
+// On values that compress little, zstd's default level takes four times as long and saves nothing.
+constexpr int compression_level = 1;
+
+}  // namespace
+
 struct BackupWriter::State {
     std::filesystem::path path;
     FileHandle file;
     std::stop_token stop;
     std::unique_ptr<EncryptingWriter> encrypting;  // Null if the backup is not encrypted.
     crypto::Hasher hasher{digest_tag};
-    ZSTD_CCtx* context = nullptr;
+    std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> context{ZSTD_createCCtx(), ZSTD_freeCCtx};
     Bytes out;
     std::uint64_t written = 0;
+    Bytes section;  // The last one that was added, with its kind and length.
+    // The writing of `section`. It uses the other members, so it must be destroyed first.
+    std::future<Result<void>> writing;
 
-    State() = default;
-    State(const State&) = delete;
-    State& operator=(const State&) = delete;
-    ~State() { ZSTD_freeCCtx(context); }
-
+    [[nodiscard]] Result<void> await_section() { return writing.valid() ? writing.get() : Result<void>(); }
     [[nodiscard]] Result<void> put(ByteView bytes, bool hashed) {
         if (hashed) {
             hasher.update(bytes);
@@ -46,7 +53,7 @@ Result<void> BackupWriter::State::compress(ByteView bytes, ZSTD_EndDirective dir
     ZSTD_inBuffer in{bytes.data(), bytes.size(), 0};
     for (bool more = true; more;) {
         ZSTD_outBuffer to{out.data(), out.size(), 0};
-        const std::size_t left = ZSTD_compressStream2(context, &to, &in, directive);
+        const std::size_t left = ZSTD_compressStream2(context.get(), &to, &in, directive);
         if (ZSTD_isError(left) != 0U) {
             return fail(Errc::internal, std::string("zstd: ") + ZSTD_getErrorName(left));
         }
@@ -75,9 +82,9 @@ Result<std::unique_ptr<BackupWriter>> BackupWriter::create(const std::filesystem
     if (encryption != nullptr) {
         state->encrypting = TRY(EncryptingWriter::begin(state->file.get(), path, *encryption));
     }
-    state->context = ZSTD_createCCtx();
-    if (state->context == nullptr ||
-        ZSTD_isError(ZSTD_CCtx_setParameter(state->context, ZSTD_c_checksumFlag, 1)) != 0U) {
+    ZSTD_CCtx* context = state->context.get();
+    if (context == nullptr || ZSTD_isError(ZSTD_CCtx_setParameter(context, ZSTD_c_checksumFlag, 1)) != 0U ||
+        ZSTD_isError(ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, compression_level)) != 0U) {
         return fail(Errc::internal, "cannot initialize zstd");
     }
     state->out.resize(ZSTD_CStreamOutSize());
@@ -88,14 +95,17 @@ Result<std::unique_ptr<BackupWriter>> BackupWriter::create(const std::filesystem
 Result<void> BackupWriter::add(SectionKind kind, ByteView payload) {
     LOYAL_ASSERT(payload.size() <= section_bytes_max, "a section is at most section_bytes_max long");
     TRY(check_not_canceled(state_->stop));
-    crypto::CanonicalWriter head;
-    head.number(static_cast<std::uint8_t>(kind)).number(static_cast<std::uint32_t>(payload.size()));
-    return state_->compress(head.view(), ZSTD_e_continue).and_then([&] {
-        return state_->compress(payload, ZSTD_e_continue);
-    });
+    TRY(state_->await_section());
+    Bytes& section = state_->section;
+    section.clear();
+    section = crypto::CanonicalWriter(std::move(section)).number(static_cast<std::uint8_t>(kind)).sized(payload).take();
+    state_->writing = std::async(launch_policy_for(payload.size()), &State::compress, state_.get(), ByteView(section),
+                                 ZSTD_e_continue);
+    return {};
 }
 
 Result<void> BackupWriter::finish() {
+    TRY(state_->await_section());
     if (auto ended = state_->compress({}, ZSTD_e_end); !ended) {
         return ended;
     }

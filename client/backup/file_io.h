@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstdlib>
 #include <filesystem>
+#include <future>
 #include <optional>
 #include <stop_token>
 #include <string_view>
@@ -21,6 +22,12 @@ namespace loyal::backup {
 inline constexpr std::string_view digest_tag = "backup";
 // A backup has this suffix until it is complete.
 inline constexpr std::string_view partial_suffix = ".partial";
+
+// A large section is compressed or decompressed on another thread, if one can be started. A small one is not worth it.
+[[nodiscard]] inline std::launch launch_policy_for(std::size_t section_bytes) {
+    constexpr std::size_t large_bytes = std::size_t{256} << 10U;
+    return section_bytes >= large_bytes ? std::launch::async | std::launch::deferred : std::launch::deferred;
+}
 
 [[nodiscard]] inline tl::unexpected<Error> corrupt_backup(const std::filesystem::path& path, const std::string& why) {
     return fail(Errc::corrupted, path.string() + " is corrupt, truncated or not a backup: " + why);

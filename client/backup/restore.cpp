@@ -9,6 +9,7 @@
 #include "client/backup/reproduction.h"
 #include "client/backup/root_calculator.h"
 #include "client/backup/scratch_store.h"
+#include "client/backup/tree_sections.h"
 #include "config/assemble.h"
 #include "kvstore/operation/answers.h"
 #include "kvstore/state/conversion.h"
@@ -36,7 +37,9 @@ class Restoring {
 
     [[nodiscard]] Result<Genesis> genesis(const BackupFacts& from, const Clients& clients) const;
     [[nodiscard]] Result<BackupFacts> verify();
-    [[nodiscard]] Result<void> read_again(const TakeRecord& take, const OnVersion& take_version = {}) const;
+    [[nodiscard]] Result<void> restore_record(const kvstore::StateRecord& record, const TakeRecord& take) const;
+    [[nodiscard]] Result<void> read_linked_again(const TakeRecord& take) const;
+    [[nodiscard]] Result<void> read_tree_again(const crypto::Digest& checksum, const TreeVisitor& visitor) const;
     [[nodiscard]] Result<config::InitReport> found(const BackupFacts& from, const config::InitOptions& init,
                                                    const Reproduction* reproduction);
     void show(double begin, double fraction) const {
@@ -92,13 +95,34 @@ Result<BackupFacts> Restoring::verify() {
     return facts;
 }
 
-Result<void> Restoring::read_again(const TakeRecord& take, const OnVersion& take_version) const {
-    const auto restore = [&](const BackupFacts&, const kvstore::StateRecord& record) -> Result<void> {
-        auto restored = TRY(restored_record(record, skipped_, options_.keep_clients));
-        return restored ? take(std::move(*restored)) : Result<void>();
-    };
+Result<void> Restoring::restore_record(const kvstore::StateRecord& record, const TakeRecord& take) const {
+    auto restored = TRY(restored_record(record, skipped_, options_.keep_clients));
+    return restored ? take(std::move(*restored)) : Result<void>();
+}
+
+Result<void> Restoring::read_linked_again(const TakeRecord& take) const {
+    const auto restore = [&](const BackupFacts&, const auto& record) { return restore_record(record, take); };
     TRY(verify_backup(
-        options_.file, restore, [this](double fraction) { show(0.5, fraction); }, take_version, options_.decryption));
+        options_.file, restore, [this](double fraction) { show(0.5, fraction); }, {}, options_.decryption));
+    return {};
+}
+
+// The state needs no second verification if the file still has the checksum with which it was verified.
+Result<void> Restoring::read_tree_again(const crypto::Digest& checksum, const TreeVisitor& visitor) const {
+    const TakeRecord take = visitor.record;
+    const TreeVisitor restore{[&](const auto& record) { return restore_record(record, take); }, visitor.version};
+    const auto reader = TRY(BackupReader::open(options_.file, options_.decryption));
+    Section section = TRY(reader->next());
+    while (section.kind != SectionKind::end) {
+        if (section.kind == SectionKind::tree_records || section.kind == SectionKind::versions) {
+            TRY(read_tree_section(section, restore));
+        }
+        show(0.5, reader->fraction());
+        section = TRY(reader->next());
+    }
+    if (reader->checksum() != checksum) {
+        return fail(Errc::corrupted, options_.file.string() + " changed after it was verified; repeat the restore");
+    }
     return {};
 }
 
@@ -133,13 +157,14 @@ Result<Genesis> Restoring::genesis(const BackupFacts& from, const Clients& clien
     // Client records change the root, and computing it again takes another pass over the file.
     if (from.format == StateFormat::tree) {
         const TreeStream stream = tree_with_clients(
-            [this](const TreeVisitor& visitor) { return read_again(visitor.record, visitor.version); }, clients);
+            [this, checksum = from.checksum](const TreeVisitor& visitor) { return read_tree_again(checksum, visitor); },
+            clients);
         const crypto::Digest root = TRY(clients.empty() ? Result<crypto::Digest>(root_) : tree_root_of(stream));
         return Genesis{from.cluster.salt_id(), root, stream};
     }
     const kvstore::Salt salt = kvstore::salt_of(from.cluster.salt_id());
     const Records records =
-        records_with_clients([this](const TakeRecord& take) { return read_again(take); }, salt, clients);
+        records_with_clients([this](const TakeRecord& take) { return read_linked_again(take); }, salt, clients);
     const crypto::Digest root = TRY(clients.empty() ? Result<crypto::Digest>(root_) : root_of(salt, records));
     // The conversion leaves the tables of format 2 in its store, so the new cluster gets a copy of the tree alone.
     const std::shared_ptr<ScratchStore> scratch = TRY(ScratchStore::open(scratch_directory_for(options_.directory)));

@@ -15,13 +15,15 @@ static_assert(tree_section_bytes + 9 + limits::tree_table_key_bytes_max + limits
 
 Result<std::uint64_t> write_tree_sections(BackupWriter& writer, const TreeStream& stream) {
     SectionKind kind = SectionKind::tree_records;
-    crypto::CanonicalWriter out;
+    crypto::CanonicalWriter out(section_bytes_max);
     std::uint64_t items = 0;
-    const auto end_section = [&] { return out.view().empty() ? Result<void>() : writer.add(kind, out.take()); };
+    const auto end_section = [&] { return out.view().empty() ? Result<void>() : writer.add(kind, out.view()); };
     const auto begin_item = [&](SectionKind wanted) -> Result<void> {
         if (wanted != kind || out.view().size() >= tree_section_bytes) {
             TRY(end_section());
-            out = {};
+            Bytes buffer = out.take();
+            buffer.clear();
+            out = crypto::CanonicalWriter(std::move(buffer));
             kind = wanted;
         }
         ++items;

@@ -203,6 +203,7 @@ Result<void> Verification::check_end(ByteView end, std::uint64_t items, const cr
         return wrong("its certificate and its state refer to different blocks");
     }
     facts_.meta = *meta_;
+    facts_.checksum = reader_->checksum();
     return {};
 }
 

@@ -33,6 +33,7 @@ struct BackupFacts {
     std::uint64_t file_bytes = 0;
     consensus::StateFormat format = consensus::StateFormat::tree;  // Known from the first record on.
     std::vector<crypto::PublicKey> recipients;                     // The keys to which the file is encrypted, if any.
+    crypto::Digest checksum;  // A cryptographic hash of the backup, without its encryption or other wrapping.
     [[nodiscard]] kvstore::StateRoot root() const { return snapshot ? snapshot->state() : proof.root(); }
     [[nodiscard]] std::size_t signatures() const {
         return snapshot ? snapshot->words.size() : proof.commit ? proof.commit->votes.size() : 0;

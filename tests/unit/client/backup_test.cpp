@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
@@ -21,6 +22,7 @@
 #include "client/backup/take.h"
 #include "client/backup/verify.h"
 #include "crypto/canonical.h"
+#include "crypto/random.h"
 #include "kvstore/tables/leases.h"
 #include "kvstore/tree/tree_entries.h"
 #include "tests/unit/base/no_rename_flags.h"
@@ -737,6 +739,20 @@ TEST_F(MerkleTreeBackup, a_backup_with_keys_and_values_of_the_maximum_size_verif
     const auto report = take_backup(options(), source);
     ASSERT_TRUE(report) << report.error().message;
     EXPECT_EQ(verify_backup(path()).value().value_bytes, 4 * limits::value_bytes_max);
+}
+
+// Large sections are written in the background, where this stream fails.
+TEST_F(MerkleTreeBackup, a_failed_write_of_a_large_section_is_reported_by_the_next_call) {
+    std::array<int, 2> ends{};
+    ASSERT_EQ(::pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK), 0);
+    const FileHandle unread(ends[0]), stream(ends[1]);
+    Bytes payload(section_bytes_max);
+    crypto::fill_random(payload);
+    const auto writer = BackupWriter::create(path(), nullptr, stream.get()).value();
+    ASSERT_TRUE(writer->add(SectionKind::versions, payload));
+    const auto next = writer->add(SectionKind::end, view_of("end"));
+    ASSERT_FALSE(next);
+    EXPECT_THAT(next.error().message, HasSubstr("cannot write"));
 }
 
 TEST_F(MerkleTreeBackup, no_temporary_file_is_visible_in_the_target_directory_during_the_download) {

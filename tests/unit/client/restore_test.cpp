@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "client/backup/backup_file.h"
 #include "client/backup/reproduction.h"
 #include "client/backup/restore.h"
 #include "client/backup/take.h"
@@ -175,6 +176,29 @@ TEST_P(RestoreFromBackupFile, of_a_corrupt_file_leaves_nothing_behind) {
     text[text.size() / 2] = static_cast<char>(text[text.size() / 2] ^ 1);
     write_text(directory / "backup", text);
     const auto report = restore_backup(options());
+    ASSERT_FALSE(report);
+    EXPECT_EQ(report.error().code, Errc::corrupted);
+    EXPECT_EQ(entries_in(directory.path()), 1U);
+}
+
+// In format 3 the records stay the same, so the root of the new state does not reveal the change.
+TEST_P(RestoreFromBackupFile, fails_if_a_value_in_the_file_changes_after_the_verification) {
+    RestoreOptions changing = options();
+    changing.settle = [this](const BackupFacts&, config::InitOptions&) {
+        const auto reader = BackupReader::open(directory / "backup").value();
+        std::vector<Section> sections{reader->next().value()};
+        while (sections.back().kind != SectionKind::end) {
+            sections.push_back(reader->next().value());
+        }
+        sections[sections.size() - 2].payload.back() ^= 1U;
+        std::filesystem::remove(directory / "backup");
+        const auto writer = BackupWriter::create(directory / "backup").value();
+        for (const Section& section : sections) {
+            ASSERT_TRUE(writer->add(section.kind, section.payload));
+        }
+        ASSERT_TRUE(writer->finish());
+    };
+    const auto report = restore_backup(changing);
     ASSERT_FALSE(report);
     EXPECT_EQ(report.error().code, Errc::corrupted);
     EXPECT_EQ(entries_in(directory.path()), 1U);
