@@ -303,12 +303,9 @@ void stands_still(const Report& report, Reasons& reasons) {
     }
 }
 
-// Clients treat a write as refused when the replicas that would accept it are fewer than a quorum.
+// Every replica refuses writes while fewer than a quorum have disk space (C8).
 void writes_refused(const Report& report, Reasons& reasons) {
-    const auto refusing = static_cast<std::size_t>(report.refuses_writes) +
-                          static_cast<std::size_t>(std::count_if(
-                              report.peers.words.begin(), report.peers.words.end(),
-                              [](const PeerWord& peer) { return peer.part == consensus::Part::refuses_writes; }));
+    const std::size_t refusing = report.peers.full_peers + (report.refuses_writes ? 1 : 0);
     if (refusing > report.replicas - report.quorum) {
         reasons.push_back({"room", Hinders::writes, "writes are refused by " + of_replicas(refusing, report),
                            "`loyal status` shows which replicas are out of disk space or over a quota"});

@@ -27,6 +27,9 @@ constexpr const char* other_epoch_now =
 constexpr const char* only_deletes_now =
     "this replica is low on disk space or over a quota, and accepts only writes that free space (del, compact, lease "
     "revoke), which a delete in a journal does not";
+constexpr const char* peers_full_now =
+    "too many other replicas are low on disk space, so this replica accepts only writes that free space (del, compact, "
+    "lease revoke)";
 
 std::size_t admission_bytes_of(const consensus::Envelope& envelope) {
     return std::max(envelope.bytes.size(), ClientRequests::admission_bytes_min);
@@ -128,9 +131,9 @@ consensus::Hlc ClientRequests::current_hlc() const {
 std::vector<wire::ReplicaMessage> ClientRequests::greeting() const {
     std::vector<wire::ReplicaMessage> messages;
     messages.emplace_back(wire::Welcome{state_.self, state_.view, state_.primary, current_hlc(), announced_});
-    if (writes_refused_) {
-        const char* why = takes_deletes_ ? only_deletes_now : no_writes_now;
-        messages.emplace_back(wire::Refusal{state_.self, *writes_refused_, false, {}, 0, why, takes_deletes_});
+    if (refusal_) {
+        messages.emplace_back(
+            wire::Refusal{state_.self, refusal_->code, false, {}, 0, refusal_->why, refusal_->takes_deletes});
     }
     return messages;
 }
@@ -172,10 +175,23 @@ void ClientRequests::disconnected(LinkId link) {
 }
 
 void ClientRequests::refuse_writes(std::optional<wire::RefusalCode> code, bool takes_deletes) {
-    const bool same = writes_refused_ == code && (!code || takes_deletes_ == takes_deletes);
-    writes_refused_ = code;
-    takes_deletes_ = takes_deletes;
-    if (!same) {
+    own_refusal_ = code.transform([takes_deletes](wire::RefusalCode reason) {
+        return WriteRefusal{reason, takes_deletes, takes_deletes ? only_deletes_now : no_writes_now};
+    });
+    update_refusal();
+}
+
+void ClientRequests::set_full_peers(std::size_t count) {
+    are_peers_full_ = count > state_.quorum.n - state_.quorum.q;
+    update_refusal();
+}
+
+void ClientRequests::update_refusal() {
+    std::optional<WriteRefusal> refusal = own_refusal_;
+    if (!refusal && are_peers_full_) {
+        refusal = {wire::RefusalCode::disk_full, true, peers_full_now};
+    }
+    if (std::exchange(refusal_, refusal) != refusal) {
         welcome_all();
     }
 }
@@ -185,10 +201,9 @@ void ClientRequests::refuse_writes(std::optional<wire::RefusalCode> code, bool t
 void ClientRequests::refuse(LinkId link, const consensus::Envelope& envelope, wire::RefusalCode code, std::string why) {
     ++counters_.envelopes_refused;
     rejected_.add(std::string("envelope ") + wire::name_of(code));
-    const bool full = writes_refused_ == code;
+    const bool takes_deletes = refusal_ && refusal_->code == code && refusal_->takes_deletes;
     send(link, envelope.client,
-         wire::Refusal{state_.self, code, false, envelope.session, envelope.seq0.value, std::move(why),
-                       full && takes_deletes_});
+         wire::Refusal{state_.self, code, false, envelope.session, envelope.seq0.value, std::move(why), takes_deletes});
 }
 
 void ClientRequests::envelope(LinkId link, crypto::Verified<consensus::Envelope> envelope) {
@@ -261,8 +276,8 @@ std::optional<crypto::Verified<consensus::Envelope>> ClientRequests::admitted(
             welcome(link, envelope->client);  // The client needs the cluster's time, which a rejection lacks (C4).
         }
         refuse(link, *envelope, refusal_of(result.verdict), refusal_text_of(result.verdict));
-    } else if (!takes(result)) {
-        refuse(link, *envelope, *writes_refused_, takes_deletes_ ? only_deletes_now : no_writes_now);
+    } else if (refusal_ && refusal_->covers(result)) {
+        refuse(link, *envelope, refusal_->code, refusal_->why);
     } else {
         return envelope;
     }

@@ -5,7 +5,7 @@
 // - Linearizable reads wait until the local state is recent enough.
 // - Watches wait for changes.
 //
-// It implements protocol rules C1 to C4, P1 to P3 and R1 to R4.
+// It implements protocol rules C1 to C4, C8, P1 to P3 and R1 to R4.
 #pragma once
 
 #include <map>
@@ -60,7 +60,11 @@ class ClientRequests final : private ReadView, private WatchPort {
     // Makes the replica refuse client writes with the error `code`. Passing nullopt makes it accept writes again. If
     // `takes_deletes` is true, writes that need no additional disk space, such as deletes, are still accepted.
     void refuse_writes(std::optional<wire::RefusalCode> code, bool takes_deletes);
-    [[nodiscard]] bool refuses_writes() const { return writes_refused_.has_value(); }
+    // Returns true if the replica refuses writes because of its own disk.
+    [[nodiscard]] bool refuses_writes() const { return own_refusal_.has_value(); }
+    // Sets how many peers report a full disk. If the other replicas are fewer than a quorum, this replica refuses the
+    // writes of its clients that need disk space (protocol rule C8).
+    void set_full_peers(std::size_t count);
 
     // ---- Handling of clients' signed batches of operations (envelopes)
     void envelope(LinkId link, crypto::Verified<consensus::Envelope> envelope);
@@ -75,11 +79,11 @@ class ClientRequests final : private ReadView, private WatchPort {
         LinkId link, crypto::Verified<consensus::Envelope> envelope, const kvstore::AdmissionResult& result);
     // Handles a refusal or eviction in the consensus core's pool.
     void crowded_out(const consensus::CrowdedOut& effect);
-    // Returns true if consensus may order a client's request batch. Two conditions must
-    // hold: `result` shows that the batch passed the check for duplicates and expiry, and this replica is not currently
-    // refusing writes of its kind.
+    // Returns true if consensus may order a request batch that is relayed or already in the pool: it passed the check
+    // for duplicates and expiry, and this replica's own disk has space for it. The peers' disks do not count, because a
+    // backup replica that got other reports about them would blame the primary for ignoring its relay (C8).
     [[nodiscard]] bool accepts(const kvstore::AdmissionResult& result) const {
-        return result.verdict == kvstore::Admission::admit && takes(result);
+        return result.verdict == kvstore::Admission::admit && !(own_refusal_ && own_refusal_->covers(result));
     }
 
     // ---- Handling of clients' requests for reads, receipts, proofs and watches
@@ -117,6 +121,17 @@ class ClientRequests final : private ReadView, private WatchPort {
     [[nodiscard]] const WatchHub& watches() const { return watches_; }
 
  private:
+    struct WriteRefusal {
+        wire::RefusalCode code = wire::RefusalCode::disk_full;
+        bool takes_deletes = false;
+        const char* why = "";
+
+        [[nodiscard]] bool covers(const kvstore::AdmissionResult& admitted) const {
+            return !takes_deletes || !admitted.needs_no_disk_space;
+        }
+        friend bool operator==(const WriteRefusal&, const WriteRefusal&) = default;
+    };
+
     // Charges `owner` for an envelope until its admission check returns. Returns false if the party's share is used up.
     [[nodiscard]] bool begin_admission(LinkId link, const consensus::Envelope& envelope,
                                        const consensus::Principal& owner);
@@ -141,6 +156,7 @@ class ClientRequests final : private ReadView, private WatchPort {
     void send(LinkId link, const consensus::ClientId& client, const wire::ReplicaMessage& message);
     void welcome(LinkId link, const consensus::ClientId& client);
     void announce_if_due();
+    void update_refusal();
     void refuse(LinkId link, const consensus::Envelope& envelope, wire::RefusalCode code, std::string why);
     void refuse_read(LinkId link, const wire::Read& request, const char* why);
     void read_now(LinkId link, wire::Read&& request, consensus::Height lock);
@@ -165,11 +181,9 @@ class ClientRequests final : private ReadView, private WatchPort {
     ReadDigests read_digests_;
     ReceiptCache receipts_;
     WatchHub watches_;
-    [[nodiscard]] bool takes(const kvstore::AdmissionResult& admitted) const {
-        return !writes_refused_ || (takes_deletes_ && admitted.needs_no_disk_space);
-    }
-    std::optional<wire::RefusalCode> writes_refused_;
-    bool takes_deletes_ = false;
+    std::optional<WriteRefusal> own_refusal_;  // Caused by this replica's disk.
+    std::optional<WriteRefusal> refusal_;      // What clients are told: `own_refusal_`, or else the one for the peers.
+    bool are_peers_full_ = false;
     // The request batches (envelopes) that wait for the admission check, and the principals that were charged for them.
     std::multimap<std::pair<LinkId, crypto::Digest>, consensus::Principal> admitting_;
     consensus::Shares admission_bytes_;

@@ -196,6 +196,10 @@ void Node::tick() {
     }
     step(consensus::Tick{port_.is_verifying_proposal(state_.primary)});
     admit_block_requests();
+    // Each change is announced to all clients, so a peer must not be able to cause one with every message.
+    if (monotonic_ms_ % state_.options.core.heartbeat_ms < state_.options.core.tick_ms) {
+        clients_.set_full_peers(reports_.count_full_peers(monotonic_ms_));
+    }
     clients_.tick(monotonic_ms_);
     tick_reconfiguration();
     // A learner waits for a block, so that it does not use up its first probes before it is connected.

@@ -127,7 +127,9 @@ consensus::Height PeerReports::committed() const {
 }
 
 void PeerReports::speak(Heartbeat& own, bool serving, bool refuses_writes, std::uint64_t now_ms) {
-    own.hears = 0;
+    // `part` cannot say that a replica is both full and not voting, and release 0.6.0 would take a new value for
+    // voting. The sender's own bit in `hears`, which has no other meaning, therefore says that it is full.
+    own.hears = refuses_writes ? consensus::bit_of(state_.self.value) : 0;
     for (std::size_t i = 0; i < peers_.size(); ++i) {
         own.hears |= receives_from(i, now_ms) ? consensus::bit_of(i) : 0;
     }
@@ -136,6 +138,17 @@ void PeerReports::speak(Heartbeat& own, bool serving, bool refuses_writes, std::
     const Part part = !serving || behind ? Part::none : refuses_writes ? Part::refuses_writes : Part::whole;
     own.part = static_cast<std::uint32_t>(part);
     look(own, now_ms);
+}
+
+std::size_t PeerReports::count_full_peers(std::uint64_t now_ms) {
+    full_peers_ = 0;
+    for (std::size_t i = 0; i < peers_.size(); ++i) {
+        const Heartbeat& beat = peers_[i].last_heartbeat;
+        const bool is_full =
+            static_cast<Part>(beat.part) == Part::refuses_writes || (beat.hears & consensus::bit_of(i)) != 0;
+        full_peers_ += is_full && works(i, now_ms) ? 1 : 0;
+    }
+    return full_peers_;
 }
 
 // Every working quorum includes the primary, so a Byzantine primary that does its job but reports itself as unable
@@ -195,6 +208,7 @@ PeersView PeerReports::view(std::uint64_t now_ms) const {
     }
     view.committed = committed();
     view.circle = circle_;
+    view.full_peers = full_peers_;
     view.apart_ms = apart_since_ms_ ? std::optional(now_ms - *apart_since_ms_) : std::nullopt;
     return view;
 }

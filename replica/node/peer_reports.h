@@ -2,8 +2,8 @@
 // replicas they receive messages from, and whether they participate in consensus.
 //
 // A peer's messages are dropped if its settings would make it compute a different state, or if its latest heartbeat
-// reports a feature version that this replica no longer makes blocks for. All other reports are used only for status
-// and health output.
+// reports a feature version that this replica no longer makes blocks for. Reports of full disks decide whether
+// clients' writes are refused (protocol rule C8). All other reports are used only for status and health output.
 //
 // A backup replica that sends false reports can make only itself appear disconnected. A Byzantine primary could make
 // all replicas appear disconnected, because every working quorum includes the primary. The primary's reports are
@@ -58,6 +58,7 @@ struct PeersView {
     // Time in milliseconds since this replica was last part of a connected quorum that can commit blocks. Nullopt while
     // it is part of one.
     std::optional<std::uint64_t> apart_ms;
+    std::size_t full_peers = 0;  // The last result of PeerReports::count_full_peers(), which the replica acts on.
 };
 
 class PeerReports {
@@ -73,6 +74,8 @@ class PeerReports {
     // part in consensus. That requires an intact key-value state, an intact record of its past votes, and a log that it
     // can write to.
     void speak(consensus::Heartbeat& own, bool serving, bool refuses_writes, std::uint64_t now_ms);
+    // Counts the peers whose recent heartbeat says that their own disk makes them refuse writes.
+    [[nodiscard]] std::size_t count_full_peers(std::uint64_t now_ms);
     // Returns the settings that this replica sends to a peer on each new connection, for comparison.
     [[nodiscard]] std::vector<consensus::Setting> settings() const;
 
@@ -105,6 +108,7 @@ class PeerReports {
     const std::uint64_t silence_ms_;
     std::vector<Peer> peers_;
     consensus::ReplicaBits circle_ = 0;
+    std::size_t full_peers_ = 0;
     std::optional<std::uint64_t> apart_since_ms_ = 0;
 };
 

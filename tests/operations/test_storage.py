@@ -21,6 +21,11 @@ def await_all(cluster, what, holds):
     rig.soon(lambda: all(row["reachable"] and holds(row) for row in cluster.status().values()), what)
 
 
+def has_space(row):
+    """A replica also refuses writes while the last heartbeats of its peers say that they are full."""
+    return not has_reason(row, "disk_full") and not has_reason(row, "room")
+
+
 def has_reason(row, name):
     return any(reason["name"] == name for reason in row["reasons"])
 
@@ -168,8 +173,7 @@ def test_full_disks_allow_backup_delete_and_compaction_and_then_accept_writes_ag
     # The backup's snapshot keeps the values for 10 s. Replica 3 must then use its reserve to free them.
     await_all(cluster, "the eviction", lambda row: has_reason(row, "checkpoint_evicted"))
     fill(disks[3], 0, at_most_mib=4)
-    await_all(cluster, "free space",
-              lambda row: has_reason(row, "checkpoint_evicted") and not has_reason(row, "disk_full"))
+    await_all(cluster, "free space", lambda row: has_reason(row, "checkpoint_evicted") and has_space(row))
     cluster.loyal("put more 1")
     cluster.loyal("compact 1 --erase")
     await_all(cluster, "a new checkpoint", lambda row: not has_reason(row, "checkpoint_evicted"))
@@ -200,7 +204,7 @@ def test_full_disks_trigger_log_truncation_even_if_the_log_is_smaller_than_the_s
     for disk in disks:
         fill(disk, 2)
     cluster.loyal("cluster up", None)
-    await_all(cluster, "free space", lambda row: row["stable_checkpoint"] and not has_reason(row, "disk_full"))
+    await_all(cluster, "free space", lambda row: row["stable_checkpoint"] and has_space(row))
     rig.soon(lambda: all(log_mib(cluster, number) < 24 for number in range(4)), "a short log")
     cluster.loyal("put more 1")
 

@@ -52,6 +52,23 @@ def test_commit_certificates_prove_the_fork_of_two_colluders(cluster):
     assert not any({2, 3} <= set(group) for group in disagreement["groups"])
 
 
+def test_new_clients_cannot_put_while_two_of_four_disks_are_full(cluster):
+    cluster.loyal("--timeout 60s put first 1")
+    cluster.loyal("disk 1,2 full")
+
+    def rows_that_refuse():
+        return sum(any(reason["name"] == "room" for reason in row.get("reasons", []))
+                   for row in cluster.json("status", None)["replicas"])
+    rig.soon(lambda: rows_that_refuse() == 4, "the refusal")
+    for number in range(5):
+        assert "disk_full" in cluster.loyal(f"put new/{number} value", 3)
+    cluster.loyal("--timeout 60s del first")
+    cluster.loyal("disk 2 mend")
+    rig.soon(lambda: rows_that_refuse() == 0, "the end of the refusal")
+    cluster.loyal("--timeout 60s put new/last value")
+    assert cluster.loyal("get --prefix '' --keys-only").split() == ["new/last"]
+
+
 def test_faults_of_every_kind_count_toward_the_same_fault_tolerance_limit(cluster):
     verdict_when(cluster, condition="healthy")
     assert warning_of(cluster, "traitor 1 stale-reads") == ""

@@ -278,10 +278,12 @@ TEST(DiskFaultInjection, a_full_disk_refuses_writes_serves_reads_and_recovers_wh
     EXPECT_EQ(cluster.loyal({"del", "k"}).exit, 0) << "what frees room is taken";
     EXPECT_EQ(cluster.loyal({"compact", "2"}).exit, 0);
     ASSERT_EQ(cluster.loyal({"disk", "all", "mend"}).exit, 0);
+    // The refusal and the alarm about the other replicas' disks last until their next heartbeats arrive.
+    for (std::uint16_t id = 0; id < 4; ++id) {
+        EXPECT_TRUE(eventually([&] { return !cluster.status_of(id)["alarms"].dump().contains("disk"); }));
+    }
     EXPECT_EQ(cluster.loyal({"put", "k", "after"}).exit, 0);
     EXPECT_EQ(cluster.get("k"), "after");
-    // The alarm about the other replicas' disks lasts until their next heartbeats arrive.
-    EXPECT_TRUE(eventually([&] { return cluster.status_of(0)["alarms"].dump().find("disk") == std::string::npos; }));
 }
 
 TEST(DiskFaultInjection, a_slow_disk_makes_writes_slow) {

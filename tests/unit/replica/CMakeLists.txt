@@ -3,7 +3,7 @@ loyal_waits_more_than_it_computes()
 # Tests of the node and its components, without sockets, threads or disk access.
 loyal_test(node_test
     SOURCES node/signing_guard_test.cpp node/send_gate_test.cpp node/read_queue_test.cpp node/return_routes_test.cpp node/replies_test.cpp
-            node/node_test.cpp node/receipt_cache_test.cpp node/clock_sync_test.cpp node/clock_world_test.cpp node/peer_reports_test.cpp node/quorum_first_test.cpp node/reconfiguration_test.cpp node/refused_frames_test.cpp node/serve_committed_test.cpp workers/scrub_pace_test.cpp
+            node/node_test.cpp node/full_disks_test.cpp node/receipt_cache_test.cpp node/clock_sync_test.cpp node/clock_world_test.cpp node/peer_reports_test.cpp node/quorum_first_test.cpp node/reconfiguration_test.cpp node/refused_frames_test.cpp node/serve_committed_test.cpp workers/scrub_pace_test.cpp
             ${PROJECT_SOURCE_DIR}/sim/devices/sim_signer.cpp
     LINK loyal_node rapidcheck rapidcheck_gtest
     LABELS unit)

@@ -105,7 +105,7 @@ const std::vector<Case>& cases() {
              report.oldest_request_ms = 9'000;
          }},
         {"room", Hinders::writes, "writes are refused by 2 of 4 replicas", "loyal status",
-         [](Report& report) { report.peers.words[0].part = report.peers.words[3].part = Part::refuses_writes; }},
+         [](Report& report) { report.peers.full_peers = 2; }},
         {"settings", Hinders::nothing, "replica 0 has window 4, this replica has 8, so the two ignore each other",
          "copy the correct cluster.toml",
          [](Report& report) { report.peers.words[0].refused = "replica 0 has window 4, this replica has 8"; }},
