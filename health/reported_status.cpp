@@ -182,6 +182,10 @@ void parse_shares(Value json, ReportedStatus& status) {
         const auto used = entry["used_bytes"].count(), limit = entry["limit_bytes"].count();
         if (organization && !organization->empty() && guest && used && limit && *limit != 0) {
             status.quotas.push_back({*organization, *guest, *used, *limit});
+            const auto full_in_s = entry["full_in_s"].count(), rate = entry["bytes_per_hour"].count();
+            if (full_in_s && rate && *full_in_s <= kvstore::forecast_horizon_s) {
+                status.quotas.back().forecast = {*full_in_s, *rate};
+            }
         }
     }
 }

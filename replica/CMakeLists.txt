@@ -16,7 +16,7 @@ loyal_library(loyal_actions SOURCES activity/action_recorder.cpp activity/messag
 # loyal_replica: connects the node to sockets, threads and the disk.
 loyal_library(loyal_replica
     SOURCES
-        alarms.cpp clock.cpp evidence_store.cpp health.cpp metrics.cpp slowness_monitor.cpp
+        alarms.cpp clock.cpp evidence_store.cpp health.cpp metrics.cpp quota_forecaster.cpp slowness_monitor.cpp
         replica.cpp admin_requests.cpp old_clients.cpp experiments.cpp transport.cpp replica_inputs.cpp replica_outputs.cpp
         clock_monitor.cpp peer_log.cpp storage_manager.cpp ticker.cpp
         learner_status.cpp replica_report.cpp report.cpp stage_times.cpp workers.cpp

@@ -407,10 +407,27 @@ void quotas_filling(const Report& report, Reasons& reasons) {
     }
 }
 
+void quota_forecasts(const Report& report, Reasons& reasons) {
+    const auto soonest = std::ranges::min_element(report.quotas, {}, [](const kvstore::QuotaUse& use) {
+        return use.forecast ? use.forecast->full_in_s : UINT64_MAX;
+    });
+    if (soonest != report.quotas.end() && soonest->forecast) {
+        reasons.push_back({"quota_filling", Hinders::nothing,
+                           kvstore::quota_name(*soonest) + kvstore::forecast_text(*soonest->forecast),
+                           kvstore::forecast_remedy(*soonest)});
+    }
+    if (const auto& forecast = report.state_quota.forecast) {
+        reasons.push_back({"state_filling", Hinders::nothing, "the state file" + kvstore::forecast_text(*forecast),
+                           "write less, delete keys and run `loyal compact`, or raise map_bytes in this replica's "
+                           "local file and restart it"});
+    }
+}
+
 constexpr void (*checks[])(const Report&, Reasons&) = {
-    halted,     slow_disk,      no_member,        change_waits,         state_lost,     votes_lost,
-    far_behind, no_quorum,      writes_refused,   settings_differ,      stands_still,   not_executing,
-    slow_peers, busy_processor, member_convicted, sustained_throttling, quotas_filling, peers_banned};
+    halted,      slow_disk,      no_member,        change_waits,         state_lost,     votes_lost,
+    far_behind,  no_quorum,      writes_refused,   settings_differ,      stands_still,   not_executing,
+    slow_peers,  busy_processor, member_convicted, sustained_throttling, quotas_filling, quota_forecasts,
+    peers_banned};
 
 // ---- Alarms
 

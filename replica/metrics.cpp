@@ -483,14 +483,24 @@ void add_shares(Page& page, const Report& report) {
 }
 
 void add_quotas(Page& page, const Report& report) {
-    Series used, limit;
+    Series used, limit, full_in;
     for (const kvstore::QuotaUse& use : fullest_quotas(report)) {
         const Series::key_type labels{{"organization", use.organization}, {"guest", use.guest}};
         used[labels] = static_cast<double>(use.used_bytes);
         if (use.limit_bytes != 0) {
             limit[labels] = static_cast<double>(use.limit_bytes);
         }
+        if (use.forecast) {
+            full_in[labels] = static_cast<double>(use.forecast->full_in_s);
+        }
     }
+    if (const auto& forecast = report.state_quota.forecast) {
+        full_in[{{"organization", ""}, {"guest", ""}}] = static_cast<double>(forecast->full_in_s);
+    }
+    page.labelled(
+        "loyal_quota_full_in_seconds",
+        "Time until a storage quota, or without an organization the state file, is full at the observed rate.",
+        MetricType::Gauge, full_in);
     page.labelled("loyal_quota_used_bytes", "Bytes charged to an organization, or to a guest on its prefixes.",
                   MetricType::Gauge, used);
     page.labelled("loyal_quota_limit_bytes", "Storage quota of an organization, or of a guest on its prefixes.",

@@ -39,6 +39,7 @@
 #include "replica/node/node.h"
 #include "replica/operations/host_services.h"
 #include "replica/peer_log.h"
+#include "replica/quota_forecaster.h"
 #include "replica/report.h"
 #include "replica/shares/pending_writes.h"
 #include "replica/shares/relay_queues.h"
@@ -286,6 +287,7 @@ class Replica final : private NodePort, private WatchScheduler {
     Progress progress_;
     StageTimes stage_times_;
     SlownessMonitor slowness_{membership_.replicas.size(), membership_.quorum().fb};
+    QuotaForecaster forecaster_;
     Alarms alarms_;
     Rejections rejected_;  // Counts of rejected frames, by kind of sender (peer or client) and reason.
     EvidenceStore evidence_{membership_};

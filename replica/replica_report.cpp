@@ -61,6 +61,9 @@ void Replica::watch_progress() {
         progress_.committed = committed;
     }
     clock_monitor_.poll();
+    if (forecaster_.is_due(node_.state().wall_ms)) {
+        forecaster_.observe(report(), node_.state().wall_ms);
+    }
     if (now - progress_.settings_compared_at >= compare_settings_every) {
         progress_.settings_compared_at = now;
         peer_log_.check_settings();
@@ -187,6 +190,7 @@ Report Replica::report() const {
     r.log_scrubbed = workers_.background.log_scrubbed();
     r.log_scrubs = workers_.background.log_scrubs();
     storage_.add_to(r);
+    forecaster_.add_to(r, node_.state().wall_ms);
     return r;
 }
 

@@ -225,6 +225,10 @@ Json quotas_json(const Report& report) {
                         {"guest", use.guest.empty() ? Json() : Json(use.guest)},
                         {"used_bytes", use.used_bytes},
                         {"limit_bytes", use.limit_bytes == 0 ? Json() : Json(use.limit_bytes)}});
+        if (use.forecast) {
+            json.back()["full_in_s"] = use.forecast->full_in_s;
+            json.back()["bytes_per_hour"] = use.forecast->bytes_per_hour;
+        }
     }
     return json;
 }

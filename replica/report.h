@@ -106,6 +106,7 @@ struct Report {
     std::array<std::uint64_t, 3> charged_ns{};
     std::array<std::size_t, 3> queued_bytes{};
     std::vector<kvstore::QuotaUse> quotas;  // Empty unless the cluster is governed.
+    kvstore::QuotaUse state_quota;  // The size of this replica's state, and its maximum. It names no organization.
     std::uint64_t log_bytes = 0, db_bytes = 0, db_used_bytes = 0, disk_free_bytes = 0, disk_held_bytes = 0;
     std::uint64_t log_transactions = 0, log_persists = 0;
     const Durations* log_durations = nullptr;

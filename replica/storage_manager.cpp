@@ -216,6 +216,7 @@ void StorageManager::add_to(Report& report) const {
     report.log_bytes = disk_use_.log_bytes;
     report.db_bytes = disk_use_.kv_bytes;
     report.db_used_bytes = disk_use_.kv_used_bytes;
+    report.state_quota = {"", "", disk_use_.kv_largest_bytes, state_quota_of(kvstore::store_map_bytes())};
     report.disk_free_bytes = disk_use_.free_bytes;
     report.disk_held_bytes = disk_use_.held_bytes;
     report.refuses_writes = disk_watch_.refuses_writes() || workers_.log_writer.waits_for_disk_space();

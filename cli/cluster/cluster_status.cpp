@@ -96,6 +96,10 @@ Json status_document(const ClusterStatus& status, const std::vector<client::Repl
                           {"used_bytes", use.used_bytes},
                           {"limit_bytes", use.limit_bytes},
                           {"level", kvstore::name_of(kvstore::level_of(use))}});
+        if (use.forecast) {
+            quotas.back()["full_in_s"] = use.forecast->full_in_s;
+            quotas.back()["bytes_per_hour"] = use.forecast->bytes_per_hour;
+        }
     }
     const std::optional<UpgradeProgress>& upgrade = status.upgrade;
     Json document = health::health_fields(status.health);

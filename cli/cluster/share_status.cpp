@@ -23,16 +23,31 @@ std::string claimed_party_text(const std::string& kind, const std::string& name)
                                      : kind + " " + name;
 }
 
+std::optional<kvstore::QuotaForecast> agreed_forecast(std::vector<kvstore::QuotaForecast> forecasts,
+                                                      std::size_t needed) {
+    if (forecasts.size() < needed) {
+        return std::nullopt;
+    }
+    std::ranges::sort(forecasts, {}, &kvstore::QuotaForecast::full_in_s);
+    const std::uint64_t full_in_s = forecasts[needed - 1].full_in_s;
+    std::ranges::sort(forecasts, std::greater<>(), &kvstore::QuotaForecast::bytes_per_hour);
+    return kvstore::QuotaForecast{full_in_s, forecasts[needed - 1].bytes_per_hour};
+}
+
 }  // namespace
 
 std::vector<kvstore::QuotaUse> agreed_quotas(const health::ReportedStatuses& replicas, std::size_t needed) {
     using Holder = std::pair<std::string, std::string>;
     std::map<Holder, std::map<std::uint64_t, std::vector<std::uint64_t>>> usages;  // By holder and limit.
+    std::map<Holder, std::vector<kvstore::QuotaForecast>> forecasts;
     for (const health::ReportedStatus& replica : replicas) {
         std::set<Holder> counted;  // A replica gains nothing by repeating an entry.
         for (const kvstore::QuotaUse& use : replica.quotas) {
             if (counted.emplace(use.organization, use.guest).second) {
                 usages[{use.organization, use.guest}][use.limit_bytes].push_back(use.used_bytes);
+                if (use.forecast) {
+                    forecasts[{use.organization, use.guest}].push_back(*use.forecast);
+                }
             }
         }
     }
@@ -44,7 +59,8 @@ std::vector<kvstore::QuotaUse> agreed_quotas(const health::ReportedStatuses& rep
         });
         if (used.size() >= needed) {
             std::sort(used.begin(), used.end(), std::greater<>());
-            agreed.push_back({holder.first, holder.second, used[needed - 1], limit});
+            agreed.push_back({holder.first, holder.second, used[needed - 1], limit,
+                              agreed_forecast(std::move(forecasts[holder]), needed)});
         }
     }
     std::stable_sort(agreed.begin(), agreed.end(), kvstore::is_fuller);
@@ -76,10 +92,16 @@ std::vector<ThrottledParty> agreed_throttled(const health::ReportedStatuses& rep
 std::vector<QuotaWarning> quota_warnings(const std::vector<kvstore::QuotaUse>& quotas) {
     std::vector<QuotaWarning> warnings;
     for (const kvstore::QuotaUse& use : quotas) {
-        if (kvstore::level_of(use) != kvstore::QuotaLevel::ok) {
-            warnings.push_back({kvstore::level_of(use) == kvstore::QuotaLevel::full, kvstore::warning_of(use),
-                                fmt::format("{} of {} used", bytes_text(static_cast<double>(use.used_bytes)),
-                                            bytes_text(static_cast<double>(use.limit_bytes)))});
+        const kvstore::QuotaLevel level = kvstore::level_of(use);
+        const std::string usage = fmt::format("{} of {} used", bytes_text(static_cast<double>(use.used_bytes)),
+                                              bytes_text(static_cast<double>(use.limit_bytes)));
+        if (use.forecast && level != kvstore::QuotaLevel::full) {
+            warnings.push_back({false, kvstore::quota_name(use) + kvstore::forecast_text(*use.forecast),
+                                fmt::format("{}, {} more per hour", usage,
+                                            bytes_text(static_cast<double>(use.forecast->bytes_per_hour))),
+                                kvstore::forecast_remedy(use)});
+        } else if (level != kvstore::QuotaLevel::ok) {
+            warnings.push_back({level == kvstore::QuotaLevel::full, kvstore::warning_of(use), usage});
         }
     }
     return warnings;
@@ -98,7 +120,7 @@ std::string throttling_text(const health::ReportedStatus& replica) {
 }
 
 bool is_quota_reason(const health::ReportedStatus::Reason& reason) {
-    return reason.name == "quota_low" || reason.name == "quota_full";
+    return reason.name == "quota_low" || reason.name == "quota_full" || reason.name == "quota_filling";
 }
 
 std::string share_lines(const std::vector<ThrottledParty>& throttled, const std::vector<kvstore::QuotaUse>& quotas) {
@@ -109,8 +131,8 @@ std::string share_lines(const std::vector<ThrottledParty>& throttled, const std:
     }
     const std::vector<QuotaWarning> warnings = quota_warnings(quotas);
     for (std::size_t i = 0; i < std::min(warnings.size(), quota_lines_max); ++i) {
-        lines += fmt::format("{} ({}){}; see `loyal usage`\n", warnings[i].text, warnings[i].usage,
-                             warnings[i].is_full ? ", so writes may fail" : "");
+        lines += fmt::format("{} ({}){}; {}\n", warnings[i].text, warnings[i].usage,
+                             warnings[i].is_full ? ", so writes may fail" : "", warnings[i].remedy);
     }
     if (warnings.size() > quota_lines_max) {
         lines += fmt::format("{} more not shown; see `loyal usage`\n", warnings.size() - quota_lines_max);

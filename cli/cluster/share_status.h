@@ -10,8 +10,8 @@
 
 namespace loyal::cli {
 
-// Returns the quotas that at least `needed` replicas report with the same limit, each with the highest usage that
-// `needed` replicas report. The fullest come first.
+// Returns the quotas that at least `needed` replicas report with the same limit, each with the highest usage and
+// the earliest forecast that `needed` replicas report. The fullest come first.
 [[nodiscard]] std::vector<kvstore::QuotaUse> agreed_quotas(const health::ReportedStatuses& replicas,
                                                            std::size_t needed);
 
@@ -30,8 +30,9 @@ struct QuotaWarning {
     bool is_full = false;
     std::string text;   // For example "the storage quota of org-a is full".
     std::string usage;  // For example "3.9 KiB of 4.0 KiB used".
+    std::string remedy = "see `loyal usage`";
 };
-// Returns a warning for each quota that is full or nearly full.
+// Returns a warning for each quota that is full, nearly full, or forecast to be full.
 [[nodiscard]] std::vector<QuotaWarning> quota_warnings(const std::vector<kvstore::QuotaUse>& quotas);
 // Returns what one replica claims to be throttling, for example "organization org-d (queue), replica 2 (cpu)". Returns
 // an empty string if there is nothing.

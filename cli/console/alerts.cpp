@@ -68,6 +68,8 @@ constexpr ReasonKind reason_kinds[] = {
     {"time_ahead", "Cluster time is ahead of the wall clock", "runbooks/clock.md"},
     {"quota_full", "A storage quota is full", "runbooks/quota-full.md"},
     {"quota_low", "A storage quota is nearly full", "runbooks/quota-full.md"},
+    {"quota_filling", "A storage quota will soon be full", "runbooks/quota-full.md"},
+    {"state_filling", "State file will soon be full", "runbooks/quota-full.md"},
     {"throttled", "Sustained throttling", "runbooks/throttled.md"},
     {"slow_disk", "Disk is slow", "runbooks/slow-disk.md"},
     {"slow_peer", "A peer votes late", other_remedies},

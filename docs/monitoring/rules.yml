@@ -92,8 +92,24 @@ groups:
           summary: "{{ $labels.instance }} or too many of its peers refuse writes for lack of disk space"
           runbook: disk-full.md
 
-      # Every replica reports the quotas of all organizations, and any of them can fill its own, so neither alert is
+      # Every replica reports the quotas of all organizations, and any of them can fill its own, so these alerts are not
       # critical. Route or silence them by the labels `organization` and `guest`.
+      #
+      # The replica makes the forecast, because only it knows when history stops counting toward a quota.
+      - alert: LoyalQuotaFilling
+        expr: >-
+          min by (job, instance, organization, guest)
+          (loyal_quota_full_in_seconds{job="loyalkv", organization=~"[-.\\w]{0,64}", guest=~"[-.()\\w]{0,64}"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} reports that {{ with $labels.organization }}the storage quota of
+            {{ with $labels.guest }}{{ . }} on the prefixes of {{ end }}{{ . }}{{ else }}its state file{{ end }}
+            will be full in {{ humanizeDuration $value }} at the rate observed in the last 10 minutes;
+            raise the limit or write less
+          runbook: quota-full.md
+
       - alert: LoyalQuotaLow
         expr: >-
           max by (job, instance, organization, guest)

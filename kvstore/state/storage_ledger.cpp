@@ -223,13 +223,25 @@ UsageReport StorageLedger::report(const ClientRecord* reader, bool with_guests) 
 }
 
 std::vector<QuotaUse> StorageLedger::quota_use() const {
-    const UsageReport all = report(nullptr, true);
     std::vector<QuotaUse> uses;
-    for (const StorageUsage& each : all.organizations) {
-        uses.push_back({each.organization, "", each.data_bytes + each.history_bytes, each.quota_bytes});
-    }
-    for (const GuestUsage& each : all.guests) {  // In a QuotaUse, the limit 0 would mean no limit.
-        uses.push_back({each.organization, each.guest, each.used_bytes, std::max<std::uint64_t>(each.limit_bytes, 1)});
+    const auto add = [&](QuotaUse use, const std::vector<Period>& history) {
+        for (const Period& each : history) {
+            use.history.push_back({retained_until_ms(each.end_ms), each.bytes});
+        }
+        use.history_lifetime_ms = retention_ms_ + retention_ms_ / periods_per_retention;
+        uses.push_back(std::move(use));
+    };
+    for (const Account& each : accounts_) {
+        if (each.prefixes.empty()) {
+            continue;
+        }
+        add({each.organization, "", each.data_bytes() + each.history_bytes(), each.quota_bytes}, each.history);
+        const std::uint64_t headroom = each.headroom();
+        for (const auto& [name, guest] : each.guests) {  // In a QuotaUse, the limit 0 would mean no limit.
+            const GuestUsage usage = each.usage_of(name, headroom);
+            add({each.organization, name, usage.used_bytes, std::max<std::uint64_t>(usage.limit_bytes, 1)},
+                guest.history);
+        }
     }
     return uses;
 }
@@ -441,11 +453,15 @@ std::optional<consensus::Hlc> StorageLedger::next_tick(consensus::Hlc now, bool 
 }
 
 bool StorageLedger::retains(std::uint64_t time_ms, consensus::Hlc now) const {
+    return now.wall_ms() < retained_until_ms(time_ms);
+}
+
+std::uint64_t StorageLedger::retained_until_ms(std::uint64_t time_ms) const {
     std::uint64_t skipped_ms = 0;
     for (const Gap& gap : gaps_) {
         skipped_ms += gap.end_ms - std::clamp(time_ms, gap.begin_ms, gap.end_ms);
     }
-    return now.wall_ms() < time_ms + retention_ms_ + skipped_ms;
+    return time_ms + retention_ms_ + skipped_ms;
 }
 
 void StorageLedger::pass_gap(consensus::Hlc parent, consensus::Hlc now, consensus::GapMark mark) {

@@ -180,6 +180,8 @@ class StorageLedger {
     };
     struct CountBudget;
 
+    // Returns the timestamp at which the retention of history from `time_ms` ends, if no further gap occurs.
+    [[nodiscard]] std::uint64_t retained_until_ms(std::uint64_t time_ms) const;
     // Returns the longest gap between two blocks that counts towards the retention.
     [[nodiscard]] std::uint64_t longest_counted_gap_ms() const;
     // Returns the indexes of the account and of its prefix that hold `key`, or nullopt if the key has no owner.

@@ -225,6 +225,39 @@ tests:
               summary: "a reports a membership change pending for 1h 1m 0s"
               runbook: change-waits.md
 
+  - name: a lasting forecast fires for each kind of quota until it is withdrawn, and a brief one does not
+    interval: 1m
+    input_series:
+      - {series: 'loyal_quota_full_in_seconds{job="loyalkv", instance="a", organization="org-a"}', values: 8100-60x5 stale}
+      - {series: 'loyal_quota_full_in_seconds{job="loyalkv", instance="a", organization="org-a", guest="(none)"}', values: 900-60x5 stale}
+      - {series: 'loyal_quota_full_in_seconds{job="loyalkv", instance="a"}', values: 3600x5 stale}
+      - {series: 'loyal_quota_full_in_seconds{job="loyalkv", instance="b", organization="org-a"}', values: _ _ 900x3 stale}
+      - {series: 'loyal_quota_full_in_seconds{job="loyalkv", instance="b", organization="run this"}', values: 900x6}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: LoyalQuotaFilling}
+      - {eval_time: 6m, alertname: LoyalQuotaFilling}
+      - eval_time: 5m
+        alertname: LoyalQuotaFilling
+        exp_alerts:
+          - exp_labels: {job: loyalkv, instance: a, organization: org-a, severity: warning}
+            exp_annotations:
+              summary: >-
+                a reports that the storage quota of org-a will be full in 2h 10m 0s
+                at the rate observed in the last 10 minutes; raise the limit or write less
+              runbook: quota-full.md
+          - exp_labels: {job: loyalkv, instance: a, organization: org-a, guest: (none), severity: warning}
+            exp_annotations:
+              summary: >-
+                a reports that the storage quota of (none) on the prefixes of org-a will be full in 10m 0s
+                at the rate observed in the last 10 minutes; raise the limit or write less
+              runbook: quota-full.md
+          - exp_labels: {job: loyalkv, instance: a, severity: warning}
+            exp_annotations:
+              summary: >-
+                a reports that its state file will be full in 1h 0m 0s
+                at the rate observed in the last 10 minutes; raise the limit or write less
+              runbook: quota-full.md
+
   - name: a quota fires at 80 % until it is raised, and usage without a limit does not
     interval: 1m
     input_series:

@@ -28,7 +28,7 @@ KINDS = [pytest.param("", id="plain"), pytest.param("--governed", id="governed",
 
 
 class Watched(Consortium):
-    def __init__(self, folder, at_end, release=None, options=""):
+    def __init__(self, folder, at_end, release=None, options="", launcher=""):
         super().__init__(folder, at_end, f"--checkpoint-interval 32 {options}", release)
         self.own = self.members[0]
         rig.run(f"mount -t tmpfs -o size=10G disk {self.own.data.parent}")
@@ -37,6 +37,8 @@ class Watched(Consortium):
         self.monitor = Monitor(Site("prometheus", folder, self.office), self.own, at_end)
         self.raises, self.follow = self.monitor.raises, Operators(self).follow
         self.app_name = self.app.name
+        for machine in self.members.values():
+            machine.line = launcher and f"{launcher} {machine.loyald}"
         self.start()
 
     def adds_application(self):
@@ -359,6 +361,22 @@ def test_the_disk_full_runbook_commands_split_a_large_range_delete_into_batches(
     assert int(type_in(measure, end)) > 999 * len("value")
     assert json.loads(type_in(delete, end))["deleted"] == 999
     assert admin.json("del --prefix a/parts/")["deleted"] == 101
+
+
+def test_a_steadily_filling_quota_raises_an_alert_in_advance_that_the_runbook_clears(tmp_path, at_end):
+    cluster = Watched(tmp_path, at_end, options="--governed --set quota.org-a=1MiB",
+                      launcher=f"env LD_PRELOAD={rig.PROGRAMS}/loyal_suspended_clock.so")
+    cluster.becomes_whole()
+    for minutes in range(5, 45, 5):  # 480 KiB per hour.
+        cluster.admin.loyal(f"--timeout 60s put a/overwritten {'x' * 40 * 1024}")
+        for machine in cluster.members.values():
+            with (machine.folder / "skipped").open("ab") as skipped:
+                skipped.truncate(minutes * 60)
+    assert [labels["organization"] for labels in cluster.raises("LoyalQuotaFilling")] == ["org-a"]
+    rig.soon(lambda: "org-a will be full in about 1 h" in cluster.follow("quota-full.md", "Diagnose"), "a forecast")
+    assert "quota" not in cluster.admins[1].loyal("status")
+    cluster.follow("quota-full.md", "Raise the quota", ORG="org-a", SIZE="16MiB")
+    rig.soon(lambda: cluster.monitor.query('up == 1 unless on () ALERTS{alertname="LoyalQuotaFilling"}'), "no alert")
 
 
 def test_low_and_full_quotas_raise_alerts_that_the_runbook_clears(tmp_path, at_end):

@@ -123,6 +123,25 @@ TEST(CliStatusReport, a_full_storage_quota_reported_by_enough_replicas_is_shown_
     EXPECT_THAT(table, ::testing::Not(HasSubstr("own words")));
 }
 
+client::ReplicaStatus with_forecast(std::uint16_t id, std::uint64_t full_in_s, std::uint64_t bytes_per_hour) {
+    Json entry = Json::parse(quota_entry("org-a", 100));
+    entry.update(Json{{"full_in_s", full_in_s}, {"bytes_per_hour", bytes_per_hour}});
+    return with_quotas(id, entry.dump());
+}
+
+TEST(CliStatusReport, a_quota_forecast_says_when_and_what_to_change_and_one_replica_cannot_exaggerate_it) {
+    const auto [document, table] = output_for({with_forecast(0, 8'100, 400), with_forecast(1, 8'200, 395),
+                                               with_quotas(2, quota_entry("org-a", 100)), with_forecast(3, 1, 999)});
+    EXPECT_EQ(document["healthy"], true);
+    EXPECT_EQ(document["quotas"][0]["full_in_s"], 8'100);
+    EXPECT_THAT(table,
+                HasSubstr("\nthe storage quota of org-a will be full in about 2 h 15 min at the rate observed in "
+                          "the last 10 minutes (100 B of 1000 B used, 400 B more per hour); write less, run "
+                          "`loyal members set quota.org-a=SIZE`"));
+    const StatusOutput alone = output_for({with_quotas(0, quota_entry("org-a", 100)), with_forecast(3, 1, 999)});
+    EXPECT_FALSE(alone.document["quotas"][0].contains("full_in_s"));
+}
+
 TEST(CliStatusReport, one_replica_cannot_inflate_quota_usage_or_invent_a_quota) {
     const std::string twice = quota_entry("org-a", 1'000) + "," + quota_entry("org-a", 1'000) + "," +
                               quota_entry("org-x", 1'000) + "," + quota_entry("org-x", 1'000);

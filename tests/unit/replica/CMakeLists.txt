@@ -22,7 +22,7 @@ loyal_test(replica_test
             links/peer_receiver_test.cpp links/peer_refusals_test.cpp links/send_queue_test.cpp
             learner_status_test.cpp scheduler_test.cpp audit_file_test.cpp disk/key_erasure_test.cpp disk/start_plan_test.cpp
             workers/executor_test.cpp workers/log_writer_test.cpp workers/proof_answers_test.cpp workers/signature_cache_test.cpp workers/workers_test.cpp
-            links/peer_bans_test.cpp links/descriptor_budget_test.cpp ./faults/experiments_test.cpp ./faults/link_faults_test.cpp slowness_monitor_test.cpp stage_times_test.cpp
+            links/peer_bans_test.cpp links/descriptor_budget_test.cpp ./faults/experiments_test.cpp ./faults/link_faults_test.cpp quota_forecaster_test.cpp slowness_monitor_test.cpp stage_times_test.cpp
     LINK loyal_replica loyal_config nlohmann_json::nlohmann_json rapidcheck rapidcheck_gtest
     LABELS unit memory)
 # Tests of the audit log entries that a block produces.

@@ -171,6 +171,18 @@ const std::vector<Case>& cases() {
          [](Report& report) {
              report.quotas = {{"org-a", "", 5'000, 1'000}};
          }},
+        {"quota_filling", Hinders::nothing,
+         "org-b on the prefixes of org-a will be full in about 1 h 5 min at the rate",
+         "ask org-a to run `loyal auth limit 'org-b' SIZE`",
+         [](Report& report) {
+             report.quotas = {{"org-a", "", 100, 1'000, kvstore::QuotaForecast{9'000, 360}},
+                              {"org-a", "org-b", 100, 250, kvstore::QuotaForecast{3'900, 138}},
+                              {"org-b", "", 100, 1'000}};
+         }},
+        {"state_filling", Hinders::nothing, "the state file will be full in about 1 min", "map_bytes",
+         [](Report& report) {
+             report.state_quota.forecast = {1, 1};
+         }},
         {"disk_full", Hinders::writes, "nearly full", "larger disk",
          [](Report& report) { report.alarms["disk_full"] = "the disk is nearly full"; }},
         {"log_quota", Hinders::writes, "log", "log_quota_bytes",

@@ -528,7 +528,9 @@ TEST(CrossOrganizationAccess,
     EXPECT_EQ(cluster.status('u', guest_put("a1", limit / 2)), Status::ok);
     EXPECT_EQ(cluster.status('v', guest_put("a2", limit / 2)), Status::ok);
     cluster.restart();
-    EXPECT_THAT(cluster.machine->quota_use(), testing::Contains(QuotaUse{"a", "b", limit, limit}));
+    EXPECT_THAT(cluster.machine->quota_use(),
+                testing::Contains(testing::FieldsAre("a", "b", limit, limit, testing::Eq(std::nullopt),
+                                                     testing::IsEmpty(), testing::Gt(0U))));
     const Put small = test::put("a3", "");
     const LeaseId lease(*decode_count(cluster.by('u', LeaseGrant{1'000}).result));
     for (const Operation& write : std::vector<Operation>{small, test::cas("a3", std::nullopt, ""), Txn{{}, {small}, {}},
