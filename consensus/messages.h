@@ -212,8 +212,8 @@ struct Heartbeat {
     View promised;
     Height committed;
     Height prepared;
-    // The next two fields are only for status reports; the protocol does not use them.
-    std::uint32_t hears = 0;  // One bit for each replica from which the sender is receiving messages.
+    // The core does not use the next two fields. They are for status reports, and for refusing writes (rule C8).
+    std::uint32_t hears = 0;  // A bit for each peer that the sender receives from. Its own bit means a full disk.
     // The sender's participation level (enum Part), which shows if it votes and accepts writes. Later releases may add
     // values.
     std::uint32_t part = 0;
