@@ -7,7 +7,8 @@ loyal_library(loyal_client
         cluster_clock.cpp cluster_view.cpp sent_envelope.cpp read_quorum.cpp read_replies.cpp read_delays.cpp read_window.cpp client.cpp client_loop.cpp replica_link.cpp session.cpp session_reads.cpp session_watches.cpp session_writes.cpp watch_table.cpp
         replica_distances.cpp sample_copies.cpp write_timing.cpp
         recipes/answer.cpp recipes/keys.cpp recipes/lease_keeper.cpp recipes/lock.cpp recipes/page_read.cpp
-        recipes/range_pages.cpp recipes/transaction.cpp recipes/watcher.cpp recipes/whole_range.cpp recipes/whole_txn.cpp
+        recipes/range_pages.cpp recipes/range_reader.cpp
+        recipes/transaction.cpp recipes/watcher.cpp recipes/whole_range.cpp recipes/whole_txn.cpp
         encryption/comparisons.cpp encryption/operations.cpp encryption/prefix_reports.cpp value_encryption.cpp recipes/reencrypt.cpp
         client_signer.cpp loop/event_loop.cpp
     PUBLIC loyal_wire loyal_config loyal_consensus loyal_data loyal_crypto

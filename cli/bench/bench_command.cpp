@@ -20,7 +20,7 @@
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/keyring_option.h"
 #include "cli/terminal/progress.h"
-#include "client/recipes/page_read.h"
+#include "client/recipes/range_pages.h"
 #include "crypto/random.h"
 
 namespace loyal::cli {
@@ -155,24 +155,21 @@ Answer<void> check_no_other_keys(const WorkloadShape& shape, client::Client& cli
     kvstore::Range range;
     range.begin = bytes_of(padded_prefix(shape));
     range.end = kvstore::end_of_prefix(range.begin);
-    for (;;) {
-        const client::ReadResult page = client::read_page_sync(client, range);
-        if (Answer<void> read = check_result(page); !read) {
-            read.error().message.insert(0, "cannot read --prefix to check that it holds no other data: ");
-            return read;
+    for (const auto& page : client::RangePages(client, range, 0, {}, {}, client::PageRevisions::latest)) {
+        if (!page) {
+            Failure failure = failure_of_read(page.error());
+            failure.message.insert(0, "cannot read --prefix to check that it holds no other data: ");
+            return tl::unexpected(std::move(failure));
         }
-        for (const kvstore::Item& item : page.range.items) {
+        for (const kvstore::Item& item : page->range.items) {
             if (!is_bench_record(shape, text_of(item.key), text_of(item.value))) {
                 return refuse_input(
                     fmt::format("the benchmark's keys would mix with other data, such as {}; give an unused --prefix",
                                 quoted_key(text_of(item.key))));
             }
         }
-        if (!page.range.more || page.range.items.empty()) {
-            return {};
-        }
-        range.begin = kvstore::key_after(page.range.items.back().key);
     }
+    return {};
 }
 
 std::string progress_text(const BenchProgress& now, const BenchProgress& before) {

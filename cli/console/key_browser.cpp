@@ -8,7 +8,7 @@
 #include "cli/console/untrusted.h"
 #include "client/encryption/system_values.h"
 #include "client/proof/collect.h"
-#include "client/recipes/page_read.h"
+#include "client/recipes/range_reader.h"
 #include "crypto/encrypted_value.h"
 
 namespace loyal::cli {
@@ -126,8 +126,10 @@ Answer<Json> list_keys(client::Client& client, const Bytes& prefix, const Bytes&
     Json entries = Json::array();
     bool more = true;
     while (more && entries.size() < entries_per_page && std::chrono::steady_clock::now() < deadline) {
-        const client::ReadResult page = client::read_page_sync(client, range);
+        client::RangeReader reader(client, range);
+        const client::ReadResult page = reader.next_sync();
         TRY(check_result(page));
+        range.revision = reader.rest().revision;
         more = page.range.more && !page.range.items.empty();
         for (const kvstore::Item& item : page.range.items) {
             if (!text_of(item.key).starts_with(text_of(prefix))) {

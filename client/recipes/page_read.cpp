@@ -4,7 +4,6 @@
 #include <bit>
 
 #include "base/limits.h"
-#include "client/recipes/range_pages.h"
 
 namespace loyal::client {
 
@@ -44,26 +43,6 @@ std::optional<Bytes> key_between(const Bytes& low, const Bytes& high) {
     return std::nullopt;
 }
 
-void drive_page_read(Client& client, PageRead read, Client::OnRead done, const CallOptions& call) {
-    const kvstore::Range request = read.request();
-    const bool is_ordered = read.is_ordered();
-    auto take = [&client, read = std::move(read), done = std::move(done), call](const ReadResult& got) mutable {
-        if (read.is_final(got)) {
-            return done(got);  // A page can have megabytes, so it is not copied.
-        }
-        ReadResult result = got;
-        if (read.take(result)) {
-            return done(result);
-        }
-        drive_page_read(client, std::move(read), std::move(done), call);
-    };
-    if (is_ordered) {
-        client.read_in_order(request, std::move(take), call);
-    } else {
-        client.read(request, std::move(take), call);
-    }
-}
-
 }  // namespace
 
 kvstore::Range PageRead::request() const {
@@ -77,6 +56,9 @@ kvstore::Range PageRead::request() const {
 
 bool PageRead::take(ReadResult& result) {
     const bool is_last = counting_ ? take_count(result) : take_page(result);
+    if (stale_ && !result.replicas.empty()) {
+        stale_->from = result.replicas.front();  // another replica may not have this one's revision yet
+    }
     if (is_last && pinned_ && result.ok) {
         result.revision = pinned_->revision;
         result.hlc = pinned_->hlc;
@@ -139,19 +121,46 @@ void PageRead::choose_middle() {
     }
 }
 
-void read_page(Client& client, kvstore::Range range, Client::OnRead done, const CallOptions& call) {
-    drive_page_read(client, PageRead(std::move(range)), std::move(done), call);
+void read_page(Client& client, PageRead read, Client::OnRead done, const CallOptions& call) {
+    kvstore::Range request = read.request();
+    const bool is_ordered = read.is_ordered();
+    const std::optional<StaleSource> stale = read.stale();
+    auto take = [&client, read = std::move(read), done = std::move(done), call](const ReadResult& got) mutable {
+        if (read.is_final(got)) {
+            return done(got);  // A page can have megabytes, so it is not copied.
+        }
+        ReadResult result = got;
+        if (read.take(result)) {
+            return done(result);
+        }
+        read_page(client, std::move(read), std::move(done), call);
+    };
+    if (stale) {
+        client.read_stale(std::move(request), std::move(take), stale->from, call);
+    } else if (is_ordered) {
+        client.read_in_order(std::move(request), std::move(take), call);
+    } else {
+        client.read(std::move(request), std::move(take), call);
+    }
 }
 
-ReadResult read_page_sync(Client& client, kvstore::Range range) {
-    PageRead read(std::move(range));
+void read_page(Client& client, kvstore::Range range, Client::OnRead done, const CallOptions& call) {
+    read_page(client, PageRead(std::move(range)), std::move(done), call);
+}
+
+ReadResult read_page_sync(Client& client, PageRead read, const CallOptions& call) {
     while (true) {
-        ReadResult result =
-            read.is_ordered() ? client.read_in_order_sync(read.request()) : client.read_sync(read.request());
+        ReadResult result = read.stale()        ? client.read_stale_sync(read.request(), read.stale()->from, call)
+                            : read.is_ordered() ? client.read_in_order_sync(read.request(), call)
+                                                : client.read_sync(read.request(), call);
         if (read.take(result)) {
             return result;
         }
     }
+}
+
+ReadResult read_page_sync(Client& client, kvstore::Range range) {
+    return read_page_sync(client, PageRead(std::move(range)), {});
 }
 
 }  // namespace loyal::client

@@ -12,7 +12,7 @@
 
 #include <optional>
 
-#include "client/client.h"
+#include "client/recipes/range_pages.h"
 
 namespace loyal::client {
 
@@ -20,12 +20,14 @@ namespace loyal::client {
 // long run of deleted keys, that is a single read.
 class PageRead {
  public:
-    // If `in_order` is true, the first read goes through consensus.
-    explicit PageRead(kvstore::Range range, bool in_order = false) : range_(std::move(range)), in_order_(in_order) {}
+    // If `in_order` is true, the first read goes through consensus. With `stale`, all reads go to one replica.
+    explicit PageRead(kvstore::Range range, bool in_order = false, std::optional<StaleSource> stale = std::nullopt)
+        : range_(std::move(range)), in_order_(in_order), stale_(stale) {}
 
     // request() returns the next read to perform. is_ordered() returns true if that read must go through consensus.
     [[nodiscard]] kvstore::Range request() const;
     [[nodiscard]] bool is_ordered() const { return in_order_; }
+    [[nodiscard]] const std::optional<StaleSource>& stale() const { return stale_; }
     // Processes the response to the last read that request() returned. Returns false if another read is needed, and
     // true if `result` now holds the page or the final failure. A page that takes several reads is read at one fixed
     // revision, and `result` then reports that revision and its timestamp.
@@ -47,6 +49,7 @@ class PageRead {
 
     kvstore::Range range_;
     bool in_order_;
+    std::optional<StaleSource> stale_;
     bool counting_ = false;
     int futile_counts_ = 0;
     // Number of reads so far that found only deleted keys and had to stop before the end of the range.
@@ -60,7 +63,9 @@ class PageRead {
 
 // Like Client::read and Client::read_sync, but they also skip runs of deleted keys that are too long for one read to
 // scan. `call` applies to each underlying read.
+void read_page(Client& client, PageRead read, Client::OnRead done, const CallOptions& call);
 void read_page(Client& client, kvstore::Range range, Client::OnRead done, const CallOptions& call = {});
+[[nodiscard]] ReadResult read_page_sync(Client& client, PageRead read, const CallOptions& call);
 [[nodiscard]] ReadResult read_page_sync(Client& client, kvstore::Range range);
 
 }  // namespace loyal::client

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "client/encryption/system_values.h"
-#include "client/recipes/page_read.h"
 #include "client/recipes/range_pages.h"
 #include "crypto/encrypted_value.h"
 
@@ -22,32 +21,16 @@ class Reencryption {
 
     // The pages are not read at one revision, because the rewrites could push that revision out of the history.
     [[nodiscard]] Answer<void> visit_prefix(const Bytes& prefix) {
-        kvstore::Range range{prefix, kvstore::end_of_prefix(prefix)};
-        while (true) {
-            const ReadResult page = read(range);
-            TRY(answer_to(page));
-            TRY(visit(page.range.items));
-            if (!page.range.more || page.range.items.empty()) {
-                return {};
-            }
-            continue_behind(range, page.range.items.back().key);
-            if (range.begin.empty()) {
-                return {};  // No greater key is possible.
-            }
+        const kvstore::Range range{prefix, kvstore::end_of_prefix(prefix)};
+        for (const Answer<ReadResult>& page : RangePages(client_, range, 0, {}, call_, PageRevisions::latest)) {
+            TRY(page ? visit(page->range.items) : tl::unexpected(page.error()));
         }
+        return {};
     }
     [[nodiscard]] const ReencryptReport& report() const { return report_; }
 
  private:
     static constexpr int attempts_max = 10;
-
-    [[nodiscard]] ReadResult read(const kvstore::Range& range) {
-        const auto promise = std::make_shared<std::promise<ReadResult>>();
-        auto page = promise->get_future();
-        read_page(
-            client_, range, [promise](const ReadResult& result) { promise->set_value(result); }, call_);
-        return page.get();
-    }
 
     // Returns the new ciphertext of `item`, or nullopt if it needs none.
     [[nodiscard]] Result<std::optional<Bytes>> replacement_for(const kvstore::Item& item) const {
@@ -113,7 +96,7 @@ class Reencryption {
                 }
                 continue;
             }
-            const ReadResult changed = read({item->key});
+            const ReadResult changed = client_.read_sync(kvstore::Range{item->key}, call_);
             TRY(answer_to(changed));
             TRY(visit(changed.range.items, attempt + 1));
         }

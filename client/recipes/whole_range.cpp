@@ -2,8 +2,7 @@
 
 #include <algorithm>
 
-#include "client/recipes/page_read.h"
-#include "client/recipes/range_pages.h"
+#include "client/recipes/range_reader.h"
 #include "kvstore/operation/selector.h"
 
 namespace loyal::client {
@@ -16,6 +15,7 @@ tl::unexpected<Failure> whole_too_large() {
         "the result is larger than " + std::to_string(whole_bytes_max >> 20U) + " MiB; read the range page by page"});
 }
 
+// Passes the keys of several ranges through a Selector, which filters and sorts them.
 class Gathering : public std::enable_shared_from_this<Gathering> {
  public:
     using Done = std::function<void(Answer<kvstore::RangeResult>)>;
@@ -35,17 +35,20 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
         if (sources_.empty() || (selector_.has_more() && range_.limit == 0)) {
             return finish();
         }
-        kvstore::Range& page = sources_.back().keys;
-        page.selection.reset();
-        page.limit = 0;
-        page.reverse = range_.reverse;
-        page.keys_only = range_.count_only || (range_.keys_only && order_ != kvstore::SortBy::value);
         // If keys arrive in the requested order, those beyond the limit only need to be counted.
         const bool is_past_limit = is_first_source_ && order_ == kvstore::SortBy::key && selector_.has_more();
-        page.count_only = sources_.back().without.empty() && (range_.count_only || is_past_limit);
-        const auto read = [self = shared_from_this(), page] {
-            read_page(
-                self->client_, page, [self](const ReadResult& result) { self->take(result); }, self->call_);
+        const bool counts = sources_.back().without.empty() && (range_.count_only || is_past_limit);
+        if (!reader_ || reader_->rest().count_only != counts) {
+            kvstore::Range keys = reader_ ? reader_->rest() : sources_.back().keys;
+            keys.selection.reset();
+            keys.limit = 0;
+            keys.reverse = range_.reverse;
+            keys.keys_only = range_.count_only || (range_.keys_only && order_ != kvstore::SortBy::value);
+            keys.count_only = counts;
+            reader_ = std::make_shared<RangeReader>(client_, std::move(keys), call_);
+        }
+        const auto read = [self = shared_from_this()] {
+            self->reader_->next([self](const ReadResult& page) { self->take(page); });
         };
         gate_ ? gate_(range_.limit == 0 ? bytes_ : std::min(bytes_, range_.limit * largest_item_), read) : read();
     }
@@ -55,13 +58,14 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
         if (const Answer<void> answer = answer_to(page); !answer) {
             return done_(tl::unexpected(answer.error()));
         }
-        RangeSource& source = sources_.back();
-        counted_ += source.keys.count_only ? page.range.count : 0;
+        const RangeSource& source = sources_.back();
+        const bool is_count = reader_->rest().count_only;
+        counted_ += is_count ? page.range.count : 0;
         for (kvstore::Item item : page.range.items) {
             const auto has_it = [&](const kvstore::Range& keys) {
                 return kvstore::covers(keys.begin, keys.end, item.key);
             };
-            if (!source.keys.count_only && std::none_of(source.without.begin(), source.without.end(), has_it)) {
+            if (!is_count && std::none_of(source.without.begin(), source.without.end(), has_it)) {
                 const Bytes value = std::exchange(item.value, {});
                 const std::size_t bytes = sizeof(item) + item.key.size() + value.size();
                 bytes_ = std::min(bytes_ + bytes, whole_bytes_max);
@@ -69,9 +73,8 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
                 selector_.add(std::move(item), value);
             }
         }
-        if (page.range.more && !page.range.items.empty()) {
-            continue_behind(source.keys, page.range.items.back().key);
-        } else {
+        if (reader_->is_done()) {
+            reader_.reset();
             sources_.pop_back();
             is_first_source_ = false;
         }
@@ -93,6 +96,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
     const kvstore::SortBy order_;
     kvstore::Selector selector_;
     std::vector<RangeSource> sources_;
+    std::shared_ptr<RangeReader> reader_;  // Reads the last source.
     Done done_;
     CallOptions call_;
     PageGate gate_;
@@ -101,53 +105,110 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
     bool is_first_source_ = true;
 };
 
-// Returns true if the result of `range` is the page `first`, followed by the keys after it. A read at a time
-// in the future has no fixed revision, so its first count could become outdated.
+// Returns true if the result of `range` is the page `first`, followed by the keys after it.
 bool can_continue(const kvstore::Range& range, const kvstore::RangeResult& first) {
     const auto holds_all = [](const kvstore::Revisions& filter) {
         return filter.hold(kvstore::Revision(0)) && filter.hold(kvstore::Revision(UINT64_MAX));
     };
     const auto& selection = range.selection;
-    return range.end && !range.at && !range.count_only && !first.items.empty() &&
+    return range.end && !range.count_only && !first.items.empty() &&
            (!selection || (first.total && selection->order == kvstore::SortBy::key && holds_all(selection->created) &&
                            holds_all(selection->modified)));
 }
 
-// A range whose pages are appended to each other.
-struct Listing {
-    Client& client;
-    kvstore::Range rest;  // The keys that have not been read, at a fixed revision.
-    WholeRange whole;
-    std::function<void(Answer<WholeRange>)> done;
-    CallOptions call;
-    PageGate gate;
-    std::size_t bytes = 0;
-};
+// Appends the pages of a range to each other, or hands the range to a Gathering if they are not in the requested order.
+class WholeRead : public std::enable_shared_from_this<WholeRead> {
+ public:
+    using Done = std::function<void(Answer<WholeRange>)>;
 
-void append_page(const std::shared_ptr<Listing>& list, const kvstore::RangeResult& page) {
-    kvstore::RangeResult& all = list->whole.range;
-    for (const kvstore::Item& item : page.items) {
-        list->bytes += kvstore::item_bytes(item.key, item.value);
+    WholeRead(Client& client, kvstore::Range range, Done done, CallOptions call, PageGate gate)
+        : client_(client),
+          range_(std::move(range)),
+          done_(std::move(done)),
+          call_(std::move(call)),
+          gate_(std::move(gate)),
+          reader_(std::make_shared<RangeReader>(client_, range_, call_)) {}
+
+    void read() {
+        reader_->next([self = shared_from_this()](const ReadResult& page) { self->take(page); });
     }
-    if (list->bytes > whole_bytes_max) {
-        return list->done(whole_too_large());
+
+ private:
+    void read_when_permitted() {
+        const std::size_t memory = bytes_ + (whole_ ? whole_->range.items.size() * sizeof(kvstore::Item) : 0);
+        gate_ ? gate_(memory, [self = shared_from_this()] { self->read(); }) : read();
     }
-    all.items.insert(all.items.end(), page.items.begin(), page.items.end());
-    if (is_whole(list->rest, page) || page.items.empty()) {
+
+    void take(const ReadResult& page) {
+        if (const Answer<void> answer = answer_to(page); !answer) {
+            return fail(answer.error());
+        }
+        if (!whole_ && is_whole(range_, page.range)) {
+            WholeRange whole{page.range, page.revision};
+            whole.range.total = page.range.total.value_or(page.range.count);
+            return done_(std::move(whole));
+        }
+        if (!whole_ && !can_continue(range_, page.range)) {
+            return select(page.revision);
+        }
+        if (!whole_) {
+            whole_ = WholeRange{{.items = {}, .total = page.range.total}, page.revision};
+        }
+        append(page.range.items);
+    }
+
+    void append(const std::vector<kvstore::Item>& items) {
+        for (const kvstore::Item& item : items) {
+            bytes_ += kvstore::item_bytes(item.key, item.value);
+        }
+        if (bytes_ > whole_bytes_max) {
+            return done_(whole_too_large());
+        }
+        kvstore::RangeResult& all = whole_->range;
+        all.items.insert(all.items.end(), items.begin(), items.end());
+        if (!reader_->is_done()) {
+            return read_when_permitted();
+        }
         all.count = all.items.size();
         all.total = all.total.value_or(all.count);
         all.more = all.count < *all.total;
-        return list->done(std::move(list->whole));
+        done_(std::move(*whole_));
     }
-    list->rest.limit -= list->rest.limit == 0 ? 0 : static_cast<std::uint32_t>(page.items.size());
-    continue_behind(list->rest, page.items.back().key);
-    const auto take = [list](const ReadResult& next) {
-        const Answer<void> answer = answer_to(next);
-        answer ? append_page(list, next.range) : list->done(tl::unexpected(answer.error()));
-    };
-    const auto read = [list, take] { read_page(list->client, list->rest, take, list->call); };
-    list->gate ? list->gate(list->bytes + all.items.size() * sizeof(kvstore::Item), read) : read();
-}
+
+    void select(kvstore::Revision store_revision) {
+        RangeSource source{range_};
+        source.keys.revision = reader_->rest().revision;
+        source.keys.at = reader_->rest().at;
+        auto gathered = [self = shared_from_this(), store_revision](Answer<kvstore::RangeResult> all) {
+            all ? self->done_(WholeRange{std::move(*all), store_revision}) : self->fail(all.error());
+        };
+        gather_paced(client_, range_, {std::move(source)}, std::move(gathered), call_, gate_);
+    }
+
+    // The caller has received nothing yet, so a read of the current state survives a compaction by starting again.
+    void fail(Failure failure) {
+        if (reader_->starts_again(failure.status)) {
+            whole_.reset();
+            bytes_ = 0;
+            return read_when_permitted();
+        }
+        if (failure.status == kvstore::Status::compacted && !range_.revision && !range_.at) {
+            failure = {Verdict::not_applied, kvstore::Status::ok,
+                       "a compaction interrupted each attempt to read the range at one revision; compact less often, "
+                       "keep more revisions, or read a smaller range"};
+        }
+        done_(tl::unexpected(std::move(failure)));
+    }
+
+    Client& client_;
+    const kvstore::Range range_;
+    const Done done_;
+    const CallOptions call_;
+    const PageGate gate_;
+    const std::shared_ptr<RangeReader> reader_;
+    std::optional<WholeRange> whole_;  // The pages so far.
+    std::size_t bytes_ = 0;
+};
 
 }  // namespace
 
@@ -179,35 +240,7 @@ void read_whole_paced(Client& client, kvstore::Range range, std::function<void(A
         range.selection.emplace();  // A selection returns the total count, and is rejected for a history query.
     }
     call.exact_revision = true;
-    auto take = [&client, range, call, gate = std::move(gate), done = std::move(done)](const ReadResult& first) {
-        if (const Answer<void> answer = answer_to(first); !answer) {
-            return done(tl::unexpected(answer.error()));
-        }
-        if (is_whole(range, first.range)) {
-            WholeRange whole{first.range, first.revision};
-            whole.range.total = first.range.total.value_or(first.range.count);
-            return done(std::move(whole));
-        }
-        RangeSource source{range};
-        if (!range.revision && !range.at) {
-            source.keys.revision = first.revision;
-        }
-        if (can_continue(range, first.range)) {
-            const auto list =
-                std::make_shared<Listing>(Listing{client, source.keys, {{}, first.revision}, done, call, gate});
-            list->rest.selection.reset();
-            list->call.exact_revision = false;
-            list->whole.range.total = first.range.total;
-            return append_page(list, first.range);
-        }
-        const auto gathered = [done, revision = first.revision](Answer<kvstore::RangeResult> result) {
-            done(std::move(result).map([&](kvstore::RangeResult&& all) {
-                return WholeRange{std::move(all), revision};
-            }));
-        };
-        gather_paced(client, range, {std::move(source)}, gathered, call, gate);
-    };
-    read_page(client, std::move(range), std::move(take), call);
+    std::make_shared<WholeRead>(client, std::move(range), std::move(done), std::move(call), std::move(gate))->read();
 }
 
 }  // namespace loyal::client

@@ -22,7 +22,8 @@ struct WholeRange {
     [[nodiscard]] bool undecryptable() const { return holds_placeholder(range); }
 };
 // Reads all pages of `range` at one revision and passes the combined result to `done`. The range's limit may exceed the
-// page size. History queries are not supported.
+// page size. A read of the current state starts again if its revision is compacted, and fails as Verdict::not_applied
+// if that keeps happening. History queries are not supported.
 void read_whole(Client& client, kvstore::Range range, std::function<void(Answer<WholeRange>)> done,
                 CallOptions call = {});
 

@@ -1,7 +1,7 @@
 // Implements etcd's Hash and HashKV methods, which operators use to check that endpoints serve the same data. The hash
 // covers the keys, values and metadata at one revision. It can be compared between gateways, but not with etcd's.
 #include "base/big_endian.h"
-#include "client/recipes/page_read.h"
+#include "client/recipes/range_reader.h"
 #include "crypto/canonical.h"
 #include "gateway/etcd/services.h"
 
@@ -13,15 +13,13 @@ namespace {
 struct StoreHash {
     Backend& backend;
     CallPtr call;
-    kvstore::Range rest;  // The keys that are not hashed yet, at the revision to hash.
+    std::shared_ptr<client::RangeReader> reader;
     etcd::HashResponse response;
     crypto::Digest digest{};
 
     void read() && {
-        const kvstore::Range page = rest;
-        client::CallOptions options = Backend::options_of(*call);
-        options.raw_values = true;  // The hash must not depend on the gateway's keyring.
-        client::read_page(backend.client(), page, backend.back<client::ReadResult>(std::move(*this)), options);
+        const auto pages = reader;
+        pages->next(backend.back<client::ReadResult>(std::move(*this)));
     }
     void operator()(const client::ReadResult& page) {
         if (!backend.goes_on(*call, client::answer_to(page))) {
@@ -33,11 +31,8 @@ struct StoreHash {
             entry.number(item.revision.value).number(item.version).number(item.lease.value);
             digest = crypto::digest_of("etcd-hash", entry.take());
         }
-        if (page.range.more && !page.range.items.empty()) {
-            rest.begin = kvstore::key_after(page.range.items.back().key);
-            if (!rest.begin.empty()) {
-                return std::move(*this).read();
-            }
+        if (!reader->is_done()) {
+            return std::move(*this).read();
         }
         response.set_hash(read_big_endian<std::uint32_t>(crypto::digest_of("etcd-hash", digest.view()).view()));
         backend.finish(*call, response);
@@ -59,7 +54,10 @@ Reply<void> serve_hash(Backend& backend, const CallPtr& call, const etcd::HashRe
         everything.set_key(std::string(1, 0));
         everything.set_range_end(everything.key());
         everything.set_revision(wanted > 0 ? wanted : outer(read.revision));
-        StoreHash{backend, call, *translate(everything), std::move(response)}.read();
+        client::CallOptions options = Backend::options_of(*call);
+        options.raw_values = true;  // The hash must not depend on the gateway's keyring.
+        auto reader = std::make_shared<client::RangeReader>(backend.client(), *translate(everything), options);
+        StoreHash{backend, call, std::move(reader), std::move(response)}.read();
     };
     backend.start(Backend::Access::read, call, {0, limits::range_bytes_max / 2}, [&backend, call, done] {
         backend.client().read(kvstore::Range{.begin = {0}, .count_only = true, .at = consensus::Hlc()},
