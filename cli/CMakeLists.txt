@@ -9,7 +9,8 @@ list(APPEND core_sources command.cpp
     cluster/gateway_control.cpp cluster/init_options.cpp cluster/log_view.cpp cluster/peer_status.cpp
     cluster/policy_settings.cpp cluster/policy_text.cpp cluster/replica_control.cpp cluster/share_status.cpp
     cluster/status_command.cpp cluster/status_report.cpp cluster/upgrade_status.cpp
-    data/dialect_options.cpp data/export_command.cpp data/export_file.cpp data/get_command.cpp data/import_command.cpp
+    data/dialect_options.cpp data/export_command.cpp data/export_file.cpp data/export_revision.cpp
+    data/get_command.cpp data/import_command.cpp
     data/import_state.cpp data/item_text.cpp data/key_range.cpp data/proof_commands.cpp data/replica_responses.cpp
     data/restore_note.cpp data/transfer_progress.cpp data/write_commands.cpp data/write_pipeline.cpp
     experiment/fault_command.cpp experiment/fault_warning.cpp experiment/operator.cpp)

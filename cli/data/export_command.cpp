@@ -1,13 +1,15 @@
-// `loyal export`: writes all keys and values, or those under a prefix, in key order and in a format that `loyal import`
-// reads. The output goes to standard output or to a file. An interrupted export to a file can be resumed
-// (cli/data/export_file.h).
+// `loyal export`: writes a snapshot of all keys and values, or of those under a prefix, in key order and in a format
+// that `loyal import` reads. The output goes to standard output or to a file. An interrupted export to a file can be
+// resumed (cli/data/export_file.h, cli/data/export_revision.h).
 #include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
 #include <cstring>
+#include <functional>
 #include <map>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include <fmt/format.h>
@@ -18,6 +20,7 @@
 #include "cli/command.h"
 #include "cli/data/dialect_options.h"
 #include "cli/data/export_file.h"
+#include "cli/data/export_revision.h"
 #include "cli/data/transfer_progress.h"
 #include "cli/data/undecryptable_values.h"
 #include "cli/formats/csv_record.h"
@@ -43,6 +46,7 @@ constexpr std::uint64_t page_timeout_ms = 30'000;  // generous, because an incom
 struct ExportOptions {
     std::string path;  // empty: standard output
     bool resume = false;
+    bool no_snapshot = false;
     std::string prefix;
     std::string revision;  // empty: the current state
     std::optional<FileFormat> format;
@@ -53,7 +57,8 @@ struct ExportOptions {
 // The destination of the exported records: a file or standard output.
 class Sink {
  public:
-    [[nodiscard]] static Answer<Sink> open(const ExportOptions& options, FileFormat format, const Bytes& prefix) {
+    [[nodiscard]] static Answer<Sink> open(const ExportOptions& options, FileFormat format, const Bytes& prefix,
+                                           const ExportRevision& saved) {
         Sink sink;
         if (options.path.empty()) {
             return sink;
@@ -61,6 +66,7 @@ class Sink {
         ExportFile file =
             TRY(options.resume ? ExportFile::resume(options.path, format, prefix) : ExportFile::create(options.path));
         sink.file_.emplace(std::move(file));
+        sink.saved_.emplace(saved);
         sink.new_path_ = options.resume ? "" : options.path;
         return sink;
     }
@@ -78,26 +84,32 @@ class Sink {
                           : refuse(Exit::internal, "io",
                                    fmt::format("cannot write to standard output: {}", std::strerror(error)));
     }
+    // Keeps the revision beside the file, or removes it if `revision` is nullopt.
+    [[nodiscard]] Answer<void> keep(std::optional<kvstore::Revision> revision) const {
+        return saved_ ? saved_->save(revision) : Answer<void>();
+    }
     [[nodiscard]] Answer<void> sync() { return file_ ? file_->sync() : Answer<void>(); }
     [[nodiscard]] std::uint64_t records_before() const { return file_ ? file_->records_before() : 0; }
     [[nodiscard]] std::optional<Bytes> last_key() const { return file_ ? file_->last_key() : std::nullopt; }
     [[nodiscard]] bool began_empty() const { return !file_ || file_->began_empty(); }
     [[nodiscard]] bool is_file() const { return file_.has_value(); }
     // Deletes the file, unless it was opened with --resume. Returns true if it did.
-    [[nodiscard]] bool remove_new_file() const { return !new_path_.empty() && ::unlink(new_path_.c_str()) == 0; }
+    [[nodiscard]] bool remove_new_file() const {
+        return !new_path_.empty() && ::unlink(new_path_.c_str()) == 0 && keep(std::nullopt).has_value();
+    }
 
  private:
     std::optional<ExportFile> file_;
+    std::optional<ExportRevision> saved_;
     std::string new_path_;
 };
 
 struct Exported {
     std::uint64_t records = 0;  // records written by this run
     std::uint64_t bytes = 0;
-    std::optional<kvstore::Revision> first;
-    kvstore::Revision last;
-    std::uint64_t marked = 0;       // records with a CSV cell that differs from the stored bytes
-    std::uint64_t system_keys = 0;  // keys of rules, proposals and journals that were left out
+    std::optional<kvstore::Revision> revision;  // absent with --no-snapshot
+    std::uint64_t marked = 0;                   // records with a CSV cell that differs from the stored bytes
+    std::uint64_t system_keys = 0;              // keys of rules, proposals and journals that were left out
 };
 
 // Reads a key range page by page and writes it to the sink, until the range is exhausted or an error occurs.
@@ -113,22 +125,22 @@ class Exporter {
         }
     }
 
-    [[nodiscard]] Answer<Exported> run(kvstore::Range range, bool with_system_keys) {
+    [[nodiscard]] Answer<Exported> run(const kvstore::Range& range, client::PageRevisions revisions,
+                                       bool with_system_keys) {
         with_system_keys_ = with_system_keys;
-        revision_ = range.revision;
         count(range);
         Exported exported;
-        for (bool more = true; more;) {
-            const client::ReadResult page = client::read_page_sync(client_, range);
-            if (const Answer<void> answer = stop_ != nullptr && *stop_ ? interrupted() : check_result(page); !answer) {
-                return incomplete(answer.error(), exported);
+        client::RangePages pages(client_, range, 0, std::nullopt, {}, revisions);
+        for (const client::Answer<client::ReadResult>& page : pages) {
+            if (stop_ != nullptr && *stop_) {
+                return incomplete({Exit::negative, "interrupted", "interrupted by a signal"}, exported);
             }
-            if (const Answer<void> written = take(page, exported); !written) {
+            if (!page) {
+                return incomplete(read_failure(page.error()), exported);
+            }
+            exported.revision = pages.revision();
+            if (const Answer<void> written = take(*page, exported); !written) {
                 return incomplete(written.error(), exported);
-            }
-            more = page.range.more && !page.range.items.empty();
-            if (more) {
-                range.begin = kvstore::key_after(page.range.items.back().key);
             }
             if (progress_.due()) {
                 progress_.show(transfer_text(progress_of(exported)));
@@ -138,6 +150,7 @@ class Exporter {
         if (const Answer<void> synced = sink_.append(closing).and_then([this] { return sink_.sync(); }); !synced) {
             return incomplete(synced.error(), exported);
         }
+        TRY(sink_.keep(std::nullopt));
         return exported;
     }
 
@@ -157,7 +170,7 @@ class Exporter {
 
     // Returns true for a key that the replicas maintain. A client may have written a key with such a name, so the
     // function checks the version's `seal_system` flag, which only a history read returns.
-    [[nodiscard]] Answer<bool> omits(const kvstore::Item& item) {
+    [[nodiscard]] Answer<bool> omits(const kvstore::Item& item, std::optional<kvstore::Revision> revision) {
         if (with_system_keys_ || !client::has_system_key_form(item.key)) {
             return false;
         }
@@ -170,9 +183,9 @@ class Exporter {
         // Read two versions, because the key may have been deleted since the page was read.
         kvstore::Range history{
             .begin = item.key, .limit = 2, .keys_only = true, .history = true, .authors = true, .seals = true};
-        history.revision = revision_;
+        history.revision = revision;
         const client::ReadResult versions = client_.read_sync(history);
-        TRY(check_result(versions));
+        TRY(client::answer_to(versions).map_error(std::bind_front(&Exporter::read_failure, this)));
         return std::ranges::any_of(versions.range.items, [&item](const kvstore::Item& version) {
             return version.revision >= item.revision && version.seal.has(kvstore::seal_system);
         });
@@ -181,11 +194,13 @@ class Exporter {
     [[nodiscard]] Answer<void> take(const client::ReadResult& page, Exported& exported) {
         std::string text;
         std::vector<Record> records;
-        if (!exported.first && sink_.began_empty() && !export_opening(format_).empty()) {
+        const bool is_first = !std::exchange(has_begun_, true);
+        TRY(is_first ? sink_.keep(exported.revision) : Answer<void>());
+        if (is_first && sink_.began_empty() && !export_opening(format_).empty()) {
             text.append(export_opening(format_)).push_back('\n');
         }
         for (const kvstore::Item& item : page.range.items) {
-            const bool is_omitted = TRY(omits(item));
+            const bool is_omitted = TRY(omits(item, exported.revision));
             if (is_omitted) {
                 ++exported.system_keys;
                 continue;
@@ -199,16 +214,22 @@ class Exporter {
             records.push_back({item.key, item.value});
         }
         text += export_entries(records, format_, sink_.records_before() + exported.records == 0, page.range.more);
-        exported.first = exported.first.value_or(page.revision);
-        exported.last = page.revision;
         TRY(sink_.append(text));
         exported.records += records.size();
         exported.bytes += text.size();
         return {};
     }
 
-    [[nodiscard]] static Answer<void> interrupted() {
-        return refuse(Exit::negative, "interrupted", "interrupted by a signal");
+    [[nodiscard]] Failure read_failure(const client::Failure& failure) {
+        is_compacted_ = failure.status == kvstore::Status::compacted;
+        if (!is_compacted_) {
+            return failure_of_read(failure);
+        }
+        return {Exit::negative, "compacted",
+                fmt::format("the revision of its snapshot has been compacted; start a new export while the cluster "
+                            "keeps more revisions (history_revisions), or give {}--no-snapshot to export each page at "
+                            "the latest revision",
+                            sink_.is_file() ? "--resume " : "")};
     }
 
     [[nodiscard]] tl::unexpected<Failure> incomplete(Failure failure, const Exported& exported) {
@@ -219,9 +240,10 @@ class Exporter {
         if (sink_.is_file()) {
             (void)sink_.sync();  // keep the records written so far
         }
-        failure.message = fmt::format("the export is incomplete; it stopped after {} records: {}{}",
-                                      sink_.records_before() + exported.records, failure.message,
-                                      sink_.is_file() ? "; run the same command with --resume to continue" : "");
+        failure.message =
+            fmt::format("the export is incomplete; it stopped after {} records: {}{}",
+                        sink_.records_before() + exported.records, failure.message,
+                        sink_.is_file() && !is_compacted_ ? "; run the same command with --resume to continue" : "");
         return tl::unexpected(std::move(failure));
     }
 
@@ -242,25 +264,13 @@ class Exporter {
     LeasedKeys leased_;
     UndecryptableValues& undecryptable_;
     bool with_system_keys_ = false;
-    std::optional<kvstore::Revision> revision_;
+    bool has_begun_ = false;
+    bool is_compacted_ = false;
     const std::atomic<bool>* stop_ = nullptr;
     std::optional<std::uint64_t> all_;
     ProgressLine progress_;
     std::chrono::steady_clock::time_point begin_ = std::chrono::steady_clock::now();
 };
-
-void note_moments(const Exported& exported, std::uint64_t records_before, bool has_revision) {
-    if (records_before > 0) {
-        print_error(fmt::format(
-            "note: the first {} records come from an earlier run, so the export is not a point-in-time snapshot{}\n",
-            records_before, has_revision ? " unless that run had the same --rev" : ""));
-    } else if (!has_revision && exported.first && *exported.first != exported.last) {
-        print_error(
-            fmt::format("note: the store changed during the export (revisions {} to {}), so the export is not a "
-                        "point-in-time snapshot\n",
-                        exported.first->value, exported.last.value));
-    }
-}
 
 void note_reading(const Exported& exported, const std::string& path, FileFormat format) {
     if (exported.system_keys > 0) {
@@ -307,9 +317,13 @@ Answer<Exit> export_records(const Globals& globals, ExportOptions options) {
         kvstore::Range first = range;
         first.limit = 1;
         first.keys_only = true;
-        TRY(check_result(connection.client->read_sync(first)));
+        TRY(check_result(client::read_page_sync(*connection.client, first)));
     }
-    Sink sink = TRY(Sink::open(options, format, prefix));
+    const ExportRevision saved(options.path, to_hex(connection.client->cluster().cluster_id.view()));
+    if (options.resume && !options.no_snapshot) {
+        range.revision = TRY(saved.to_resume(range.revision));
+    }
+    Sink sink = TRY(Sink::open(options, format, prefix, saved));
     if (const std::optional<Bytes> last = sink.last_key()) {
         range.begin = kvstore::key_after(*last);
         if (range.begin.empty()) {
@@ -317,15 +331,16 @@ Answer<Exit> export_records(const Globals& globals, ExportOptions options) {
         }
     }
     UndecryptableValues undecryptable(globals);
+    const auto revisions = options.no_snapshot ? client::PageRevisions::latest : client::PageRevisions::same;
     const Exported exported = TRY(Exporter(*connection.client, sink, format, options.leased, undecryptable)
-                                      .run(range, kvstore::is_system_key(prefix)));
-    note_moments(exported, sink.records_before(), range.revision.has_value());
+                                      .run(range, revisions, kvstore::is_system_key(prefix)));
     note_reading(exported, options.path, format);
     TRY(undecryptable.check());
     if (sink.is_file() && globals.format == OutputFormat::json) {
         print_json(Json{{"file", options.path},
                         {"records", sink.records_before() + exported.records},
-                        {"records_before", sink.records_before()}});
+                        {"records_before", sink.records_before()},
+                        {"revision", exported.revision ? Json(exported.revision->value) : Json()}});
     } else if (sink.is_file()) {
         print(fmt::format("{}: {} records{}\n", options.path, sink.records_before() + exported.records,
                           sink.records_before() == 0 ? "" : fmt::format(", {} of them new", exported.records)));
@@ -337,24 +352,30 @@ Answer<Exit> export_records(const Globals& globals, ExportOptions options) {
 
 void add_export_command(CLI::App& app, CommandContext& context) {
     auto options = std::make_shared<ExportOptions>();
-    CLI::App* command = add_command(app, "export",
-                                    "Export keys and values to a file\n"
-                                    "The keys are in order, in a format that `loyal import` reads",
-                                    "loyal export > all.tsv\n  loyal export --prefix users/ --format jsonl\n"
-                                    "  loyal export all.csv\n  loyal export all.jsonl --resume");
+    CLI::App* command =
+        add_command(app, "export",
+                    "Export keys and values to a file\n"
+                    "The keys are in order and from a single revision, in a format that `loyal import` reads",
+                    "loyal export > all.tsv\n  loyal export --prefix users/ --format jsonl\n"
+                    "  loyal export all.csv\n  loyal export all.jsonl --resume");
     command
         ->add_option("file", options->path,
                      "Output file, which must not exist unless --resume is given (default: -, standard output)")
         ->check(standard_stream());
-    command->add_flag("--resume", options->resume,
-                      "Continue an interrupted export after the last complete record in the file");
+    command->add_flag(
+        "--resume", options->resume,
+        "Continue an interrupted export at the same revision, after the last complete record in the file");
     command->add_option("--prefix", options->prefix,
                         "Export only the keys with this prefix (default: all keys except rules and proposals)");
     command
         ->add_option("--rev", options->revision,
-                     "Export the keys as they were at this revision, which must not be compacted (default: the latest "
-                     "values, read page by page)")
+                     "Export the keys as they were at this revision, which must not be compacted (default: the latest)")
         ->type_name("R");
+    command
+        ->add_flag("--no-snapshot", options->no_snapshot,
+                   "Read each page at the latest revision. Compaction cannot interrupt such an export, but it may "
+                   "hold only part of a transaction")
+        ->excludes("--rev");
     command
         ->add_option("--format", options->format,
                      "Output format (default: the file's extension; jsonl for standard output with -w json; "
