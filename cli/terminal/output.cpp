@@ -34,8 +34,9 @@ bool is_utf8(std::string_view text) {
     }
 }
 
+// A column of numbers is padded on the left, so a very long run of digits counts as text.
 bool is_number(const std::string& cell) {
-    return !cell.empty() && std::all_of(cell.begin(), cell.end(), [](char c) {
+    return !cell.empty() && cell.size() <= cell_columns_max && std::all_of(cell.begin(), cell.end(), [](char c) {
         return std::isdigit(static_cast<unsigned char>(c)) != 0 || c == '.' || c == '-' || c == '+';
     });
 }
@@ -126,7 +127,9 @@ std::string table(std::vector<std::vector<std::string>> rows, std::size_t cell_c
         widths.resize(std::max(widths.size(), rows[r].size()), 0);
         numeric.resize(widths.size(), true);
         for (std::size_t c = 0; c < rows[r].size(); ++c) {
-            rows[r][c] = shortened_to_columns(rows[r][c], cell_columns);
+            if (rows[r][c].size() > cell_columns) {
+                rows[r][c] = shortened_to_columns(rows[r][c], cell_columns);
+            }
             widths[c] = std::max(widths[c], columns_of(rows[r][c]));
             numeric[c] = numeric[c] && (r == 0 || is_number(rows[r][c]));
         }
@@ -135,7 +138,8 @@ std::string table(std::vector<std::vector<std::string>> rows, std::size_t cell_c
     for (const auto& row : rows) {
         std::string line;
         for (std::size_t c = 0; c < row.size(); ++c) {
-            const std::string padding(widths[c] - columns_of(row[c]), ' ');
+            const bool is_padded = numeric[c] || c + 1 < row.size();
+            const std::string padding(is_padded ? widths[c] - columns_of(row[c]) : 0, ' ');
             line += (c == 0 ? "" : "  ");
             line += numeric[c] ? padding + row[c] : row[c] + padding;
         }
