@@ -1,6 +1,7 @@
 // `loyal get`: reads one key, a prefix or a range, at the latest revision or at an earlier revision or time.
 #include <map>
 #include <memory>
+#include <utility>
 
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
@@ -83,7 +84,7 @@ Answer<Exit> print_one(const Globals& globals, const GetOptions& options, const 
     return Exit::done;
 }
 
-// Prints each page as it arrives, so that a range of any size needs only one page of memory.
+// Prints each page as it arrives, so that a range of any size needs little memory.
 class RangePrinter {
  public:
     RangePrinter(const GetOptions& options, OutputFormat format) : options_(options), format_(format) {}
@@ -124,15 +125,16 @@ class RangePrinter {
             print(item_table(items, options_.form, options_.keys_only));
             return;
         }
-        for (const kvstore::Item& item : items) {
-            if (format_ == OutputFormat::json) {
-                print((any_ ? "," : "") +
-                      item_json(item, options_.keys_only).dump(-1, ' ', false, Json::error_handler_t::replace));
-            } else {
-                print(item_line(item, options_.form, options_.keys_only) + "\n");
-            }
-            any_ = true;
+        if (format_ != OutputFormat::json) {
+            print(item_lines(items, options_.form, options_.keys_only));
+            return;
         }
+        std::string text;
+        for (const kvstore::Item& item : items) {
+            text += std::exchange(any_, true) ? "," : "";
+            text += item_json(item, options_.keys_only).dump(-1, ' ', false, Json::error_handler_t::replace);
+        }
+        print(text);
     }
 
     const GetOptions& options_;
@@ -232,6 +234,7 @@ Answer<Exit> get(const Globals& globals, const GetOptions& options) {
             TRY(undecryptable.check());
             return Exit::done;
         }
+        page.revision = *pages.store_revision();  // The output describes the store, also with --rev.
         if (!range.end) {
             return print_one(globals, options, page);
         }

@@ -30,13 +30,19 @@ void print_value(const Globals& globals, ByteView value, TextForm form) {
     print(output_is_terminal() || form != TextForm::plain || globals.session != nullptr ? "\n" : "");
 }
 
-std::string item_line(const kvstore::Item& item, TextForm form, bool keys_only) {
-    if (form == TextForm::plain && !output_is_terminal()) {
-        const std::string line = write_record(item.key, item.value, RecordFormat::tsv);
-        return keys_only ? line.substr(0, line.find('\t')) : line;
+std::string item_lines(std::span<const kvstore::Item> items, TextForm form, bool keys_only) {
+    const bool is_tsv = form == TextForm::plain && !output_is_terminal();
+    std::string text;
+    for (const kvstore::Item& item : items) {
+        if (is_tsv) {
+            const std::string line = write_record(item.key, item.value, RecordFormat::tsv);
+            text.append(line, 0, keys_only ? line.find('\t') : line.size());
+        } else {
+            text += listed_key(item.key, form) + (keys_only ? "" : "\t" + listed_value(item.value, form));
+        }
+        text += '\n';
     }
-    const std::string key = listed_key(item.key, form);
-    return keys_only ? key : key + "\t" + listed_value(item.value, form);
+    return text;
 }
 
 std::string item_table(const std::vector<kvstore::Item>& items, TextForm form, bool keys_only) {

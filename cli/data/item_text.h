@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -14,11 +15,11 @@
 namespace loyal::cli {
 
 [[nodiscard]] Json item_json(const kvstore::Item& item, bool keys_only);
-// Formats a key and its value as one TSV line without the trailing newline. Plain text is escaped as in `loyal export`,
-// so the result is a single line whatever bytes the item contains. A terminal gets listed_key() and listed_value().
-[[nodiscard]] std::string item_line(const kvstore::Item& item, TextForm form, bool keys_only);
+// Formats each key and its value as one TSV line. Plain text is escaped as in `loyal export`, so an item takes a single
+// line whatever bytes it contains. A terminal gets listed_key() and listed_value().
+[[nodiscard]] std::string item_lines(std::span<const kvstore::Item> items, TextForm form, bool keys_only);
 [[nodiscard]] std::string item_table(const std::vector<kvstore::Item>& items, TextForm form, bool keys_only);
-// Formats a value without its key, escaped in the same way as in item_line().
+// Formats a value without its key, escaped in the same way as in item_lines().
 [[nodiscard]] std::string value_line(ByteView value, TextForm form);
 // Prints a value. Plain output to a file or pipe is byte for byte, so that a redirect captures exactly the stored
 // value. A newline is added on a terminal, in `loyal shell`, and with --hex or --base64.

@@ -166,9 +166,7 @@ void print_proven_items(const Globals& globals, const std::vector<kvstore::Item>
     } else if (globals.format == OutputFormat::table) {
         print(item_table(items, form, false));
     } else {
-        for (const kvstore::Item& item : items) {
-            print(item_line(item, form, false) + "\n");
-        }
+        print(item_lines(items, form, false));
     }
 }
 

@@ -21,8 +21,10 @@
 #include "cli/data/undecryptable_values.h"
 #include "cli/formats/line_reader.h"
 #include "cli/terminal/bytes_argument.h"
+#include "client/recipes/range_pages.h"
 #include "client/recipes/whole_txn.h"
 #include "kvstore/operation/branches.h"
+#include "kvstore/operation/selector.h"
 
 namespace loyal::cli {
 
@@ -126,9 +128,7 @@ void print_part(const kvstore::TxnPart& part, const kvstore::TxnOperation& reque
         print(fmt::format("{}\n", range->count));
         return;
     }
-    for (const kvstore::Item& item : range->items) {
-        print(item_line(item, form, range_request.keys_only) + "\n");
-    }
+    print(item_lines(range->items, form, range_request.keys_only));
 }
 
 void print_result(const kvstore::TxnResult& result, const kvstore::Txn& txn, TextForm form) {
@@ -156,6 +156,43 @@ bool changed_keys(const kvstore::TxnPart& part) {
     return deleted != nullptr ? deleted->keys > 0 : std::holds_alternative<kvstore::PutDone>(part);
 }
 
+bool is_read(const kvstore::TxnOperation& request) {
+    return std::holds_alternative<kvstore::Range>(request);
+}
+
+// Fails if a branch writes, and its ranges are too large to be printed afterwards. The replicas report any other error.
+Answer<void> check_printable(client::Client& client, const std::vector<kvstore::TxnOperation>& branch) {
+    if (std::ranges::all_of(branch, is_read)) {
+        return {};
+    }
+    std::size_t bytes = 0;
+    for (const kvstore::TxnOperation& request : branch) {
+        const auto* range = std::get_if<kvstore::Range>(&request);
+        if (range == nullptr || !range->end || range->count_only) {
+            continue;
+        }
+        for (const auto& page :
+             client::RangePages(client, *range, 0, {}, {.raw_values = true}, client::PageRevisions::latest)) {
+            if (!page && page.error().verdict == client::Verdict::refused) {
+                break;
+            }
+            if (!page) {
+                return tl::unexpected(failure_of_write(page.error()));
+            }
+            for (const kvstore::Item& item : page->range.items) {
+                bytes += kvstore::item_bytes(item.key, item.value);
+            }
+            if (bytes > client::whole_bytes_max) {
+                return refuse(Exit::negative, "too_large",
+                              fmt::format("the transaction was not applied, because a branch reads more than {} MiB; "
+                                          "add --limit, or read the range with `loyal get`",
+                                          client::whole_bytes_max >> 20U));
+            }
+        }
+    }
+    return {};
+}
+
 // Repeats incomplete reads at the transaction's revision, and rebuilds results that a retry has lost. Without a TxnPath
 // from the replicas, one is derived from the results. A script has no nested transactions.
 Answer<kvstore::TxnResult> complete_results(client::Client& client, const kvstore::Txn& txn, kvstore::TxnResult result,
@@ -172,7 +209,6 @@ Answer<kvstore::TxnResult> complete_results(client::Client& client, const kvstor
     client::make_whole(client, txn, {result, revision},
                        [promise](client::Answer<client::WholeTxn> whole) { promise->set_value(std::move(whole)); });
     client::Answer<client::WholeTxn> whole = future.get();
-    const auto is_read = [](const kvstore::TxnOperation& step) { return std::holds_alternative<kvstore::Range>(step); };
     if (!whole && !result.parts && std::ranges::none_of(branch, is_read)) {
         return result;  // The outcome of the writes is known, even if this client may not read the keys.
     }
@@ -182,6 +218,8 @@ Answer<kvstore::TxnResult> complete_results(client::Client& client, const kvstor
 Answer<Exit> run_txn(const Globals& globals, const TxnOptions& options) {
     kvstore::Txn txn = TRY(read_txn(options));
     Connection connection = TRY(connect(globals, {.shared = true}));
+    TRY(check_printable(*connection.client, txn.then));
+    TRY(check_printable(*connection.client, txn.otherwise));
     txn.want_path = true;
     const client::WriteResult written =
         connection.client->write_sync(txn, write_options(globals, connection.cluster, txn));

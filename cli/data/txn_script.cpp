@@ -384,15 +384,27 @@ Answer<void> TxnScript::add(std::string_view line) {
         }
         return refuse_input(fmt::format("too many {}; the maximum is {}", what, limits::txn_parts_max));
     };
+    const auto count = [this](const Bytes& value) -> Answer<void> {
+        value_bytes_ += value.size();
+        if (value_bytes_ <= limits::envelope_bytes_max) {
+            return {};
+        }
+        return refuse_input(fmt::format("the transaction is too large: its values exceed {} MiB; split it",
+                                        limits::envelope_bytes_max >> 20U));
+    };
     if (part_ == Part::compares) {
         TRY(check_capacity(txn_.compares, "comparisons"));
         kvstore::Compare compare = TRY(parse_compare(line, form_));
+        TRY(count(compare.value));
         txn_.compares.push_back(std::move(compare));
         return {};
     }
     auto& branch = part_ == Part::then ? txn_.then : txn_.otherwise;
     TRY(check_capacity(branch, "requests in one branch"));
     kvstore::TxnOperation request = TRY(parse_request(line, form_));
+    if (const auto* put = std::get_if<kvstore::Put>(&request)) {
+        TRY(count(put->value));
+    }
     branch.push_back(std::move(request));
     return {};
 }

@@ -43,6 +43,7 @@ class TxnScript {
     TextForm form_;
     Part part_ = Part::compares;
     kvstore::Txn txn_;
+    std::size_t value_bytes_ = 0;  // The size of all values in `txn_`.
 };
 
 // The words of one request line in a transaction script, with their quotes removed.

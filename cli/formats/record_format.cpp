@@ -12,7 +12,12 @@ namespace loyal::cli {
 namespace {
 
 void append_escaped(std::string& line, ByteView bytes) {
-    for (const char c : text_of(bytes)) {
+    const std::string_view text = text_of(bytes);
+    if (!text.contains('\t') && !text.contains('\n') && !text.contains('\\')) {
+        line += text;  // Three searches are several times faster than the loop below.
+        return;
+    }
+    for (const char c : text) {
         switch (c) {
             case '\t': line += "\\t"; break;
             case '\n': line += "\\n"; break;

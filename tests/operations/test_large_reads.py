@@ -1,0 +1,110 @@
+"""`loyal export`, `loyal txn` and `loyal get` on ranges of several pages."""
+import json
+import resource
+import signal
+import subprocess
+
+import pytest
+from rig import PATIENCE_S, environment
+
+RECORDS = "a\t100\n" + "".join(f"m/{number:04}\t{'x' * 200}\n" for number in range(2_500)) + "z\t0\n"
+TRANSFER = "\nput a 0\nput z 100\n"
+
+
+@pytest.fixture
+def accounts(shared_cluster):
+    shared_cluster.loyal("del --all")
+    shared_cluster.loyal("import - --exact", stdin=RECORDS)
+    return shared_cluster
+
+
+def start(cluster, *words, **options):
+    return subprocess.Popen(["loyal", "--cluster", cluster.folder, "--timeout", "60s", *words], env=environment(),
+                            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, **options)
+
+
+def compact(cluster):
+    cluster.loyal(f"compact {cluster.json('put a 0')['revision']}")
+
+
+def export_beside(cluster, disturb, *options):
+    """The full pipe holds up the export within its first page."""
+    with start(cluster, "export", *options) as export:
+        first = export.stdout.readline()
+        disturb()
+        return first + export.stdout.read(), export.stderr.read(), export.wait(PATIENCE_S)
+
+
+def export_a_part(cluster, file, *options):
+    """A limit on the file's size stops the export in its second page."""
+    def limit_size():
+        signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+        resource.setrlimit(resource.RLIMIT_FSIZE, (300_000, 300_000))
+
+    with start(cluster, "export", file, *options, preexec_fn=limit_size) as export:
+        assert "--resume" in export.communicate(timeout=3 * PATIENCE_S)[1] and export.returncode != 0
+
+
+def test_an_export_does_not_tear_a_transaction(accounts):
+    assert export_beside(accounts, lambda: accounts.loyal("txn", stdin=TRANSFER)) == (RECORDS, "", 0)
+
+
+def test_a_compaction_fails_an_export_unless_it_is_no_snapshot(accounts):
+    _, error, code = export_beside(accounts, lambda: compact(accounts))
+    assert code == 1 and "incomplete" in error and "--no-snapshot" in error
+    text, error, code = export_beside(accounts, lambda: compact(accounts), "--no-snapshot")
+    assert (text.count("\n"), error, code) == (RECORDS.count("\n"), "", 0)
+
+
+def test_a_resumed_export_continues_its_snapshot(accounts, tmp_path):
+    file = tmp_path / "all.tsv"
+    revision = accounts.json("get --prefix a")["revision"]
+    export_a_part(accounts, file)
+    accounts.loyal("txn", stdin=TRANSFER)
+    assert f"begun at revision {revision}" in accounts.loyal(f"export {file} --resume --rev {revision + 1}", 2)
+    assert accounts.json(f"export {file} --resume")["revision"] == revision
+    assert file.read_text() == RECORDS and list(tmp_path.iterdir()) == [file]
+
+
+def test_a_resumed_export_whose_revision_is_compacted_continues_only_without_a_snapshot(accounts, tmp_path):
+    file = tmp_path / "all.tsv"
+    export_a_part(accounts, file)
+    accounts.loyal("txn", stdin=TRANSFER)
+    compact(accounts)
+    assert "--resume --no-snapshot" in accounts.loyal(f"export {file} --resume", 1)
+    assert accounts.json(f"export {file} --resume --no-snapshot")["revision"] is None
+    assert file.read_text() == RECORDS.replace("z\t0", "z\t100") and list(tmp_path.iterdir()) == [file]
+
+
+def test_an_export_without_a_revision_of_this_cluster_is_not_resumed_as_a_snapshot(accounts, tmp_path):
+    file, saved = tmp_path / "all.json", tmp_path / "all.json.loyal-resume"
+    export_a_part(accounts, file, "--no-snapshot")
+    part = file.read_bytes()
+    assert f"{saved} is missing" in accounts.loyal(f"export {file} --resume", 2)
+    saved.write_text(f"{'0' * 64} 1\n")
+    assert "no revision of this cluster" in accounts.loyal(f"export {file} --resume", 2)
+    assert file.read_bytes() == part
+    file.unlink()
+    accounts.loyal(f"export {file} --resume")
+    assert len(json.loads(file.read_text())) == RECORDS.count("\n") and not saved.exists()
+
+
+def test_a_transaction_prints_every_key_that_it_then_deletes(accounts):
+    assert accounts.loyal("txn", stdin="\nget --prefix m/\ndel --prefix m/\n").count("m/") == 2_500
+
+
+def test_a_transaction_that_could_not_print_its_reads_changes_nothing(accounts):
+    accounts.loyal("import - --exact", stdin="".join(f"big/{number}\t{'x' * 1_000_000}\n" for number in range(3)))
+    assert "not applied" in accounts.loyal("txn", 1, "\n" + "get --prefix big/\n" * 90 + "del --prefix big/\n")
+    assert accounts.loyal("get --prefix big/ --count") == "3\n"
+
+
+def test_an_oversized_transaction_is_refused_at_the_line_that_passes_the_limit(shared_cluster):
+    value = "v" * 1_000_000
+    error = shared_cluster.loyal("txn", 2, f"value(k) = {value}\n\nput a {value}\n\nput b {value}\nput c {value}\n")
+    assert "line 5" in error and "too large" in error
+
+
+def test_a_table_does_not_pad_its_rows_to_a_long_value(accounts):
+    accounts.loyal("import - --exact", stdin=f"n/1\t1\nn/2\t{'9' * 10_000}\n")
+    assert len(accounts.loyal("get --prefix n/ -w table")) < 11_000
