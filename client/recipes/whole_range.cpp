@@ -193,7 +193,7 @@ class WholeRead : public std::enable_shared_from_this<WholeRead> {
             return read_when_permitted();
         }
         if (failure.status == kvstore::Status::compacted && !range_.revision && !range_.at) {
-            failure = {Verdict::not_applied, kvstore::Status::ok,
+            failure = {Verdict::not_applied, kvstore::Status::exhausted,
                        "a compaction interrupted each attempt to read the range at one revision; compact less often, "
                        "keep more revisions, or read a smaller range"};
         }

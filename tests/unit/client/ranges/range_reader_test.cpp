@@ -171,6 +171,7 @@ TEST_F(ClientRangeReader, a_list_that_is_always_interrupted_ends_with_a_failure_
     const Answer<WholeRange> list = whole(range);
     ASSERT_FALSE(list);
     EXPECT_EQ(list.error().verdict, Verdict::not_applied);
+    EXPECT_EQ(list.error().status, Status::exhausted);
     EXPECT_EQ(disturbances, 100 - 1 - RangeReader::restarts_max);
 }
 
