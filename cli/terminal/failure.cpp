@@ -166,6 +166,9 @@ Failure failure_of_write(const client::Failure& failure) {
     if (failure.integrity) {
         return {Exit::integrity, "no_agreement", failure.why};
     }
+    if (failure.applied) {
+        return {Exit::maybe_applied, "incomplete", failure.why};
+    }
     if (failure.verdict == client::Verdict::maybe_applied) {
         return {Exit::maybe_applied, "timed_out", maybe_applied(failure)};
     }

@@ -23,6 +23,9 @@ struct Failure {
     bool timed_out = false;
     bool undecryptable = false;  // True if a value that the operation needs or returns cannot be decrypted.
     bool violates_rule = false;  // True if a prefix rule is the reason for Status::denied.
+    // True if keys are known to have changed, although the call failed: a transaction's result cannot be read, or a
+    // delete stopped between its parts. The verdict is then maybe_applied, and the error message says what changed.
+    bool applied = false;
 };
 
 template <class T>

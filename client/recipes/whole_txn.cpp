@@ -123,13 +123,12 @@ class Completion : public std::enable_shared_from_this<Completion> {
 
     void give_up(Failure failure) {
         if (answer_.result.path->changed) {
-            const bool is_undecryptable = failure.undecryptable;
-            failure = {Verdict::maybe_applied,
-                       {},
-                       "the transaction was applied at revision " + std::to_string(answer_.revision.value) +
-                           ", but its result cannot be read: " + failure.why,
-                       answer_.revision};
-            failure.undecryptable = is_undecryptable;
+            failure = {.verdict = Verdict::maybe_applied,
+                       .why = "the transaction was applied at revision " + std::to_string(answer_.revision.value) +
+                              ", but its result cannot be read: " + failure.why,
+                       .revision = answer_.revision,
+                       .undecryptable = failure.undecryptable,
+                       .applied = true};
         }
         done_(tl::unexpected(std::move(failure)));
     }

@@ -26,7 +26,7 @@ struct WholeTxn {
 using OnWholeTxn = std::function<void(Answer<WholeTxn>)>;
 
 // Runs `txn` and passes its complete result to `done`. If the transaction changed something but the missing results
-// cannot be read, the verdict is maybe_applied, and the caller must not repeat the transaction.
+// cannot be read, the verdict is maybe_applied with Failure::applied, and the caller must not repeat it.
 void write_whole(Client& client, kvstore::Txn txn, OnWholeTxn done, CallOptions call = {});
 // Like write_whole(), but reads the missing results through `gate`, unless that is empty.
 void write_whole_paced(Client& client, kvstore::Txn txn, OnWholeTxn done, CallOptions call, PageGate gate);
