@@ -418,6 +418,10 @@ Answer<Exit> import_records(const Globals& globals, const ImportOptions& options
     RecordReader reader = TRY(RecordReader::open(input.source));
     const Sent sent = Sender(input, reader, *connection.client, resumption ? &*resumption : nullptr).send();
     if (std::optional<Failure> failure = failure_in(sent, input, resumption ? &*resumption : nullptr)) {
+        const bool promises_no_change = failure->exit != Exit::integrity && failure->exit != Exit::internal;
+        if (promises_no_change && sent.summary.done + sent.summary.unknown > 0) {
+            failure->exit = Exit::maybe_applied;
+        }
         return tl::unexpected(std::move(*failure));
     }
     if (resumption) {

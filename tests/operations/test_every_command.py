@@ -304,7 +304,7 @@ LONG_RUNNING = [
     Case("loyal members wait {proposal}", "ends", (4,)),
     Case("loyal lab sweep --seeds 100000 --replicas 4 --jobs 1", "ends", (1,)),
     Case("loyal lab matrix --runs 1000000 --jobs 1", "ends", ()),
-    Case("loyal import --format tsv --exact -", PRINTS_LAST, (1,)),
+    Case("loyal import --format tsv --exact -", PRINTS_LAST, (1, 4)),
     Case("loyal bench --seconds 600 --clients 1 --rate 10 --keys 1", PRINTS_LAST),
     Case("loyal lab run steady-load", PRINTS_LAST, (1, 3)),
     Case("loyal lab attack guard --time 1h --jobs 1", PRINTS_LAST, ()),

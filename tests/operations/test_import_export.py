@@ -157,7 +157,7 @@ def test_a_stream_stops_before_a_line_that_contradicts_its_start(jobs):
     importer.stdin.write(b"a/1\t1\n")
     importer.stdin.flush()
     soon(lambda: stored(jobs.cluster))
-    assert b"CRLF" in importer.communicate(b"a/2\t2\r\n", PATIENCE_S)[1] and importer.returncode == 2
+    assert b"CRLF" in importer.communicate(b"a/2\t2\r\n", PATIENCE_S)[1] and importer.returncode == 4
     assert stored(jobs.cluster) == {b"a/1": b"1"}
 
 

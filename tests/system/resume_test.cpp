@@ -93,7 +93,7 @@ TEST_F(CliImportExportResumeTest, an_import_resumes_after_an_interrupt_or_a_lost
     ASSERT_TRUE(under_way());
     interrupted->signal(SIGINT);
     const Ran first = interrupted->finish();
-    EXPECT_EQ(first.exit, 1) << first.error;
+    EXPECT_EQ(first.exit, 4) << first.error;
     EXPECT_THAT(first.error, HasSubstr("interrupted: "));
     EXPECT_THAT(first.error, HasSubstr("run the same command again to resume"));
     const std::uint64_t line = json::parse(read_text(state_))["line"];
@@ -108,7 +108,7 @@ TEST_F(CliImportExportResumeTest, an_import_resumes_after_an_interrupt_or_a_lost
         ::kill(pid, SIGSTOP);
     }
     const Ran second = alone->finish();
-    EXPECT_TRUE(second.exit == 3 || second.exit == 4) << second.exit << second.error;
+    EXPECT_EQ(second.exit, 4) << second.error;
     EXPECT_THAT(second.error, HasSubstr("are stored; run the same command again"));
     for (const pid_t pid : stopped) {
         ::kill(pid, SIGCONT);
@@ -125,7 +125,7 @@ TEST_F(CliImportExportResumeTest, an_import_resumes_with_a_corrected_file_but_no
     const auto import = cluster_.start_loyal({"import", input_, "--resume", state_});
     ASSERT_TRUE(under_way());
     import->signal(SIGINT);
-    ASSERT_EQ(import->finish().exit, 1);
+    ASSERT_EQ(import->finish().exit, 4);
     const std::string left = read_text(state_);
     const json state = json::parse(left);
     const std::size_t stored = state["offset"];
@@ -169,7 +169,7 @@ TEST_F(CliImportExportResumeTest, import_reports_a_truncated_line_and_stores_not
                                    (program_directory() / "loyal").string() + " --cluster " +
                                    cluster_.directory().string() + " import -";
     const Ran piped = run({"/bin/sh", "-c", shell_line});
-    EXPECT_EQ(piped.exit, 2);
+    EXPECT_EQ(piped.exit, 4);
     EXPECT_THAT(piped.error, HasSubstr("line 3: no tab"));
     EXPECT_THAT(piped.error, HasSubstr("only the 2 records before this line were imported"));
     EXPECT_EQ(cluster_.loyal({"get", "--prefix", "", "--keys-only"}).out, "a\nb\n");
