@@ -1,7 +1,6 @@
 #include "kvstore/state/tree_records.h"
 
 #include "base/assert.h"
-#include "kvstore/tree/segments.h"
 
 namespace loyal::kvstore {
 
@@ -60,7 +59,7 @@ Result<std::optional<StateMeta>> TreeRecords::meta() {
 
 Result<std::optional<ByteView>> TreeRecords::find(StateTable table, ByteView key) {
     TRY(open());
-    return find_in_tree(*txn_, root_.node, tree_key(table, key), cache_);
+    return find_in_tree(*txn_, root_.node, tree_key(table, key), cache_, &last_leaf_);
 }
 
 Result<std::unique_ptr<RecordCursor>> TreeRecords::scan(StateTable table, ByteView from, bool reverse) {
@@ -81,7 +80,12 @@ Result<std::unique_ptr<RecordCursor>> TreeRecords::open_cursor(StateTable table,
 
 Result<ByteView> TreeRecords::encoded_version(const ChangeId& id) {
     TRY(open());
-    return read_encoded_version(*txn_, id);
+    std::optional<std::size_t> position = last_segment_.find(id);
+    if (!position) {
+        last_segment_ = TRY(segment_of(*txn_, id));
+        position = TRY(last_segment_.position_of(id));
+    }
+    return last_segment_.version(*position);
 }
 
 Result<consensus::Height> TreeRecords::height() {

@@ -4,6 +4,7 @@
 #include "kvstore/state/key_layout.h"
 #include "kvstore/state/stored_records.h"
 #include "kvstore/tree/reached_height.h"
+#include "kvstore/tree/segments.h"
 #include "kvstore/tree/snapshot_pace.h"
 #include "kvstore/tree/tree_reader.h"
 #include "kvstore/tree/tree_roots.h"
@@ -45,6 +46,9 @@ class TreeRecords final : public StoredRecords {
     SnapshotPace* pace_;
     std::unique_ptr<ReadTxn> txn_;
     TreeRoot root_;
+    // The keys of a range are mostly in the same leaf, and their versions often in the same segment.
+    NodeView last_leaf_;
+    SegmentView last_segment_;
 };
 
 // Returns the layout of keys and history in state format 3. Both arguments must outlive it.

@@ -31,12 +31,20 @@ Result<NodeView> InnerNodeCache::read(const ReadTxn& txn, const NodeRef& ref) {
 }
 
 Result<std::optional<ByteView>> find_in_tree(const ReadTxn& txn, const NodeRef& root, ByteView key,
-                                             InnerNodeCache& cache) {
+                                             InnerNodeCache& cache, NodeView* last_leaf) {
+    if (last_leaf != nullptr && last_leaf->size() > 0) {
+        if (const std::size_t index = last_leaf->lower_bound(key); last_leaf->has_key_at(index, key)) {
+            return std::optional(last_leaf->content(index));
+        }
+    }
     cache.use_for(root);
     for (NodeRef ref = root; ref.number != 0;) {
         const NodeView node = TRY(cache.read(txn, ref));
         const std::size_t index = node.lower_bound(key);
         if (node.is_leaf() && node.has_key_at(index, key)) {
+            if (last_leaf != nullptr) {
+                *last_leaf = node;
+            }
             return std::optional(node.content(index));
         }
         ref = node.is_leaf() || index == node.size() ? NodeRef() : node.child(index);

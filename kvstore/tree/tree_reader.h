@@ -30,8 +30,10 @@ class InnerNodeCache {
     std::size_t bytes_ = 0;
 };
 
+// If `last_leaf` is given, it is searched first, and receives the leaf that holds the key. It must be empty, or come
+// from an earlier call with the same transaction and root.
 [[nodiscard]] Result<std::optional<ByteView>> find_in_tree(const ReadTxn& txn, const NodeRef& root, ByteView key,
-                                                           InnerNodeCache& cache);
+                                                           InnerNodeCache& cache, NodeView* last_leaf = nullptr);
 // Returns the number of existing user keys whose tree key is less than `key`. It reads one node per level.
 [[nodiscard]] Result<std::uint64_t> keys_below(const ReadTxn& txn, const NodeRef& root, ByteView key);
 
