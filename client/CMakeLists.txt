@@ -10,6 +10,7 @@ loyal_library(loyal_client
         recipes/range_pages.cpp recipes/range_reader.cpp
         recipes/transaction.cpp recipes/watcher.cpp recipes/whole_range.cpp recipes/whole_txn.cpp
         encryption/comparisons.cpp encryption/operations.cpp encryption/prefix_reports.cpp value_encryption.cpp recipes/reencrypt.cpp
+        recipes/delete_parts.cpp recipes/range_delete.cpp
         client_signer.cpp loop/event_loop.cpp
     PUBLIC loyal_wire loyal_config loyal_consensus loyal_data loyal_crypto
     PRIVATE loyal_net fmt::fmt Boost::headers Threads::Threads)

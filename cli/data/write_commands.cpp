@@ -1,6 +1,6 @@
 // `loyal put`, `loyal del` and `loyal cas`: the commands that write or delete keys.
-#include <algorithm>
 #include <array>
+#include <future>
 #include <memory>
 
 #include <fmt/format.h>
@@ -12,14 +12,12 @@
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/data/key_range.h"
-#include "cli/data/part_size.h"
 #include "cli/data/proof_commands.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/model_arguments.h"
 #include "cli/terminal/value_argument.h"
-#include "client/recipes/delete_check.h"
-#include "client/recipes/page_read.h"
+#include "client/recipes/range_delete.h"
 
 namespace loyal::cli {
 
@@ -94,111 +92,27 @@ Answer<Exit> put(const Globals& globals, const PutOptions& options) {
 
 // ---- del
 
-// Keys per delete batch. This is below the limit for one operation, because other clients may add keys to the batch's
-// range after we list it.
-constexpr std::size_t keys_per_part_max = limits::delete_keys_max - limits::range_items_max;
-
-// A range that spans exactly from the first to the last key of a batch, so that the delete does not scan the already
-// deleted keys around it.
-struct DeletePart {
-    Bytes begin;
-    Bytes end;  // empty if the range has no keys
-    bool is_last = false;
-};
-
-// Returns the part of `range` that holds its first `keys` keys.
-Answer<DeletePart> first_part(client::Client& client, kvstore::Range range, std::size_t keys) {
-    range.keys_only = true;
-    DeletePart part;
-    while (keys > 0 && !part.is_last) {
-        range.limit = static_cast<std::uint32_t>(std::min(keys, limits::range_items_max));
-        const client::ReadResult page = client::read_page_sync(client, range);
-        TRY(check_result(page));
-        const std::vector<kvstore::Item>& items = page.range.items;
-        part.is_last = !page.range.more || items.empty();
-        if (!items.empty()) {
-            if (part.begin.empty()) {
-                part.begin = items.front().key;
-            }
-            part.end = range.begin = kvstore::key_after(items.back().key);
-            keys -= std::min(keys, items.size());
-        }
-    }
-    return part;
-}
-
-// Deletes a range in batches of one operation each. Keys that other clients add to later batches in the meantime are
-// deleted too. A dry run deletes nothing, and only fails if the replicas would refuse a batch.
-Answer<std::uint64_t> delete_in_parts(client::Client& client, kvstore::Delete erase, bool is_dry_run) {
-    std::uint64_t deleted = 0;
-    PartSize size(keys_per_part_max);
-    const Bytes end = *erase.end;
-    const auto failed = [&deleted](Failure failure) {
-        failure.message = fmt::format("{} keys were deleted before this error: {}", deleted, failure.message);
-        return tl::unexpected(std::move(failure));
-    };
-    const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
-    for (bool last = false; !last;) {
-        kvstore::Range range;
-        range.begin = erase.key;
-        range.end = end;
-        Answer<DeletePart> part = first_part(client, std::move(range), size.keys());
-        if (!part) {
-            return failed(std::move(part.error()));
-        }
-        if (part->end.empty()) {
-            break;
-        }
-        if (interrupted) {
-            return refuse_interrupted(
-                fmt::format("interrupted after {} keys were deleted; the keys from {} on remain. Run the command again "
-                            "to delete them",
-                            deleted, shown_key(text_of(part->begin))));
-        }
-        last = part->is_last;
-        erase.key = std::move(part->begin);
-        erase.end = std::move(part->end);
-        const client::WriteResult result =
-            is_dry_run ? client.write_sync(client::dry_run_of(erase)) : client.write_sync(erase);
-        if (result.outcome.status == kvstore::Status::too_large && size.can_shrink()) {
-            size.was_too_large();
-            last = false;
-            continue;
-        }
-        if (!is_dry_run || result.outcome.status != client::dry_run_passed) {
-            if (const Answer<void> answer = check_result(result); !answer) {
-                return failed(answer.error());
-            }
-            deleted += kvstore::decode_count(result.outcome.result).value_or(0);
-        }
-        size.was_deleted();
-        erase.key = *erase.end;
-    }
-    return deleted;
-}
-
 Answer<Exit> delete_range(const Globals& globals, kvstore::Delete erase) {
     Connection connection = TRY(connect(globals, {.shared = true}));
-    const client::WriteResult result = connection.client->write_sync(erase);
-    Json document = write_json(result);
-    std::uint64_t deleted = 0;
-    if (result.certainty == client::Certainty::done && result.outcome.status == kvstore::Status::too_large) {
-        const client::ReadResult rules =
-            connection.client->read_sync(kvstore::Range{bytes_of(kvstore::rules_key)}, {.raw_values = true});
-        if (client::needs_dry_run(rules, erase)) {
-            TRY(delete_in_parts(*connection.client, erase, true));
-        }
-        deleted = TRY(delete_in_parts(*connection.client, std::move(erase), false));
-        document = Json::object();
-    } else {
-        TRY(check_result(result));
-        deleted = kvstore::decode_count(result.outcome.result).value_or(0);
+    const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
+    const Cancellation cancellation([&interrupted] { return interrupted.load(); });
+    const auto promise = std::make_shared<std::promise<client::Answer<client::DeletedRange>>>();
+    auto future = promise->get_future();
+    client::delete_range(*connection.client, std::move(erase),
+                         [promise](auto answer) { promise->set_value(std::move(answer)); },
+                         {.call = {.stop = cancellation.token()}, .stops_between_parts = true});
+    const client::Answer<client::DeletedRange> deleted = future.get();
+    if (!deleted) {
+        Failure failure = failure_of_write(deleted.error());
+        failure.message += deleted.error().applied ? ". Run the command again to delete the rest" : "";
+        return interrupted ? refuse_interrupted("interrupted: " + failure.message) : tl::unexpected(std::move(failure));
     }
     if (globals.format == OutputFormat::json) {
-        document["deleted"] = deleted;
+        Json document = deleted->write ? write_json(*deleted->write) : Json{{"revision", deleted->revision.value}};
+        document["deleted"] = deleted->done.keys;
         print_json(document);
     } else {
-        print(fmt::format("{}\n", deleted));
+        print(fmt::format("{}\n", deleted->done.keys));
     }
     return Exit::done;
 }

@@ -4,8 +4,7 @@
 #include <utility>
 
 #include "base/overloaded.h"
-#include "client/recipes/delete_check.h"
-#include "client/recipes/page_read.h"
+#include "client/recipes/range_delete.h"
 #include "client/recipes/whole_range.h"
 #include "client/recipes/whole_txn.h"
 #include "gateway/etcd/read_cache.h"
@@ -35,31 +34,28 @@ std::size_t result_bytes(const client::WholeTxn& whole) {
     return bytes;
 }
 
-// Returns the memory of the call's result, which is counted until the response is encoded.
-std::weak_ptr<ListMemory::List> open_list(Backend& backend, Call& call) {
-    const ListMemory::ListPtr list = backend.shared.lists->open(call.lane, call.gone.get_token());
-    call.reserved.push_back(list);
-    return list;
-}
+using Execute = decltype(&client::write_whole_paced);
 
-// Executes `txn`. A large result is added to `list`, and each of its further pages waits for memory.
-void transact(Backend& backend, const CallPtr& call, const std::weak_ptr<ListMemory::List>& list, kvstore::Txn txn,
+// Executes `txn`. A large result is counted until the response is encoded, and each further page waits for memory.
+void transact(Backend& backend, const CallPtr& call, kvstore::Txn txn, Execute execute,
               std::function<void(const ExecutedPtr&)> done) {
-    const std::size_t earlier = list.expired() ? 0 : list.lock()->bytes();
-    auto gate = [&shared = backend.shared, list, earlier](std::size_t bytes, Task read_page) {
-        shared.post([&shared, list, total = earlier + bytes, read = std::move(read_page)] {
+    const ListMemory::ListPtr opened = backend.shared.lists->open(call->lane, call->gone.get_token());
+    call->reserved.push_back(opened);
+    const std::weak_ptr list = opened;
+    auto gate = [&shared = backend.shared, list](std::size_t bytes, Task read_page) {
+        shared.post([&shared, list, bytes, read = std::move(read_page)] {
             const ListMemory::ListPtr alive = list.lock();
             if (!alive) {
                 return read();
             }
-            shared.lists->resize(*alive, total);
+            shared.lists->resize(*alive, bytes);
             shared.lists->await_page(alive, read);
         });
     };
     const auto executed = std::make_shared<Executed>(Executed{txn});
-    auto count = [&backend, list, earlier, executed, done = std::move(done)](const HeldBytes&) {
+    auto count = [&backend, list, executed, done = std::move(done)](const HeldBytes&) {
         if (const auto alive = list.lock(); alive && alive->bytes() + executed->bytes > ListMemory::small_bytes_max) {
-            backend.shared.lists->resize(*alive, earlier + executed->bytes);
+            backend.shared.lists->resize(*alive, executed->bytes);
         }
         done(executed);
     };
@@ -69,8 +65,7 @@ void transact(Backend& backend, const CallPtr& call, const std::weak_ptr<ListMem
         executed->answer = std::move(answer);
         next(buffers.hold(executed->bytes));
     };
-    client::write_whole_paced(backend.client(), std::move(txn), std::move(take), Backend::options_of(*call),
-                              std::move(gate));
+    execute(backend.client(), std::move(txn), std::move(take), Backend::options_of(*call), std::move(gate));
 }
 
 // Passes to `done` the encoding of the message that `build` makes from a result, and frees that result. A worker thread
@@ -89,12 +84,25 @@ void encode_result(const Call& call, const ExecutedPtr& executed, Build build, D
     done(field);
 }
 
+// A write that is known to have changed keys is logged, because its caller may have left. Unless it then timed out, it
+// gets a code that etcd clients do not retry.
+void fail_write(Backend& backend, Call& call, const client::Failure& failure) {
+    if (failure.applied) {
+        spdlog::warn("event=write_incomplete revision={} why={:?}", failure.revision.value, failure.why);
+        if (!failure.timed_out) {
+            return backend.fail(call, Ending{Code::failed_precondition, failure.why});
+        }
+    }
+    backend.fail(call, failure);
+}
+
 // Serves a call with one transaction. `complete` fills the response, whose header is set, and can run on any thread.
 template <class Response, class Complete>
-void serve_with_txn(Backend& backend, const CallPtr& call, kvstore::Txn txn, Complete complete) {
+void serve_with_txn(Backend& backend, const CallPtr& call, kvstore::Txn txn, Complete complete,
+                    Execute execute = client::write_whole_paced) {
     const auto done = [&backend, call, complete](const ExecutedPtr& executed) {
-        if (!backend.goes_on(*call, executed->answer)) {
-            return;
+        if (!executed->answer) {
+            return fail_write(backend, *call, executed->answer.error());
         }
         auto build = [complete, response = backend.response_at<Response>(executed->answer->revision)](
                          const Executed& result) mutable {
@@ -106,9 +114,10 @@ void serve_with_txn(Backend& backend, const CallPtr& call, kvstore::Txn txn, Com
         });
     };
     const Backend::Weight weight = Backend::weight_of(txn);
-    backend.start(Backend::Access::write, call, weight, [&backend, call, done, txn = std::move(txn)]() mutable {
-        transact(backend, call, open_list(backend, *call), std::move(txn), done);
-    });
+    backend.start(Backend::Access::write, call, weight,
+                  [&backend, call, done, execute, txn = std::move(txn)]() mutable {
+                      transact(backend, call, std::move(txn), execute, done);
+                  });
 }
 
 // Subtracts the operations of `txn` from `left`, and returns false as soon as they exceed it.
@@ -124,123 +133,19 @@ bool count_operations(const etcd::TxnRequest& txn, std::size_t& left) {
            std::all_of(txn.failure().begin(), txn.failure().end(), fits);
 }
 
-// Deletes a range at one revision if it fits in one operation, and otherwise in parts, starting at the first key. If a
-// prefix rule overlaps the range, a dry run of all parts comes first.
-class Deletion : public std::enable_shared_from_this<Deletion> {
- public:
-    Deletion(Backend& backend, CallPtr call, kvstore::Delete keys)
-        : backend_(backend), call_(std::move(call)), list_(open_list(backend, *call_)), rest_(std::move(keys)) {}
-
-    void erase_up_to(const std::optional<Bytes>& end, bool is_last) {
-        kvstore::Delete part = rest_;
-        part.end = end;
-        auto done = [self = shared_from_this(), end, is_last](const ExecutedPtr& executed) {
-            self->erased(end, is_last, executed);
-        };
-        kvstore::Txn txn = dry_run_from_ ? client::dry_run_of(part) : kvstore::Txn{{}, {part}, {}};
-        transact(backend_, call_, list_, std::move(txn), std::move(done));
-    }
-
- private:
-    void erased(const std::optional<Bytes>& end, bool is_last, const ExecutedPtr& executed) {
-        const TxnAnswer& answer = executed->answer;
-        if (!answer && answer.error().status == kvstore::Status::too_large && end && part_keys_ > 1) {
-            part_keys_ /= 2;
-            return std::exchange(has_read_rules_, true) ? find_part() : read_rules();
-        }
-        if (!answer) {
-            const bool has_passed = dry_run_from_ && answer.error().status == client::dry_run_passed;
-            return has_passed ? go_on(end, is_last, {}) : give_up(answer.error());
-        }
-        const auto keys = std::get<kvstore::DeleteDone>(answer->result.parts->front()).keys;
-        response_.set_deleted(response_.deleted() + static_cast<std::int64_t>(keys));
-        const auto build = [](const Executed& result) {
-            etcd::DeleteRangeResponse part;
-            fill(part, std::get<kvstore::DeleteDone>(result.answer->result.parts->front()));
-            part.clear_deleted();
-            return part;
-        };
-        auto done = [self = shared_from_this(), end, is_last, revision = answer->revision](const EncodedField& part) {
-            self->previous_.push_back(part);
-            self->go_on(end, is_last, revision);
-        };
-        encode_result(*call_, executed, build, std::move(done));
-    }
-
-    void go_on(const std::optional<Bytes>& end, bool is_last, kvstore::Revision revision) {
-        if (is_last) {
-            return finish(revision);
-        }
-        if (size_of(previous_) > client::whole_bytes_max) {
-            return give_up({client::Verdict::refused, kvstore::Status::too_large, "the previous values are too large"});
-        }
-        rest_.key = *end;
-        part_keys_ = std::min<std::uint32_t>(2 * part_keys_, limits::range_items_max);
-        find_part();
-    }
-
-    void read_rules() {
-        auto done = [self = shared_from_this()](const client::ReadResult& rules) {
-            if (client::needs_dry_run(rules, self->rest_)) {
-                self->dry_run_from_ = self->rest_.key;
-            }
-            self->find_part();
-        };
-        client::CallOptions options = Backend::options_of(*call_);
-        options.raw_values = true;
-        client::read_page(backend_.client(), kvstore::Range{bytes_of(kvstore::rules_key)},
-                          backend_.back<client::ReadResult>(done), options);
-    }
-
-    // A part reaches from the first to the last key of a page, so that the delete need not scan the deleted keys around
-    // them.
-    void find_part() {
-        auto done = [self = shared_from_this()](const client::ReadResult& page) {
-            if (!page.ok) {
-                return self->give_up(client::answer_to(page).error());
-            }
-            if (page.range.items.empty()) {
-                return self->finish(page.revision);
-            }
-            self->rest_.key = page.range.items.front().key;
-            self->erase_up_to(kvstore::key_after(page.range.items.back().key), !page.range.more);
-        };
-        client::CallOptions options = Backend::options_of(*call_);
-        options.exact_revision = true;
-        client::read_page(backend_.client(),
-                          {.begin = rest_.key, .end = rest_.end, .limit = part_keys_, .keys_only = true},
-                          backend_.back<client::ReadResult>(done), options);
-    }
-
-    // Sends the response, or starts to delete if the dry run has ended.
-    void finish(kvstore::Revision revision) {
-        if (dry_run_from_) {
-            rest_.key = *dry_run_from_;
-            dry_run_from_.reset();
-            return find_part();
-        }
-        response_.MergeFrom(backend_.response_at<etcd::DeleteRangeResponse>(revision));
-        backend_.finish(*call_, response_, previous_);
-    }
-
-    void give_up(client::Failure failure) {
-        failure.verdict = response_.deleted() > 0 ? client::Verdict::maybe_applied : failure.verdict;
-        if (failure.violates_rule && response_.deleted() > 0) {
-            failure.why = std::to_string(response_.deleted()) + " keys were deleted; the rest was " + failure.why;
-        }
-        backend_.fail(*call_, failure);
-    }
-
-    Backend& backend_;
-    CallPtr call_;
-    std::weak_ptr<ListMemory::List> list_;
-    kvstore::Delete rest_;
-    std::uint32_t part_keys_ = 2 * limits::range_items_max;
-    bool has_read_rules_ = false;
-    std::optional<Bytes> dry_run_from_;  // The start of the range. Set only during the dry run.
-    etcd::DeleteRangeResponse response_;
-    std::vector<EncodedField> previous_;  // The `prev_kvs` of each part.
-};
+// Executes a transaction whose only step is a range delete, even if the range is too large for one transaction.
+void execute_range_delete(client::Client& client, kvstore::Txn txn, client::OnWholeTxn done, client::CallOptions call,
+                          client::PageGate gate) {
+    auto take = [done = std::move(done)](client::Answer<client::DeletedRange> answer) {
+        done(std::move(answer).map([](client::DeletedRange&& deleted) {
+            client::WholeTxn whole{{}, deleted.revision};
+            whole.result.parts.emplace().emplace_back(std::move(deleted.done));
+            return whole;
+        }));
+    };
+    client::delete_range(client, std::get<kvstore::Delete>(std::move(txn.then.front())), std::move(take),
+                         {.call = std::move(call), .gate = std::move(gate)});
+}
 
 // Changes nothing, so it needs no permission to compact.
 void acknowledge_compact(Backend& backend, const CallPtr& call, std::int64_t revision) {
@@ -294,10 +199,12 @@ Reply<void> serve_put(Backend& backend, const CallPtr& call, const etcd::PutRequ
 }
 
 Reply<void> serve_delete_range(Backend& backend, const CallPtr& call, const etcd::DeleteRangeRequest& request) {
-    const kvstore::Delete keys = TRY(translate(request));
-    backend.start(Backend::Access::write, call, Backend::weight_of({{}, {keys}, {}}), [&backend, call, keys] {
-        std::make_shared<Deletion>(backend, call, keys)->erase_up_to(keys.end, true);
-    });
+    kvstore::Delete keys = TRY(translate(request));
+    const Execute execute = keys.end ? execute_range_delete : client::write_whole_paced;
+    const auto complete = [](auto& response, const Executed& executed) {
+        fill(response, std::get<kvstore::DeleteDone>(executed.answer->result.parts->front()));
+    };
+    serve_with_txn<etcd::DeleteRangeResponse>(backend, call, {{}, {std::move(keys)}, {}}, complete, execute);
     return {};
 }
 

@@ -20,6 +20,7 @@ loyal_test(client_test
     LONG ClientByzantineReplies.up_to_f_byzantine_replicas_cannot_change_a_result)
 
 loyal_test(page_read_test SOURCES ranges/page_read_test.cpp ranges/page_bisection_test.cpp ranges/range_reader_test.cpp
+            ranges/delete_parts_test.cpp
     LINK client_test_support loyal_client loyal_kvstore
     LABELS unit memory)
 
