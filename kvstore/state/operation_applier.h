@@ -78,6 +78,8 @@ class OperationApplier {
         bool succeeded = false;
         TxnPath path;
         Steps steps;
+        // The keys of the first step, if that is a delete. No earlier step can change them.
+        std::optional<std::vector<Bytes>> first_keys;
         std::uint64_t write_units = 0;    // The work units that the transaction's puts and deletes will cost.
         std::uint64_t journal_units = 0;  // The part of them that journals cost.
         std::size_t replaced_bytes = 0;   // Total size of the values that will be overwritten or deleted.
@@ -97,7 +99,7 @@ class OperationApplier {
     [[nodiscard]] Result<Status> check_branch(const Caller& caller, TxnPlan& plan, std::uint64_t& keys);
     [[nodiscard]] Bytes oldest_for(const Steps& steps);
     [[nodiscard]] Result<TxnPart> apply_part(const Caller& caller, const TxnOperation& operation,
-                                             std::size_t& bytes_left);
+                                             std::optional<std::vector<Bytes>> deleted_keys, std::size_t& bytes_left);
 
     // ---- Helpers shared by several operations
     // Returns the outcome for an operation that ran out of work allowance. The operation is deferred to a later block,

@@ -2,6 +2,7 @@
 // (operation.h). As in etcd, the operations run in order, and a read sees the writes before it.
 #include <algorithm>
 #include <map>
+#include <utility>
 
 #include "base/limits.h"
 #include "kvstore/operation/long_keys.h"
@@ -109,13 +110,17 @@ Result<Status> OperationApplier::check_branch(const Caller& caller, TxnPlan& pla
         } else if (const auto* erase = std::get_if<Delete>(&operation)) {
             status = check_fence(writer_, erase->fence);
             if (status && *status == Status::ok) {
-                const auto erased = TRY(keys_of(*erase));
+                auto erased = TRY(keys_of(*erase));
                 status = erased ? Status::ok : Status::too_large;
                 if (erased) {
                     replaced += erased->bytes;
                     keys += erased->keys.size();
                     plan.journal_units += erased->journal_units;
                     plan.violation = TRY(violation_by_deleting(writer_, erased->keys));
+                    // Without a work budget, results depend on how many records the block has scanned.
+                    if (step == plan.steps.front() && writer_.meter().is_limited()) {
+                        plan.first_keys = std::move(erased->keys);
+                    }
                 }
             }
         } else {
@@ -150,7 +155,7 @@ Result<RangeResult> OperationApplier::read_part(const Range& range, std::size_t&
 }
 
 Result<TxnPart> OperationApplier::apply_part(const Caller& caller, const TxnOperation& operation,
-                                             std::size_t& bytes_left) {
+                                             std::optional<std::vector<Bytes>> deleted_keys, std::size_t& bytes_left) {
     if (const auto* put = std::get_if<Put>(&operation)) {
         PutDone done;
         if (put->want_previous) {
@@ -160,13 +165,14 @@ Result<TxnPart> OperationApplier::apply_part(const Caller& caller, const TxnOper
         return TxnPart(std::move(done));
     }
     if (const auto* erase = std::get_if<Delete>(&operation)) {
-        const auto found = TRY(keys_of(*erase));
-        const Erased erased = found.value_or(Erased{});
+        if (!deleted_keys) {
+            deleted_keys = TRY(keys_of(*erase)).value_or(Erased{}).keys;
+        }
         DeleteDone done;
         if (erase->want_previous) {
             done.previous = TRY(read_part(range_of(operation), bytes_left));
         }
-        done.keys = TRY(delete_keys(erased.keys));
+        done.keys = TRY(delete_keys(*deleted_keys));
         return TxnPart(std::move(done));
     }
     writer_.flush_history();
@@ -235,7 +241,9 @@ Result<Applied> OperationApplier::run_plan(Caller& caller, const Txn& txn, TxnPl
     std::size_t bytes_left = std::min(caller.result_bytes_left, result_bytes_left_);
     const std::size_t bytes_before = bytes_left;
     for (const TxnOperation* step : plan.steps) {
-        const auto run = [&] { return apply_part(caller, *step, bytes_left); };
+        const auto run = [&] {
+            return apply_part(caller, *step, std::exchange(plan.first_keys, std::nullopt), bytes_left);
+        };
         auto part = TRY(std::holds_alternative<Range>(*step) ? run() : meter.run_prepaid(run));
         if (meter.was_interrupted() && !meter.has_full_allowance() && writer_.meta().revision == before) {
             return out_of_work();  // nothing has changed yet, and another block can give the whole answer
