@@ -90,3 +90,9 @@ def test_an_import_that_fails_promises_no_change_only_if_it_stored_nothing(clust
     cluster.loyal("import - --exact", stdin="once/a\t2\n", code=5)
     assert "1 records were imported" in cluster.loyal("import - --exact", stdin="free\t1\nonce/a\t2\n", code=4)
     assert "only the 1 records" in cluster.loyal("import - --exact", stdin="free\t2\nno tab\n", code=4)
+
+
+@pytest.mark.parametrize("state_format", [2])
+def test_a_part_may_end_with_the_longest_key_of_state_format_2(cluster, gateway):
+    gateway.fill([f"k{number:0479}" for number in range(10_100)])
+    assert cluster.loyal("del --prefix k").strip() == "10100"
