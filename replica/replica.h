@@ -134,6 +134,7 @@ class Replica final : private NodePort, private WatchScheduler {
     void read(LinkId link, wire::Read request, consensus::Height lock) override;
     void read_changes(LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) override;
     std::size_t client_backlog(LinkId link) override;
+    bool has_long_queue(LinkId link) override;
     WatchScheduler& watch_scheduler() override { return *this; }  // The next five methods implement it.
     bool may_send_events(LinkId link) override;
     bool has_space_for_events(LinkId link) override;

@@ -284,6 +284,11 @@ std::size_t Replica::client_backlog(LinkId link) {
     return target == nullptr ? 0 : target->outbound_bytes();
 }
 
+bool Replica::has_long_queue(LinkId link) {
+    Link* target = clients_.find(link);
+    return target != nullptr && target->has_long_queue();
+}
+
 bool Replica::may_send_events(LinkId link) {
     const Link* target = clients_.find(link);
     return target == nullptr || (target->can_queue_large_frame() && !scheduler_.is_in_debt(target->payer()));

@@ -1,6 +1,8 @@
 #include "replica/links/link.h"
 
+#include <linux/sockios.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -331,6 +333,14 @@ bool Link::can_queue_large_frame() const {
            (!buffers_ || buffers_->unsent_bytes <= PartyBuffers::unsent_bytes_max);
 }
 
+bool Link::has_long_queue() {
+    int count = 0;
+    const std::uint64_t in_kernel =
+        ::ioctl(socket_.native_handle(), SIOCOUTQNSD, &count) == 0 ? static_cast<std::uint64_t>(count) : 0;
+    const std::uint64_t sent = written_ - std::min(written_, in_kernel);
+    return unsent_bytes() + in_kernel > pacer_.allowance(sent, std::chrono::steady_clock::now());
+}
+
 void Link::count_unsent() {
     if (buffers_) {
         buffers_->unsent_bytes -= counted_unsent_;
@@ -465,6 +475,7 @@ void Link::write_now() {
         return;
     }
     stats_.bytes_out += written;
+    written_ += written;
     if (written < in_write_.size()) {
         write_rest(written);
     } else {
@@ -494,6 +505,7 @@ void Link::write_part(std::size_t written, std::size_t bytes) {
                       [self = shared_from_this(), written](const boost::system::error_code& error, std::size_t more) {
                           self->writing_ = false;
                           self->stats_.bytes_out += more;
+                          self->written_ += more;
                           if (self->closed_) {
                               return;
                           }

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "replica/links/catch_up_pacer.h"
 #include "replica/links/party_buffers.h"
 #include "replica/links/peer_receiver.h"
 #include "replica/links/send_queue.h"
@@ -116,6 +117,7 @@ class Link : public std::enable_shared_from_this<Link> {
     [[nodiscard]] const Payer& payer() const { return payer_; }
     // Returns false if this connection, or its party, has too many responses that it has not read.
     [[nodiscard]] bool can_queue_large_frame() const;
+    [[nodiscard]] bool has_long_queue();  // Returns true if past watch events must wait (catch_up_pacer.h).
     [[nodiscard]] bool is_outgoing() const { return channel_.initiates(); }
     // Returns the remote side's authenticated role and key. Valid only after the handshake.
     [[nodiscard]] const crypto::LinkPeer& peer() const { return channel_.peer(); }
@@ -198,6 +200,8 @@ class Link : public std::enable_shared_from_this<Link> {
     Bytes handshake_out_;
     SendQueue queue_;
     UnsentLimit unsent_limit_;
+    CatchUpPacer pacer_;
+    std::uint64_t written_ = 0;  // Number of bytes that the socket has accepted.
     Bytes in_write_;
     PeerReceiver receiver_;
     ByteView unread_;            // The part of `read_buffer_` that is not decrypted yet.

@@ -146,6 +146,7 @@ class ClientRequests final : private ReadView, private WatchPort {
     // The next methods implement WatchPort, through which watches send messages and read the history.
     void send_on_link(std::uint64_t link, const wire::ReplicaMessage& message) override;
     [[nodiscard]] std::size_t backlog(std::uint64_t link) override { return port_.client_backlog(link); }
+    [[nodiscard]] bool has_long_queue(std::uint64_t link) override { return port_.has_long_queue(link); }
     void read_changes(std::uint64_t link, std::uint64_t ticket, kvstore::ChangeQuery query) override {
         port_.read_changes(link, ticket, std::move(query));
     }

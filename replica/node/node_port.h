@@ -59,6 +59,7 @@ class NodePort : public ProposalQueues {
     virtual void read_changes(LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) = 0;
     // Returns the number of bytes queued for sending on this client connection.
     [[nodiscard]] virtual std::size_t client_backlog(LinkId) { return 0; }
+    [[nodiscard]] virtual bool has_long_queue(LinkId) { return false; }  // See WatchPort.
     // The node calls this once, in its constructor. The result must outlive the node.
     [[nodiscard]] virtual WatchScheduler& watch_scheduler() {
         static WatchScheduler unlimited;

@@ -622,7 +622,7 @@ std::size_t WatchHub::feed_link(std::uint64_t link) {
     const Handle handle = line.watches.front();
     Watch& watch = watches_.at(handle);
     const bool is_recent = watch.allowed && newest_ && watch.sent_upto >= recent_after_;
-    if (congested(link) || now_ms_ < watch.retry_at) {
+    if (!may_catch_up(link) || now_ms_ < watch.retry_at) {
         line.watches.splice(line.watches.end(), line.watches, watch.place);
         return lookup_cost;
     }
@@ -664,7 +664,7 @@ void WatchHub::begin_reads() {
     while (!turns_[for_read].empty() && reads_.size() < bounds_.reads) {
         const Turns::Item turn = turns_[for_read].next();
         Queue& line = links_.at(turn.value).queues[for_read];
-        if (congested(turn.value)) {  // The connection pauses until the next tick.
+        if (!may_catch_up(turn.value)) {  // The connection pauses until the next tick.
             turns_[for_read].remove(turn.owner, std::exchange(line.turn, 0));
             continue;
         }
@@ -697,7 +697,7 @@ void WatchHub::end_read(const consensus::Principal& owner) {
     }
     for (const auto& [link, state] : links_) {
         if (const auto& waiting = state.queues[for_read].watches;
-            state.owner.party == owner.party && !waiting.empty() && !congested(link)) {
+            state.owner.party == owner.party && !waiting.empty() && may_catch_up(link)) {
             const Handle handle = waiting.front();
             leave_queue(watches_.at(handle));
             return begin_read(handle, watches_.at(handle));
@@ -804,7 +804,7 @@ void WatchHub::tick(std::uint64_t now_ms) {
             }
         }
         if (const auto& waiting = state.queues[for_read].watches;
-            !waiting.empty() && reading_.held(state.owner.party) == 0 && !congested(link)) {
+            !waiting.empty() && reading_.held(state.owner.party) == 0 && may_catch_up(link)) {
             const Handle handle = waiting.front();
             leave_queue(watches_.at(handle));
             begin_read(handle, watches_.at(handle));

@@ -45,6 +45,8 @@ class WatchPort {
     virtual void send_on_link(std::uint64_t link, const wire::ReplicaMessage& message) = 0;
     // Returns the number of bytes queued for sending on this connection.
     [[nodiscard]] virtual std::size_t backlog(std::uint64_t link) = 0;
+    // Returns true if those bytes will keep the connection busy for a while, so that more would only delay responses.
+    [[nodiscard]] virtual bool has_long_queue(std::uint64_t link) = 0;
     // Starts reading past changes from the stored history, for a watch that is catching up. The result goes to
     // WatchHub::changes_read(), and is Errc::permission if the client may not read the range. Results and executed
     // blocks must reach the hub in the order in which the executor produced them.
@@ -224,6 +226,7 @@ class WatchHub {
     [[nodiscard]] bool congested(std::uint64_t link) {
         return is_not_reading(link) || !scheduler_.may_send_events(link);
     }
+    [[nodiscard]] bool may_catch_up(std::uint64_t link) { return !congested(link) && !port_.has_long_queue(link); }
 
     WatchPort& port_;
     WatchScheduler& scheduler_;

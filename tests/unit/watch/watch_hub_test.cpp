@@ -223,6 +223,36 @@ TEST(ReplicaWatchServer, a_slow_reader_is_marked_behind_and_catches_up_when_it_r
     EXPECT_TRUE(world.told_of<WatchEvents>(link).back().live);
 }
 
+TEST(ReplicaWatchServer, a_long_queue_pauses_past_events_but_not_live_ones) {
+    Committed log;
+    for (int i = 0; i < 8; ++i) {
+        log.change("a", "past");
+        log.block();
+    }
+    HubWorld world(log);
+    world.execute_all();
+    world.hub.subscribe(link, watch_of(1, "b"));
+    world.answer_reads();
+    world.busy.insert(link);
+    world.hub.subscribe(link, watch_of(2, "a"));
+    log.change("b", "live");
+    log.block();
+    world.execute_all();
+    const auto run = [&world] {
+        for (int i = 0; i < 20; ++i) {
+            world.tick();
+            world.answer_reads();
+        }
+    };
+    run();
+    EXPECT_EQ(world.changes_told(link, WatchId(1)).size(), 1U);
+    EXPECT_EQ(world.changes_told(link, WatchId(2)).size(), 3U) << "only the page that starts the watch";
+    EXPECT_FALSE(world.told_of<WatchProgress>(link).empty());
+    world.busy.clear();
+    run();
+    EXPECT_EQ(world.changes_told(link, WatchId(2)).size(), 8U);
+}
+
 TEST(ReplicaWatchServer, a_client_over_its_cpu_budget_gets_only_progress_notifications_and_catches_up_later) {
     constexpr std::uint64_t watches = 200;
     Committed log = some_writes(2);

@@ -54,6 +54,7 @@ class HubWorld final : public replica::WatchPort, public replica::WatchScheduler
         told.emplace_back(link, message);
     }
     [[nodiscard]] std::size_t backlog(std::uint64_t link) override { return slow.contains(link) ? 1U << 30U : 0; }
+    [[nodiscard]] bool has_long_queue(std::uint64_t link) override { return busy.contains(link); }
     void read_changes(std::uint64_t link, std::uint64_t ticket, kvstore::ChangeQuery query) override {
         reads.push_back({link, ticket, std::move(query)});
     }
@@ -107,7 +108,7 @@ class HubWorld final : public replica::WatchPort, public replica::WatchScheduler
     std::size_t executed = 0;
     bool lists_changes = true;
     kvstore::Revision compacted;
-    std::set<std::uint64_t> slow, denied;
+    std::set<std::uint64_t> slow, busy, denied;
     std::optional<consensus::Party> debtor;
     bool is_party_full = false;
     std::map<consensus::Party, std::chrono::nanoseconds> charged;

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <map>
 
+#include "replica/links/catch_up_pacer.h"
 #include "replica/links/peer_receiver.h"
 #include "replica/links/unsent_limit.h"
 #include "tests/unit/replica/links/sample_frames.h"
@@ -176,6 +177,19 @@ TEST(SocketUnsentBytesLimit, the_limit_on_unsent_socket_bytes_grows_with_the_con
     EXPECT_EQ(limit(12'500'000, 100'000), 1U << 20U) << "1 Gbit/s, 100 ms";
     EXPECT_EQ(limit(650'000, 50), UnsentLimit::bytes_max) << "loopback";
     EXPECT_EQ(limit(10'000, 0), wire::fragment_bytes) << "not measured yet";
+}
+
+TEST(WatchCatchUpPacer, the_allowance_follows_what_the_connection_has_recently_sent) {
+    constexpr std::uint64_t megabyte = 1'000'000;
+    constexpr auto period = CatchUpPacer::period;
+    const CatchUpPacer::Time start = CatchUpPacer::Time() + std::chrono::hours(1);
+    CatchUpPacer pacer;
+    EXPECT_EQ(pacer.allowance(0, start), CatchUpPacer::bytes_min);
+    EXPECT_EQ(pacer.allowance(megabyte, start + period / 10), 2 * megabyte) << "it grows within a period";
+    EXPECT_EQ(pacer.allowance(5 * megabyte, start + period), 10 * megabyte);
+    EXPECT_EQ(pacer.allowance(4 * megabyte, start + period), 10 * megabyte) << "a count that is too low";
+    EXPECT_EQ(pacer.allowance(6 * megabyte, start + 2 * period), 2 * megabyte) << "the connection slows down";
+    EXPECT_EQ(pacer.allowance(9 * megabyte, start + 102 * period), CatchUpPacer::bytes_min) << "after a pause";
 }
 
 }  // namespace
