@@ -12,7 +12,7 @@ namespace {
 
 // Keeps freed memory for a short time, because the next block will need it again, and returning it to the kernel and
 // getting zeroed pages back costs more than the work itself. Idle threads return their empty segments
-// (workers/spare_memory.h). The environment variables of mimalloc override the delay.
+// (base/daemon/spare_memory.h). The environment variables of mimalloc override the delay.
 void keep_memory_for_a_while() {
     constexpr long memory_kept_ms = 2'000;
 #if MI_MALLOC_VERSION < 210

@@ -3,7 +3,7 @@
 #include <boost/asio/io_context.hpp>
 #include <utility>
 
-#include "replica/workers/spare_memory.h"
+#include "base/daemon/spare_memory.h"
 
 namespace loyal::replica {
 namespace {

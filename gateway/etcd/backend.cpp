@@ -5,6 +5,7 @@
 #include <chrono>
 
 #include "base/big_endian.h"
+#include "base/daemon/spare_memory.h"
 #include "gateway/etcd/feeds.h"
 #include "gateway/etcd/read_cache.h"
 
@@ -414,6 +415,10 @@ void Backend::tick() {
     }
     std::erase_if(need_leader_, [](const auto& call) { return call.second.expired(); });
     const bool is_new_second = ticks_++ % (std::chrono::seconds(1) / tick_interval) == 0;
+    if (is_new_second) {
+        give_back_memory_when_due();
+        client_.poll_session_status([](const auto&) { give_back_memory_when_due(); });  // On the client's thread.
+    }
     if (!has_quorum_ && is_new_second) {
         fail_calls_that_need_leader();
     }

@@ -7,6 +7,7 @@
 #include <mutex>
 #include <thread>
 
+#include "base/daemon/spare_memory.h"
 #include "base/thread_name.h"
 
 namespace loyal::gateway {
@@ -32,9 +33,13 @@ class JobThread {
     void run(const std::stop_token& token) {
         name_this_thread(name_);
         std::unique_lock lock(mutex_);
-        while (has_work_.wait(lock, token, [this] { return !jobs_.empty(); }) && !token.stop_requested()) {
-            const std::function<void()> job = std::move(jobs_.front());
-            jobs_.pop_front();
+        while (!token.stop_requested()) {
+            std::function<void()> job = give_back_memory;
+            if (has_work_.wait_for(lock, token, rest_before_giving_back, [this] { return !jobs_.empty(); }) &&
+                !token.stop_requested()) {
+                job = std::move(jobs_.front());
+                jobs_.pop_front();
+            }
             lock.unlock();
             job();
             lock.lock();

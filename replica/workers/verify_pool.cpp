@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/daemon/spare_memory.h"
 #include "base/thread_name.h"
 #include "replica/node/refused_frames.h"
-#include "replica/workers/spare_memory.h"
 #include "wire/codec.h"
 #include "wire/fragments.h"
 #include "wire/message_costs.h"

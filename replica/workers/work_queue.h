@@ -10,7 +10,7 @@
 #include <mutex>
 #include <utility>
 
-#include "replica/workers/spare_memory.h"
+#include "base/daemon/spare_memory.h"
 
 namespace loyal::replica {
 

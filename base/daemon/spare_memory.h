@@ -1,14 +1,14 @@
-// Helpers that return the allocator's cached memory to the operating system once a thread has become idle.
+// Helpers that return the allocator's cached memory to the operating system. Each thread must do that for itself.
 #pragma once
 
 #include <chrono>
 #include <condition_variable>
 #include <mutex>
 
-// Provided by mimalloc if the program is linked with it (replica/CMakeLists.txt); null otherwise.
+// Provided by mimalloc if the program is linked with it; null otherwise.
 extern "C" [[gnu::weak]] void mi_collect(bool force);
 
-namespace loyal::replica {
+namespace loyal {
 
 inline constexpr std::chrono::seconds rest_before_giving_back{2};
 
@@ -16,6 +16,15 @@ inline constexpr std::chrono::seconds rest_before_giving_back{2};
 inline void give_back_memory() {
     if (mi_collect != nullptr) {
         mi_collect(true);
+    }
+}
+
+// Like give_back_memory(), for a thread that is never idle. Does nothing if the thread's last such call was recent.
+inline void give_back_memory_when_due() {
+    thread_local std::chrono::steady_clock::time_point due;
+    if (const auto now = std::chrono::steady_clock::now(); now >= due) {
+        due = now + rest_before_giving_back;
+        give_back_memory();
     }
 }
 
@@ -31,4 +40,4 @@ void wait_at_rest(std::condition_variable& ready, std::unique_lock<std::mutex>& 
     }
 }
 
-}  // namespace loyal::replica
+}  // namespace loyal
