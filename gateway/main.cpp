@@ -206,7 +206,7 @@ std::uint64_t duration_ms(const std::string& option, const std::string& text) {
 Result<std::size_t> connections_allowed(std::size_t replicas, std::size_t metrics_ports, bool allows_snapshots,
                                         std::size_t users) {
     constexpr std::size_t own = 20, per_user = 6, for_snapshot = 6, connections_min = 4, recommended = 4096;
-    const std::size_t per_replica = 3 * (1 + users);
+    const std::size_t per_replica = 3 * (1 + std::max<std::size_t>(users, 1));  // Without users, the probers count.
     const Descriptors have = process_descriptors();
     const std::size_t needed = own + per_user * users + per_replica * replicas +
                                (1 + metrics_connections_max) * metrics_ports + (allows_snapshots ? for_snapshot : 0) +
@@ -323,6 +323,18 @@ void serve(const Arguments& arguments) {
     own_settings.keyring = serving.has_users ? "" : arguments.keyring;
     KeyHolder own;
     end_on_error(own.open(std::move(own_settings), *own_key));
+    // With users, the gateway's own client carries no data. Otherwise each prober is new, because replicas copy their
+    // replies to the other connections of a key.
+    shared.open_prober = [&]() -> std::shared_ptr<client::Client> {
+        if (serving.has_users) {
+            return {std::shared_ptr<void>(), own.client.get()};
+        }
+        client::ClientOptions options = clients.options;
+        options.cluster = own.client->cluster();
+        options.identity = *own_key;
+        options.on_cache_error = nullptr;
+        return client::Client::open(std::move(options)).value_or(nullptr);
+    };
     own.start(shared, serving.has_users ? 0 : cache_bytes, std::nullopt);
     std::optional<Users> users;
     if (serving.has_users) {
@@ -372,6 +384,7 @@ void serve(const Arguments& arguments) {
     if (users) {
         users->stop();
     }
+    shared.probers.clear();
     own.stop();
     spdlog::info("event=stopped");
 }

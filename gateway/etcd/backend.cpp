@@ -180,7 +180,7 @@ void Backend::read_revision(client::CallOptions options, std::function<void(clie
 
 void Backend::read_together(const Call& call, const kvstore::Range& range, client::OnRead take) {
     client::CallOptions options = options_of(call);
-    options.timeout_ms = probe_timeout_ms();
+    options.timeout_ms = is_backlogged() ? shared.timeout_ms : probe_timeout_ms();
     auto join = [this, lane = call.lane, range, options,
                  take = std::move(take)](client::Answer<Reservation> part) mutable {
         part ? join_read(range, options, {lane, std::move(*part), std::move(take)}) : take({});
@@ -281,11 +281,11 @@ Ending Backend::unavailable() {
     if (is_key_rejected_) {
         return errors::denied.value();
     }
-    const std::uint64_t recent_ms = with_round_trips(1'500, 2);  // Somewhat more than the interval between probes.
     if (status_.disks_full) {
         return errors::no_space.value();
     }
-    const bool is_overload = has_quorum_ && status_.since_quorum_ms.value_or(UINT64_MAX) < recent_ms;
+    const bool is_overload =
+        has_quorum_ && (is_backlogged() || status_.since_quorum_ms.value_or(UINT64_MAX) < recent_ms());
     return (is_overload ? errors::timed_out : errors::no_leader).value();
 }
 
@@ -316,7 +316,9 @@ client::Answer<void> Backend::check_ordering(const client::SessionStatus& status
                 shared.stall.clear();
             }
         };
-        client_.read_in_order(probe_query(), back<client::ReadResult>(done), {.timeout_ms = timeout_ms});
+        if (!is_backlogged() || !use_prober(true, timeout_ms, done)) {
+            client_.read_in_order(probe_query(), back<client::ReadResult>(done), {.timeout_ms = timeout_ms});
+        }
     }
     if (const std::uint64_t ms = shared.stall.duration_ms(now); ms >= timeout_ms) {
         return tl::unexpected(client::Failure{.why = fmt::format("no write was ordered in the last {} ms", ms)});
@@ -342,9 +344,44 @@ void Backend::serve_quorum_checks() {
     });
 }
 
+bool Backend::use_prober(bool in_order, std::uint64_t timeout_ms, client::OnRead take) {
+    // A prober must not hide that this client cannot connect, or that the replicas reject its key.
+    const client::Connections own = client_.connections();
+    const auto prober = own.open >= own.quorum ? shared.open_prober() : nullptr;
+    if (!prober) {
+        return false;
+    }
+    const auto entry = shared.probers.insert(shared.probers.end(), prober);
+    const auto done = back<client::ReadResult>([this, entry, take = std::move(take)](const client::ReadResult& read) {
+        shared.turns.discard(std::move(*entry));  // Closing a client blocks.
+        shared.probers.erase(entry);
+        take(read);
+    });
+    in_order ? prober->read_in_order(probe_query(), done, {timeout_ms})
+             : prober->read(probe_query(), done, {timeout_ms});
+    return true;
+}
+
+// A response waits behind all watch events, pages and snapshot data on its connection, so probers repeat a late probe.
+// They need a quorum's responses too, and do not extend the probe's timeout.
+void Backend::repeat_probe(const std::shared_ptr<OnQuorum>& pending, std::uint64_t delay_ms) {
+    shared.post_after(std::chrono::milliseconds(with_round_trips(delay_ms, 2)), [this, pinned = pin(), pending] {
+        if (!*pending) {
+            return;
+        }
+        use_prober(false, probe_timeout_ms(), [this, pending](const client::ReadResult& read) {
+            if (*pending && !read.replicas.empty()) {
+                backlogged_until_ = std::chrono::steady_clock::now() + std::chrono::milliseconds(recent_ms());
+                std::exchange(*pending, nullptr)({});
+            }
+        });
+        repeat_probe(pending, 1'000);
+    });
+}
+
 void Backend::probe_quorum(OnQuorum take) {
     using Clock = std::chrono::steady_clock;
-    auto evaluate = [this, take = std::move(take)](const client::Answer<kvstore::Revision>& read,
+    auto evaluate = [this, take = std::move(take)](const client::Answer<void>& read,
                                                    const client::SessionStatus& status, Clock::duration waited) {
         note_rollbacks(status);
         (void)loss_.observe(client_.connections());
@@ -355,12 +392,17 @@ void Backend::probe_quorum(OnQuorum take) {
         }
         take(tl::unexpected(read.error()));
     };
-    auto done = [this, evaluate = std::move(evaluate),
-                 began = Clock::now()](const client::Answer<kvstore::Revision>& read) mutable {
+    auto done = [this, evaluate = std::move(evaluate), began = Clock::now()](const client::Answer<void>& read) mutable {
         refresh_status([this, next = std::move(evaluate), began, read] { next(read, status_, Clock::now() - began); },
                        shared.turns.common());
     };
-    read_revision({probe_timeout_ms()}, std::move(done));
+    const auto pending = std::make_shared<OnQuorum>(std::move(done));  // The first result empties it.
+    read_revision({probe_timeout_ms()}, [pending](const client::Answer<kvstore::Revision>& read) {
+        if (*pending) {
+            std::exchange(*pending, nullptr)(read.map([](kvstore::Revision) {}));
+        }
+    });
+    repeat_probe(pending, 200);
 }
 
 // A write that is refused before it is sent gets "no leader", which is safe to retry.

@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <filesystem>
+#include <list>
 #include <map>
 #include <set>
 
@@ -53,6 +54,9 @@ struct SharedState {
     bool ignores_compact = false;  // If true, Compact succeeds and discards nothing.
     OncePerMinute compact_notice;
 
+    // Returns a *prober* for one read: a client whose connections carry no bulk data. Returns null on failure.
+    std::function<std::shared_ptr<client::Client>()> open_prober;
+    std::list<std::shared_ptr<client::Client>> probers;  // Those in use. Clear it while the server still exists.
     OrderingStall stall;
     Cleanups cleanups;  // The writes that add waiters to their queues or remove canceled ones.
     // The member IDs of the NOSPACE alarms that clients have activated on this gateway.
@@ -145,8 +149,9 @@ class Backend {
     [[nodiscard]] std::set<std::uint64_t> space_alarms();
     // Reads the store's current revision. This works even if the gateway's key has no read permission.
     void read_revision(client::CallOptions options, std::function<void(client::Answer<kvstore::Revision>)> take);
-    // Performs a linearizable read for `call` within probe_timeout_ms(). Identical reads that arrive together share one
-    // request, which is sent after all of them. status() includes any rollback that the result shows.
+    // Performs a linearizable read for `call`, within probe_timeout_ms() unless it has to wait behind bulk data.
+    // Identical reads that arrive together share one request, which is sent after all of them. status() includes any
+    // rollback that the result shows.
     void read_together(const Call& call, const kvstore::Range& range, client::OnRead take);
 
     template <class Response>
@@ -173,9 +178,9 @@ class Backend {
     }
     // If neither a probe read nor any other request reaches a quorum within this time, the quorum counts as lost.
     [[nodiscard]] std::uint64_t probe_timeout_ms() const { return with_round_trips(3'000, 3); }
-    // Sends a probe read, and passes to `take` whether a quorum of replicas works. If the probe times out behind other
-    // requests, the responses to those requests count instead. The checks that arrive during a probe share the next
-    // one. The failure has the status `denied` if the replicas reject the key.
+    // Sends a probe read, and passes to `take` whether a quorum of replicas works. If the probe is late, a second one
+    // through a prober counts too, as do the responses to other requests. The checks that arrive during a
+    // probe share the next one. The failure has the status `denied` if the replicas reject the key.
     void check_quorum(OnQuorum take);
     // Checks the quorum. While there is none, fails the calls that have etcd's "require leader" option. Call it at
     // every tick_interval.
@@ -229,6 +234,13 @@ class Backend {
     [[nodiscard]] Ending unavailable();
     void fail_calls_that_need_leader();
     void probe_quorum(OnQuorum take);
+    void repeat_probe(const std::shared_ptr<OnQuorum>& pending, std::uint64_t delay_ms);
+    // Sends the probe read through a prober, and through consensus if `in_order`. Returns false if there is no prober.
+    bool use_prober(bool in_order, std::uint64_t timeout_ms, client::OnRead take);
+    // Returns somewhat more than the interval between probes.
+    [[nodiscard]] std::uint64_t recent_ms() const { return with_round_trips(1'500, 2); }
+    // Returns true if a prober has recently reached a quorum while this client's probe was late.
+    [[nodiscard]] bool is_backlogged() const { return std::chrono::steady_clock::now() < backlogged_until_; }
     void serve_quorum_checks();
     [[nodiscard]] client::Answer<void> check_ordering(const client::SessionStatus& status, bool serves_reads);
 
@@ -253,6 +265,7 @@ class Backend {
     bool is_key_rejected_ = false, probes_ordering_ = false;
     std::uint64_t outcomes_ = 0;  // SessionStatus::outcomes at the last probe.
     std::vector<OnQuorum> quorum_checks_;
+    std::chrono::steady_clock::time_point backlogged_until_;
     ConnectionLoss loss_;
     std::vector<std::pair<CallPtr, std::weak_ptr<Handler>>> streams_;
     std::map<const Call*, std::weak_ptr<Call>> need_leader_;  // The pending calls that require a leader.
