@@ -130,6 +130,7 @@ Result<std::vector<kvstore::GapSignature>> StateCollection::sign_gap(const kvsto
     std::vector<kvstore::GapSignature> signatures;
     std::deque<std::pair<Clock::time_point, ReplicaId>> again;
     Error why{Errc::timed_out, "the replicas did not respond in time"};
+    std::map<ReplicaId, Error> unavailable;
     for (std::size_t possible = cluster_.replicas.size(); possible >= needed && signatures.size() < needed;) {
         auto given = answers->next_until(again.empty() ? deadline : std::min(deadline, again.front().first));
         if (!given && Clock::now() >= deadline) {
@@ -148,6 +149,9 @@ Result<std::vector<kvstore::GapSignature>> StateCollection::sign_gap(const kvsto
         }
         why = answer ? invalid_proof_from(from, {Errc::unauthentic, "its signature is not valid for the gap"})
                      : answer.error();
+        if (why.code == Errc::unavailable) {
+            unavailable.emplace(from, why);
+        }
         if (why.code == Errc::unavailable && Clock::now() < retry_until) {
             again.emplace_back(Clock::now() + retry_interval, from);
         } else {
@@ -155,6 +159,9 @@ Result<std::vector<kvstore::GapSignature>> StateCollection::sign_gap(const kvsto
         }
     }
     if (signatures.size() < needed) {
+        if (unavailable.size() >= needed) {  // A Byzantine replica's error must not prevent a new attempt.
+            why = unavailable.begin()->second;
+        }
         // A refusal to sign means that the page was false, and not that the caller's request was invalid.
         return fail(
             why.code == Errc::invalid_argument ? Errc::unauthentic : why.code,
@@ -530,7 +537,7 @@ Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& v
             has_begun = true;
             return collection.finish(std::move(first), options, deadline);
         });
-        if (!has_begun || !is_unavailable(proof) || attempt == proof_attempts_max) {
+        if (!has_begun || !is_unavailable(proof) || attempt == proof_attempts_max || Clock::now() >= deadline) {
             return proof;
         }
     }
