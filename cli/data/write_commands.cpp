@@ -114,6 +114,9 @@ Answer<Exit> delete_range(const Globals& globals, kvstore::Delete erase) {
     } else {
         print(fmt::format("{}\n", deleted->done.keys));
     }
+    if (interrupted) {
+        exit_by_signal_later(interrupt_signal());  // A script must stop, although this delete was completed.
+    }
     return Exit::done;
 }
 

@@ -85,7 +85,8 @@ class RangeDelete : public std::enable_shared_from_this<RangeDelete> {
             return is_dry_run_ ? start_parts(false) : done_(std::move(result_));
         }
         if ((options_.stops_between_parts ? options_.call : call_).stop.stop_requested()) {
-            return give_up({.why = fmt::format("the keys from {} on remain", shown_key(text_of(parts_->first_key())))});
+            const std::string first = shown_key(text_of(parts_->first_key()));
+            return give_up({.why = deleted_ == 0 ? "no key was deleted" : "the keys from " + first + " on remain"});
         }
         if (!is_dry_run_) {
             call_ = {.raw_values = true};
