@@ -24,9 +24,10 @@ Answer<void> answer_to(const WriteResult& result) {
         return {};
     }
     const kvstore::Outcome& outcome = result.outcome;
-    return in_words({result.verdict(), outcome.status, result.why, outcome.revision, false, result.malformed,
-                     result.timed_out, result.undecryptable, result.violates_rule},
-                    result.denied, outcome.result);
+    Failure failure{result.verdict(), outcome.status,   result.why,           outcome.revision,    false,
+                    result.malformed, result.timed_out, result.undecryptable, result.violates_rule};
+    failure.applied = result.undecryptable && result.certainty == Certainty::maybe_applied;
+    return in_words(std::move(failure), result.denied, outcome.result);
 }
 
 Answer<void> answer_to(const ReadResult& result) {
