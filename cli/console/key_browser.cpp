@@ -128,6 +128,9 @@ Answer<Json> list_keys(client::Client& client, const Bytes& prefix, const Bytes&
     while (more && entries.size() < entries_per_page && std::chrono::steady_clock::now() < deadline) {
         client::RangeReader reader(client, range);
         const client::ReadResult page = reader.next_sync();
+        if (page.status == kvstore::Status::compacted && !entries.empty()) {
+            break;  // The next page of the listing has a newer revision.
+        }
         TRY(check_result(page));
         range.revision = reader.rest().revision;
         more = page.range.more && !page.range.items.empty();
