@@ -15,6 +15,7 @@
 #include "base/arguments/empty_arguments.h"
 #include "base/arguments/help_format.h"
 #include "base/daemon.h"
+#include "base/daemon/spare_memory.h"
 #include "base/descriptor_limit.h"
 #include "base/duration.h"
 #include "base/signals.h"
@@ -400,6 +401,9 @@ void serve(const Arguments& arguments) {
 int main(int argc, char** argv) {
     loyal::exit_on_stop_signals();
     loyal::exit_when_out_of_memory();
+#ifdef LOYAL_MIMALLOC
+    loyal::keep_memory_for_a_while();
+#endif
     loyal::gateway::Arguments arguments;
     CLI::App app("loyal-gateway: serves the etcd v3 API (gRPC and JSON) from a LoyalKV cluster");
     loyal::use_help_format(app);

@@ -7,23 +7,10 @@
 #include <cstddef>
 #include <memory>
 
+#include "base/daemon/spare_memory.h"
+
 namespace loyal::replica {
 namespace {
-
-// Keeps freed memory for a short time, because the next block will need it again, and returning it to the kernel and
-// getting zeroed pages back costs more than the work itself. Idle threads return their empty segments
-// (base/daemon/spare_memory.h). The environment variables of mimalloc override the delay.
-void keep_memory_for_a_while() {
-    constexpr long memory_kept_ms = 2'000;
-#if MI_MALLOC_VERSION < 210
-    mi_option_set_default(mi_option_decommit_delay, memory_kept_ms);
-    // An empty segment (32 MiB) is returned at once. mimalloc 2.0 checks only a few random slots of its segment
-    // cache for expiry, so a busy replica would keep one far beyond any delay.
-    mi_option_set_default(mi_option_segment_decommit_delay, 0);
-#else
-    mi_option_set_default(mi_option_purge_delay, memory_kept_ms);
-#endif
-}
 
 // Execution accesses the overlay at random, and TLB misses are expensive in a virtual machine. The heap therefore
 // starts in a range of addresses for which transparent huge pages are requested. mimalloc's own option for huge pages

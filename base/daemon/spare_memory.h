@@ -5,12 +5,33 @@
 #include <condition_variable>
 #include <mutex>
 
+#ifdef LOYAL_MIMALLOC
+#include <mimalloc.h>
+#endif
+
 // Provided by mimalloc if the program is linked with it; null otherwise.
-extern "C" [[gnu::weak]] void mi_collect(bool force);
+extern "C" [[gnu::weak]] void mi_collect(bool force) noexcept;
 
 namespace loyal {
 
 inline constexpr std::chrono::seconds rest_before_giving_back{2};
+
+#ifdef LOYAL_MIMALLOC
+// Keeps freed memory for a short time, because the next block or list will need it again, and returning it to the
+// kernel and getting zeroed pages back costs more than the work itself. The environment variables of mimalloc override
+// the delay.
+inline void keep_memory_for_a_while() {
+    constexpr long memory_kept_ms = 2'000;
+#if MI_MALLOC_VERSION < 210
+    mi_option_set_default(mi_option_decommit_delay, memory_kept_ms);
+    // An empty segment (32 MiB) is returned at once. mimalloc 2.0 checks only a few random slots of its segment
+    // cache for expiry, so a busy process would keep one far beyond any delay.
+    mi_option_set_default(mi_option_segment_decommit_delay, 0);
+#else
+    mi_option_set_default(mi_option_purge_delay, memory_kept_ms);
+#endif
+}
+#endif
 
 // Returns the calling thread's cached memory to the operating system.
 inline void give_back_memory() {
