@@ -284,7 +284,7 @@ void SessionWrites::launch() {
         const bool deletes_too = cluster_.refuses_deletes();
         fail_waiting(
             std::to_string(count_of(cluster_.full())) + " of " + std::to_string(cluster_.quorum.n) +
-                " replicas reject writes because they are out of disk space (disk_full)" +
+                " replicas reject writes because too many are out of disk space (disk_full)" +
                 (deletes_too ? "" : "; delete keys outside journals or compact the history, which is still allowed"),
             deletes_too);
     }
