@@ -6,6 +6,7 @@
 
 #include <deque>
 
+#include "client/recipes/answer.h"
 #include "crypto/encrypted_value.h"
 #include "crypto/keyring_file.h"
 #include "sim/checkers/reference_model.h"
@@ -283,6 +284,7 @@ TEST(ClientValueEncryption, reading_plaintext_under_an_encrypted_prefix_fails_an
     const WriteResult applied = client.write(kvstore::Txn{{}, {get, kvstore::Put{secret_key, bytes_of("v")}}, {}});
     EXPECT_EQ(applied.verdict(), Verdict::maybe_applied);
     EXPECT_THAT(applied.why, HasSubstr("was applied at revision 2"));
+    EXPECT_TRUE(answer_to(applied).error().applied);
     EXPECT_EQ(client.get("s/k"), "v");
 }
 
