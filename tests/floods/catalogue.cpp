@@ -395,8 +395,8 @@ Frames journal_proof(const Sender& sender) {
 Frames watches(const kvstore::Range& range, kvstore::Revision after, std::size_t response_bytes) {
     Frames frames{{}, response_bytes};
     for (std::uint64_t id = 1; id <= limits::watches_per_link_max; ++id) {
-        frames.all.push_back(
-            frame_of(wire::Watch{wire::WatchId(id), id, wire::end_of(after), range.begin, range.end, true, true}));
+        frames.all.push_back(frame_of(
+            wire::Watch{wire::WatchId(id), id, wire::end_of(after), range.begin, range.end, true, true, true}));
     }
     return frames;
 }
@@ -424,7 +424,7 @@ Frames long_key_watches(const Sender& sender) {
         begin.resize(limits::tree_key_bytes_max, 'k');
         Bytes end = begin;
         end.back() = 'l';
-        frames.all.push_back(frame_of(wire::Watch{wire::WatchId(id), id, after, begin, end, true, true}));
+        frames.all.push_back(frame_of(wire::Watch{wire::WatchId(id), id, after, begin, end, true, true, true}));
     }
     return frames;
 }

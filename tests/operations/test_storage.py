@@ -242,6 +242,7 @@ def test_a_range_proof_of_many_pages_is_completed_while_extra_checkpoints_replac
     def has_proven_three_checkpoints():
         cluster.loyal("get --prefix k/ --proof-state range --checkpoint")
         proven = cluster.json("verify range")
+        (cluster.folder.parent / "range").unlink()
         assert len(proven["items"]) == 20_000 and proven["sequence"] % 8192 != 0
         heights.add(proven["sequence"])
         return len(heights) == 3
