@@ -285,6 +285,19 @@ std::string selected_key(const Arguments& arguments, const config::Cluster& clus
     return variable != nullptr && *variable != '\0' ? variable : client::key_path_for(cluster, "default").string();
 }
 
+// With users, the gateway's own client carries no data. Otherwise each prober is new, because replicas copy their
+// replies to the other connections of a key.
+std::shared_ptr<client::Client> open_prober(client::Client& own, bool has_users, client::ClientOptions options,
+                                            const std::shared_ptr<const crypto::Signer>& key) {
+    if (has_users) {
+        return {std::shared_ptr<void>(), &own};
+    }
+    options.cluster = own.cluster();
+    options.identity = key;
+    options.on_cache_error = nullptr;
+    return client::Client::open(std::move(options)).value_or(nullptr);
+}
+
 void serve(const Arguments& arguments) {
     const config::Cluster cluster = or_end(config::load_cluster(arguments.cluster), FatalCode::config);
     const std::string key = selected_key(arguments, cluster);
@@ -324,18 +337,7 @@ void serve(const Arguments& arguments) {
     own_settings.keyring = serving.has_users ? "" : arguments.keyring;
     KeyHolder own;
     end_on_error(own.open(std::move(own_settings), *own_key));
-    // With users, the gateway's own client carries no data. Otherwise each prober is new, because replicas copy their
-    // replies to the other connections of a key.
-    shared.open_prober = [&]() -> std::shared_ptr<client::Client> {
-        if (serving.has_users) {
-            return {std::shared_ptr<void>(), own.client.get()};
-        }
-        client::ClientOptions options = clients.options;
-        options.cluster = own.client->cluster();
-        options.identity = *own_key;
-        options.on_cache_error = nullptr;
-        return client::Client::open(std::move(options)).value_or(nullptr);
-    };
+    shared.open_prober = [&] { return open_prober(*own.client, serving.has_users, clients.options, *own_key); };
     own.start(shared, serving.has_users ? 0 : cache_bytes, std::nullopt);
     std::optional<Users> users;
     if (serving.has_users) {
