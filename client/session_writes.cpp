@@ -53,9 +53,8 @@ WriteResult still_being_sent(const Patience& patience) {
     WriteResult result;
     result.certainty = Certainty::maybe_applied;
     result.timed_out = true;
-    result.why = "the operation was not executed " + patience.within() +
-                 ", but it is still being sent together with another one; it may be applied in the next few minutes: "
-                 "read before you repeat it";
+    result.why =
+        "the operation got no result " + patience.within() + ", and is still being sent together with another one";
     return result;
 }
 
@@ -525,7 +524,7 @@ void SessionWrites::fail_envelope(SentEnvelope& envelope, const std::string& why
         WriteResult result = not_applied(why);
         if (timed_out(envelope, operation).certainty == Certainty::maybe_applied) {
             result.certainty = Certainty::maybe_applied;
-            result.why = why + "; the write was sent earlier and may have been applied: read before you repeat it";
+            result.why = why + "; the write was sent earlier";
         }
         settle(envelope, operation, std::move(result));
     }
@@ -935,14 +934,23 @@ std::optional<kvstore::Operation> operation_in(const SentEnvelope& envelope, con
     return sent ? std::optional(std::move(sent->front().operation)) : std::nullopt;
 }
 
-// Returns the error message for an operation that exceeded a limit, and an empty string for any other outcome.
-std::string limit_message(const SentEnvelope& envelope, const SentOperation& operation,
-                          const kvstore::Outcome& outcome) {
-    if (outcome.status != Status::exhausted && outcome.status != Status::too_large) {
-        return "";
+// Returns the error message for an executed operation, which is empty if it succeeded.
+std::string refusal_message(const SentEnvelope& envelope, const SentOperation& operation,
+                            const kvstore::Outcome& outcome) {
+    switch (outcome.status) {
+        case Status::ok: return "";
+        case Status::mismatch: return "mismatch: the key does not have the expected value";
+        case Status::no_lease: return "no such lease: it has expired, was revoked, or was never granted to this client";
+        case Status::fenced: return "fenced: the lock has issued a newer token or does not exist; acquire it again";
+        case Status::exhausted:
+        case Status::too_large:
+            if (const auto sent = operation_in(envelope, operation)) {
+                return kvstore::explain_status(*sent, outcome.status, outcome.result);
+            }
+            break;
+        default: break;
     }
-    const auto sent = operation_in(envelope, operation);
-    return sent ? kvstore::explain_status(*sent, outcome.status, outcome.result) : "";
+    return std::string(to_string(outcome.status));
 }
 
 WriteResult result_of_denied(const SentEnvelope& envelope, const SentOperation& operation, const Agreed& agreed) {
@@ -1046,8 +1054,8 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
             }
             feature_version_ = std::max(feature_version_, operation.asked.feature_version);
             settle(envelope, operation,
-                   {Certainty::done, outcome, members_of(agreed.replicas), limit_message(envelope, operation, outcome),
-                    false, envelope.session});
+                   {Certainty::done, outcome, members_of(agreed.replicas),
+                    refusal_message(envelope, operation, outcome), false, envelope.session});
             return;
         }
         case Status::invalid:
@@ -1067,7 +1075,7 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
             } else {
                 settle(envelope, operation,
                        {Certainty::done, outcome, members_of(agreed.replicas),
-                        limit_message(envelope, operation, outcome), false});
+                        refusal_message(envelope, operation, outcome), false});
             }
             return;
         case Status::expired:
@@ -1106,7 +1114,7 @@ void SessionWrites::on_not_executed(Stream& stream, SentEnvelope& envelope, Sent
                 operation.asked.patience.deadline_ms) {
                 WriteResult unsure;
                 unsure.certainty = Certainty::maybe_applied;
-                unsure.why = "the cluster's clock was set back after this write was signed, so it may still be applied";
+                unsure.why = "the cluster's clock was set back after this write was signed";
                 settle(envelope, operation, std::move(unsure));
                 return;
             }
@@ -1172,6 +1180,9 @@ void SessionWrites::settle(SentEnvelope& envelope, SentOperation& operation, Wri
     operation.open = false;
     --envelope.open;
     if (result.certainty == Certainty::maybe_applied && !operation.asked.is_query) {
+        result.why +=
+            "; it may have been applied, or may be applied in the next few minutes, even if a read does not show it. "
+            "Repeat it only in a form that cannot apply twice, such as a transaction that compares the key's revision";
         const Seq seq = envelope.seq0.plus(static_cast<std::uint64_t>(&operation - envelope.operations.data()));
         for (Stream& stream : streams_) {
             if (stream.id == envelope.session) {
@@ -1209,8 +1220,7 @@ WriteResult SessionWrites::timed_out(const SentEnvelope& envelope, const SentOpe
                                   : operation.asked.patience.within();
     result.why = "no matching responses from " + std::to_string(cluster_.quorum.w) + " replicas " + limit + " (" +
                  cluster_.connection_text() + ")" +
-                 (envelope.refusal.empty() ? "" : "; last rejection: " + envelope.refusal) +
-                 "; it may have been applied, or may be applied in the next few minutes: read before you repeat it";
+                 (envelope.refusal.empty() ? "" : "; last rejection: " + envelope.refusal);
     return result;
 }
 

@@ -18,14 +18,6 @@ std::string definitely_not_applied(std::string_view why) {
                        why.starts_with(prefix) ? why.substr(prefix.size()) : why);
 }
 
-std::string maybe_applied(const client::Failure& failure) {
-    if (failure.timed_out) {
-        return failure.why;
-    }
-    return failure.why +
-           "; the write may have been applied, or may still be applied later. Read the data before you retry";
-}
-
 // Returns the failure for a request at a compacted or future revision.
 Failure refusal_of_revision(kvstore::Status status, kvstore::Revision revision) {
     if (status == kvstore::Status::compacted) {
@@ -170,7 +162,7 @@ Failure failure_of_write(const client::Failure& failure) {
         return {Exit::maybe_applied, "incomplete", failure.why};
     }
     if (failure.verdict == client::Verdict::maybe_applied) {
-        return {Exit::maybe_applied, "timed_out", maybe_applied(failure)};
+        return {Exit::maybe_applied, "timed_out", failure.why};
     }
     if (failure.verdict == client::Verdict::not_applied) {
         return {Exit::not_applied, "unavailable", definitely_not_applied(failure.why)};

@@ -113,11 +113,8 @@ TEST(CliExitCodes, library_errors_map_to_exit_codes) {
 TEST(CliErrorMessages, a_write_error_message_distinguishes_definitely_not_applied_from_possibly_applied) {
     EXPECT_THAT(check_result(not_executed(Certainty::not_applied)).error().message,
                 HasSubstr("definitely not applied"));
-    EXPECT_THAT(check_result(not_executed(Certainty::maybe_applied)).error().message,
-                HasSubstr("may have been applied"));
-    WriteResult timed_out = not_executed(Certainty::maybe_applied);
-    timed_out.timed_out = true;
-    EXPECT_EQ(check_result(timed_out).error().message, timed_out.why) << "the library's advice is not repeated";
+    const WriteResult unknown = not_executed(Certainty::maybe_applied);
+    EXPECT_EQ(check_result(unknown).error().message, unknown.why) << "the library's message already has the advice";
 }
 
 TEST(CliErrorMessages, are_formatted_as_text_or_as_json_with_the_exit_code) {

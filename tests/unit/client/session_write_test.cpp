@@ -633,6 +633,26 @@ std::string message_for_limit(kvstore::Operation operation, Status status) {
     return rejecting.writes[call] ? rejecting.writes[call]->why : "";
 }
 
+TEST(ClientErrorMessages, every_refusal_names_its_reason) {
+    for (const Status status : {Status::not_found, Status::mismatch, Status::no_lease, Status::fenced, Status::no_lock,
+                                Status::compacted, Status::future_revision, Status::no_client, Status::exists}) {
+        EXPECT_THAT(message_for_limit(put("k"), status), testing::StartsWith(std::string(to_string(status))));
+    }
+    EXPECT_EQ(message_for_limit(put("k"), Status::ok), "");
+}
+
+TEST(ClientErrorMessages, a_write_that_may_still_be_applied_advises_a_retry_that_cannot_apply_twice) {
+    ScriptedCluster silent;
+    silent.connect_all();
+    const std::size_t call = silent.write(put("k"));
+    ASSERT_EQ(silent.take_envelopes().size(), 1U);
+    silent.advance(SessionOptions().timeout_ms);
+    ASSERT_TRUE(silent.writes[call]);
+    EXPECT_THAT(silent.writes[call]->why, testing::AllOf(testing::HasSubstr("may have been applied"),
+                                                         testing::HasSubstr("even if a read does not show it"),
+                                                         testing::HasSubstr("a transaction that compares")));
+}
+
 TEST(ClientLimitErrorMessages, a_resource_exhausted_error_names_only_the_limits_that_apply_to_the_operation) {
     using testing::AllOf, testing::HasSubstr, testing::Not;
     const auto why = [](kvstore::Operation operation) {
