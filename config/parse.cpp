@@ -301,9 +301,10 @@ Result<std::string> read_cluster_file(const std::filesystem::path& file) {
     const auto buffer = std::make_unique_for_overwrite<std::uint8_t[]>(file_bytes_max);  // Zeroing would be slower.
     const auto size = read_file(file, {buffer.get(), file_bytes_max}, Secrecy::open_to_all);
     if (!size && size.error().code == Errc::not_found) {
+        const std::filesystem::path directory = file.extension() == ".toml" ? file.parent_path() : file;
         return fail(Errc::not_found, "there is no cluster at " + file.string() +
-                                         "; select one with --cluster, or create it with: loyal cluster init " +
-                                         file.parent_path().string());
+                                         "; check the path, or create one with: loyal cluster init " +
+                                         directory.string());
     }
     return size.map([&](std::size_t bytes) { return string_of({buffer.get(), bytes}); });
 }

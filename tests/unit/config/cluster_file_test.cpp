@@ -342,6 +342,14 @@ TEST(ClusterConfigLoading, explains_how_to_create_a_missing_cluster) {
     EXPECT_THAT(cluster.error().message, HasSubstr(directory.path().string()));
 }
 
+TEST(ClusterConfigLoading, advises_to_create_the_missing_directory_and_not_its_parent) {
+    const TemporaryDirectory parent;
+    const std::filesystem::path missing = parent.path() / "loyal-cluster";
+    for (const std::filesystem::path& path : {missing, missing / "cluster.toml"}) {
+        EXPECT_THAT(load_cluster(path).error().message, ::testing::EndsWith("loyal cluster init " + missing.string()));
+    }
+}
+
 TEST(MembershipFromConfig, has_the_cluster_id_epoch_quorum_size_and_public_keys_of_the_cluster_config) {
     Cluster cluster = sample_cluster(7);
     cluster.window = 5;
