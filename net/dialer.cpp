@@ -2,17 +2,34 @@
 
 #include <netinet/tcp.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
+#include <cerrno>
 #include <deque>
+#include <functional>
 #include <utility>
 
 namespace loyal::net {
 namespace {
 
 constexpr std::chrono::milliseconds next_address_after{250};
+
+// Asio would open the socket without SOCK_CLOEXEC, so every program that this process starts would inherit it.
+boost::system::error_code open_close_on_exec(Dialer::Socket& socket, const boost::asio::ip::tcp& protocol) {
+    const int descriptor = ::socket(protocol.family(), protocol.type() | SOCK_CLOEXEC, protocol.protocol());
+    if (descriptor < 0) {
+        return {errno, boost::system::system_category()};
+    }
+    boost::system::error_code error;
+    socket.assign(protocol, descriptor, error);
+    if (error) {
+        ::close(descriptor);
+    }
+    return error;
+}
 
 }  // namespace
 
@@ -59,14 +76,19 @@ struct Dialer::Race : std::enable_shared_from_this<Race> {
         const boost::asio::ip::tcp::endpoint endpoint(addresses[sockets.size()], port);
         Socket& socket = sockets.emplace_back(timer.get_executor());
         ++connecting;
-        socket.async_connect(endpoint, [self = shared_from_this(), &socket](const ErrorCode& error) {
+        auto connected = [self = shared_from_this(), &socket](const ErrorCode& error) {
             --self->connecting;
             if (error) {
                 self->failed(socket, error);
             } else {
                 self->finish(std::move(socket));
             }
-        });
+        };
+        if (const ErrorCode error = open_close_on_exec(socket, endpoint.protocol())) {
+            boost::asio::post(timer.get_executor(), std::bind_front(std::move(connected), error));
+        } else {
+            socket.async_connect(endpoint, std::move(connected));
+        }
         if (sockets.size() < addresses.size()) {
             advance_after(next_address_after);
         }
