@@ -8,7 +8,6 @@
 #include <array>
 #include <atomic>
 #include <cerrno>
-#include <csignal>
 #include <future>
 #include <map>
 #include <mutex>
@@ -16,6 +15,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/signals.h"
 #include "base/thread_name.h"
 #include "net/local_hosts.h"
 #include "net/ports.h"
@@ -54,17 +54,13 @@ Result<Resolver::Addresses> system_lookup(const std::string& host) {
 
 // The thread blocks all signals, because the programs control which of their threads receives one, and when.
 bool start_lookup_thread(std::function<void()> work) {
-    sigset_t all, before;
-    ::sigfillset(&all);
-    ::pthread_sigmask(SIG_SETMASK, &all, &before);
-    bool started = true;
+    const BlockedSignals blocked;
     try {
         std::thread(std::move(work)).detach();
     } catch (const std::system_error&) {
-        started = false;
+        return false;
     }
-    ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
-    return started;
+    return true;
 }
 
 }  // namespace
