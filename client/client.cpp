@@ -3,9 +3,12 @@
 #include <algorithm>
 #include <cstdlib>
 #include <system_error>
+#include <tuple>
 
 #include "base/limits.h"
 #include "client/client_loop.h"
+#include "client/loop/host_program.h"
+#include "client/loop/loop_thread.h"
 #include "crypto/client_key.h"
 
 namespace loyal::client {
@@ -15,6 +18,9 @@ using consensus::ReplicaId;
 Client::Client(std::unique_ptr<State> state) : state_(std::move(state)) {}
 Client::~Client() {
     close();
+    if (state_->is_inherited()) {
+        std::ignore = state_.release();
+    }
 }
 
 Result<std::unique_ptr<Client>> Client::open(ClientOptions options) {
@@ -43,6 +49,8 @@ Result<std::unique_ptr<Client>> Client::open(ClientOptions options) {
     std::shared_ptr<EventLoop> loop = options.event_loop;
     if (!loop || options.identity->may_block()) {
         loop = TRY(EventLoop::start());
+    } else if (loop->thread_->is_inherited()) {
+        return fail(Errc::invalid_argument, inherited_client_text);
     }
     std::unique_ptr<Client> client(
         new Client(std::make_unique<State>(std::move(options), std::move(*overrides), std::move(loop))));
@@ -87,20 +95,27 @@ void Client::close() {
     state_->stop();
 }
 
-namespace {
-constexpr const char* closed_text = "the client is closed";
+// connections() asserts that the client is not inherited, and session_status() that this is not the client's thread.
+void assert_may_block(Client& client) {
+    std::ignore = client.connections();
+    if (is_on_event_loop()) {
+        std::ignore = client.session_status();
+    }
 }
 
 Result<void> Client::use_keyring(const crypto::Keyring& keyring) {
+    state_->assert_not_inherited();
     TRY(keyring.check_cluster(state_->options.cluster.cluster_id));
     return state_->encryption.use_keyring(keyring);
 }
 
 void Client::use_raw_values() {
+    state_->assert_not_inherited();
     state_->encryption.use_raw_values();
 }
 
 void Client::set_undecryptable(Undecryptable mode, OnPlaceholder report) {
+    state_->assert_not_inherited();
     state_->encryption.set_undecryptable(mode, std::move(report));
 }
 
@@ -133,6 +148,9 @@ ValueEncryption::Store Client::State::unencrypted_store() {
 }
 
 void Client::write(kvstore::Operation operation, OnWrite done, const CallOptions& call) {
+    if (state_->is_inherited()) {
+        return state_->submit_write(std::move(operation), std::move(done), call);
+    }
     state_->encryption.write(std::move(operation), std::move(done), call);
 }
 
@@ -141,59 +159,59 @@ void Client::State::submit_write(kvstore::Operation operation, OnWrite done, con
     if (!submit([this, operation = std::move(operation), shared, call]() mutable {
             write(std::move(operation), std::move(*shared), call);
         })) {
-        (*shared)({Certainty::not_applied, {}, {}, std::string(not_applied_prefix) + closed_text, false});
+        (*shared)({Certainty::not_applied, {}, {}, std::string(not_applied_prefix) + why_closed(), false});
     }
 }
 
+bool Client::State::prepare_read(kvstore::Query& query, OnRead& done, const CallOptions& call) {
+    return is_inherited() || encryption.prepare_read(query, done, call);
+}
+
 void Client::read(kvstore::Query query, OnRead done, const CallOptions& call) {
-    if (state_->encryption.prepare_read(query, done, call)) {
+    if (state_->prepare_read(query, done, call)) {
         state_->submit_read(std::move(query), std::move(done), call);
     }
 }
 
-void Client::State::submit_read(kvstore::Query query, OnRead done, const CallOptions& call) {
+template <class Start>
+void Client::State::submit_reader(OnRead done, Start start) {
     auto shared = std::make_shared<OnRead>(std::move(done));
-    if (!submit([this, query = std::move(query), call, shared]() mutable {
-            read(std::move(query), std::move(*shared), call, std::nullopt);
-        })) {
+    if (!submit([start = std::move(start), shared]() mutable { start(std::move(*shared)); })) {
         ReadResult refused;
-        refused.why = closed_text;
+        refused.why = why_closed();
         (*shared)(refused);
     }
+}
+
+void Client::State::submit_read(kvstore::Query query, OnRead done, const CallOptions& call) {
+    submit_reader(std::move(done), [this, query = std::move(query), call](OnRead then) mutable {
+        read(std::move(query), std::move(then), call, std::nullopt);
+    });
 }
 
 void Client::read_in_order(kvstore::Query query, OnRead done, const CallOptions& call) {
-    if (!state_->encryption.prepare_read(query, done, call)) {
+    if (!state_->prepare_read(query, done, call)) {
         return;
     }
-    auto shared = std::make_shared<OnRead>(std::move(done));
-    if (!state_->submit([state = state_.get(), query = std::move(query), call, shared]() mutable {
-            state->read(std::move(query), std::move(*shared), call, std::nullopt, true);
-        })) {
-        ReadResult refused;
-        refused.why = closed_text;
-        (*shared)(refused);
-    }
+    state_->submit_reader(std::move(done), [state = state_.get(), query = std::move(query), call](OnRead then) mutable {
+        state->read(std::move(query), std::move(then), call, std::nullopt, true);
+    });
 }
 
 void Client::read_stale(kvstore::Query query, OnRead done, std::optional<ReplicaId> from, const CallOptions& call) {
-    if (!state_->encryption.prepare_read(query, done, call)) {
+    if (!state_->prepare_read(query, done, call)) {
         return;
     }
-    auto shared = std::make_shared<OnRead>(std::move(done));
-    if (!state_->submit([state = state_.get(), query = std::move(query), call, shared, from]() mutable {
+    state_->submit_reader(
+        std::move(done), [state = state_.get(), query = std::move(query), call, from](OnRead then) mutable {
             if (from) {
-                state->read_from(from_public_id(*from), std::move(query), std::move(*shared), call);
+                state->read_from(from_public_id(*from), std::move(query), std::move(then), call);
             } else {
                 state->read_from_somebody(
-                    query, *shared, call, state->links.size(),
+                    query, then, call, state->links.size(),
                     state->now_ms() + (call.timeout_ms != 0 ? call.timeout_ms : state->options.timeout_ms));
             }
-        })) {
-        ReadResult refused;
-        refused.why = closed_text;
-        (*shared)(refused);
-    }
+        });
 }
 
 void Client::State::submit_status(OnStatus done, Timeout timeout) {
@@ -201,11 +219,12 @@ void Client::State::submit_status(OnStatus done, Timeout timeout) {
     if (submit([this, shared, timeout] { status(std::move(*shared), timeout); })) {
         return;
     }
+    assert_not_inherited();
     std::vector<ReplicaStatus> unreachable;
     {
         const std::lock_guard lock(mutex);
         for (const config::ReplicaEntry& replica : cluster.replicas) {
-            unreachable.push_back({ReplicaId(replica.id), false, "", closed_text});
+            unreachable.push_back({ReplicaId(replica.id), false, "", why_closed()});
         }
     }
     (*shared)(unreachable);
@@ -228,7 +247,7 @@ void Client::control(ReplicaId replica, std::string command, OnControl done) {
                     (*shared)(answered.map([](const wire::ControlReply& reply) { return reply.text; }));
                 });
         })) {
-        (*shared)(fail(Errc::unavailable, closed_text));
+        (*shared)(fail(Errc::unavailable, state_->why_closed()));
     }
 }
 
@@ -239,7 +258,7 @@ void Client::checkpoint(ReplicaId replica, OnCheckpoint done, consensus::Height 
                                                       wire::CheckpointAsk{0, snapshot, true, true},
                                                       {state->options.timeout_ms}, *shared);
         })) {
-        (*shared)(fail(Errc::unavailable, closed_text));
+        (*shared)(fail(Errc::unavailable, state_->why_closed()));
     }
 }
 
@@ -253,7 +272,7 @@ void Client::state_part(ReplicaId replica, consensus::StateRequest request, OnSt
                     (*shared)(answered.map([](const wire::StateAnswer& answer) { return answer.chunk; }));
                 });
         })) {
-        (*shared)(fail(Errc::unavailable, closed_text));
+        (*shared)(fail(Errc::unavailable, state_->why_closed()));
     }
 }
 
@@ -263,7 +282,7 @@ void Client::receipt(ReplicaId replica, wire::ReceiptAsk request, OnReceipt done
             state->request_as<wire::ReceiptAnswer>(from_public_id(replica), request, {state->options.timeout_ms},
                                                    *shared);
         })) {
-        (*shared)(fail(Errc::unavailable, closed_text));
+        (*shared)(fail(Errc::unavailable, state_->why_closed()));
     }
 }
 
@@ -278,25 +297,26 @@ void Client::state_proof_part(ReplicaId replica, wire::StateProofAsk request, On
             state->request_as<wire::StateProofAnswer>(from_public_id(replica), std::move(request),
                                                       {state->options.timeout_ms}, *shared);
         })) {
-        (*shared)(fail(Errc::unavailable, closed_text));
+        (*shared)(fail(Errc::unavailable, state_->why_closed()));
     }
 }
 
 WatchId Client::watch(WatchOptions watched, OnWatch on_watch) {
     const WatchId id(state_->next_watch++);
     auto shared = std::make_shared<OnWatch>(
-        watched.keys_only ? std::move(on_watch)
-                          : state_->encryption.decrypting(id, std::move(on_watch),
-                                                          watched.end && !watched.no_placeholders
-                                                              ? std::optional(Scope{watched.begin, *watched.end})
-                                                              : std::nullopt));
+        watched.keys_only || state_->is_inherited()
+            ? std::move(on_watch)
+            : state_->encryption.decrypting(id, std::move(on_watch),
+                                            watched.end && !watched.no_placeholders
+                                                ? std::optional(Scope{watched.begin, *watched.end})
+                                                : std::nullopt));
     if (!state_->submit([state = state_.get(), id, watched = std::move(watched), shared]() mutable {
             state->session.watch(id, std::move(watched), state->now_ms(), std::move(*shared));
             state->session.tick(state->now_ms());  // Delivers the notification now if the watch was rejected.
         })) {
         WatchNews news;
         news.kind = WatchNews::Kind::ended;
-        news.why = closed_text;
+        news.why = state_->why_closed();
         (*shared)(news);
     }
     return id;
@@ -378,11 +398,13 @@ std::vector<AnnouncedPrefix> Client::encrypted_prefixes() {
 }
 
 config::Cluster Client::cluster() const {
+    state_->assert_not_inherited();
     const std::lock_guard lock(state_->mutex);
     return state_->cluster;
 }
 
 Connections Client::connections() const {
+    state_->assert_not_inherited();
     const std::lock_guard lock(state_->mutex);
     return state_->connections;
 }

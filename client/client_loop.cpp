@@ -60,6 +60,9 @@ Client::State::State(ClientOptions chosen, config::AddressOverrides connect_to, 
 // ---- Threads
 
 bool Client::State::submit(std::function<void()> task) {
+    if (is_inherited()) {
+        return false;
+    }
     bool wake = false;
     {
         const std::lock_guard lock(mutex);
@@ -94,6 +97,18 @@ void Client::State::start_links() {
     }
 }
 
+bool Client::State::is_inherited() const {
+    return loop->thread_->is_inherited();
+}
+
+void Client::State::assert_not_inherited() const {
+    LOYAL_ASSERT(!is_inherited(), inherited_client_text);
+}
+
+const char* Client::State::why_closed() const {
+    return is_inherited() ? inherited_client_text : "the client is closed";
+}
+
 void Client::State::assert_may_block() const {
     LOYAL_ASSERT(stopped || !io.get_executor().running_in_this_thread(),
                  "a blocking call, close() or ~Client() in a callback on the client's event loop would deadlock; "
@@ -101,7 +116,11 @@ void Client::State::assert_may_block() const {
 }
 
 void Client::State::stop() {
+    if (is_inherited()) {
+        return;
+    }
     assert_may_block();
+    const std::lock_guard one_caller(stopping);
     {
         const std::lock_guard lock(mutex);
         if (!open) {

@@ -29,6 +29,9 @@ namespace loyal::client {
 // this value. The IDs of reads and writes stay far below it, so the two ranges cannot collide.
 inline constexpr std::uint64_t first_control_nonce = std::uint64_t{1} << 63U;
 
+inline constexpr const char* inherited_client_text =
+    "the client or its event loop was created before fork(); open a new one in the child process";
+
 // The timeout of a request to a single replica.
 struct Timeout {
     std::uint64_t ms = 0;
@@ -61,7 +64,7 @@ struct Client::State final : LinkObserver {
     State(ClientOptions chosen, config::AddressOverrides connect_to, std::shared_ptr<EventLoop> runs_on);
 
     // ---- The methods in this section may be called from any thread.
-    // Queues `task` to run on the client's thread. Returns false if the client is closed.
+    // Queues `task` to run on the client's thread. Returns false if the client is closed or inherited.
     [[nodiscard]] bool submit(std::function<void()> task);
     void submit_status(OnStatus done, Timeout timeout);
     // These two send and return values as they are stored.
@@ -69,7 +72,14 @@ struct Client::State final : LinkObserver {
     void submit_read(kvstore::Query query, OnRead done, const CallOptions& call);
     void submit_unwatch(WatchId id);
     [[nodiscard]] ValueEncryption::Store unencrypted_store();
+    [[nodiscard]] bool prepare_read(kvstore::Query& query, OnRead& done, const CallOptions& call);
+    // Queues a task that starts a read, or fails the read if the client is closed.
+    template <class Start>
+    void submit_reader(OnRead done, Start start);
     void stop();
+    [[nodiscard]] bool is_inherited() const;  // See EventLoop::Thread::is_inherited().
+    void assert_not_inherited() const;
+    [[nodiscard]] const char* why_closed() const;
     void assert_may_block() const;
     template <class T>
     [[nodiscard]] T wait_for(std::future<T> future) const {
@@ -222,6 +232,7 @@ struct Client::State final : LinkObserver {
     std::size_t next_stale = 0;
     std::atomic<std::uint64_t> next_watch{1};
     ValueEncryption encryption{unencrypted_store()};
+    std::mutex stopping;               // Makes a concurrent stop() wait for the first.
     std::atomic<bool> stopped{false};  // True once the loop no longer uses this object.
 };
 

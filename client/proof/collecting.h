@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "client/client.h"
+#include "client/loop/host_program.h"
 #include "client/proof/proof_file.h"
 
 namespace loyal::proof::detail {
@@ -34,6 +35,7 @@ inline std::chrono::milliseconds round_trip_of(const client::Client& client) {
 // be combined (G12), and requests go unanswered during an epoch change.
 template <class Collect>
 Result<Proof> in_present_epoch(client::Client& client, Clock::time_point deadline, const Collect& collect) {
+    client::assert_may_block(client);
     Clock::time_point settled = Clock::time_point::max();
     while (true) {
         const config::Cluster cluster = client.cluster();

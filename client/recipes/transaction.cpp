@@ -1,6 +1,7 @@
 #include "client/recipes/transaction.h"
 
 #include "base/assert.h"
+#include "client/loop/host_program.h"
 #include "kvstore/operation/branches.h"
 
 namespace loyal::client {
@@ -47,6 +48,7 @@ Transaction& Transaction::if_holds(kvstore::Compare compare) {
 }
 
 Answer<Committed> Transaction::commit(Client& client, const CallOptions& call) const {
+    assert_may_block(client);
     kvstore::Txn txn{compares_, then.steps_, otherwise.steps_};
     if (!kvstore::is_consistent(txn)) {
         return tl::unexpected(

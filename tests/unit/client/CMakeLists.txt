@@ -13,7 +13,7 @@ loyal_test(client_test
     SOURCES answer_rules_test.cpp session_write_test.cpp session_certainty_test.cpp session_read_test.cpp
             session_read_fallback_test.cpp session_large_read_test.cpp session_watch_test.cpp session_liars_test.cpp
             client_links_test.cpp session_distance_test.cpp released_test.cpp session_long_keys_test.cpp
-            signing_failure_test.cpp silent_replica_test.cpp loop/event_loop_test.cpp
+            signing_failure_test.cpp silent_replica_test.cpp loop/event_loop_test.cpp loop/host_program_test.cpp
             encryption/session_plaintext_test.cpp
     LINK client_test_support released_application loyal_client loyal_wire Boost::headers Threads::Threads rapidcheck rapidcheck_gtest
     LABELS unit memory
