@@ -28,6 +28,7 @@
 #include "client/proof/proven_values.h"
 #include "client/proof/verify_proof.h"
 #include "crypto/encrypted_value.h"
+#include "kvstore/operation/branches.h"
 #include "kvstore/operation/one_of.h"
 
 namespace loyal::cli {
@@ -90,7 +91,39 @@ std::optional<std::uint64_t> deleted_by(const proof::ProvenOperation& proven) {
     return has_count ? std::optional(*count) : std::nullopt;
 }
 
-// The operations that are printed only as their encoded bytes.
+// What a transaction did, according to its signed result.
+struct ProvenTxn {
+    struct Step {
+        kvstore::Operation operation;
+        std::optional<std::uint64_t> deleted;
+    };
+    bool succeeded = false;
+    std::vector<bool> nested;  // See TxnPath::inner.
+    std::vector<Step> steps;   // The puts, deletes and reads that ran.
+};
+
+// Returns nullopt unless the operation is an executed transaction whose result fits its branches.
+std::optional<ProvenTxn> txn_proven_by(const proof::ProvenOperation& proven) {
+    const auto* txn = std::get_if<kvstore::Txn>(&proven.operation);
+    const auto result = kvstore::decode_txn_result(proven.outcome.result);
+    if (txn == nullptr || proven.outcome.status != kvstore::Status::ok || !result) {
+        return std::nullopt;
+    }
+    ProvenTxn ran{result->succeeded, result->path.value_or(kvstore::TxnPath()).inner, {}};
+    const auto steps = kvstore::steps_of(*txn, ran.succeeded, ran.nested);
+    if (!steps || (result->parts && result->parts->size() != steps->size())) {
+        return std::nullopt;
+    }
+    for (const kvstore::TxnOperation* step : *steps) {
+        const bool has_count = result->parts && std::holds_alternative<kvstore::Delete>(*step);
+        const auto* done = has_count ? std::get_if<kvstore::DeleteDone>(&(*result->parts)[ran.steps.size()]) : nullptr;
+        ran.steps.push_back({std::visit([](const auto& each) { return kvstore::Operation(each); }, *step),
+                             done != nullptr ? std::optional(done->keys) : std::nullopt});
+    }
+    return ran;
+}
+
+// The operations that are printed as their encoded bytes. Plain text decodes a transaction.
 template <class Operation>
 concept ShownEncoded =
     kvstore::OneOf<Operation, kvstore::Txn, kvstore::LeaseGrant, kvstore::LeaseRevoke, kvstore::LeaseKeepAlive,
@@ -135,6 +168,20 @@ Json json_of_operation(const kvstore::Operation& operation) {
         }
     }
     return document;
+}
+
+Json json_of_proven_txn(const ProvenTxn& ran) {
+    Json steps = Json::array();
+    for (const auto& [operation, deleted] : ran.steps) {
+        const auto* put = std::get_if<kvstore::Put>(&operation);
+        steps.push_back(put != nullptr && put->keep_value
+                            ? Json{{"op", "put"}, {"key", json_of(put->key)}, {"keep_value", true}}
+                            : json_of_operation(operation));
+        if (deleted) {
+            steps.back()["deleted"] = *deleted;
+        }
+    }
+    return {{"succeeded", ran.succeeded}, {"nested", ran.nested}, {"steps", std::move(steps)}};
 }
 
 std::string name_of_client(const config::Cluster& cluster, const consensus::ClientId& id) {
@@ -187,6 +234,9 @@ Json document_of_operation(const config::Cluster& cluster, const proof::ProvenOp
     }
     if (const auto deleted = deleted_by(proven)) {
         document["deleted"] = *deleted;
+    }
+    if (const auto ran = txn_proven_by(proven)) {
+        document["transaction"] = json_of_proven_txn(*ran);
     }
     document["status"] = kvstore::to_string(outcome.status);
     document["revision"] = outcome.revision.value;
@@ -371,40 +421,84 @@ std::string text_of_page(const kvstore::Range& range, const kvstore::RangeResult
     return text;
 }
 
+std::string text_of_comparisons(const kvstore::Txn& txn, const ProvenText& shown) {
+    constexpr const char* targets[] = {"value", "version", "create revision", "mod revision", "lease"};
+    constexpr const char* relations[] = {"=", "!=", "<", ">"};
+    std::string text =
+        fmt::format("  txn        {} comparison{}\n", txn.compares.size(), txn.compares.size() == 1 ? "" : "s");
+    for (const kvstore::Compare& compare : txn.compares) {
+        text += fmt::format("  if         {} of {}{} {} {}\n", targets[std::to_underlying(compare.target) - 1],
+                            shown.key(compare.key), text_of_end(compare.end, shown),
+                            relations[std::to_underlying(compare.relation) - 1],
+                            compare.target == kvstore::CompareTarget::value ? shown.value(compare.value)
+                                                                            : std::to_string(compare.number));
+    }
+    return text;
+}
+
+std::string text_of_request(const kvstore::Operation& operation, std::optional<std::uint64_t> deleted,
+                            consensus::Hlc executed, const ProvenText& shown) {
+    std::string text;
+    std::visit(Overloaded{[&](const kvstore::Put& put) {
+                              text = fmt::format("  put        {}\n  value      {}\n", shown.key(put.key),
+                                                 put.keep_value ? "(unchanged)" : shown.value(put.value));
+                          },
+                          [&](const kvstore::Delete& erase) {
+                              text = fmt::format("  del        {}{}\n", shown.key(erase.key),
+                                                 text_of_end(erase.end, shown));
+                          },
+                          [&](const kvstore::CompareAndSet& cas) {
+                              text = fmt::format("  cas        {}\n  expected   {}\n  value      {}\n",
+                                                 shown.key(cas.key), cas.expect ? shown.value(*cas.expect) : "none",
+                                                 cas.value ? shown.value(*cas.value) : "none");
+                          },
+                          [&](const kvstore::Range& range) { text = text_of_read(range, executed, shown); },
+                          [&](const kvstore::Txn& txn) { text = text_of_comparisons(txn, shown); },
+                          [&](const ShownEncoded auto&) {
+                              text = fmt::format("  operation  {}\n", to_hex(kvstore::encode_operation(operation)));
+                          }},
+               operation);
+    return deleted ? text + fmt::format("  deleted    {} keys\n", *deleted) : text;
+}
+
+std::string text_of_branch(const ProvenTxn& ran, consensus::Hlc executed, const ProvenText& shown) {
+    const auto branch = [](bool held) {
+        return held ? "success: all comparisons held" : "failure: a comparison failed";
+    };
+    std::string text = fmt::format("  branch     {}\n", branch(ran.succeeded));
+    for (const bool held : ran.nested) {
+        text += fmt::format("  nested     {}\n", branch(held));
+    }
+    bool writes = false;
+    for (const auto& [operation, deleted] : ran.steps) {
+        text += text_of_request(operation, deleted, executed, shown);
+        writes = writes || !kvstore::is_query(operation);
+    }
+    return writes ? text : text + "  wrote      nothing\n";
+}
+
 std::string text_of_operation(const config::Cluster& cluster, const proof::ProvenOperation& proven,
                               const std::string& organization, const ProvenText& shown) {
-    std::string text;
-    std::visit(
-        Overloaded{[&](const kvstore::Put& put) {
-                       text = fmt::format("  put        {}\n  value      {}\n", shown.key(put.key),
-                                          put.keep_value ? "(unchanged)" : shown.value(put.value));
-                   },
-                   [&](const kvstore::Delete& erase) {
-                       text = fmt::format("  del        {}{}\n", shown.key(erase.key), text_of_end(erase.end, shown));
-                   },
-                   [&](const kvstore::CompareAndSet& cas) {
-                       text = fmt::format("  cas        {}\n  expected   {}\n  value      {}\n", shown.key(cas.key),
-                                          cas.expect ? shown.value(*cas.expect) : "none",
-                                          cas.value ? shown.value(*cas.value) : "none");
-                   },
-                   [&](const kvstore::Range& range) { text = text_of_read(range, proven.outcome.hlc, shown); },
-                   [&](const ShownEncoded auto&) {
-                       text = fmt::format("  operation  {}\n", to_hex(kvstore::encode_operation(proven.operation)));
-                   }},
-        proven.operation);
+    std::string text = text_of_request(proven.operation, deleted_by(proven), proven.outcome.hlc, shown);
+    std::string_view outcome = kvstore::to_string(proven.outcome.status);
     if (const auto* range = std::get_if<kvstore::Range>(&proven.operation); range != nullptr && proven.range) {
         text += text_of_page(*range, *proven.range, shown);
     }
-    if (const auto deleted = deleted_by(proven)) {
-        text += fmt::format("  deleted    {} keys\n", *deleted);
+    // A transaction has the status "ok" whichever branch ran, which a reader would take for its success.
+    if (const auto ran = txn_proven_by(proven)) {
+        text += text_of_branch(*ran, proven.outcome.hlc, shown);
+        if (!ran->succeeded || std::ranges::contains(ran->nested, false)) {
+            outcome = ran->succeeded ? "a nested comparison failed" : "a comparison failed";
+        }
+    } else if (std::holds_alternative<kvstore::Txn>(proven.operation) && proven.outcome.status == kvstore::Status::ok) {
+        outcome = "unknown: the signed result is malformed, so it does not show which branch ran";
     }
     std::string name = name_of_client(cluster, proven.client);
     name += organization.empty() ? "" : (name.empty() ? "admin of " : ", admin of ") + organization;
-    text +=
-        fmt::format("  outcome    {}\n  revision   {}\n  sequence   {}, view {}\n  time       {}\n  client     {}{}\n",
-                    kvstore::to_string(proven.outcome.status), proven.outcome.revision.value,
-                    proven.outcome.height.value, proven.outcome.view.value, rfc3339(proven.outcome.hlc.wall_ms()),
-                    to_hex(proven.client.bytes), name.empty() ? "" : " (" + name + ")");
+    text += fmt::format(
+        "  outcome    {}\n  revision   {}\n  sequence   {}, view {}\n  time       {}\n  client     {}{}\n", outcome,
+        proven.outcome.revision.value, proven.outcome.height.value, proven.outcome.view.value,
+        rfc3339(proven.outcome.hlc.wall_ms()), to_hex(proven.client.bytes), name.empty() ? "" : " (" + name + ")");
     return text;
 }
 

@@ -32,14 +32,22 @@ struct ProvenValues {
         const bool has_values = proven.range && !range.keys_only && !range.count_only;
         return has_values ? visit_proven_items(proven.range->items, visit) : Result<void>();
     }
+    Result<void> operator()(kvstore::Txn& txn) const {
+        for (auto* branch : {&txn.then, &txn.otherwise}) {
+            for (kvstore::TxnOperation& step : *branch) {
+                TRY(std::visit(*this, step));
+            }
+        }
+        return {};
+    }
     Result<void> operator()(
-        kvstore::OneOf<kvstore::Delete, kvstore::Txn, kvstore::LeaseGrant, kvstore::LeaseRevoke,
-                       kvstore::LeaseKeepAlive, kvstore::LockAcquire, kvstore::LockRelease, kvstore::Compact,
-                       kvstore::LeaseQuery, kvstore::LockQuery, kvstore::ClientAdd, kvstore::ClientRemove,
-                       kvstore::RightGrant, kvstore::RightRevoke, kvstore::ClientQuery, kvstore::SnapshotTake,
-                       kvstore::MembersStep, kvstore::MembersQuery, kvstore::UsageQuery, kvstore::RightSuspend,
-                       kvstore::GuestLimit, kvstore::ProposalStep, kvstore::ApprovalQuery, kvstore::ProposalQuery,
-                       kvstore::ShareQuery, kvstore::PrefixEncryption> auto&) const {
+        kvstore::OneOf<kvstore::Delete, kvstore::LeaseGrant, kvstore::LeaseRevoke, kvstore::LeaseKeepAlive,
+                       kvstore::LockAcquire, kvstore::LockRelease, kvstore::Compact, kvstore::LeaseQuery,
+                       kvstore::LockQuery, kvstore::ClientAdd, kvstore::ClientRemove, kvstore::RightGrant,
+                       kvstore::RightRevoke, kvstore::ClientQuery, kvstore::SnapshotTake, kvstore::MembersStep,
+                       kvstore::MembersQuery, kvstore::UsageQuery, kvstore::RightSuspend, kvstore::GuestLimit,
+                       kvstore::ProposalStep, kvstore::ApprovalQuery, kvstore::ProposalQuery, kvstore::ShareQuery,
+                       kvstore::PrefixEncryption> auto&) const {
         return {};
     }
 };

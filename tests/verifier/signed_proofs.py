@@ -138,8 +138,8 @@ AUTHORS = [b"app" + seal for seal in (b"", b"\0\0\1A", b"\0\2\1A" + bytes(16), b
 
 
 def receipt(operation: Any, edit: Edit = flat, chain: bytes = b"", status: int = 0, page: Any = PAGE,
-            cluster: Cluster = CRASH, signers: Signers = None) -> bytes:
-    result = edit(page) if flat(operation)[0] == 4 else b""
+            cluster: Cluster = CRASH, signers: Signers = None, txn_result: Any = b"") -> bytes:
+    result = edit(page) if flat(operation)[0] == 4 else flat(txn_result)
     encoded, client, zero = edit(operation), [digest("client", ADMIN.public)[:16], u(8, 1)], bytes(32)
     outcome = [u(8, 1, 9, 0, HLC, 7), u(1, status)]
     leaf = digest("result-leaf", client, outcome, digest("operation", encoded),

@@ -2,7 +2,7 @@
 import { hex, startsWith, utf8, within } from './bytes.js';
 import type { Member } from './configuration.js';
 import { isJournalKey, isJournalRecord } from './journal.js';
-import type { Read, Span } from './operation.js';
+import type { Comparison, Read, Span } from './operation.js';
 import { count, type Fields, names, NO_APPROVALS, NO_RULE, party, time } from './phrases.js';
 import type { Proof } from './proof.js';
 import { quote, quoteKey } from './quote.js';
@@ -12,6 +12,7 @@ import { describeRestore, restoreFields } from './restore.js';
 import { faultsTolerated } from './signatures.js';
 import type { StateProof } from './state.js';
 import { countChanges, describeSection, type Timeline } from './timeline.js';
+import type { TransactionResult } from './transaction.js';
 
 /** The texts hold no control characters, but they do quote untrusted keys and values. Never treat them as markup. */
 export interface Description {
@@ -28,6 +29,7 @@ type Claims = Omit<Description, 'signedBy'>;
 
 const SYSTEM_PREFIX = utf8('!loyal/');
 const NOT_IN_RECEIPT = 'This receipt shows none. A state proof would show any.';
+const ATTACHES_LEASE = 'The request attaches the key to a lease, whose expiry deletes it.';
 const isErased = ({ version, seal }: Item) => version === 0n && !!seal?.erased;
 const hasRule = ({ seal }: Item) =>
   seal && (seal.writeOnce || seal.creatorOnly || seal.approvers || seal.maintainedByReplicas);
@@ -190,6 +192,32 @@ function describeRead(read: Read, page: Page, receipt: Receipt): Claims {
   return { proven, records: items.map((item) => record(item, receipt, !read.keysOnly)), notProven };
 }
 
+function comparison({ target, relation, operand, ...keys }: Comparison): string {
+  return `It compared: ${target} of ${span(keys)} ${relation} ${typeof operand === 'bigint' ? operand : quote(operand)}`;
+}
+
+function writeFields({ operation: op, deleted }: TransactionResult['steps'][number]): Fields[] {
+  if (op.kind === 'delete')
+    return [[['Delete', `${span(op)}${deleted === undefined ? '' : `, which removed ${count(deleted, 'key')}`}`]]];
+  if (op.kind !== 'put') return [];
+  const fields: Fields = [['Wrote', quoteKey(op.key)]];
+  fields.push(op.keepsValue ? ['Kept', 'The key kept its value, which is not shown.'] : ['Value', quote(op.value)]);
+  if (op.expires) fields.push(['Lease', ATTACHES_LEASE]);
+  return [fields];
+}
+
+/** Says which branch ran, in place of "The request succeeded". */
+function branchOf(result?: TransactionResult): string {
+  if (!result) return "The transaction's signed result is malformed, so it does not show which branch ran.";
+  const branch = (held: boolean) =>
+    held ? 'all comparisons held, so the success branch ran' : 'a comparison failed, so the failure branch ran';
+  return [
+    `In the transaction, ${branch(result.succeeded)}.`,
+    ...result.nested.map((held) => `In a nested transaction, ${branch(held)}.`),
+    ...(result.steps.every(({ operation }) => operation.kind === 'read') ? ['It wrote nothing.'] : []),
+  ].join(' ');
+}
+
 function describeReceipt(receipt: Receipt): Claims {
   const { operation: op, page, status } = receipt;
   const claims: Claims =
@@ -201,7 +229,7 @@ function describeReceipt(receipt: Receipt): Claims {
       request = op.keepsValue ? `update ${span(op)} and keep its value` : `set ${span(op)} to the value shown below`;
       if (op.keepsValue) claims.notProven.push('The receipt does not show the value that the key kept.');
       else values.push(['Value', quote(op.value)]);
-      if (op.expires) values.push(['Lease', 'The request attaches the key to a lease, whose expiry deletes it.']);
+      if (op.expires) values.push(['Lease', ATTACHES_LEASE]);
       break;
     case 'cas':
       request = `${op.value ? 'set' : 'delete'} ${span(op)} only if it ${op.expected ? 'had the expected value' : 'did not exist'}`;
@@ -225,8 +253,10 @@ function describeReceipt(receipt: Receipt): Claims {
       break;
     case 'transaction':
       request = `run a transaction with ${count(op.compares, 'comparison')}`;
+      claims.proven.push(...op.comparisons.map(comparison));
+      claims.records.push(...(receipt.transaction?.steps ?? []).flatMap(writeFields));
       claims.notProven.push(
-        'This verifier does not decode the result of a transaction, so it does not show which branch ran or what changed.',
+        'This verifier shows neither the comparisons of nested transactions nor what a transaction read.',
       );
       break;
     case 'other':
@@ -240,7 +270,7 @@ function describeReceipt(receipt: Receipt): Claims {
     );
   const effect = refusesAttempt
     ? ' This attempt was not executed.'
-    : ['put', 'cas', 'delete'].includes(op.kind)
+    : ['put', 'cas', 'delete', 'transaction'].includes(op.kind)
       ? ' The write did not take effect.'
       : '';
   if (values.length > 0)
@@ -255,13 +285,14 @@ function describeReceipt(receipt: Receipt): Claims {
             ...values,
           ],
     );
+  const success = op.kind === 'transaction' ? branchOf(receipt.transaction) : 'The request succeeded.';
   const id = hex(receipt.clientId);
   const client = receipt.clientName
     ? `the client that cluster.toml calls "${receipt.clientName}" (ID ${id})`
     : `the client with ID ${id}`;
   claims.proven.unshift(
     `At ${time(receipt.hlc)} (revision ${receipt.revision}, block ${receipt.height}), the cluster processed a request to ${request}.`,
-    status === 0 ? 'The request succeeded.' : `The outcome was: ${receipt.statusName} (status ${status}).${effect}`,
+    status === 0 ? success : `The outcome was: ${receipt.statusName} (status ${status}).${effect}`,
     `The request came from ${client}.`,
   );
   claims.notProven.push(

@@ -14,3 +14,4 @@ export { decodeAuthor, type Item, type Seal } from './records.js';
 export type { Restore } from './restore.js';
 export type { StateProof } from './state.js';
 export type { Timeline } from './timeline.js';
+export type { TransactionResult } from './transaction.js';

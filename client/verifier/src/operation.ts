@@ -22,13 +22,28 @@ export interface Read extends Span {
   hlc?: bigint;
   selection?: Selection;
 }
+export interface Comparison extends Span {
+  target: (typeof TARGETS)[number];
+  relation: (typeof RELATIONS)[number];
+  operand: Bytes | bigint;
+}
+export interface Transaction {
+  kind: 'transaction';
+  compares: number;
+  comparisons: Comparison[];
+  success: Operation[];
+  failure: Operation[];
+}
 export type Operation =
   | { kind: 'put'; key: Bytes; value: Bytes; keepsValue: boolean; expires: boolean }
   | ({ kind: 'delete' } & Span)
   | { kind: 'cas'; key: Bytes; expected?: Bytes; value?: Bytes }
   | Read
-  | { kind: 'transaction'; compares: number; success: Operation[]; failure: Operation[] }
+  | Transaction
   | { kind: 'other'; name: string };
+
+const TARGETS = ['value', 'version', 'create revision', 'mod revision', 'lease'] as const;
+const RELATIONS = ['=', '!=', '<', '>'] as const;
 
 export const readValue = (r: Reader): Bytes => r.sized(4, 1_572_864);
 const readBound = (r: Reader) => r.sized(2, 4096);
@@ -129,12 +144,11 @@ function readRead(r: Reader, flags: number): Read {
   };
 }
 
-function checkCompare(r: Reader): void {
-  const target = r.uint(1);
-  valid(within(target & 127, 1, 5) && within(r.uint(1), 1, 4));
-  readSpan(r, target & 128);
-  if ((target & 127) === 1) readValue(r);
-  else r.u64();
+function readComparison(r: Reader): Comparison {
+  const code = r.uint(1);
+  const [target, relation] = [TARGETS[(code & 127) - 1], RELATIONS[r.uint(1) - 1]];
+  check(target && relation, 'the operation is malformed');
+  return { target, relation, ...readSpan(r, code & 128), operand: target === 'value' ? readValue(r) : r.u64() };
 }
 
 /** Returns the size, decisions and entries of an operation, as the limits on transactions count them. */
@@ -158,9 +172,15 @@ function measure(operation: Operation): { size: number; decisions: number; entri
 function readTransaction(r: Reader, depth: number): Operation {
   valid(depth <= 16);
   const [compares, successes, failures] = [r.uint(2, 128), r.uint(2, 128), r.uint(2, 128)];
-  r.times(compares, checkCompare);
+  const comparisons = r.times(compares, readComparison);
   const branch = (count: number) => r.times(count, () => readOperation(r, depth + 1));
-  const operation: Operation = { kind: 'transaction', compares, success: branch(successes), failure: branch(failures) };
+  const operation: Operation = {
+    kind: 'transaction',
+    compares,
+    comparisons,
+    success: branch(successes),
+    failure: branch(failures),
+  };
   const { size, decisions, entries } = measure(operation);
   valid(size <= 128 && decisions <= 128 && entries <= 1024);
   return operation;

@@ -7,6 +7,7 @@ import { type Operation, readOperation } from './operation.js';
 import { type Meta, type Page, readPage } from './records.js';
 import { type Restore, restoreOf } from './restore.js';
 import { DOMAIN, type Epoch, readSignature, verifySigners } from './signatures.js';
+import { decodeTransactionResult, type TransactionResult } from './transaction.js';
 
 export interface Receipt extends Meta {
   kind: 'receipt';
@@ -20,6 +21,8 @@ export interface Receipt extends Meta {
   result: Bytes;
   /** The decoded result of a successful read. */
   page?: Page;
+  /** The decoded result of an executed transaction, whose status is 0 whichever branch ran. */
+  transaction?: TransactionResult;
   restore?: Restore;
   signingEpoch: number;
   signers: Member[];
@@ -74,6 +77,8 @@ function readReceipt(r: Reader) {
   const result = r.sized(4, 2_097_216);
   const operation = decode(encoded, readOperation);
   const page = operation.kind === 'read' && outcome.status === 0 ? decode(result, readPage) : undefined;
+  const transaction =
+    operation.kind === 'transaction' && outcome.status === 0 ? decodeTransactionResult(result, operation) : undefined;
   const leaf = hash(
     'result-leaf',
     clientId,
@@ -84,7 +89,16 @@ function readReceipt(r: Reader) {
     result.length > 0 ? hash('result', result) : ZERO,
   );
   const [root, previous, block, effects] = [readResultRoot(r, leaf), r.take(32), r.take(32), r.take(32)];
-  return { clientId, ...outcome, operation, result, page, block, digest: hash('exec', previous, block, root, effects) };
+  return {
+    clientId,
+    ...outcome,
+    operation,
+    result,
+    page,
+    transaction,
+    block,
+    digest: hash('exec', previous, block, root, effects),
+  };
 }
 
 export function verifyReceipt(r: Reader, cluster: Cluster, epoch: Epoch): Receipt {

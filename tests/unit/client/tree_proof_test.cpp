@@ -291,6 +291,21 @@ TEST(MerkleTreeProofFile, a_key_value_from_a_proof_compares_equal_to_one_from_a_
     EXPECT_EQ(std::ranges::count(others, item), 0);
 }
 
+TEST(ProvenValues, include_the_puts_of_a_transaction_and_of_those_nested_in_it) {
+    const kvstore::Txn nested{{}, {}, {kvstore::Put{bytes_of("b"), bytes_of("2")}}};
+    proof::ProvenOperation receipt{};
+    receipt.operation = kvstore::Txn{{}, {kvstore::Put{bytes_of("a"), bytes_of("1")}, nested}, {}};
+    proof::Proven proven{};
+    proven.what = std::move(receipt);
+    std::string seen;
+    const auto visit = [&seen](ByteView key, Bytes& value) -> Result<void> {
+        seen += string_of(key) + string_of(value);
+        return {};
+    };
+    EXPECT_TRUE(proof::for_each_value(proven, visit));
+    EXPECT_EQ(seen, "a1b2");
+}
+
 TEST(MerkleTreeProofFile, an_undecryptable_value_in_a_range_proof_gives_an_error_or_a_placeholder_as_configured) {
     proof::Proven proven = tree_world().verifier().check(proof_with_two_gaps()).value();
     Bytes& value = std::get<proof::ProvenRecord>(proven.what).range->items.at(0).value;
