@@ -1,3 +1,7 @@
+# These libraries are such large units that GCC uses up its budget for inlining, and then leaves calls to accessors of a
+# few instructions in the loops over keys.
+add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=200>)
+
 # loyal_data: the parts that clients need too, namely operations, the format of the state, and state proofs.
 file(GLOB data CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} checkpoint/*.cpp operation/*.cpp tables/*.cpp
     tree/*.cpp)

@@ -80,11 +80,13 @@ Result<std::unique_ptr<RecordCursor>> TreeRecords::open_cursor(StateTable table,
 
 Result<ByteView> TreeRecords::encoded_version(const ChangeId& id) {
     TRY(open());
-    std::optional<std::size_t> position = last_segment_.find(id);
+    const bool is_next = next_position_ < last_segment_.size() && last_segment_.id(next_position_) == id;
+    std::optional<std::size_t> position = is_next ? next_position_ : last_segment_.find(id);
     if (!position) {
         last_segment_ = TRY(segment_of(*txn_, id));
         position = TRY(last_segment_.position_of(id));
     }
+    next_position_ = *position + 1;
     return last_segment_.version(*position);
 }
 

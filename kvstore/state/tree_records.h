@@ -46,9 +46,10 @@ class TreeRecords final : public StoredRecords {
     SnapshotPace* pace_;
     std::unique_ptr<ReadTxn> txn_;
     TreeRoot root_;
-    // The keys of a range are mostly in the same leaf, and their versions often in the same segment.
+    // The keys of a range are mostly in the same leaf, and their versions often follow each other in one segment.
     NodeView last_leaf_;
     SegmentView last_segment_;
+    std::size_t next_position_ = 0;
 };
 
 // Returns the layout of keys and history in state format 3. Both arguments must outlive it.
