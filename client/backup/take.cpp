@@ -102,6 +102,7 @@ void Taking::take_parts(kvstore::StateFetcher& fetch) {
         if (part.chunk) {
             is_discarded_ = is_discarded_ || (!part.chunk->available && part.chunk->checkpoint == proof_.root.height);
             fetch.on_chunk(part.from, *part.chunk);
+            send(fetch);  // The replicas then work while the other responses are hashed.
             continue;
         }
         roots_.request_failed(part.chunk.error());

@@ -1,6 +1,7 @@
 #include "kvstore/transfer/tree_parts.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "base/big_endian.h"
 #include "crypto/canonical.h"
@@ -12,9 +13,11 @@ namespace {
 
 constexpr std::uint8_t node_name_kind = 1, version_name_kind = 2;
 
-TreePartName padded_name(const Bytes& bytes) {
+// The numbers are big-endian, so that names sort like their parts.
+template <class... Numbers>
+TreePartName name_from(Numbers... numbers) {
     TreePartName name{};
-    std::copy(bytes.begin(), bytes.end(), name.begin());
+    std::ranges::copy(crypto::little_endian(std::byteswap(numbers)...), name.begin());
     return name;
 }
 
@@ -52,18 +55,11 @@ Result<std::optional<ByteView>> find_named_part(const KeptTree& tree, const Tree
 }  // namespace
 
 TreePartName name_of_node(std::size_t level, std::uint64_t records_before) {
-    Bytes name{node_name_kind, static_cast<std::uint8_t>(level)};
-    append_big_endian(name, records_before);
-    return padded_name(name);
+    return name_from(node_name_kind, static_cast<std::uint8_t>(level), records_before);
 }
 
 TreePartName name_of_version(const ChangeId& id) {
-    Bytes name;
-    name.reserve(sizeof(TreePartName));
-    name.push_back(version_name_kind);
-    append_big_endian(name, id.revision.value);
-    append_big_endian(name, id.part);
-    return padded_name(name);
+    return name_from(version_name_kind, id.revision.value, id.part);
 }
 
 bool names_node(const TreePartName& name) {
