@@ -23,6 +23,7 @@ LOAD, LIST, COUNT, EXPORT, REPLAY, DELETE = "load", "list", "count", "export", "
 BACKUP, VERIFY, RESTORE, RESTART = "back up", "verify a backup", "restore", "restart"
 JOBS = (LOAD, LIST, COUNT, EXPORT, REPLAY, DELETE, BACKUP, VERIFY, RESTORE, RESTART)
 GATEWAY_RESPONSE_MAX = 256 * 2**20
+OTHER_RECORD = ("restarted", "yes")  # outside of PREFIX
 
 # Yields each job's name, and a function that must run it before the next one is taken.
 Jobs = Generator[tuple[str, Callable[[], Cost]], None, None]
@@ -141,7 +142,9 @@ class Etcd:
         self.cluster.kill()
         with measuring(self.cluster.pids) as cost:
             self.cluster.start_again()
-            self.api().expect_keys(self.files.data.keys)
+            api = self.api()
+            run(api.etcdctl("put", *OTHER_RECORD), self.files.output)
+            api.expect_keys(self.files.data.keys)
         return cost
 
     def restore(self) -> Cost:
@@ -247,7 +250,8 @@ class Loyal:
         self.kill()
         with measuring(self.cluster.pids) as cost:
             self.start()
-            self.expect_keys(self.data.keys, "--timeout", f"{COMMAND_S}s")
+            run(self.cluster.command("put", *OTHER_RECORD, "--timeout", f"{COMMAND_S}s"), self.files.output)
+            self.expect_keys(self.data.keys)
         return cost
 
     def restore(self) -> Cost:
