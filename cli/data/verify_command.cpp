@@ -588,11 +588,16 @@ struct VerifiedFile {
     // show its bytes.
     bool is_decrypted = false;
     std::size_t unreadable = 0;  // The number of values that are still encrypted, or placeholders.
+    Bytes signed_txn{};          // The encoding of a transaction before its values were decrypted.
 };
 
 Answer<void> decrypt_verified(const Globals& globals, VerifiedFile& verified) {
     const bool decrypts = verified.is_decrypted = !globals.keyring.empty() && !globals.raw_values;
     if (decrypts) {
+        const auto* proven = std::get_if<proof::ProvenOperation>(&verified.proven.what);
+        if (proven != nullptr && std::holds_alternative<kvstore::Txn>(proven->operation)) {
+            verified.signed_txn = kvstore::encode_operation(proven->operation);
+        }
         TRY(decrypt_proven(globals, verified.proven));
     }
     const auto is_unreadable = decrypts ? crypto::is_undecryptable_placeholder : is_proven_ciphertext;
@@ -656,6 +661,9 @@ Answer<void> print_verified(const Globals& globals, const VerifyOptions& options
         document["restore"] = restore.json();
         document["replicas"] = json_of(proven.signers);
         document["epoch"] = proven.epoch.value;
+        if (!verified.signed_txn.empty()) {
+            document["operation"] = to_hex(verified.signed_txn);
+        }
         if (!verified.is_decrypted && verified.unreadable != 0) {
             document["encrypted"] = true;
         }

@@ -2,6 +2,7 @@
 
 #include "client/encryption/system_values.h"
 #include "crypto/encrypted_value.h"
+#include "kvstore/operation/branches.h"
 #include "kvstore/operation/one_of.h"
 
 namespace loyal::proof {
@@ -32,11 +33,15 @@ struct ProvenValues {
         const bool has_values = proven.range && !range.keys_only && !range.count_only;
         return has_values ? visit_proven_items(proven.range->items, visit) : Result<void>();
     }
+    // Visits only the puts that ran. The other branch may hold values for another keyring.
     Result<void> operator()(kvstore::Txn& txn) const {
-        for (auto* branch : {&txn.then, &txn.otherwise}) {
-            for (kvstore::TxnOperation& step : *branch) {
-                TRY(std::visit(*this, step));
-            }
+        const auto result = kvstore::decode_txn_result(proven.outcome.result);
+        if (proven.outcome.status != kvstore::Status::ok || !result) {
+            return {};
+        }
+        const auto steps = kvstore::steps_of(txn, result->succeeded, result->path.value_or(kvstore::TxnPath()).inner);
+        for (const kvstore::TxnOperation* step : steps.value_or(kvstore::Steps())) {
+            TRY(std::visit(*this, const_cast<kvstore::TxnOperation&>(*step)));  // The steps point into `txn`.
         }
         return {};
     }

@@ -291,10 +291,17 @@ TEST(MerkleTreeProofFile, a_key_value_from_a_proof_compares_equal_to_one_from_a_
     EXPECT_EQ(std::ranges::count(others, item), 0);
 }
 
-TEST(ProvenValues, include_the_puts_of_a_transaction_and_of_those_nested_in_it) {
-    const kvstore::Txn nested{{}, {}, {kvstore::Put{bytes_of("b"), bytes_of("2")}}};
+TEST(ProvenValues, include_only_the_puts_that_a_transaction_and_those_nested_in_it_ran) {
+    const kvstore::Put skipped{bytes_of("c"), bytes_of("3")};
+    const kvstore::Txn nested{{}, {skipped}, {kvstore::Put{bytes_of("b"), bytes_of("2")}}};
     proof::ProvenOperation receipt{};
-    receipt.operation = kvstore::Txn{{}, {kvstore::Put{bytes_of("a"), bytes_of("1")}, nested}, {}};
+    receipt.operation = kvstore::Txn{{}, {kvstore::Put{bytes_of("a"), bytes_of("1")}, nested}, {skipped}};
+    kvstore::TxnResult result;
+    result.succeeded = true;
+    result.parts = {kvstore::PutDone{}, kvstore::PutDone{}};
+    result.path.emplace().inner = {false};
+    receipt.outcome.status = kvstore::Status::ok;
+    receipt.outcome.result = kvstore::encode_txn_result(result);
     proof::Proven proven{};
     proven.what = std::move(receipt);
     std::string seen;
