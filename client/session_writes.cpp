@@ -8,6 +8,7 @@
 #include "client/long_keys.h"
 #include "crypto/canonical.h"
 #include "kvstore/operation/limit_errors.h"
+#include "kvstore/operation/one_of.h"
 #include "kvstore/operation/operation_codec.h"
 #include "kvstore/operation/prefix_rules.h"
 
@@ -939,7 +940,7 @@ std::string refusal_message(const SentEnvelope& envelope, const SentOperation& o
                             const kvstore::Outcome& outcome) {
     switch (outcome.status) {
         case Status::ok: return "";
-        case Status::mismatch: return "mismatch: the key does not have the expected value";
+        case Status::mismatch: return "mismatch: the current state is not the one that the operation expects";
         case Status::no_lease: return "no such lease: it has expired, was revoked, or was never granted to this client";
         case Status::fenced: return "fenced: the lock has issued a newer token or does not exist; acquire it again";
         case Status::exhausted:
@@ -951,6 +952,20 @@ std::string refusal_message(const SentEnvelope& envelope, const SentOperation& o
         default: break;
     }
     return std::string(to_string(outcome.status));
+}
+
+std::string retry_advice(const SentEnvelope& envelope, const SentOperation& operation) {
+    const auto writes_keys = []<class Kind>(const Kind&) {
+        return kvstore::OneOf<Kind, kvstore::Put, kvstore::Delete, kvstore::CompareAndSet, kvstore::Txn>;
+    };
+    const auto sent = operation_in(envelope, operation);
+    std::string advice = "; it may have been applied, or may be applied later, even if a read does not show it";
+    if (sent && std::visit(writes_keys, *sent)) {
+        advice +=
+            ". Repeat it only in a form that cannot apply twice, such as a transaction that compares the key's "
+            "revision";
+    }
+    return advice;
 }
 
 WriteResult result_of_denied(const SentEnvelope& envelope, const SentOperation& operation, const Agreed& agreed) {
@@ -1180,9 +1195,7 @@ void SessionWrites::settle(SentEnvelope& envelope, SentOperation& operation, Wri
     operation.open = false;
     --envelope.open;
     if (result.certainty == Certainty::maybe_applied && !operation.asked.is_query) {
-        result.why +=
-            "; it may have been applied, or may be applied in the next few minutes, even if a read does not show it. "
-            "Repeat it only in a form that cannot apply twice, such as a transaction that compares the key's revision";
+        result.why += retry_advice(envelope, operation);
         const Seq seq = envelope.seq0.plus(static_cast<std::uint64_t>(&operation - envelope.operations.data()));
         for (Stream& stream : streams_) {
             if (stream.id == envelope.session) {
