@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "client/loop/host_program.h"
 #include "client/recipes/range_reader.h"
 
 namespace loyal::client {
@@ -36,6 +37,7 @@ RangePages::Iterator& RangePages::Iterator::operator++() {
 
 Answer<bool> RangePages::next(ReadResult& page) {
     if (ahead_.valid()) {
+        assert_may_block(reader_->client());
         page = ahead_.get();
     } else if (reader_->is_done()) {
         return false;

@@ -29,6 +29,7 @@ class RangeReader : public std::enable_shared_from_this<RangeReader> {
     // has been compacted. The caller must then discard the pages so far. Returns false after `restarts_max` times.
     [[nodiscard]] bool starts_again(kvstore::Status status);
 
+    [[nodiscard]] Client& client() const { return client_; }
     [[nodiscard]] bool is_done() const { return position_.is_done; }
     // Returns the keys that have not been read. After the first page, it has the revision of the data, unless that was
     // read at a time in the past or with PageRevisions::latest.
