@@ -74,22 +74,31 @@ Answer<Watcher> Watcher::open(Client& client, WatchOptions watched, const CallOp
 }
 
 Watcher::Watcher(Client& client, WatchOptions watched, kvstore::Revision after)
-    : client_(client), watched_(std::move(watched)), revision_(after) {
+    : client_(&client), watched_(std::move(watched)), revision_(after) {
     watched_.whole_revisions = true;
     begin();
 }
 
+Watcher& Watcher::operator=(Watcher&& other) noexcept {
+    Watcher taken(std::move(other));
+    std::swap(client_, taken.client_);
+    std::swap(inbox_, taken.inbox_);
+    watched_ = std::move(taken.watched_);
+    revision_ = taken.revision_;
+    return *this;
+}
+
 Watcher::~Watcher() {
     if (inbox_) {
-        client_.unwatch(inbox_->id);
+        client_->unwatch(inbox_->id);
     }
 }
 
 void Watcher::begin() {
     watched_.from = revision_.next();
     inbox_ = std::make_shared<Inbox>();
-    const WatchId id = client_.watch(
-        watched_, [inbox = inbox_, &client = client_](const WatchNews& news) { inbox->take(client, news); });
+    const WatchId id = client_->watch(
+        watched_, [inbox = inbox_, &client = *client_](const WatchNews& news) { inbox->take(client, news); });
     const std::lock_guard lock(inbox_->mutex);
     inbox_->id = id;
 }
@@ -104,7 +113,7 @@ Answer<std::vector<kvstore::Change>> Watcher::next(const CallOptions& call) {
     }
     revision_ = std::max(revision_, inbox->upto);
     if (inbox->is_full()) {
-        client_.unwatch(inbox->id);
+        client_->unwatch(inbox->id);
         begin();
     } else {
         inbox->bytes = 0;

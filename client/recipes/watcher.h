@@ -15,6 +15,7 @@ class Watcher {
     // Starts a watch, and blocks until its starting revision is known. `client` must outlive the Watcher.
     [[nodiscard]] static Answer<Watcher> open(Client& client, WatchOptions watched, const CallOptions& call = {});
     Watcher(Watcher&&) = default;
+    Watcher& operator=(Watcher&& other) noexcept;  // Cancels the previous watch.
     ~Watcher();
 
     // Waits for the next changes, indefinitely if `call` has no timeout. Returns an empty list on timeout or
@@ -29,7 +30,7 @@ class Watcher {
     Watcher(Client& client, WatchOptions watched, kvstore::Revision after);
     void begin();
 
-    Client& client_;
+    Client* client_;
     WatchOptions watched_;
     kvstore::Revision revision_;
     std::shared_ptr<Inbox> inbox_;
