@@ -21,7 +21,8 @@ int main() {
     // If this process is paused and another one acquires the lock, the fence makes the cluster reject the write.
     const loyal::kvstore::Put report{
         .key = loyal::bytes_of("report"), .value = loyal::bytes_of("done"), .fence = lock->fence()};
-    if (const auto written = answer_to(client.write_sync(report)); !written) {
+    // The stop token cancels the call as soon as this process learns that it has lost the lock.
+    if (const auto written = answer_to(client.write_sync(report, {.stop = lock->stop_token()})); !written) {
         std::cerr << written.error().why << '\n';
         return 1;
     }

@@ -1,11 +1,13 @@
 #include "client/recipes/lease_keeper.h"
 
 #include <algorithm>
-#include <future>
+#include <utility>
 #include <vector>
 
 #include <fmt/format.h>
 
+#include "base/assert.h"
+#include "base/signals.h"
 #include "client/recipes/pause.h"
 
 namespace loyal::client {
@@ -16,110 +18,190 @@ namespace {
 
 constexpr int renewals_per_ttl_max = 10;
 constexpr std::size_t pending_renewals_max = 8;
-constexpr milliseconds renewal_poll_interval{20}, sleep_max{1'000};
+// A sleep does not count a suspend, and closing the client does not end it, so it must be short.
+constexpr milliseconds sleep_max{200};
+constexpr std::string_view lease_is_gone = "has expired or was revoked";
 
 }  // namespace
+
+// Passes tasks to the keeper's thread. The client's callbacks share it, because they may outlive the keeper.
+struct LeaseKeeper::Inbox {
+    void post(std::function<void()> task) {
+        const std::lock_guard lock(mutex);
+        tasks.push_back(std::move(task));
+        posted.notify_one();
+    }
+    [[nodiscard]] std::vector<std::function<void()>> take(BootClock::duration timeout, const std::stop_token& stop) {
+        std::unique_lock lock(mutex);
+        posted.wait_for(lock, stop, timeout, [this] { return !tasks.empty(); });
+        return std::exchange(tasks, {});
+    }
+
+    std::mutex mutex;
+    std::condition_variable_any posted;
+    std::vector<std::function<void()>> tasks;
+};
 
 LeaseKeeper::LeaseKeeper(Client& client, kvstore::LeaseId lease, std::uint64_t ttl_ms, Clock::time_point granted)
     : client_(client),
       lease_(lease),
       ttl_(ttl_ms),
+      inbox_(std::make_shared<Inbox>()),
       good_until_(BootClock::now() - (Clock::now() - granted) + milliseconds(ttl_ms)),
-      thread_([this] { run(); }) {}
-
-LeaseKeeper::~LeaseKeeper() {
-    stop();
+      check_{kvstore::LeaseQuery{.lease = lease, .limit = 1},
+             [this](const ReadResult& read) {
+                 if (read.status == kvstore::Status::no_lease) {
+                     lose(lease_is_gone);
+                 }
+                 return read.denied ? Check::Pause() : check_every;
+             }},
+      next_renewal_(renewal_due()),
+      next_check_(BootClock::now() + check_every) {
+    const BlockedSignals blocked;  // The program's signals are not for this thread.
+    thread_ = std::thread([this] { run(); });
 }
 
-void LeaseKeeper::stop() {
-    stopping_.request_stop();
+LeaseKeeper::~LeaseKeeper() {
+    join();
+}
+
+void LeaseKeeper::join() {
+    LOYAL_ASSERT(std::this_thread::get_id() != thread_.get_id(),
+                 "destroying a Lock or LeaseKeeper in a callback of its own stop token would deadlock; "
+                 "destroy it on another thread");
+    lose("is no longer renewed");
     if (thread_.joinable()) {
         thread_.join();
     }
 }
 
-bool LeaseKeeper::is_lost() const {
-    return ended_ || BootClock::now() >= good_until();
+// Whoever first sees that the TTL has passed records the loss, so no later renewal can contradict what it saw.
+std::optional<Failure> LeaseKeeper::loss() const {
+    const std::lock_guard lock(mutex_);
+    if (!loss_ && BootClock::now() >= good_until()) {
+        loss_ = Failure{Verdict::refused, kvstore::Status::no_lease,
+                        fmt::format("lease {} could not be renewed for {} ms{}", lease_.value, ttl_.count(),
+                                    last_error_.empty() ? "" : ": " + last_error_)};
+    }
+    return loss_;
 }
 
-std::string LeaseKeeper::why() const {
-    if (ended_) {
-        return fmt::format("lease {} has expired or was revoked", lease_.value);
+LeaseKeeper::State LeaseKeeper::state() const {
+    return loss() ? State::lost : stopping_.stop_requested() ? State::expiring : State::renewing;
+}
+
+void LeaseKeeper::lose(Failure failure) {
+    {
+        const std::lock_guard lock(mutex_);
+        loss_ = loss().value_or(std::move(failure));
     }
-    const std::lock_guard lock(mutex_);
-    return fmt::format("lease {} could not be renewed for {} ms{}", lease_.value, ttl_.count(),
-                       last_error_.empty() ? "" : ": " + last_error_);
+    stop();
+    lost_.request_stop();
+}
+
+void LeaseKeeper::lose(std::string_view how) {
+    lose(Failure{Verdict::refused, kvstore::Status::no_lease, fmt::format("lease {} {}", lease_.value, how)});
 }
 
 Answer<std::unique_ptr<LeaseKeeper>> LeaseKeeper::grant(Client& client, std::uint64_t ttl_ms, const CallOptions& call) {
-    const BootClock::time_point sent = BootClock::now();
+    BootClock::time_point sent = BootClock::now();
     const WriteResult granted = client.write_sync(kvstore::LeaseGrant{ttl_ms}, call);
     TRY(answer_to(granted));
-    const std::uint64_t id = TRY(kvstore::decode_count(granted.outcome.result).map_error(undecodable));
-    return std::make_unique<LeaseKeeper>(client, kvstore::LeaseId(id), ttl_ms,
-                                         Clock::now() - (BootClock::now() - sent));
+    const kvstore::LeaseId lease(TRY(kvstore::decode_count(granted.outcome.result).map_error(undecodable)));
+    // After a slow grant, as during a failover, the lease would be lost before its first renewal completes.
+    if (const auto now = BootClock::now(); now - sent > milliseconds(ttl_ms) / 2) {
+        sent = now;
+        TRY(answer_to(client.write_sync(kvstore::LeaseKeepAlive{lease}, call)));
+    }
+    return std::make_unique<LeaseKeeper>(client, lease, ttl_ms, Clock::now() - (BootClock::now() - sent));
 }
 
 Answer<void> LeaseKeeper::revoke(const CallOptions& call) {
-    stop();
+    lose("was given up by this client");
     return answer_to(client_.write_sync(kvstore::LeaseRevoke{lease_}, call));
 }
 
-// Sends a renewal, and further ones for as long as a response is overdue. A renewal counts from when it was sent, so on
-// a slow cluster the lease could run out if each one waited for the previous response. Returns true if the last
-// response extended the lease.
-bool LeaseKeeper::renew() {
-    struct Pending {
-        BootClock::time_point sent;
-        std::future<WriteResult> result;
-    };
-    bool renewed = false;
-    // Even a response that arrives too late to extend the lease shows whether the lease still exists.
-    const auto finish = [&](Pending& renewal) {
-        const WriteResult result = renewal.result.get();
-        const bool done = result.certainty == Certainty::done;
-        renewed = done && result.outcome.status == kvstore::Status::ok;
-        if (renewed) {
-            good_until_ = std::max(good_until_.load(), renewal.sent + ttl_);
-            return;
-        }
-        ended_ = ended_ || (done && result.outcome.status == kvstore::Status::no_lease);
-        const std::lock_guard lock(mutex_);
+// The TTL runs from when a renewal was sent. The slower its response was, the sooner the next one is due.
+BootClock::time_point LeaseKeeper::renewal_due() const {
+    const BootClock::time_point sent = good_until() - ttl_;
+    return sent + std::max<BootClock::duration>(ttl_ / 3 - 2 * (BootClock::now() - sent), ttl_ / renewals_per_ttl_max);
+}
+
+// Further renewals follow for as long as a response is overdue. On a slow cluster, the lease could run out if each one
+// waited for the previous response.
+void LeaseKeeper::renew() {
+    const BootClock::time_point sent = BootClock::now();
+    next_renewal_ = sent + ttl_ / renewals_per_ttl_max;
+    if (pending_renewals_ < pending_renewals_max && !stopping_.stop_requested()) {
+        ++pending_renewals_;
+        const auto done = [this, inbox = inbox_, sent](const WriteResult& result) {
+            inbox->post([this, sent, result] { take_renewal(sent, result); });
+        };
+        client_.write(kvstore::LeaseKeepAlive{lease_}, done, {.stop = stopping_.get_token()});
+    }
+}
+
+void LeaseKeeper::take_renewal(BootClock::time_point sent, const WriteResult& result) {
+    if (result.certainty == Certainty::done && result.outcome.status == kvstore::Status::no_lease) {
+        return lose(lease_is_gone);
+    }
+    const bool renewed = result.verdict() == Verdict::success;
+    const std::lock_guard lock(mutex_);
+    if (!renewed) {
         last_error_ = result.why;
-    };
-    std::vector<Pending> pending;
-    BootClock::time_point next = BootClock::now();
-    do {
-        if (const auto now = BootClock::now(); now >= next && pending.size() < pending_renewals_max) {
-            pending.push_back({now, client_.write(kvstore::LeaseKeepAlive{lease_}, {.stop = stopping_.get_token()})});
-            next = now + ttl_ / renewals_per_ttl_max;
-        }
-        pending.front().result.wait_for(renewal_poll_interval);
-        for (Pending& each : pending) {
-            if (each.result.wait_for(milliseconds(0)) == std::future_status::ready) {
-                finish(each);
+    } else if (!is_lost()) {
+        good_until_ = std::max(good_until(), sent + ttl_);
+    }
+    if (--pending_renewals_ == 0) {
+        next_renewal_ =
+            renewed ? renewal_due() : BootClock::now() + std::clamp(ttl_ / 20, milliseconds(50), milliseconds(1'000));
+    }
+}
+
+void LeaseKeeper::replace_check(Check check, milliseconds within) {
+    inbox_->post([this, check = std::move(check), within] {
+        check_ = check;
+        next_check_ = std::min(next_check_, BootClock::now() + within);
+    });
+}
+
+void LeaseKeeper::start_check() {
+    is_checking_ = true;
+    next_check_ = BootClock::time_point::max();
+    const auto done = [this, inbox = inbox_, take = check_.take](const ReadResult& read) {
+        inbox->post([this, take, read] {
+            is_checking_ = false;
+            if (const Check::Pause pause = take(read)) {
+                next_check_ = std::min(next_check_, BootClock::now() + *pause);
             }
-        }
-        std::erase_if(pending, [](const Pending& each) { return !each.result.valid(); });
-    } while (!pending.empty() && !ended_ && !stopping_.stop_requested());
-    return renewed;
+        });
+    };
+    // Another client's value that cannot be decrypted must not fail the read.
+    client_.read(check_.query, done, {.stop = stop_token(), .raw_values = true});
 }
 
 void LeaseKeeper::run() {
-    const milliseconds soon = std::clamp(ttl_ / 20, milliseconds(50), milliseconds(1'000));
-    // The TTL runs from when a renewal was sent. The slower its response was, the sooner the next one is due.
-    const auto until_due = [&] {
-        const Clock::duration age = BootClock::now() - (good_until() - ttl_);
-        return std::max<Clock::duration>(ttl_ / 3 - 2 * age, ttl_ / renewals_per_ttl_max) - age;
-    };
-    // A sleep does not count a suspend, so it must be short.
-    BootClock::time_point next = BootClock::now() + until_due();
-    while (pause_for(std::min<Clock::duration>(next - BootClock::now(), sleep_max), stopping_.get_token()) && !ended_) {
-        if (BootClock::now() >= next) {
-            const Clock::duration wait = renew() ? until_due() : Clock::duration(soon);
-            next = BootClock::now() + wait;
+    while (!is_lost()) {
+        const BootClock::time_point now = BootClock::now();
+        if (now >= next_renewal_) {
+            renew();
+        }
+        if (now >= next_check_ && !is_checking_) {
+            start_check();
+        }
+        client_.poll_session_status([this, inbox = inbox_](const SessionStatus& status) {
+            if (is_closed(status)) {
+                inbox->post([this] { lose("cannot be renewed, because the client is closed"); });
+            }
+        });
+        const BootClock::time_point wake =
+            std::min({now + sleep_max, good_until(), next_renewal_, is_checking_ ? good_until() : next_check_});
+        for (const auto& task : inbox_->take(wake - now, stop_token())) {
+            task();
         }
     }
+    stop();
+    lost_.request_stop();
 }
 
 }  // namespace loyal::client

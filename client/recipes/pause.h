@@ -25,4 +25,9 @@ inline bool pause_for(std::chrono::nanoseconds time, const std::stop_token& stop
            std::chrono::milliseconds(call.timeout_ms == 0 ? century_ms : std::min(call.timeout_ms, century_ms));
 }
 
+// Returns true if `status` comes from a closed Client, which has no session and therefore reports no ID.
+[[nodiscard]] inline bool is_closed(const SessionStatus& status) {
+    return status.client == consensus::ClientId{};
+}
+
 }  // namespace loyal::client

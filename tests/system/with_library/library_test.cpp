@@ -121,7 +121,7 @@ TEST_F(ClientLibraryEndToEnd, a_released_lock_goes_to_the_next_waiter_and_the_pr
         while (read_lock(*store, "it").value().queue.size() < 3) {
         }
     }
-    EXPECT_EQ(read_lock(*store, "it").value().queue.size(), 2U);
+    EXPECT_TRUE(system_test::eventually([&] { return read_lock(*store, "it").value().queue.size() == 2; }));
     EXPECT_TRUE(first.leave());
     EXPECT_TRUE(second.wait_for_turn());
     EXPECT_EQ(text_of(next_leader(*store, "it", first.token()).value().queue.at(0).value), "me");

@@ -138,7 +138,7 @@ TEST(ClientOverSockets, a_lease_is_renewed_again_while_a_response_is_overdue) {
     const auto client = open(without_timeout(cluster.options()));
     ASSERT_EQ(client->write_sync(put("k")).certainty, Certainty::done);
     cluster.set_delay(std::chrono::hours(1));
-    const LeaseKeeper keeper(*client, kvstore::LeaseId(1), 300, Clock::now());
+    const LeaseKeeper keeper(*client, kvstore::LeaseId(1), 10'000, Clock::now() - std::chrono::seconds(4));
     const auto deadline = Clock::now() + std::chrono::seconds(30);
     while (cluster.executed() < 3 && Clock::now() < deadline) {
         std::this_thread::sleep_for(std::chrono::milliseconds(1));
