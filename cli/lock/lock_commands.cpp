@@ -2,7 +2,6 @@
 // built on the same lock.
 #include <cstdlib>
 #include <filesystem>
-#include <future>
 #include <memory>
 #include <thread>
 
@@ -29,7 +28,6 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr milliseconds look_every(20);
-constexpr milliseconds holder_check_every(1'000);
 
 struct LockOptions {
     std::string name;
@@ -49,80 +47,24 @@ struct LockRequest {
     std::uint64_t wait_ms = 0;  // 0 means wait indefinitely
 };
 
-// Finds out whether a lock has been taken away. Renewals alone would notice a revocation only after a third of the TTL,
-// and an eviction never, because it leaves the lease alive.
-class HeldLock {
- public:
-    HeldLock(client::Client& client, client::Lock& lock) : client_(client), lock_(lock) {}
-
-    [[nodiscard]] const client::Lock& lock() const { return lock_; }
-
-    // Never blocks, and must be called regularly.
-    [[nodiscard]] bool is_lost() {
-        const auto now = std::chrono::steady_clock::now();
-        if (check_.valid() && check_.wait_for(milliseconds(0)) == std::future_status::ready) {
-            finish_check(check_);
-        } else if (!check_.valid() && now >= next_check_) {
-            check_ = start_check();
-            next_check_ = now + holder_check_every;
-        }
-        if (why_.empty() && lock_.keeper().is_lost()) {
-            why_ = lock_.keeper().why();
-        }
-        return !why_.empty();
+// Releases the lock. If it was lost before, returns the reason.
+std::optional<std::string> release_lock(client::Lock& lock) {
+    // Only a read that starts now covers all the time for which the lock was used.
+    const client::Answer<void> held = lock.confirm();
+    // Do not wait a second timeout for a cluster that has just failed to respond.
+    const client::Answer<void> left = lock.leave({.timeout_ms = held ? 0U : 1'000U});
+    if (!held && held.error().verdict != client::Verdict::not_applied) {
+        return held.error().why;
     }
-    [[nodiscard]] const std::string& why() const { return why_; }
-
-    // Releases the lock, and returns false if it was lost before.
-    [[nodiscard]] bool release() {
-        if (!is_lost()) {
-            // Only a read that starts now covers all the time for which the lock was used.
-            std::future<client::ReadResult> last = start_check();
-            if (check_.valid()) {
-                finish_check(check_);
-            }
-            finish_check(last);
-        }
-        // Do not wait a second timeout for a cluster that has just failed to respond.
-        const client::Answer<void> left = lock_.leave({.timeout_ms = is_unavailable_ ? 1'000U : 0U});
-        if (!left && why_.empty() && left.error().status == kvstore::Status::no_lease) {
-            why_ = fmt::format("lease {} has expired or was revoked", lock_.keeper().lease().value);
-        } else if (!left && why_.empty()) {
-            print_error(
-                fmt::format("loyal: could not release the lock; it will be released when its lease expires: {}\n",
-                            left.error().why));
-        }
-        return why_.empty();
+    if (!left && left.error().status == kvstore::Status::no_lease) {
+        return fmt::format("lease {} has expired or was revoked", lock.keeper().lease().value);
     }
-
- private:
-    [[nodiscard]] std::future<client::ReadResult> start_check() {
-        return client_.read(kvstore::LockQuery{lock_.fence().lock}, {.raw_values = true});
+    if (!left) {
+        print_error(fmt::format("loyal: could not release the lock; it will be released when its lease expires: {}\n",
+                                left.error().why));
     }
-
-    // A client with only the write permission cannot read the lock, and relies on its renewals.
-    void finish_check(std::future<client::ReadResult>& check) {
-        const client::ReadResult read = check.get();
-        const Result<kvstore::LockReport> report = kvstore::decode_lock_report(read.result);
-        is_unavailable_ = !read.ok && !read.denied;
-        if (read.denied && was_readable_) {
-            why_ = "this client has lost its permission on the lock";
-        } else if (client::answer_to(read) && report) {
-            was_readable_ = true;
-            if (report->queue.empty() || report->token != lock_.token()) {
-                why_ = fmt::format("lease {} has expired, was revoked, or was evicted from the lock",
-                                   lock_.keeper().lease().value);
-            }
-        }
-    }
-
-    client::Client& client_;
-    client::Lock& lock_;
-    std::future<client::ReadResult> check_;
-    std::chrono::steady_clock::time_point next_check_;
-    bool was_readable_ = false, is_unavailable_ = false;
-    std::string why_;  // Empty while the lock is held.
-};
+    return std::nullopt;
+}
 
 Answer<void> check_lock_name(const std::string& text) {
     if (text.empty() || text.size() > limits::tree_key_bytes_max) {
@@ -168,12 +110,12 @@ void print_held(const Globals& globals, const client::Lock& queue, const LockOpt
 }
 
 // Holds the lock until it is lost or a signal interrupts the process.
-Answer<Exit> hold(HeldLock& held, const std::atomic<bool>& interrupted) {
-    while (!interrupted && !held.is_lost()) {
+Answer<Exit> hold(client::Lock& lock, const std::atomic<bool>& interrupted) {
+    while (!interrupted && lock.state() == client::Lock::State::held) {
         std::this_thread::sleep_for(look_every);
     }
-    return held.release() ? Answer<Exit>(Exit::done)
-                          : refuse(Exit::negative, "lock_lost", "the lock was lost: " + held.why());
+    const std::optional<std::string> loss = release_lock(lock);
+    return loss ? refuse(Exit::negative, "lock_lost", "the lock was lost: " + *loss) : Answer<Exit>(Exit::done);
 }
 
 // Returns the variables that give a command the cluster, key and keyring that the user has selected. The paths are
@@ -195,18 +137,20 @@ EnvironmentVariables selection_variables(const Globals& globals, const config::C
 }
 
 // Runs the user's command while holding the lock, and returns the command's exit code unchanged.
-Answer<Exit> run_held(HeldLock& held, const LockOptions& options, milliseconds ttl, EnvironmentVariables variables) {
-    const client::LeaseKeeper& keeper = held.lock().keeper();
-    variables.insert(variables.end(), {{"LOYAL_FENCING_TOKEN", std::to_string(held.lock().token())},
+Answer<Exit> run_held(client::Lock& lock, const LockOptions& options, milliseconds ttl,
+                      EnvironmentVariables variables) {
+    const client::LeaseKeeper& keeper = lock.keeper();
+    variables.insert(variables.end(), {{"LOYAL_FENCING_TOKEN", std::to_string(lock.token())},
                                        {"LOYAL_LOCK", options.name},
                                        {"LOYAL_LEASE", std::to_string(keeper.lease().value)}});
     const HeldCommandOutcome outcome = TRY(run_held_command({
         .arguments = options.command,
         .variables = std::move(variables),
         .ttl = ttl,
-        .held_until = [&] { return held.is_lost() ? std::nullopt : std::optional(keeper.good_until()); },
+        .held_until = [&] { return keeper.is_lost() ? std::nullopt : std::optional(keeper.good_until()); },
     }));
-    if (held.release() && !outcome.was_terminated) {
+    const std::optional<std::string> loss = release_lock(lock);
+    if (!loss && !outcome.was_terminated) {
         return static_cast<Exit>(outcome.exit_code);
     }
     const std::string when = outcome.was_terminated ? fmt::format("while {} was running", options.command.front())
@@ -214,8 +158,7 @@ Answer<Exit> run_held(HeldLock& held, const LockOptions& options, milliseconds t
     return refuse(Exit::negative, "lock_lost",
                   fmt::format("the lock was lost {} (it exited with code {}); its writes with "
                               "--fence are rejected once the lock has a new holder: {}",
-                              when, outcome.exit_code,
-                              held.why().empty() ? "the lease could not be renewed in time" : held.why()));
+                              when, outcome.exit_code, loss.value_or("the lease could not be renewed in time")));
 }
 
 Answer<Exit> hold_lock(const Globals& globals, const LockOptions& options, const char* what) {
@@ -239,9 +182,8 @@ Answer<Exit> hold_lock(const Globals& globals, const LockOptions& options, const
         print_held(globals, queue, options, what);
     }
     TRY(broken_pipe.flush_optional_output());
-    HeldLock held(*connection.client, queue);
-    return options.command.empty() ? hold(held, interrupted)
-                                   : run_held(held, options, milliseconds(request.terms.ttl_ms),
+    return options.command.empty() ? hold(queue, interrupted)
+                                   : run_held(queue, options, milliseconds(request.terms.ttl_ms),
                                               selection_variables(globals, connection.cluster));
 }
 
