@@ -253,6 +253,9 @@ struct LoopbackCluster::State {
         }
     }
     void answer(std::size_t index, const LinkPtr& link, const wire::Read& question) {
+        if (std::holds_alternative<kvstore::LeaseQuery>(question.query)) {
+            return;  // This cluster has no leases, so a LeaseKeeper must rely on its renewals.
+        }
         wire::ReadReply reply;
         reply.replica = id(index);
         reply.nonce = question.nonce;
