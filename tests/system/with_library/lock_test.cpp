@@ -17,21 +17,21 @@ class ClientLockEndToEnd : public testing::Test {
     static constexpr std::uint64_t hour_ms = 3'600'000;
 
     ClientLockEndToEnd() {
-        cluster.up();
-        EXPECT_EQ(cluster.loyal({"fault", "set", "1", "byzantine", "lie-to-clients"}).exit, 0);
-        ClientOptions options = options_for(config::load_cluster(cluster.directory()).value(),
-                                            cluster.directory() / "keys/client-default.key")
+        cluster_.up();
+        EXPECT_EQ(cluster_.loyal({"fault", "set", "1", "byzantine", "lie-to-clients"}).exit, 0);
+        ClientOptions options = options_for(config::load_cluster(cluster_.directory()).value(),
+                                            cluster_.directory() / "keys/client-default.key")
                                     .value();
         options.timeout_ms = hour_ms;  // A call that wrongly waits for its timeout never returns.
-        store = Client::open(options).value();
+        store_ = Client::open(options).value();
     }
     // The lease is not renewed during a test, so only a read can reveal that it is gone.
-    Lock enter(std::string_view name) { return Lock::enter(*store, name, {.ttl_ms = hour_ms}).value(); }
-    std::size_t queued(std::string_view name) { return read_lock(*store, name).value().queue.size(); }
-    void revoke(kvstore::LeaseId lease) { EXPECT_TRUE(answer_to(store->write_sync(kvstore::LeaseRevoke{lease}))); }
+    Lock enter(std::string_view name) { return Lock::enter(*store_, name, {.ttl_ms = hour_ms}).value(); }
+    std::size_t queued(std::string_view name) { return read_lock(*store_, name).value().queue.size(); }
+    void revoke(kvstore::LeaseId lease) { EXPECT_TRUE(answer_to(store_->write_sync(kvstore::LeaseRevoke{lease}))); }
     void signal_replicas(int number) const {
         for (int id = 0; id < 4; ++id) {
-            EXPECT_EQ(::kill(cluster.pid_of(id), number), 0);
+            EXPECT_EQ(::kill(cluster_.pid_of(id), number), 0);
         }
     }
     static bool stops(const std::stop_token& token) {
@@ -39,8 +39,8 @@ class ClientLockEndToEnd : public testing::Test {
     }
     static Status status_of(const Answer<void>& answer) { return answer ? Status::ok : answer.error().status; }
 
-    system_test::ClusterOfProcesses cluster{{"--experiments"}};
-    std::unique_ptr<Client> store;
+    system_test::ClusterOfProcesses cluster_{{"--experiments"}};
+    std::unique_ptr<Client> store_;
 };
 
 TEST_F(ClientLockEndToEnd, a_lock_that_was_lost_or_left_stops_its_token_and_is_never_held_again) {
@@ -76,20 +76,20 @@ TEST_F(ClientLockEndToEnd, a_holder_and_a_keeper_notice_a_loss_without_a_renewal
     Lock confirming = enter("other");
     // On a busy machine, a read may fall back to consensus.
     EXPECT_TRUE(eventually([&] {
-        const auto keeper = LeaseKeeper::grant(*store, hour_ms).value();
-        const std::uint64_t outcomes = store->session_status().outcomes;
+        const auto keeper = LeaseKeeper::grant(*store_, hour_ms).value();
+        const std::uint64_t outcomes = store_->session_status().outcomes;
         revoke(keeper->lease());
-        return stops(keeper->stop_token()) && store->session_status().outcomes == outcomes + 1;
+        return stops(keeper->stop_token()) && store_->session_status().outcomes == outcomes + 1;
     })) << "the keeper stops, and only the revocation goes through consensus";
 
-    ASSERT_TRUE(answer_to(store->write_sync(kvstore::LockRelease{bytes_of("it"), holder.keeper().lease()})));
+    ASSERT_TRUE(answer_to(store_->write_sync(kvstore::LockRelease{bytes_of("it"), holder.keeper().lease()})));
     EXPECT_TRUE(stops(holder.stop_token()));
-    ASSERT_TRUE(answer_to(store->write_sync(kvstore::LockRelease{bytes_of("other"), confirming.keeper().lease()})));
+    ASSERT_TRUE(answer_to(store_->write_sync(kvstore::LockRelease{bytes_of("other"), confirming.keeper().lease()})));
     EXPECT_EQ(status_of(confirming.confirm()), Status::no_lease);
 }
 
 TEST_F(ClientLockEndToEnd, a_keeper_that_was_stopped_loses_its_lease_after_the_ttl) {
-    const auto keeper = LeaseKeeper::grant(*store, 2'000).value();
+    const auto keeper = LeaseKeeper::grant(*store_, 2'000).value();
     keeper->stop();
     EXPECT_NE(keeper->state(), LeaseKeeper::State::renewing);
     EXPECT_TRUE(stops(keeper->stop_token()));
@@ -99,7 +99,7 @@ TEST_F(ClientLockEndToEnd, a_keeper_that_was_stopped_loses_its_lease_after_the_t
 
 TEST_F(ClientLockEndToEnd, a_waiter_that_was_lost_in_an_outage_leaves_the_queue) {
     const Lock holder = enter("it");
-    Lock waiter = Lock::enter(*store, "it", {.ttl_ms = 3'000}).value();
+    Lock waiter = Lock::enter(*store_, "it", {.ttl_ms = 3'000}).value();
     signal_replicas(SIGSTOP);
     EXPECT_EQ(status_of(waiter.wait_for_turn()), Status::no_lease);
     signal_replicas(SIGCONT);
@@ -112,7 +112,7 @@ TEST_F(ClientLockEndToEnd, a_canceled_wait_returns_during_an_outage_and_leaves_t
     const Lock holder = enter("it");
     std::stop_source stop;
     auto waiter = std::async(std::launch::async, [&] {
-        return Lock::acquire(*store, "it", {.ttl_ms = hour_ms}, {.stop = stop.get_token()}).has_value();
+        return Lock::acquire(*store_, "it", {.ttl_ms = hour_ms}, {.stop = stop.get_token()}).has_value();
     });
     EXPECT_TRUE(eventually([&] { return queued("it") == 2; }));
     signal_replicas(SIGSTOP);
@@ -128,8 +128,8 @@ TEST_F(ClientLockEndToEnd, closing_the_client_ends_every_wait_and_stops_the_hold
     Lock waiter = enter("it");
     const CallOptions call{.timeout_ms = 30'000};
     auto turn = std::async(std::launch::async, [&] { return waiter.wait_for_turn(call); });
-    auto leader = std::async(std::launch::async, [&] { return next_leader(*store, "it", holder.token(), call); });
-    store->close();
+    auto leader = std::async(std::launch::async, [&] { return next_leader(*store_, "it", holder.token(), call); });
+    store_->close();
     EXPECT_EQ(status_of(turn.get()), Status::no_lease);
     EXPECT_EQ(leader.get().error().verdict, Verdict::not_applied);
     EXPECT_TRUE(stops(holder.stop_token()));
@@ -147,14 +147,14 @@ TEST_F(ClientLockEndToEnd, assigning_a_lock_or_watcher_gives_up_the_previous_one
     const auto watch = [&](std::string_view key) {
         WatchOptions watched;
         watched.begin = bytes_of(key);
-        return Watcher::open(*store, watched).value();
+        return Watcher::open(*store_, watched).value();
     };
     Watcher watcher = watch("old");
     watcher = watch("new");
-    ASSERT_TRUE(put_key(*store, "old", "1"));
-    ASSERT_TRUE(put_key(*store, "new", "2"));
+    ASSERT_TRUE(put_key(*store_, "old", "1"));
+    ASSERT_TRUE(put_key(*store_, "new", "2"));
     EXPECT_EQ(text_of(watcher.next().value().at(0).key), "new");
-    EXPECT_TRUE(eventually([&] { return cluster.status_of(0).value("watches", 0) == 1; }));
+    EXPECT_TRUE(eventually([&] { return cluster_.status_of(0).value("watches", 0) == 1; }));
 }
 
 }  // namespace
