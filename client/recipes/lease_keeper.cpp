@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/assert.h"
-#include "base/signals.h"
+#include "client/loop/host_program.h"
 #include "client/recipes/pause.h"
 
 namespace loyal::client {
@@ -56,10 +56,8 @@ LeaseKeeper::LeaseKeeper(Client& client, kvstore::LeaseId lease, std::uint64_t t
                  return read.denied ? Check::Pause() : check_every;
              }},
       next_renewal_(renewal_due()),
-      next_check_(BootClock::now() + check_every) {
-    const BlockedSignals blocked;  // The program's signals are not for this thread.
-    thread_ = std::thread([this] { run(); });
-}
+      next_check_(BootClock::now() + check_every),
+      thread_(start_library_thread([this] { run(); })) {}
 
 LeaseKeeper::~LeaseKeeper() {
     join();
@@ -69,6 +67,7 @@ void LeaseKeeper::join() {
     LOYAL_ASSERT(std::this_thread::get_id() != thread_.get_id(),
                  "destroying a Lock or LeaseKeeper in a callback of its own stop token would deadlock; "
                  "destroy it on another thread");
+    (void)client_.connections();  // Fails an assertion in the child of a fork(), which lacks the thread.
     lose("is no longer renewed");
     if (thread_.joinable()) {
         thread_.join();

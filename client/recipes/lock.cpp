@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/assert.h"
+#include "client/loop/host_program.h"
 #include "client/recipes/pause.h"
 
 namespace loyal::client {
@@ -45,6 +46,7 @@ class Lock::Position {
         const bool must_revoke = !is_revoked.exchange(true);
         keeper->join();
         if (must_revoke && was_canceled) {
+            assert_may_block(client);
             client.write(kvstore::LeaseRevoke{keeper->lease()}).wait_for(canceled_leave_max);
         } else if (must_revoke) {
             (void)keeper->revoke();
@@ -207,6 +209,7 @@ Answer<void> Lock::leave(const CallOptions& call) {
 
 Answer<void> Lock::wait_for_turn(const CallOptions& call) {
     if (state() == State::waiting) {
+        assert_may_block(position().client);
         position().follow();
         std::stop_source over;
         const auto end = [&over] { over.request_stop(); };

@@ -52,7 +52,7 @@ class Lock {
     // Returns a token that is stopped when the state becomes lost or left. Pass it to the work that the lock protects.
     // Its callbacks may run on the lease's thread, so they must be quick, and must not destroy the Lock.
     [[nodiscard]] std::stop_token stop_token() const { return keeper().stop_token(); }
-    // Returns a token that is stopped once the state is no longer waiting, so that wait_for_turn() would not block. A
+    // Returns a token that is stopped once the state is no longer waiting, so that wait_for_turn() returns at once. A
     // std::stop_callback on it waits for the lock without a thread. The same rules apply to its callbacks.
     [[nodiscard]] std::stop_token turn_token() const;
     [[nodiscard]] std::uint64_t token() const;  // The fencing token; 0 if the lock was never held.

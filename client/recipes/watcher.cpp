@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "client/loop/host_program.h"
 #include "client/recipes/pause.h"
 
 namespace loyal::client {
@@ -104,6 +105,7 @@ void Watcher::begin() {
 }
 
 Answer<std::vector<kvstore::Change>> Watcher::next(const CallOptions& call) {
+    assert_may_block(*client_);
     const std::shared_ptr<Inbox> inbox = inbox_;
     std::unique_lock lock(inbox->mutex);
     inbox->changed.wait_until(lock, call.stop, end_of_wait(call),
