@@ -73,6 +73,17 @@ def test_a_failed_job_fails_the_part_and_has_no_time_but_later_jobs_run():
     assert figures.notes == ["gateway, 300 keys, list failed: the number of keys is 0, and should be 300."]
 
 
+@pytest.mark.parametrize("contender, fails", [(ETCD, False), (GATEWAY, True)])
+def test_a_request_that_etcd_gives_up_is_noted_once_and_does_not_fail_the_part(contender, fails):
+    def give_up():
+        raise JobFailed("etcdserver: request timed out")
+
+    figures = Figures()
+    for _ in range(2):
+        assert not run_jobs(figures, contender, DATA, (each for each in [(LIST, give_up)]))
+    assert figures.failed == fails and len(figures.notes) == 1
+
+
 def test_the_tables_compare_times_of_the_same_round_and_have_columns_for_a_release():
     figures, old = Figures(), "loyal of release 0.6.0"
     for ours, etcd in ((1, 2), (None, 100), (4, 2)):

@@ -31,9 +31,11 @@ def builds(place: Place) -> dict[str, Place]:
 
 
 def add_failure(figures: Figures, text: str) -> None:
+    """etcd gives up a delete of a million keys. That is a result, and not a failure of the benchmark."""
     say(f"  {text}")
-    figures.notes.append(text)
-    figures.failed = True
+    if text not in figures.notes:
+        figures.notes.append(text)
+    figures.failed |= not (text.startswith(f"{ETCD},") and "etcdserver: request timed out" in text)
 
 
 def run_jobs(figures: Figures, contender: str, data: Dataset, jobs: Jobs) -> dict[str, Cost]:
