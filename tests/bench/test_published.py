@@ -363,16 +363,15 @@ def test_the_readme_names_the_etcd_versions_of_the_performance_page():
     assert published.with_block(readme, "etcd", published.etcd_versions((TREE / PERFORMANCE).read_text())) == readme
 
 
-def test_the_readme_warns_about_an_old_etcd_until_all_its_rows_are_measured_against_a_recent_one(tree):
+def test_the_readme_names_the_version_of_etcd_for_each_of_its_rows(tree):
     def publish(version, *names):
         for name in names:
             published.publish(Report("", "", version), PartReport(name, "", Effort(1, 1), 1, sample(name)), tree, tree)
         return (tree / README).read_text().split("<!-- bench: etcd -->")[1].split("<!-- /bench -->")[0].strip()
 
-    assert publish("3.4.23", *README_ROWS).startswith("These figures are against etcd 3.4.23. **etcd 3.5 reads")
-    mixed = publish("3.5.16", "jobs", "wan")
-    assert "client) and etcd 3.5.16 (the jobs on 100,000 keys, three continents)." in mixed and "flatter" in mixed
-    assert publish("3.5.16", "gateway", "independent", "clients") == "These figures are against etcd 3.5.16."
+    assert publish("3.5.16", *README_ROWS) == "These figures are against etcd 3.5.16."
+    mixed = publish("3.6.4", "jobs", "wan")
+    assert mixed.endswith("client) and etcd 3.6.4 (the jobs on 100,000 keys, three continents).")
 
 
 @pytest.mark.parametrize("version, is_refused", [("3.4.23", True), ("unknown", True), ("3.5.0", False),

@@ -216,7 +216,7 @@ def is_recent_etcd(version: str) -> bool:
 
 
 def etcd_versions(performance: str) -> str:
-    """Returns the README's sentences about the versions of etcd, given the text of the performance page."""
+    """Returns the README's sentence about the versions of etcd, given the text of the performance page."""
     subjects: dict[str, list[str]] = {}
     for name, subject in README_SUBJECTS.items():
         content = performance.partition(f"<!-- bench: {name} -->")[2].partition("<!-- /bench -->")[0]
@@ -224,10 +224,7 @@ def etcd_versions(performance: str) -> str:
             subjects.setdefault(found[1], []).append(subject)
     versions = [f"etcd {version}" + (f" ({', '.join(names)})" if len(subjects) > 1 else "")
                 for version, names in subjects.items()]
-    text = f"These figures are against {' and '.join(versions)}."
-    if not all(map(is_recent_etcd, subjects)):
-        text += " **etcd 3.5 reads much faster than 3.4, so the read ratios against 3.4 flatter LoyalKV.**"
-    return text
+    return f"These figures are against {' and '.join(versions)}."
 
 
 def with_row(text: str, name: str, row: str) -> str:
