@@ -50,7 +50,8 @@ def test_a_small_map_refuses_writes_in_time_and_deletes_make_space_again(tmp_pat
     cluster.loyal("del --prefix large/ --timeout 60s")
     revision = cluster.json("del marker --timeout 60s")["revision"]
     cluster.loyal(f"compact {revision} --timeout 60s")
-    soon(lambda: not any("state_quota" in reasons(cluster, number) for number in range(4)), "the end of the alarm")
+    alarms = {"state_quota", "room"}  # A replica reports "room" until its peers' heartbeats say that they have space.
+    soon(lambda: not any(alarms & reasons(cluster, number) for number in range(4)), "the end of the alarms")
     cluster.loyal("put large/again --value-file value --timeout 60s")
 
 
