@@ -102,9 +102,9 @@ endif()
 add_library(loyal_flags INTERFACE)
 target_compile_options(loyal_flags INTERFACE -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wnon-virtual-dtor
     -Woverloaded-virtual)
-# The installed headers hide from our own code what they keep only for applications: old names, old includes, and the
-# conversion of a replica's ID to its index.
-target_compile_definitions(loyal_flags INTERFACE LOYAL_INTERNAL)
+# Renames the namespace boost::asio. A program that links the static client library may have its own Asio, with another
+# version or other options, and the linker would otherwise mix the two.
+target_compile_definitions(loyal_flags INTERFACE asio=loyal_asio)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # These warnings give false positives inside the standard library's and Boost's headers.
     target_compile_options(loyal_flags INTERFACE -Wno-maybe-uninitialized -Wno-restrict -Wno-stringop-overflow

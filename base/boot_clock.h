@@ -1,8 +1,8 @@
 // A monotonic clock that keeps running while the machine is suspended, unlike std::chrono::steady_clock.
 #pragma once
 
-#include <chrono>
 #include <ctime>
+#include <thread>  // For the clock types of std::chrono, without the time that <chrono> takes to compile.
 
 namespace loyal {
 

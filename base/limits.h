@@ -251,11 +251,4 @@ inline constexpr std::uint64_t disk_reserve_bytes = std::uint64_t{256} << 20;
 inline constexpr std::size_t roomless_bytes_max = std::size_t{128} << 10;
 static_assert(envelope_ops_max * (key_bytes_max + 16) <= roomless_bytes_max);
 
-#ifndef LOYAL_INTERNAL
-// The names that releases up to 0.5.0 used.
-inline constexpr std::size_t roster_bytes_max = configuration_bytes_max;
-inline constexpr std::size_t handovers_page_max = epoch_certificates_page_max;
-inline constexpr std::size_t handover_bytes_max = epoch_certificate_bytes_max;
-#endif
-
 }  // namespace loyal::limits

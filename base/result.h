@@ -37,6 +37,30 @@ struct Error {
     std::string message;
 };
 
+[[nodiscard]] inline const std::string& error_message(const Error& error) {
+    return error.message;
+}
+template <class E>
+concept HasErrorMessage = requires(const E& error) {
+    error_message(error);
+};
+
+}  // namespace loyal
+
+// The exception that value() throws on a failure. The general template's what() does not name the cause.
+template <loyal::HasErrorMessage E>
+class tl::bad_expected_access<E> : public std::exception {
+ public:
+    explicit bad_expected_access(E error) : error_(std::move(error)) {}
+    [[nodiscard]] const char* what() const noexcept override { return error_message(error_).c_str(); }
+    [[nodiscard]] const E& error() const { return error_; }
+
+ private:
+    E error_;
+};
+
+namespace loyal {
+
 template <class T>
 using Result = tl::expected<T, Error>;
 

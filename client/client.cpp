@@ -9,6 +9,7 @@
 #include "client/client_loop.h"
 #include "client/loop/host_program.h"
 #include "client/loop/loop_thread.h"
+#include "client/replica_requests.h"
 #include "crypto/client_key.h"
 
 namespace loyal::client {
@@ -95,12 +96,17 @@ void Client::close() {
     state_->stop();
 }
 
-// connections() asserts that the client is not inherited, and session_status() that this is not the client's thread.
-void assert_may_block(Client& client) {
-    std::ignore = client.connections();
-    if (is_on_event_loop()) {
-        std::ignore = client.session_status();
+bool Client::is_closed() const {
+    if (state_->is_inherited()) {
+        return true;
     }
+    const std::lock_guard lock(state_->mutex);
+    return !state_->open;
+}
+
+void assert_may_block(Client& client) {
+    client.state_->assert_not_inherited();
+    client.state_->assert_may_block();
 }
 
 Result<void> Client::use_keyring(const crypto::Keyring& keyring) {
@@ -163,6 +169,15 @@ void Client::State::submit_write(kvstore::Operation operation, OnWrite done, con
     }
 }
 
+void Client::resume(std::shared_ptr<PendingWrite> pending, OnWrite done, const CallOptions& call) {
+    auto shared = std::make_shared<OnWrite>(std::move(done));
+    if (!state_->submit([state = state_.get(), pending = std::move(pending), shared, call] {
+            state->resume(pending, std::move(*shared), call);
+        })) {
+        (*shared)(result_is_unknown(state_->why_closed()));
+    }
+}
+
 bool Client::State::prepare_read(kvstore::Query& query, OnRead& done, const CallOptions& call) {
     return is_inherited() || encryption.prepare_read(query, done, call);
 }
@@ -207,9 +222,8 @@ void Client::read_stale(kvstore::Query query, OnRead done, std::optional<Replica
             if (from) {
                 state->read_from(from_public_id(*from), std::move(query), std::move(then), call);
             } else {
-                state->read_from_somebody(
-                    query, then, call, state->links.size(),
-                    state->now_ms() + (call.timeout_ms != 0 ? call.timeout_ms : state->options.timeout_ms));
+                state->read_from_somebody(query, then, call, state->links.size(),
+                                          state->now_ms() + call.timeout_ms.or_else(state->options.timeout_ms));
             }
         });
 }
@@ -238,67 +252,46 @@ void Client::poll_status(OnStatus done, std::uint64_t wait_ms) {
     state_->submit_status(std::move(done), {.ms = wait_ms, .excludes_network = true});
 }
 
+template <class Reply>
+void Client::State::submit_request(ReplicaId replica, wire::ClientMessage message,
+                                   std::function<void(const Result<Reply>&)> done, bool excludes_network) {
+    auto shared = std::make_shared<decltype(done)>(std::move(done));
+    if (!submit([this, shared, replica, excludes_network, message = std::move(message)]() mutable {
+            request_as<Reply>(from_public_id(replica), std::move(message), {options.timeout_ms, excludes_network},
+                              std::move(*shared));
+        })) {
+        (*shared)(fail(Errc::unavailable, why_closed()));
+    }
+}
+
 void Client::control(ReplicaId replica, std::string command, OnControl done) {
-    auto shared = std::make_shared<OnControl>(std::move(done));
-    if (!state_->submit([state = state_.get(), shared, replica, command = std::move(command)]() mutable {
-            state->request_as<wire::ControlReply>(
-                from_public_id(replica), wire::Control{0, std::move(command)}, {state->options.timeout_ms},
-                [shared](const Result<wire::ControlReply>& answered) {
-                    (*shared)(answered.map([](const wire::ControlReply& reply) { return reply.text; }));
-                });
-        })) {
-        (*shared)(fail(Errc::unavailable, state_->why_closed()));
-    }
-}
-
-void Client::checkpoint(ReplicaId replica, OnCheckpoint done, consensus::Height snapshot) {
-    auto shared = std::make_shared<OnCheckpoint>(std::move(done));
-    if (!state_->submit([state = state_.get(), shared, replica, snapshot] {
-            state->request_as<wire::CheckpointAnswer>(from_public_id(replica),
-                                                      wire::CheckpointAsk{0, snapshot, true, true},
-                                                      {state->options.timeout_ms}, *shared);
-        })) {
-        (*shared)(fail(Errc::unavailable, state_->why_closed()));
-    }
-}
-
-void Client::state_part(ReplicaId replica, consensus::StateRequest request, OnStatePart done) {
-    auto shared = std::make_shared<OnStatePart>(std::move(done));
-    if (!state_->submit([state = state_.get(), shared, replica, request = std::move(request)]() mutable {
-            state->request_as<wire::StateAnswer>(
-                from_public_id(replica), wire::StateAsk{0, std::move(request)},
-                {.ms = state->options.timeout_ms, .excludes_network = true},
-                [shared](const Result<wire::StateAnswer>& answered) {
-                    (*shared)(answered.map([](const wire::StateAnswer& answer) { return answer.chunk; }));
-                });
-        })) {
-        (*shared)(fail(Errc::unavailable, state_->why_closed()));
-    }
+    state_->submit_request<wire::ControlReply>(
+        replica, wire::Control{0, std::move(command)}, [done = std::move(done)](const auto& answered) {
+            done(answered.map([](const wire::ControlReply& reply) { return reply.text; }));
+        });
 }
 
 void Client::receipt(ReplicaId replica, wire::ReceiptAsk request, OnReceipt done) {
-    auto shared = std::make_shared<OnReceipt>(std::move(done));
-    if (!state_->submit([state = state_.get(), shared, replica, request] {
-            state->request_as<wire::ReceiptAnswer>(from_public_id(replica), request, {state->options.timeout_ms},
-                                                   *shared);
-        })) {
-        (*shared)(fail(Errc::unavailable, state_->why_closed()));
-    }
+    state_->submit_request(replica, request, std::move(done));
 }
 
-void Client::state_proof(ReplicaId replica, Bytes key, OnStateProof done) {
-    state_proof_part(replica, {0, std::move(key)}, std::move(done));
+void ReplicaRequests::checkpoint(ReplicaId replica, OnReply<wire::CheckpointAnswer> done, consensus::Height snapshot) {
+    client_.state_->submit_request(replica, wire::CheckpointAsk{0, snapshot, true, true}, std::move(done));
 }
 
-void Client::state_proof_part(ReplicaId replica, wire::StateProofAsk request, OnStateProof done) {
+void ReplicaRequests::state_part(ReplicaId replica, consensus::StateRequest request,
+                                 OnReply<consensus::StateChunk> done) {
+    auto take = [done = std::move(done)](const Result<wire::StateAnswer>& answered) {
+        done(answered.map([](const wire::StateAnswer& answer) { return answer.chunk; }));
+    };
+    client_.state_->submit_request<wire::StateAnswer>(replica, wire::StateAsk{0, std::move(request)}, std::move(take),
+                                                      /*excludes_network=*/true);
+}
+
+void ReplicaRequests::state_proof(ReplicaId replica, wire::StateProofAsk request,
+                                  OnReply<wire::StateProofAnswer> done) {
     request.knows_format_3 = true;
-    auto shared = std::make_shared<OnStateProof>(std::move(done));
-    if (!state_->submit([state = state_.get(), shared, replica, request = std::move(request)]() mutable {
-            state->request_as<wire::StateProofAnswer>(from_public_id(replica), std::move(request),
-                                                      {state->options.timeout_ms}, *shared);
-        })) {
-        (*shared)(fail(Errc::unavailable, state_->why_closed()));
-    }
+    client_.state_->submit_request(replica, std::move(request), std::move(done));
 }
 
 WatchId Client::watch(WatchOptions watched, OnWatch on_watch) {
@@ -351,6 +344,13 @@ std::future<ReadResult> Client::read(kvstore::Query query, const CallOptions& ca
 
 WriteResult Client::write_sync(kvstore::Operation operation, const CallOptions& call) {
     return state_->wait_for(write(std::move(operation), call));
+}
+
+WriteResult Client::resume_sync(std::shared_ptr<PendingWrite> pending, const CallOptions& call) {
+    auto promise = std::make_shared<std::promise<WriteResult>>();
+    resume(
+        std::move(pending), [promise](const WriteResult& result) { promise->set_value(result); }, call);
+    return state_->wait_for(promise->get_future());
 }
 
 ReadResult Client::read_sync(kvstore::Query query, const CallOptions& call) {

@@ -30,18 +30,15 @@
 #include <vector>
 
 #include "base/result.h"
-#include "client/connections.h"
-#include "client/encryption/announced_prefix.h"
+#include "client/api/call_options.h"
+#include "client/api/results.h"
+#include "client/api/status.h"
 #include "client/loop/event_loop.h"
 #include "client/placeholders.h"
-#include "client/session_types.h"
 #include "client/watch.h"
 #include "config/cluster.h"
 #include "crypto/signature.h"
-
-#ifndef LOYAL_INTERNAL
-#include "client/session.h"  // Applications may rely on what this header has always included.
-#endif
+#include "wire/receipt_messages.h"
 
 namespace loyal::client {
 
@@ -51,7 +48,7 @@ struct ClientOptions {
     // too, because it authenticates the connections. The client makes one call to it at a time. If it fails to sign, or
     // takes longer than `timeout_ms` (see Signer::may_block), the operations that need the signature fail.
     std::shared_ptr<const crypto::Signer> identity;
-    std::uint64_t timeout_ms = 5'000;  // Timeout of each operation, unless its CallOptions set another.
+    Milliseconds timeout_ms = 5'000;  // Timeout of each operation, unless its CallOptions set another.
     // The least time in ms to wait for a response before resending a request. The client adds what the measured
     // distance and rate require. 0 means twice the cluster's timers.order_latency_ms setting.
     std::uint64_t retry_ms = 0;
@@ -86,16 +83,6 @@ struct ClientOptions {
 [[nodiscard]] Result<ClientOptions> options_for_signer(config::Cluster cluster,
                                                        std::shared_ptr<const crypto::Signer> key);
 
-// One replica's response to a status request, or the reason why it did not respond.
-struct ReplicaStatus {
-    consensus::ReplicaId replica;
-    bool reachable = false;
-    // The replica's status as JSON, as in `replicas[]` of `loyal status -w json`. Empty if the replica is unreachable.
-    std::string json;
-    std::string why;      // The error message, if the replica is unreachable.
-    bool denied = false;  // True if the replica does not know this client's key.
-};
-
 class Client {
  public:
     // Creates a client and begins connecting. Returns without waiting for the connections. Fails with
@@ -112,8 +99,7 @@ class Client {
     using OnRead = client::OnRead;
     using OnStatus = std::function<void(const std::vector<ReplicaStatus>&)>;
     using OnControl = std::function<void(const Result<std::string>&)>;
-    using OnCheckpoint = std::function<void(const Result<wire::CheckpointAnswer>&)>;
-    using OnStatePart = std::function<void(const Result<consensus::StateChunk>&)>;
+    using OnReceipt = std::function<void(const Result<wire::ReceiptAnswer>&)>;
 
     // ---- Encrypted values (docs/develop/encryption.md)
     // Encrypts and decrypts the values under the keyring's prefixes from now on. Call it before the first operation,
@@ -133,6 +119,12 @@ class Client {
     // ---- Asynchronous methods that report their result through a callback
     // Submits a write. `done` receives the outcome once f+1 replicas agree on it, or else the failure.
     void write(kvstore::Operation operation, OnWrite done, const CallOptions& call = {});
+    // Goes on waiting for a write whose verdict was `maybe_applied`, given the `pending` of its result. The client
+    // sends the same request again, which the cluster executes at most once. If the verdict is `maybe_applied` again
+    // and `pending` is null, the result can no longer be learned. That happens 13 minutes after the write was sent, or
+    // once the cluster has executed a later write of this client, which also cancels this one. Later writes wait 100 ms
+    // for a caller that holds `pending`, so call this at once if other threads use the client.
+    void resume(std::shared_ptr<PendingWrite> pending, OnWrite done, const CallOptions& call = {});
     // Performs a linearizable read.
     void read(kvstore::Query query, OnRead done, const CallOptions& call = {});
     // Performs a read that goes through consensus like a write. It is slower than read(), but the replicas also agree
@@ -153,28 +145,11 @@ class Client {
     // Requires the admin permission; fault injection also requires a cluster with experiments = true. Errors:
     // Errc::permission, Errc::invalid_argument (malformed command), Errc::unavailable, Errc::timed_out.
     void control(consensus::ReplicaId replica, std::string command, OnControl done);
-
-    // Low-level requests for taking a backup (client/backup/take.h):
-    // - checkpoint() fetches one replica's newest stable checkpoint. If `snapshot` is nonzero, it fetches the newest
-    //   snapshot at or above that height instead.
-    // - state_part() fetches one chunk of that state.
-    //
-    // Both require the admin permission and return the same errors as control(). The responses are not verified.
-    void checkpoint(consensus::ReplicaId replica, OnCheckpoint done, consensus::Height snapshot = {});
-    void state_part(consensus::ReplicaId replica, consensus::StateRequest request, OnStatePart done);
-
-    // Low-level requests for collecting proofs (client/proof/collect.h):
-    // - receipt() fetches one replica's signed receipt for an operation that this client has completed.
-    // - state_proof() fetches one replica's proof of a key's record at its newest stable checkpoint.
-    // - state_proof_part() fetches a page of the proof of a range, or a signature for one of its gaps.
-    //
-    // The responses are not verified. The errors are those of control(). In addition, Errc::unavailable means that the
-    // replica cannot provide the proof yet, and Errc::invalid_argument means that it can no longer provide it.
-    using OnReceipt = std::function<void(const Result<wire::ReceiptAnswer>&)>;
-    using OnStateProof = std::function<void(const Result<wire::StateProofAnswer>&)>;
+    // Fetches one replica's signed receipt for an operation that this client has completed, without verifying it; see
+    // proof::collect_receipt(). The errors are those of control(). In addition, Errc::unavailable means that the
+    // replica cannot provide the receipt yet, and Errc::invalid_argument means that it can no longer provide it.
     void receipt(consensus::ReplicaId replica, wire::ReceiptAsk request, OnReceipt done);
-    void state_proof(consensus::ReplicaId replica, Bytes key, OnStateProof done);
-    void state_proof_part(consensus::ReplicaId replica, wire::StateProofAsk request, OnStateProof done);
+
     // ---- Methods that start and cancel watches
     // Starts a watch, from now on or from a given revision. The callback `on_watch` receives each change exactly once
     // and in order. It runs on the client's thread and may be slow, because replicas serve a watch that falls behind
@@ -193,6 +168,7 @@ class Client {
 
     // ---- Blocking methods, which wait for the result
     [[nodiscard]] WriteResult write_sync(kvstore::Operation operation, const CallOptions& call = {});
+    [[nodiscard]] WriteResult resume_sync(std::shared_ptr<PendingWrite> pending, const CallOptions& call = {});
     [[nodiscard]] ReadResult read_sync(kvstore::Query query, const CallOptions& call = {});
     [[nodiscard]] ReadResult read_in_order_sync(kvstore::Query query, const CallOptions& call = {});
     [[nodiscard]] ReadResult read_stale_sync(kvstore::Query query, std::optional<consensus::ReplicaId> from = {},
@@ -215,8 +191,11 @@ class Client {
     // result of each pending write states whether it may have been applied. Idempotent. Later calls fail as "not
     // applied".
     void close();
+    [[nodiscard]] bool is_closed() const;  // Does not block.
 
  private:
+    friend class ReplicaRequests;
+    friend void assert_may_block(Client& client);
     struct State;
     explicit Client(std::unique_ptr<State> state);
     std::unique_ptr<State> state_;

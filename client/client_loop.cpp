@@ -39,6 +39,7 @@ SessionOptions session_options(const ClientOptions& options) {
     session.retry_ms = options.retry_ms != 0 ? options.retry_ms : 2 * options.cluster.timers.order_latency_ms;
     session.timeout_ms = options.timeout_ms;
     session.screens_plaintext = true;
+    session.resume_within_ms = 100;
     return session;
 }
 
@@ -433,6 +434,29 @@ void Client::State::write(kvstore::Operation operation, OnWrite done, const Call
     };
     group.arrived(std::chrono::steady_clock::now());
     held.push_back({std::move(operation), std::move(counted), call});
+}
+
+void Client::State::resume(const std::shared_ptr<PendingWrite>& pending, OnWrite done, const CallOptions& call) {
+    if (!pending || !session.owns(*pending)) {
+        return done(result_is_unknown(pending ? "another client sent it" : "it is too late to learn its result"));
+    }
+    if (pending->result) {
+        return done(*pending->result);
+    }
+    if (std::exchange(pending->is_awaited, true)) {
+        WriteResult result = result_is_unknown("another call is already waiting for its result");
+        result.pending = pending;
+        return done(result);
+    }
+    auto finish = [this, pending, done = std::move(done)](const WriteResult& sent) {
+        const WriteResult result = with_numbers(pending->interpret ? pending->interpret(sent) : sent);
+        pending->is_awaited = false;
+        if (!result.pending) {
+            pending->result = result;
+        }
+        done(result);
+    };
+    session.resume(*pending, now_ms(), std::move(finish), call);
 }
 
 void Client::State::read(kvstore::Query query, OnRead done, const CallOptions& call,

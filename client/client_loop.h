@@ -76,6 +76,10 @@ struct Client::State final : LinkObserver {
     // Queues a task that starts a read, or fails the read if the client is closed.
     template <class Start>
     void submit_reader(OnRead done, Start start);
+    // Queues a request to one replica, or fails it if the client is closed.
+    template <class Reply>
+    void submit_request(consensus::ReplicaId replica, wire::ClientMessage message,
+                        std::function<void(const Result<Reply>&)> done, bool excludes_network = false);
     void stop();
     [[nodiscard]] bool is_inherited() const;  // See EventLoop::Thread::is_inherited().
     void assert_not_inherited() const;
@@ -139,6 +143,7 @@ struct Client::State final : LinkObserver {
     [[nodiscard]] std::optional<kvstore::EncryptedPrefix> recorded_prefix_of(ByteView key, const Scope& scope) const;
 
     void write(kvstore::Operation operation, OnWrite done, const CallOptions& call);
+    void resume(const std::shared_ptr<PendingWrite>& pending, OnWrite done, const CallOptions& call);
     void read(kvstore::Query query, OnRead done, const CallOptions& call,
               std::optional<consensus::ReplicaIndex> stale_from, bool in_order = false);
     void read_from(consensus::MemberNumber number, kvstore::Query query, OnRead done, const CallOptions& call);

@@ -2,7 +2,6 @@
 // crypto::undecryptable_placeholder (docs/develop/encryption.md#errors).
 #pragma once
 
-#include <algorithm>
 #include <functional>
 #include <vector>
 
@@ -24,29 +23,8 @@ enum class Undecryptable : std::uint8_t {
 using OnPlaceholder = std::function<void(const Error&)>;
 
 // These functions return true if a result has a placeholder.
-[[nodiscard]] inline bool holds_placeholder(const kvstore::RangeResult& range) {
-    return std::any_of(range.items.begin(), range.items.end(),
-                       [](const kvstore::Item& item) { return crypto::is_undecryptable_placeholder(item.value); });
-}
-
-[[nodiscard]] inline bool holds_placeholder(const kvstore::TxnResult& result) {
-    const auto in_part = [](const kvstore::TxnPart& part) -> bool {
-        if (const auto* put = std::get_if<kvstore::PutDone>(&part)) {
-            return put->previous && holds_placeholder(*put->previous);
-        }
-        if (const auto* erase = std::get_if<kvstore::DeleteDone>(&part)) {
-            return erase->previous && holds_placeholder(*erase->previous);
-        }
-        return holds_placeholder(std::get<kvstore::RangeResult>(part));
-    };
-    return result.parts && std::any_of(result.parts->begin(), result.parts->end(), in_part);
-}
-
-[[nodiscard]] inline bool holds_placeholder(const std::vector<kvstore::Change>& changes) {
-    return std::any_of(changes.begin(), changes.end(), [](const kvstore::Change& change) {
-        return crypto::is_undecryptable_placeholder(change.now.value) ||
-               (change.previous && crypto::is_undecryptable_placeholder(change.previous->value));
-    });
-}
+[[nodiscard]] bool holds_placeholder(const kvstore::RangeResult& range);
+[[nodiscard]] bool holds_placeholder(const kvstore::TxnResult& result);
+[[nodiscard]] bool holds_placeholder(const std::vector<kvstore::Change>& changes);
 
 }  // namespace loyal::client

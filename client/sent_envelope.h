@@ -39,10 +39,15 @@ struct SubmittedOperation {
     Order order = Order::any;
     // The lowest cluster feature version that supports the operation. A cluster may lack it during an upgrade.
     std::uint8_t feature_version = 0;
+    std::weak_ptr<PendingWrite> pending = {};  // Set while the caller can resume the write, or has resumed it.
 };
 
 [[nodiscard]] inline WriteResult not_applied(const std::string& why, bool denied = false) {
     return {Certainty::not_applied, {}, {}, not_applied_prefix + why, denied};
+}
+
+[[nodiscard]] inline WriteResult result_is_unknown(const std::string& why) {
+    return {Certainty::maybe_applied, {}, {}, "the write may have been applied, but " + why};
 }
 
 struct Agreed {
@@ -128,6 +133,8 @@ struct SentEnvelope {
     bool sign_again = false;  // True if the envelope needs a new expiry time and signature before it is resent.
     // True if the envelope was sent before a membership change, so former members may still hold a copy.
     bool of_earlier_epoch = false;
+    // True if an operation was reported as not applied on the assumption that the envelope is never sent again.
+    bool is_withdrawn = false;
     ReplicaSet sent = 0;  // The replicas to which the envelope has been sent at least once.
     // The replicas that got the latest signed copy on their current connection, and have not rejected it.
     ReplicaSet holders = 0;
@@ -146,6 +153,9 @@ struct SentEnvelope {
         next_resend_ms = at_ms;
         resend_is_certain = true;
     }
+    [[nodiscard]] consensus::Seq seq_of(const SentOperation& operation) const {
+        return seq0.plus(static_cast<std::uint64_t>(&operation - operations.data()));
+    }
     [[nodiscard]] bool contains(consensus::Seq seq) const {
         return seq >= seq0 && seq.value - seq0.value < operations.size();
     }
@@ -153,10 +163,5 @@ struct SentEnvelope {
     // may have kept its copy regardless.
     [[nodiscard]] bool refused_by_all() const;
 };
-
-#ifndef LOYAL_INTERNAL
-// The names that releases up to 0.5.0 used.
-using Asked = SubmittedOperation;
-#endif
 
 }  // namespace loyal::client

@@ -27,6 +27,12 @@ void Session::write(kvstore::Operation operation, std::uint64_t now_ms, OnWrite 
     writes_.write(std::move(operation), Patience(now_ms, options_, call), std::move(done), call.order);
 }
 
+void Session::resume(PendingWrite& pending, std::uint64_t now_ms, OnWrite done, const CallOptions& call) {
+    cluster_.now_is(now_ms);
+    writes_.resume(pending, Patience(now_ms, options_, call), std::move(done));
+    run_callbacks();
+}
+
 void Session::read(kvstore::Query query, std::uint64_t now_ms, OnRead done, std::optional<ReplicaIndex> stale_from,
                    const CallOptions& call) {
     cluster_.now_is(now_ms);

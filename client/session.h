@@ -37,6 +37,9 @@ class Session {
 
     // Queues a write. `done` runs exactly once, inside a later call such as receive() or tick().
     void write(kvstore::Operation operation, std::uint64_t now_ms, OnWrite done, const CallOptions& call = {});
+    // Goes on waiting for a write (see Client::resume). The session must own `pending`, which must not be awaited.
+    void resume(PendingWrite& pending, std::uint64_t now_ms, OnWrite done, const CallOptions& call = {});
+    [[nodiscard]] bool owns(const PendingWrite& pending) const { return pending.owner == options_.session; }
     // Queues a linearizable read (protocol rules R1 to R4). If `stale_from` is given, reads from that one replica
     // instead and returns its response unverified.
     void read(kvstore::Query query, std::uint64_t now_ms, OnRead done,

@@ -175,7 +175,7 @@ consensus::Seq SessionWrites::Stream::ack_low() const {
         const auto first_open = std::find_if(envelope.operations.begin(), envelope.operations.end(),
                                              [](const SentOperation& operation) { return operation.open; });
         if (first_open != envelope.operations.end()) {
-            return envelope.seq0.plus(static_cast<std::uint64_t>(first_open - envelope.operations.begin()));
+            return envelope.seq_of(*first_open);
         }
     }
     return next;
@@ -288,7 +288,7 @@ void SessionWrites::launch() {
                 (deletes_too ? "" : "; delete keys outside journals or compact the history, which is still allowed"),
             deletes_too);
     }
-    while (!waiting_.empty() && !could_pass_earlier(waiting_.front()) && may_launch()) {
+    while (!awaits_resume() && !waiting_.empty() && !could_pass_earlier(waiting_.front()) && may_launch()) {
         Stream* stream = choose_stream();
         if (stream == nullptr) {
             return;
@@ -402,6 +402,14 @@ bool SessionWrites::may_sign_again(const SentEnvelope& envelope) const {
     return age_ms(envelope.first_signed) <= sign_again_within_ms;
 }
 
+// Resuming a write lowers Stream::ack_low(), but a later write that was meant to cancel it must still do so.
+Seq SessionWrites::ack_low_to_sign(Stream& stream) {
+    if (!awaits_resume()) {
+        stream.signed_ack_low = std::max(stream.signed_ack_low, stream.ack_low());
+    }
+    return stream.signed_ack_low;
+}
+
 // Signs a version with a fresh not_after and ack_low. On failure, fails the operations and returns false.
 bool SessionWrites::sign(SentEnvelope& envelope) {
     const auto believed = cluster_.clock.believed_ms(cluster_.now_ms());
@@ -410,8 +418,8 @@ bool SessionWrites::sign(SentEnvelope& envelope) {
     // A later version never expires earlier, so if the newest version has expired, all have.
     const std::uint64_t not_after_ms = std::max(*believed + ahead_ms, envelope.newest.not_after.wall_ms());
     Seq ack_low = envelope.seq0;
-    for (const Stream& stream : streams_) {
-        ack_low = stream.id == envelope.session ? stream.ack_low() : ack_low;
+    for (Stream& stream : streams_) {
+        ack_low = stream.id == envelope.session ? ack_low_to_sign(stream) : ack_low;
     }
     consensus::EnvelopeContent content;
     content.key = options_.key;
@@ -465,7 +473,8 @@ void SessionWrites::tick() {
             // deadline.
             const bool is_dead = envelope.sign_again && !may_sign_again(envelope);
             const auto has_time = [&](const SentOperation& each) {
-                return each.open && !is_dead && !is_over(each.asked);
+                return each.open && !is_dead && !is_over(each.asked) &&
+                       envelope.seq_of(each) >= stream.executed_ack_low;
             };
             const bool is_sent_again = std::ranges::any_of(envelope.operations, has_time);
             for (SentOperation& operation : envelope.operations) {
@@ -499,7 +508,7 @@ bool SessionWrites::only_waits(std::uint64_t until_ms) const {
 // Removes envelopes whose operations are all settled, and stuck streams that have no envelopes left.
 void SessionWrites::forget_settled() {
     for (auto stream = streams_.begin(); stream != streams_.end();) {
-        stream->sent.remove_if([](const SentEnvelope& envelope) { return envelope.open == 0; });
+        set_settled_aside(*stream);
         stream = stream->sent.empty() && stream->stuck ? streams_.erase(stream) : std::next(stream);
     }
 }
@@ -709,7 +718,7 @@ void SessionWrites::send_substitute(Stream& stream, const SentEnvelope& envelope
     content.seq0 = stream.next;
     content.count = 1;
     content.not_after = envelope.newest.not_after;
-    content.ack_low = stream.ack_low();
+    content.ack_low = ack_low_to_sign(stream);
     content.operations = encoded;
     const auto& context = cluster_.membership.context;
     if (const auto substitute = consensus::make_parsed_envelope(content, context.cluster_id, context.epoch, signer_)) {
@@ -843,19 +852,21 @@ void SessionWrites::follow_view() {
 
 void SessionWrites::enter_epoch() {
     followed_view_ = {};
-    for (Stream& stream : streams_) {
-        for (SentEnvelope& envelope : stream.sent) {
-            envelope.of_earlier_epoch = envelope.to_all = envelope.disturbed = true;
-            envelope.primary.reset();
-            envelope.holders = 0;
-            envelope.unanswered.assign(cluster_.quorum.n, 0);
-            envelope.refused_expired = envelope.refused_denied = envelope.resends = 0;
-            for (SentOperation& operation : envelope.operations) {
-                operation.ballot = Ballot(cluster_.quorum.n);
-            }
-            schedule(envelope);
+    const auto start_again = [this](SentEnvelope& envelope) {
+        envelope.of_earlier_epoch = envelope.to_all = envelope.disturbed = true;
+        envelope.primary.reset();
+        envelope.holders = 0;
+        envelope.unanswered.assign(cluster_.quorum.n, 0);
+        envelope.refused_expired = envelope.refused_denied = envelope.resends = 0;
+        for (SentOperation& operation : envelope.operations) {
+            operation.ballot = Ballot(cluster_.quorum.n);
         }
+        schedule(envelope);
+    };
+    for (Stream& stream : streams_) {
+        std::ranges::for_each(stream.sent, start_again);
     }
+    std::ranges::for_each(abandoned_, start_again);
 }
 
 void SessionWrites::connected(ReplicaIndex replica) {
@@ -1028,14 +1039,18 @@ void SessionWrites::on_reply(ReplicaIndex from, const wire::Reply& reply) {
             envelope = find(reply.session, each.seq, &stream);
         }
         if (envelope == nullptr) {
-            continue;
+            const auto abandoned = find_abandoned(reply.session, each.seq);
+            if (abandoned == abandoned_.end()) {
+                continue;
+            }
+            envelope = &*abandoned;
         }
         SentOperation& operation = envelope->operations[each.seq.value - envelope->seq0.value];
-        if (!operation.open) {
+        if (!operation.open && operation.asked.pending.expired()) {
             continue;
         }
         operation.ballot.take(from, each);
-        if (const auto agreed = operation.ballot.agreed(cluster_.quorum.w)) {
+        if (const auto agreed = operation.open ? operation.ballot.agreed(cluster_.quorum.w) : std::nullopt) {
             on_agreed(*stream, *envelope, operation, *agreed);
         }
     }
@@ -1064,6 +1079,7 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
         case Status::exists:
         case Status::last_operator: {
             measure(envelope);
+            stream.executed_ack_low = std::max(stream.executed_ack_low, envelope.first_ack_low);
             if (stream.abandoned && *stream.abandoned < envelope.first_ack_low) {
                 stream.abandoned.reset();
             }
@@ -1196,13 +1212,16 @@ void SessionWrites::settle(SentEnvelope& envelope, SentOperation& operation, Wri
     --envelope.open;
     if (result.certainty == Certainty::maybe_applied && !operation.asked.is_query) {
         result.why += retry_advice(envelope, operation);
-        const Seq seq = envelope.seq0.plus(static_cast<std::uint64_t>(&operation - envelope.operations.data()));
+        result.pending = offer_resume(envelope, operation);
+        const Seq seq = envelope.seq_of(operation);
         for (Stream& stream : streams_) {
             if (stream.id == envelope.session) {
                 stream.abandoned = std::max(stream.abandoned.value_or(seq), seq);
             }
         }
     }
+    envelope.is_withdrawn |= result.certainty == Certainty::not_applied && result.replicas.empty();
+    operation.asked.pending = result.pending;
     outbox_.answer(std::move(operation.asked.done), std::move(result));
 }
 
@@ -1228,9 +1247,12 @@ WriteResult SessionWrites::timed_out(const SentEnvelope& envelope, const SentOpe
     result.certainty = Certainty::maybe_applied;
     result.timed_out = true;
     result.denied = count_of(envelope.refused_denied) >= cluster_.quorum.w;  // Admission denies an unknown key.
+    const Patience& patience = operation.asked.patience;
     const std::string limit = envelope.sign_again && !may_sign_again(envelope)
                                   ? "before the write became too old to be signed again"
-                                  : operation.asked.patience.within();
+                              : closed_ || patience.is_over(cluster_.now_ms()) || is_resumable(envelope, operation)
+                                  ? patience.within()
+                                  : "while the cluster remembered the write";
     result.why = "no matching responses from " + std::to_string(cluster_.quorum.w) + " replicas " + limit + " (" +
                  cluster_.connection_text() + ")" +
                  (envelope.refusal.empty() ? "" : "; last rejection: " + envelope.refusal);

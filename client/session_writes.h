@@ -19,6 +19,11 @@
 // never execute. At most session_window sequence numbers of one session ID are outstanding, so more operations in
 // flight use several IDs.
 //
+// The caller can resume an abandoned write while it holds its PendingWrite (session_resume.cpp). The session keeps the
+// envelope and collects its replies, but resends it only once the write is resumed. The replicas discard an outcome
+// below `ack_low`, so after a timeout the session launches nothing until the caller has resumed the write or dropped
+// the PendingWrite, for at most SessionOptions::resume_within_ms.
+//
 // The session may have to sign an envelope again, for example to extend its expiry time. The operations keep their
 // sequence numbers, so each executes at most once even if several copies are committed. That holds only while the
 // replicas remember the session, which they do for at least limits::session_horizon_ms after they last executed one of
@@ -50,6 +55,8 @@ class SessionWrites {
                   SessionOutbox& outbox);
 
     void write(kvstore::Operation operation, Patience patience, OnWrite done, Order order = Order::any);
+    // `pending` must be of this object, and no other call may be waiting for it.
+    void resume(PendingWrite& pending, Patience patience, OnWrite done);
     // Signs and sends queued writes, up to the limit on envelopes in flight.
     void launch();
 
@@ -92,6 +99,8 @@ class SessionWrites {
         bool stuck = false;
         // The highest abandoned sequence number that may still execute, because no later `ack_low` has passed it.
         std::optional<consensus::Seq> abandoned;
+        consensus::Seq signed_ack_low;    // The highest `ack_low` that has been signed.
+        consensus::Seq executed_ack_low;  // The highest one that the replicas are known to have executed.
 
         // Returns the lowest sequence number that the client still waits for, or `next` if there is none.
         [[nodiscard]] consensus::Seq ack_low() const;
@@ -118,6 +127,7 @@ class SessionWrites {
     [[nodiscard]] std::uint64_t age_ms(const Moment& then) const;
     [[nodiscard]] bool may_sign_again(const SentEnvelope& envelope) const;
     [[nodiscard]] bool sign(SentEnvelope& envelope);
+    [[nodiscard]] consensus::Seq ack_low_to_sign(Stream& stream);
 
     void send(SentEnvelope& envelope, consensus::ReplicaIndex to);
     void send_first(SentEnvelope& envelope);
@@ -146,6 +156,15 @@ class SessionWrites {
     void fail_envelope(SentEnvelope& envelope, const std::string& why);
     void fail_waiting(const std::string& why, bool deletes_too = true);
 
+    [[nodiscard]] bool is_resumable(const SentEnvelope& envelope, const SentOperation& operation) const;
+    [[nodiscard]] std::shared_ptr<PendingWrite> offer_resume(const SentEnvelope& envelope,
+                                                             const SentOperation& operation);
+    [[nodiscard]] bool awaits_resume();
+    // Moves the settled envelopes of `stream` to `abandoned_`, and drops those that nobody can resume.
+    void set_settled_aside(Stream& stream);
+    [[nodiscard]] std::list<SentEnvelope>::iterator find_abandoned(consensus::SessionId session, consensus::Seq seq);
+    void take_back(std::list<SentEnvelope>::iterator envelope);
+
     const SessionOptions& options_;
     const crypto::Signer* signer_;
     ClusterView& cluster_;
@@ -156,6 +175,8 @@ class SessionWrites {
     // The state of each session ID that the client is using. New operations use the first entry that has room. A stuck
     // entry remains until its pending operations finish.
     std::list<Stream> streams_;
+    std::list<SentEnvelope> abandoned_;  // The envelopes without open operations that may be resumed, oldest first.
+    std::deque<std::weak_ptr<PendingWrite>> offered_;  // The writes that may hold back a launch.
     std::uint64_t stream_count_ = 0;
     WriteTiming timing_;
     SampleCopies samples_;

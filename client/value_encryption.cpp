@@ -87,11 +87,24 @@ WriteResult with_decrypted_values(const DecryptValue& decrypt, bool is_txn, cons
     return result;
 }
 
-WriteResult with_stored_form(WriteResult result, kvstore::Operation sent) {
+// Takes `sent` only if the write has completed, which happens at most once.
+WriteResult with_stored_form(WriteResult result, kvstore::Operation& sent) {
     if (result.certainty == Certainty::done) {
         result.stored = std::make_shared<const StoredWrite>(StoredWrite{std::move(sent), result.outcome});
     }
     return result;
+}
+
+using Interpret = decltype(PendingWrite::interpret);
+
+// Returns a callback that passes the converted result to `done`. A resumed write gets the same conversion.
+OnWrite interpreting(Interpret interpret, OnWrite done) {
+    return [interpret = std::move(interpret), done = std::move(done)](const WriteResult& written) {
+        if (written.pending) {
+            written.pending->interpret = interpret;
+        }
+        done(interpret(written));
+    };
 }
 
 bool needs_decryption(const crypto::Keyring& keyring, ByteView key, ByteView value) {
@@ -137,7 +150,7 @@ class ValueEncryption::ComparingWrite : public std::enable_shared_from_this<Comp
     ComparingWrite(ValueEncryption& layer, kvstore::Operation operation, std::vector<Bytes> keys, OnWrite done,
                    CallOptions call)
         : layer_(layer),
-          operation_(std::move(operation)),
+          operation_(std::make_shared<const kvstore::Operation>(std::move(operation))),
           keys_(std::move(keys)),
           done_(std::move(done)),
           call_(std::move(call)),
@@ -148,20 +161,54 @@ class ValueEncryption::ComparingWrite : public std::enable_shared_from_this<Comp
 
     void read_keys() {
         CallOptions call = remaining();
-        call.exact_revision = std::holds_alternative<kvstore::CompareAndSet>(operation_);
+        call.exact_revision = std::holds_alternative<kvstore::CompareAndSet>(*operation_);
         reads_pending_ = keys_.size();
         for (std::size_t i = 0; i < keys_.size(); ++i) {
-            auto take = [self = shared_from_this(), i](const ReadResult& read) {
+            auto take_read = [self = shared_from_this(), i](const ReadResult& read) {
                 self->reads_[i] = read;
                 if (--self->reads_pending_ == 0) {
                     self->send();
                 }
             };
-            layer_.store_.read(kvstore::Range{keys_[i]}, std::move(take), call);
+            layer_.store_.read(kvstore::Range{keys_[i]}, std::move(take_read), call);
         }
     }
 
  private:
+    // One operation that is sent on behalf of the caller's.
+    struct Attempt {
+        ValueEncryption* layer = nullptr;
+        std::shared_ptr<const kvstore::Operation> operation = {};
+        kvstore::Operation sent = {};
+        // For a compare-and-set: whether a mismatch shows only that the value was read too early, and when that was.
+        bool mismatch_is_stale = false;
+        kvstore::Revision read_at = {};
+
+        // Returns the caller's result, or nullopt if the attempt changed nothing and must be repeated.
+        [[nodiscard]] std::optional<WriteResult> result_of(const WriteResult& written) {
+            const auto* txn = std::get_if<kvstore::Txn>(operation.get());
+            if (txn == nullptr && written.certainty == Certainty::done &&
+                written.outcome.status == kvstore::Status::mismatch) {
+                WriteResult result = with_stored_form(written, sent);
+                result.outcome.revision = read_at;  // The revision at which the values differed.
+                return mismatch_is_stale ? std::nullopt : std::optional(std::move(result));
+            }
+            if (txn == nullptr || written.verdict() != Verdict::success) {
+                return with_stored_form(written, sent);
+            }
+            Result<kvstore::TxnResult> answer = kvstore::decode_txn_result(written.outcome.result);
+            if (answer && !answer->succeeded) {
+                return std::nullopt;
+            }
+            if (!answer || !remove_guard(*answer, txn->want_path)) {
+                return WriteResult{
+                    Certainty::maybe_applied, {}, {}, "a quorum of replicas agreed on a malformed result"};
+            }
+            return with_decrypted_parts(layer->decrypter(scope_of(*operation)), txn, std::move(*answer),
+                                        with_stored_form(written, sent));
+        }
+    };
+
     // All requests share the caller's timeout.
     [[nodiscard]] CallOptions remaining() const {
         CallOptions call = call_;
@@ -193,59 +240,40 @@ class ValueEncryption::ComparingWrite : public std::enable_shared_from_this<Comp
         if (patience_.is_over(layer_.store_.now_ms())) {
             return give_up();
         }
-        sent_ = operation_;
-        if (auto* txn = std::get_if<kvstore::Txn>(&sent_)) {
+        // The first read may have overtaken the writes that this one has to follow.
+        const bool read_too_early = call_.order == Order::after_earlier_puts && attempts_ == 0;
+        attempt_ = {&layer_, operation_, *operation_, read_too_early, reads_.front().revision};
+        if (auto* txn = std::get_if<kvstore::Txn>(&attempt_.sent)) {
             *txn = guard_comparisons(std::move(*txn), values);
         } else if (const Result<void> ready = expect_ciphertext(*keyring, values.begin()->second); !ready) {
             return finish(invalid_write(ready.error()));
         }
         ++attempts_;
-        auto take = [self = shared_from_this()](const WriteResult& result) {
-            std::holds_alternative<kvstore::Txn>(self->sent_) ? self->take_txn(result) : self->take_cas(result);
-        };
-        layer_.store_.write(sent_, std::move(take), remaining());
+        layer_.store_.write(attempt_.sent, std::bind_front(&ComparingWrite::take, shared_from_this()), remaining());
     }
 
     // Every encryption has a new nonce. A compare-and-set that expects the ciphertext that was read therefore succeeds
     // only if the value is unchanged, and one that expects a new ciphertext always fails.
     [[nodiscard]] Result<void> expect_ciphertext(const crypto::Keyring& keyring, const ComparedValue& value) {
-        auto& cas = std::get<kvstore::CompareAndSet>(sent_);
-        matched_ = value.plain && text_of(*value.plain) == text_of(*cas.expect);
-        if (!matched_) {
+        auto& cas = std::get<kvstore::CompareAndSet>(attempt_.sent);
+        if (!value.plain || text_of(*value.plain) != text_of(*cas.expect)) {
             return crypto::encrypt_value(keyring, cas.key, *cas.expect);
         }
         cas.expect = value.stored;
+        attempt_.mismatch_is_stale = true;
         return {};
     }
 
-    void take_cas(const WriteResult& written) {
-        const bool failed = written.certainty == Certainty::done && written.outcome.status == kvstore::Status::mismatch;
-        // The first read may have overtaken the writes that this one has to follow.
-        const bool read_too_early = call_.order == Order::after_earlier_puts && attempts_ == 1;
-        if (failed && (matched_ || read_too_early)) {
-            return try_again();
+    // The attempt outlives this object if the caller resumes it. It is then the last one.
+    void take(const WriteResult& written) {
+        if (written.pending) {
+            written.pending->interpret = [attempt = attempt_](const WriteResult& resumed) mutable {
+                return attempt.result_of(resumed).value_or(
+                    unsent_write("the encrypted values changed before the write could compare them"));
+            };
         }
-        WriteResult result = with_stored_form(written, std::move(sent_));
-        if (failed) {
-            result.outcome.revision = reads_.front().revision;  // The revision at which the values differed.
-        }
-        finish(result);
-    }
-
-    void take_txn(const WriteResult& written) {
-        if (written.verdict() != Verdict::success) {
-            return finish(with_stored_form(written, std::move(sent_)));
-        }
-        Result<kvstore::TxnResult> answer = kvstore::decode_txn_result(written.outcome.result);
-        if (answer && !answer->succeeded) {
-            return try_again();
-        }
-        const auto& txn = std::get<kvstore::Txn>(operation_);
-        if (!answer || !remove_guard(*answer, txn.want_path)) {
-            return finish({Certainty::maybe_applied, {}, {}, "a quorum of replicas agreed on a malformed result"});
-        }
-        finish(with_decrypted_parts(layer_.decrypter(scope_of(operation_)), &txn, std::move(*answer),
-                                    with_stored_form(written, std::move(sent_))));
+        const std::optional<WriteResult> result = attempt_.result_of(written);
+        result ? finish(*result) : try_again();
     }
 
     void try_again() { patience_.is_over(layer_.store_.now_ms()) ? give_up() : read_keys(); }
@@ -261,7 +289,8 @@ class ValueEncryption::ComparingWrite : public std::enable_shared_from_this<Comp
     }
 
     ValueEncryption& layer_;
-    const kvstore::Operation operation_;  // Its new values are encrypted, and its compared values are not.
+    // Its new values are encrypted, and its compared values are not.
+    const std::shared_ptr<const kvstore::Operation> operation_;
     const std::vector<Bytes> keys_;
     const OnWrite done_;
     const CallOptions call_;
@@ -269,9 +298,8 @@ class ValueEncryption::ComparingWrite : public std::enable_shared_from_this<Comp
     std::vector<ReadResult> reads_;
     // Atomic, because the callbacks of a client that is closing run on two threads.
     std::atomic<std::size_t> reads_pending_{0};
-    kvstore::Operation sent_;
+    Attempt attempt_;
     std::size_t attempts_ = 0;
-    bool matched_ = false;
 };
 
 std::shared_ptr<const crypto::Keyring> ValueEncryption::keyring() const {
@@ -395,27 +423,28 @@ void ValueEncryption::write(kvstore::Operation operation, OnWrite done, const Ca
     const bool returns_values = is_txn || (range != nullptr && reads_values(*range));
     const std::optional<Scope> scope = scope_of(operation);
     if (!in_use->prefixes().empty()) {
-        done = [this, is_txn, scope, returns_values, sent = operation,
-                done = std::move(done)](const WriteResult& written) mutable {
-            WriteResult result = with_stored_form(written, std::move(sent));
+        auto interpret = [this, is_txn, scope, returns_values, sent = operation](const WriteResult& written) mutable {
+            WriteResult result = with_stored_form(written, sent);
             if (returns_values && result.stored) {
                 const auto stored = result.stored;
                 result = with_decrypted_values(decrypter(scope), is_txn, std::get_if<kvstore::Txn>(&stored->operation),
                                                std::move(result));
             }
-            done(result);
+            return result;
         };
+        done = interpreting(std::move(interpret), std::move(done));
     } else if (returns_values) {
-        done = [this, in_use, is_txn, scope, done = std::move(done)](const WriteResult& written) {
+        auto interpret = [this, in_use, is_txn, scope](const WriteResult& written) {
             if (!contains_marker(written.outcome.result)) {
-                return done(written);
+                return written;
             }
             // This keyring has no prefixes, even if the client has been given another one in the meantime.
             const DecryptValue decrypt = [&](ByteView key, Bytes& value, crypto::ValueOf kind) {
                 return crypto::decrypt_value(*in_use, key, value, kind);
             };
-            done(with_decrypted_values(scope ? for_range(decrypt, *scope) : decrypt, is_txn, nullptr, written));
+            return with_decrypted_values(scope ? for_range(decrypt, *scope) : decrypt, is_txn, nullptr, written);
         };
+        done = interpreting(std::move(interpret), std::move(done));
     }
     store_.write(std::move(operation), std::move(done), call);
 }

@@ -9,11 +9,10 @@
 #include <vector>
 
 #include "kvstore/operation/history.h"
-#include "wire/watch_messages.h"
 
 namespace loyal::client {
 
-using wire::WatchId;
+using consensus::WatchId;
 
 struct WatchOptions {
     Bytes begin;  // The first key of the range, or the only key if `end` is absent.
@@ -68,6 +67,7 @@ struct WatchNews {
     // True if the watch has terminated, as `compacted`, because the whole cluster was rolled back to an earlier state.
     // Changes that the watch has delivered may be lost.
     bool rolled_back = false;
+    bool reconnected = false;  // True if a prompt watch reports `behind` because f+1 replicas have reconnected.
 };
 using OnWatch = std::function<void(const WatchNews&)>;
 

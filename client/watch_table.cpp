@@ -365,6 +365,7 @@ void WatchTable::connected(ReplicaIndex replica, std::uint64_t now_ms) {
             watch.reconnected = 0;
             WatchNews news;
             news.kind = WatchNews::Kind::behind;
+            news.reconnected = true;
             queue_notification(id, std::move(news));
         }
     }

@@ -126,6 +126,4 @@ class WatchTable {
     kvstore::Revision confirmed_;
 };
 
-using WatchBook = WatchTable;  // Alias for applications written for release 0.2.0, in which the class had this name.
-
 }  // namespace loyal::client

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "config/validate.h"
+#include "consensus/quorum.h"
 #include "crypto/canonical.h"
 
 namespace loyal::config {

@@ -7,6 +7,7 @@
 
 #include "config/cluster.h"
 #include "config/description.h"
+#include "config/init.h"
 
 namespace loyal::config {
 

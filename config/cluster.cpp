@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "consensus/membership.h"
+
 namespace loyal::config {
 namespace {
 

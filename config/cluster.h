@@ -1,12 +1,10 @@
 // Reads, validates and writes cluster.toml, the public description of a cluster that is copied unchanged to every
-// machine. A validation error names the offending field and the remedy; unknown fields are errors. This header also
-// declares cluster initialization and the identity file of a data directory. The functions use no threads and contact
-// no other machine.
+// machine. A validation error names the offending field and the remedy; unknown fields are errors. The functions use no
+// threads and contact no other machine.
 #pragma once
 
 #include <cstdint>
 #include <filesystem>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -16,10 +14,15 @@
 #include "base/limits.h"
 #include "base/result.h"
 #include "consensus/policy.h"
+#include "consensus/state_format.h"
 #include "consensus/timers.h"
-#include "consensus/verifier.h"
+#include "consensus/types.h"
 #include "crypto/digest.h"
 #include "crypto/signature.h"
+
+namespace loyal::consensus {
+struct Membership;
+}
 
 namespace loyal::config {
 
@@ -167,64 +170,5 @@ using consensus::client_id_of;
 // Returns the text of cluster.toml: the cluster as it was in epoch 0, followed by any epoch-change certificates. The
 // same cluster always yields the same text.
 [[nodiscard]] std::string render_cluster(const Cluster& cluster);
-
-struct ClientRequest {
-    std::string name;
-    std::uint8_t rights = 0;
-};
-struct InitOptions {
-    std::size_t replicas = 4;
-    consensus::FaultModel fault_model = consensus::FaultModel::byzantine;
-    CrashMode crash_mode = CrashMode::recovery;
-    std::uint16_t base_port = 7400;  // The first replica's peer port. 0 picks free ports.
-    std::vector<std::string> hosts;  // One host per replica. If empty, all replicas use 127.0.0.1.
-    bool experiments = false;
-    // Clients to create in addition to the two standard ones, which are named `default` and `admin`.
-    std::vector<ClientRequest> clients;
-    std::uint64_t checkpoint_interval = limits::checkpoint_interval_default;
-    std::uint64_t history_revisions = limits::history_revisions_default;
-    // This field and the next two are used only to restore a cluster from existing data:
-    // - `genesis_state` is the root hash of the restored state.
-    // - `genesis_cluster` is the ID of the cluster that the data came from.
-    // - `fill_data` is a callback that writes the restored state into one replica's data directory, which holds only
-    //   the identity file at that point. If initialization fails, the files that the callback wrote are removed.
-    crypto::Digest genesis_state;
-    crypto::Digest genesis_cluster;
-    std::function<Result<void>(const Cluster& cluster, std::uint16_t id)> fill_data;
-    Timers timers = {};
-};
-struct InitReport {
-    Cluster cluster;
-    // Warnings for the user, for example that the number of replicas tolerates no fault, that fewer replicas would
-    // tolerate as many faults, or that existing keys were reused.
-    std::vector<std::string> warnings;
-};
-// Creates a new cluster in `directory`. It durably writes the keys, then an identity file in every data directory, and
-// cluster.toml last, so a directory that has a cluster.toml is complete. Keys left by `loyal cluster wipe --keep-keys`
-// are reused.
-//
-// Fails with Errc::conflict if the directory already holds a cluster or replica data. After a failure, everything that
-// was created is removed. A call that was killed can be repeated.
-[[nodiscard]] Result<InitReport> init_cluster(const std::filesystem::path& directory, const InitOptions& options);
-
-// The content of the identity file DATA/birth, a small text file that binds a data directory to one cluster and
-// replica. It lets a replica distinguish a lost disk from a newly initialized one.
-struct DataDirIdentity {
-    crypto::Digest cluster_id;
-    std::uint16_t replica = 0;
-    // The public key of a replica that joined an existing cluster as a learner. A learner has no replica ID yet when
-    // its data directory is created, so this key identifies it instead.
-    crypto::PublicKey joined_with = {};
-};
-using Birth = DataDirIdentity;  // Alias for DataDirIdentity, under the name that the type has in release 0.2.0.
-// Writes the identity file (named `birth`) into the data directory `data`, and creates that directory with mode 0700 if
-// it is missing. Fails with Errc::conflict if the directory is not empty, so it never overwrites anything.
-[[nodiscard]] Result<void> write_birth(const std::filesystem::path& data, const DataDirIdentity& birth);
-// Checks that the identity file in `data` matches `expected`. Fails with Errc::not_found if the directory or the file
-// is missing, Errc::conflict if it belongs to another cluster or replica, and Errc::corrupted if the file is corrupt.
-[[nodiscard]] Result<void> check_birth(const std::filesystem::path& data, const DataDirIdentity& expected);
-// Reads the identity file (named `birth`) in the data directory `data`, without checking which cluster or replica it
-// belongs to.
-[[nodiscard]] Result<DataDirIdentity> read_birth(const std::filesystem::path& data);
 
 }  // namespace loyal::config

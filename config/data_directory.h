@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "base/result.h"
+#include "config/birth.h"
 #include "config/cluster.h"
 
 namespace loyal::config {

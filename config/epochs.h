@@ -10,6 +10,7 @@
 #include <filesystem>
 
 #include "config/cluster.h"
+#include "consensus/membership.h"
 
 namespace loyal::config {
 

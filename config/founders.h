@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "config/cluster.h"
+#include "config/init.h"
 #include "crypto/identity.h"
 
 namespace loyal::config {

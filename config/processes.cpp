@@ -22,6 +22,7 @@
 #include <fmt/format.h>
 
 #include "base/files.h"
+#include "consensus/membership.h"
 
 namespace loyal::config {
 

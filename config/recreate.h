@@ -2,6 +2,7 @@
 #pragma once
 
 #include "config/cluster.h"
+#include "config/init.h"
 
 namespace loyal::config {
 

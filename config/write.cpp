@@ -10,6 +10,7 @@
 #include "config/log_quota.h"
 #include "config/settings.h"
 #include "config/validate.h"
+#include "consensus/membership.h"
 #include "consensus/quorum.h"
 #include "crypto/identity.h"
 

@@ -137,23 +137,4 @@ struct EpochCertificate {
 [[nodiscard]] Bytes encode_epoch_certificate(const EpochCertificate& epoch_certificate);
 [[nodiscard]] Result<EpochCertificate> decode_epoch_certificate(ByteView bytes);
 
-#ifndef LOYAL_INTERNAL
-// The names that releases up to 0.5.0 used.
-using Roster = Configuration;
-[[nodiscard]] inline Bytes encode_roster(const Roster& roster) {
-    return encode_configuration(roster);
-}
-[[nodiscard]] inline Result<Roster> decode_roster(ByteView bytes) {
-    return decode_configuration(bytes);
-}
-using Handover = EpochCertificate;
-[[nodiscard]] inline Bytes encode_handover(const Handover& handover) {
-    return encode_epoch_certificate(handover);
-}
-[[nodiscard]] inline Result<Handover> decode_handover(ByteView bytes) {
-    return decode_epoch_certificate(bytes);
-}
-using Newcomer = Learner;
-#endif
-
 }  // namespace loyal::consensus

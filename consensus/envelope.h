@@ -18,9 +18,8 @@
 
 namespace loyal::consensus {
 
-// Returns the client ID for a public key: the first 16 bytes of H("client", key).
-[[nodiscard]] ClientId client_id_of(const crypto::PublicKey& key);
-
+// A client's signed batch of operations, with its fields parsed. The operations stay encoded, because consensus orders
+// them without interpreting them.
 struct Envelope {
     ClientId client;
     crypto::PublicKey key;  // The client's public key, from which its client ID is derived.

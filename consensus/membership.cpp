@@ -86,18 +86,6 @@ MemberNumber Membership::id_of(ReplicaIndex index) const {
                             : configuration(epoch().minus(1)).member(leavers[index.value - replicas.size()])->number};
 }
 
-ReplicaIndex Membership::place_of(const crypto::PublicKey& key) const {
-    return index_of(key);
-}
-
-std::optional<ReplicaIndex> Membership::place_of(MemberNumber number) const {
-    return index_of(number);
-}
-
-MemberNumber Membership::number_of(ReplicaIndex index) const {
-    return id_of(index);
-}
-
 bool Membership::was_ever_member(const crypto::PublicKey& key) const {
     return founders->member(key) != nullptr || std::any_of(handovers.begin(), handovers.end(), [&](const auto& each) {
                return each->decision.roster.member(key) != nullptr;

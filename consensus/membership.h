@@ -62,11 +62,6 @@ struct Membership {
     [[nodiscard]] std::optional<ReplicaIndex> index_of(MemberNumber number) const;
     // Returns the permanent ID of the member or removed member at this replica index.
     [[nodiscard]] MemberNumber id_of(ReplicaIndex index) const;
-    // The names that releases up to 0.3.0 gave these functions. They are not inline, because libloyalkv.so exports
-    // them.
-    [[nodiscard]] ReplicaIndex place_of(const crypto::PublicKey& key) const;
-    [[nodiscard]] std::optional<ReplicaIndex> place_of(MemberNumber number) const;
-    [[nodiscard]] MemberNumber number_of(ReplicaIndex index) const;
 
     // ---- The following functions require the initial configuration (`founders`) to be set. An epoch passed to them
     // must not be later than the current epoch.
@@ -90,22 +85,6 @@ struct Membership {
     // first certificate that is invalid or that conflicts with an already known one.
     [[nodiscard]] Result<void> learn(ByteView encoded, const crypto::SignatureVerifier& signatures,
                                      const Vouched& vouched = {});
-
-#ifndef LOYAL_INTERNAL
-    // The names that releases up to 0.5.0 used.
-    [[nodiscard]] const Roster& roster(Epoch of) const {
-        return configuration(of);
-    }
-    [[nodiscard]] const Roster& roster() const {
-        return configuration();
-    }
-    [[nodiscard]] Bytes handovers_from(Epoch from, std::size_t most = SIZE_MAX) const {
-        return epoch_certificates_from(from, most);
-    }
-    [[nodiscard]] std::size_t first_newcomer() const {
-        return first_learner();
-    }
-#endif
 };
 
 }  // namespace loyal::consensus

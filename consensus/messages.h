@@ -57,18 +57,6 @@ enum class SignDomain : std::uint8_t {
 //   the ID of that change (Decision in configuration.h).
 enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, flag_last = 4 };
 
-// The names that releases up to 0.3.0 gave these constants.
-inline constexpr std::uint8_t execution_rules_newest = feature_version_newest;
-inline constexpr std::uint8_t execution_rules_fast_commits = feature_version_fast_commits;
-inline constexpr std::uint8_t execution_rules_lean_results = feature_version_lean_results;
-inline constexpr std::uint8_t execution_rules_etcd = feature_version_etcd;
-inline constexpr std::uint8_t execution_rules_authors = feature_version_authors;
-inline constexpr std::uint8_t execution_rules_members = feature_version_members;
-inline constexpr std::uint8_t execution_rules_block_budget = feature_version_block_budget;
-inline constexpr std::uint8_t execution_rules_etcd_limits = feature_version_etcd_limits;
-inline constexpr std::uint8_t execution_rules_timers = feature_version_timers;
-inline constexpr std::uint8_t execution_rules_governed = feature_version_governed;
-
 struct Header {
     View view;
     Height height;

@@ -41,9 +41,5 @@ static_assert(Quorum::of(FaultModel::crash, 3).q == 2 && Quorum::of(FaultModel::
 [[nodiscard]] inline ReplicaIndex primary_of(View view, std::size_t n) {
     return ReplicaIndex(static_cast<std::uint16_t>(view.value % n));
 }
-// The name that releases up to 0.3.0 gave this function.
-[[nodiscard]] inline ReplicaIndex leader_of(View view, std::size_t n) {
-    return primary_of(view, n);
-}
 
 }  // namespace loyal::consensus

@@ -10,6 +10,7 @@
 
 #include "base/limits.h"
 #include "crypto/digest.h"
+#include "crypto/signature.h"
 
 namespace loyal::consensus {
 
@@ -30,21 +31,13 @@ struct Number {
 
     constexpr Number() = default;
     constexpr explicit Number(Rep number) : value(number) {}
-#ifdef LOYAL_INTERNAL
     template <std::same_as<MemberNumber> Id>
     explicit Number(Id) = delete;  // An ID is not an index. Use Membership::index_of() or to_public_id().
-#endif
     friend constexpr auto operator<=>(const Number&, const Number&) = default;
-    [[nodiscard]] constexpr Number next() const {
-        return Number(value + 1);
-    }
-    [[nodiscard]] constexpr Number plus(Rep by) const {
-        return Number(value + by);
-    }
+    [[nodiscard]] constexpr Number next() const { return Number(value + 1); }
+    [[nodiscard]] constexpr Number plus(Rep by) const { return Number(value + by); }
     // Subtracts `by`, saturating at zero.
-    [[nodiscard]] constexpr Number minus(Rep by) const {
-        return Number(value > by ? value - by : 0);
-    }
+    [[nodiscard]] constexpr Number minus(Rep by) const { return Number(value > by ? value - by : 0); }
 };
 
 using View = Number<struct ViewTag, std::uint64_t>;
@@ -52,8 +45,8 @@ using View = Number<struct ViewTag, std::uint64_t>;
 using Height = Number<struct HeightTag, std::uint64_t>;
 // A replica's position in the member list of one epoch. It shifts when an earlier member is removed.
 using ReplicaIndex = Number<struct ReplicaTag, std::uint16_t>;
-// A replica's permanent ID in the arguments and results of client::Client. Released programs rely on it being the same
-// type as ReplicaIndex, so our own code converts it to a MemberNumber where it receives one.
+// A replica's permanent ID in the arguments and results of client::Client. It is the same type as ReplicaIndex, so our
+// own code converts it to a MemberNumber where it receives one.
 using ReplicaId = ReplicaIndex;
 using Epoch = Number<struct EpochTag, std::uint32_t>;
 // Identifies a write to the consensus log, so that a message can wait until that write is durable. The value 0 means
@@ -61,6 +54,8 @@ using Epoch = Number<struct EpochTag, std::uint32_t>;
 using PersistId = Number<struct PersistTag, std::uint64_t>;
 using SessionId = Number<struct SessionTag, std::uint64_t>;
 using Seq = Number<struct SeqTag, std::uint64_t>;
+// Identifies a watch within one connection. The client chooses it.
+using WatchId = Number<struct WatchTag, std::uint64_t>;
 
 [[nodiscard]] constexpr MemberNumber from_public_id(ReplicaId id) {
     return MemberNumber{id.value};
@@ -88,6 +83,7 @@ struct ClientId {
     std::array<std::uint8_t, 16> bytes{};
     friend auto operator<=>(const ClientId&, const ClientId&) = default;
 };
+[[nodiscard]] ClientId client_id_of(const crypto::PublicKey& key);
 
 // The view in which a block got its prepare certificate (was "locked"). The value -1 stands for the genesis block,
 // which needs no certificate.

@@ -47,9 +47,4 @@ inline constexpr const char* pin_file_variable = "LOYAL_PIN_FILE";
 [[nodiscard]] Result<Passphrase> obtain_passphrase(const char* variable, const std::string& what,
                                                    const PassphrasePrompt& prompt);
 
-#ifndef LOYAL_INTERNAL
-// The names that releases up to 0.5.0 used.
-using AskPassphrase = PassphrasePrompt;
-#endif
-
 }  // namespace loyal::crypto

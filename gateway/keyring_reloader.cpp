@@ -2,6 +2,7 @@
 
 #include <spdlog/spdlog.h>
 
+#include "consensus/membership.h"
 #include "crypto/keyring_file.h"
 
 namespace loyal::gateway {

@@ -10,6 +10,7 @@
 
 #include "config/cluster.h"
 #include "config/description.h"
+#include "consensus/membership.h"
 #include "crypto/identity.h"
 #include "replica/disk/data_directory.h"
 #include "replica/links/kept_ports.h"

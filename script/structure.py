@@ -100,7 +100,7 @@ TESTS = r"gtest|gmock|rapidcheck|tests/"
 # Pairs of (files, headers that those files must not include). Both are regular expressions that match the start of a
 # path.
 FORBIDDEN = (
-    (r"(?!tests/)", TESTS),
+    (r"(?!tests/|client/examples/service_test\.cpp)", TESTS),
     # The protocol must be a deterministic function of its inputs.
     (r"consensus/", "|".join((NETWORK, THREADS, FILES, CHANCE, PROTOBUF, ARGUMENTS, TEXT, "sodium"))),
     (r"consensus/", r"base/(?!(limits|bytes|assert|result|overloaded|connection_estimate)\.h)"),
@@ -109,11 +109,9 @@ FORBIDDEN = (
     # The storage code may use the block and message types, but not the protocol logic.
     (r"kvstore/",
      r"consensus/(?!(types|envelope|messages|input_effect|quorum|checkpoint_grid|state_format|governance|"
-     r"principal|gap_mark|elapsed_time)\.h)"),
-    # Other code reaches state format 2 through the ports. The exceptions take and restore backups of that format, or
-    # keep a released include path working.
-    (r"(?!kvstore/format2/|client/backup/(founding\.cpp|linked_download\.cpp|spool\.h)|"
-     r"client/released/kvstore/state_builder\.h|tests/)", r"kvstore/format2/"),
+     r"policy|principal|gap_mark|elapsed_time)\.h)"),
+    # Other code reaches state format 2 through the ports. The exceptions take and restore backups of that format.
+    (r"(?!kvstore/format2/|client/backup/(founding\.cpp|linked_download\.cpp|spool\.h)|tests/)", r"kvstore/format2/"),
     (r"wire/", "|".join((NETWORK, ARGUMENTS))),
     (r"(?!gateway/transport/|tests/)", r"nghttp2/"),
     (r"(?!gateway/transport/|net/tls\.cpp|crypto/openssl_cipher\.cpp|replica/links/http_server\.cpp|tests/)",

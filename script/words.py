@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Checks that the identifiers and file names of the product's C++ code use the words of the manual.
 
-Prints each old word with its replacement, and exits with 1 if there is any. Comments, strings, tests, and the names
-that the installed headers keep for applications (`#ifndef LOYAL_INTERNAL`) are not checked.
+Prints each old word with its replacement, and exits with 1 if there is any. Comments, strings and tests are not
+checked.
 """
 import os
 import re
@@ -39,7 +39,7 @@ KEPT = re.compile(
 # Fields of installed types, and the key of a lesson's quiz. They are allowed after "." and "->", and in these files.
 KEPT_FIELDS = {
     "roster": r"consensus/(configuration|governance|membership)\.h|kvstore/operation/operation\.h",
-    "handovers": r"consensus/membership\.|client/proof/proof_file\.h",
+    "handovers": r"consensus/membership\.|client/proof/proof_file\.",
     "newcomers": r"consensus/configuration\.h",
     "folder": r"consensus/configuration\.h|kvstore/operation/operation\.h",
     "hears": r"consensus/(messages\.h|verifier_messages\.cpp)|faults/mutation/names\.cpp|wire/codec_numbers\.h",
@@ -49,7 +49,7 @@ KEPT_FIELDS = {
 }
 
 NOT_CODE = re.compile(
-    r"#ifndef LOYAL_INTERNAL.*?#endif|#include[^\n]*|//[^\n]*|/\*.*?\*/|"
+    r"#include[^\n]*|//[^\n]*|/\*.*?\*/|"
     r"""R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])'""", re.S)
 
 
@@ -80,7 +80,7 @@ def main() -> int:
     os.chdir(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
     found = False
     for path in tree():
-        if path.endswith((".h", ".cpp")) and not path.startswith(("tests/", "client/released/")):
+        if path.endswith((".h", ".cpp")) and not path.startswith("tests/"):
             with open(path, encoding="utf-8") as file:
                 for violation in violations(path, file.read()):
                     print(violation, file=sys.stderr)

@@ -14,7 +14,7 @@
 #include "kvstore/checkpoint/snapshot_proof.h"
 #include "kvstore/checkpoint/state_proof.h"
 #include "kvstore/operation/operation.h"
-#include "kvstore/operation/receipt.h"
+#include "wire/receipt_messages.h"
 #include "wire/watch_messages.h"
 
 namespace loyal::wire {
@@ -70,15 +70,6 @@ struct CheckpointAsk {
 struct StateAsk {
     std::uint64_t nonce = 0;
     consensus::StateRequest request;
-};
-// Requests a receipt, which is the replica's signed proof of the result of one of this client's operations (protocol
-// rule P3). The operation is identified by its session, its sequence number and the height of the block that executed
-// it.
-struct ReceiptAsk {
-    std::uint64_t nonce = 0;
-    consensus::SessionId session;
-    consensus::Seq seq;
-    consensus::Height height;
 };
 // Requests a proof of a key's record, or of the key's absence, at the newest stable checkpoint. In state format 3, it
 // can also request one page of the proof of a range.
@@ -202,12 +193,6 @@ struct CheckpointAnswer {
 struct StateAnswer {
     std::uint64_t nonce = 0;
     consensus::StateChunk chunk;
-};
-// The response to a ReceiptAsk: the replica's signed proof (receipt) of an operation's result.
-struct ReceiptAnswer {
-    std::uint64_t nonce = 0;
-    kvstore::Receipt receipt;
-    crypto::Signature signature;  // The replica's signature over consensus::receipt_content().
 };
 // The response to a StateProofAsk. If the request named a checkpoint, `page` or `gap` is set and `proof` is unused.
 struct StateProofAnswer {

@@ -16,8 +16,7 @@
 
 namespace loyal::wire {
 
-// Identifies a watch within one connection. The client chooses it.
-using WatchId = consensus::Number<struct WatchTag, std::uint64_t>;
+using consensus::WatchId;
 
 // Returns the history position after all changes of `revision` and before those of the next revision.
 [[nodiscard]] constexpr kvstore::ChangeId end_of(kvstore::Revision revision) {

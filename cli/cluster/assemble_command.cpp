@@ -14,6 +14,7 @@
 #include "config/fault_model_names.h"
 #include "config/problem.h"
 #include "config/validate.h"
+#include "consensus/membership.h"
 #include "crypto/identity.h"
 #include "crypto/token_key.h"
 

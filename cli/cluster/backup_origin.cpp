@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
+#include "config/birth.h"
 #include "config/cluster.h"
 
 namespace loyal::cli {

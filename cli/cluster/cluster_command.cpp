@@ -24,6 +24,7 @@
 #include "cli/terminal/shell_quote.h"
 #include "config/fault_model_names.h"
 #include "config/processes.h"
+#include "consensus/quorum.h"
 
 namespace loyal::cli {
 

@@ -10,6 +10,7 @@
 #include "config/data_directory.h"
 #include "config/processes.h"
 #include "config/recreate.h"
+#include "consensus/membership.h"
 #include "kvstore/store/data_lock.h"
 #include "net/ports.h"
 

@@ -12,6 +12,7 @@
 #include "config/fault_model_names.h"
 #include "config/log_quota.h"
 #include "config/validate.h"
+#include "consensus/quorum.h"
 
 namespace loyal::cli {
 namespace {

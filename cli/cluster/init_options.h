@@ -8,6 +8,7 @@
 #include "cli/terminal/failure.h"
 #include "config/cluster.h"
 #include "config/description.h"
+#include "config/init.h"
 
 namespace CLI {  // NOLINT(readability-identifier-naming): the name is CLI11's
 class App;

@@ -11,6 +11,7 @@
 #include "cli/cluster/policy_text.h"
 #include "client/backup/reproduction.h"
 #include "config/settings.h"
+#include "consensus/membership.h"
 
 namespace loyal::cli {
 namespace {

@@ -4,6 +4,7 @@
 
 #include "cli/command.h"
 #include "cli/data/transfer_progress.h"
+#include "consensus/membership.h"
 
 namespace loyal::cli {
 namespace {

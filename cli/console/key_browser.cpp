@@ -10,6 +10,7 @@
 #include "client/proof/collect.h"
 #include "client/recipes/range_reader.h"
 #include "crypto/encrypted_value.h"
+#include "crypto/identity.h"
 
 namespace loyal::cli {
 namespace {

@@ -18,6 +18,7 @@
 #include "cli/terminal/model_arguments.h"
 #include "client/proof/collect.h"
 #include "client/recipes/range_pages.h"
+#include "consensus/membership.h"
 #include "crypto/encrypted_value.h"
 
 namespace loyal::cli {

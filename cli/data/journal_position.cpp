@@ -7,6 +7,7 @@
 
 #include "base/files.h"
 #include "base/safe_text.h"
+#include "client/proof/proof_content.h"
 #include "kvstore/tree/tree_entries.h"
 
 namespace loyal::cli {
@@ -28,7 +29,7 @@ Answer<SavedPosition> parse_position(std::string_view text, const Bytes& prefix,
 
 // Returns the position of the journal's newest entry in `proof`, without verifying the proof.
 Answer<proof::JournalPosition> newest_entry_in(const proof::Proof& proof, const Bytes& prefix) {
-    const auto* state = std::get_if<kvstore::StateProof>(&proof.content);
+    const auto* state = std::get_if<kvstore::StateProof>(&proof.content());
     for (std::size_t i = state != nullptr && state->tree ? state->tree->range.versions.size() : 0; i > 0; --i) {
         const auto version = kvstore::decode_version(state->tree->range.versions[i - 1]);
         if (!version || !kvstore::seal_in(version->author).has(kvstore::seal_system)) {

@@ -27,6 +27,7 @@
 #include "client/proof/proof_file.h"
 #include "client/proof/proven_values.h"
 #include "client/proof/verify_proof.h"
+#include "consensus/membership.h"
 #include "crypto/encrypted_value.h"
 #include "kvstore/operation/branches.h"
 #include "kvstore/operation/one_of.h"

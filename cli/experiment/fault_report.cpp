@@ -9,6 +9,7 @@
 #include "cli/experiment/operator.h"
 #include "cli/experiment/traitor_report.h"
 #include "cli/terminal/terminal_text.h"
+#include "consensus/membership.h"
 
 namespace loyal::cli {
 namespace {

@@ -11,6 +11,7 @@
 
 #include "base/arguments/decimal.h"
 #include "cli/terminal/shell_quote.h"
+#include "consensus/membership.h"
 #include "faults/control.h"
 #include "faults/traitor_file.h"
 #include "health/reported_status.h"

@@ -19,6 +19,7 @@
 #include "cli/terminal/model_arguments.h"
 #include "cli/terminal/value_argument.h"
 #include "client/recipes/lock.h"
+#include "consensus/membership.h"
 #include "crypto/token_key.h"
 
 namespace loyal::cli {

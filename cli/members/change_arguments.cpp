@@ -10,6 +10,7 @@
 #include "cli/members/conversion_request.h"
 #include "cli/terminal/replica_numbers.h"
 #include "config/assemble.h"
+#include "consensus/membership.h"
 
 namespace loyal::cli {
 namespace {

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "consensus/membership.h"
+
 namespace loyal::cli {
 namespace {
 

@@ -4,6 +4,7 @@
 
 #include "cli/members/change_request.h"
 #include "cli/terminal/output.h"
+#include "consensus/membership.h"
 #include "health/reported_status.h"
 
 namespace loyal::cli {

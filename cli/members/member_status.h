@@ -7,6 +7,7 @@
 #include "cli/terminal/replica_numbers.h"
 #include "client/client.h"
 #include "config/learner_reason.h"
+#include "consensus/configuration.h"
 
 namespace loyal::cli {
 

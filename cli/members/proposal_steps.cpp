@@ -15,6 +15,7 @@
 #include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/keyring_option.h"
+#include "client/proposals/proposal_feed.h"
 #include "client/proposals/proposal_steps.h"
 #include "crypto/encrypted_value.h"
 #include "kvstore/operation/rights.h"

@@ -3,6 +3,7 @@
 
 #include "cli/terminal/output.h"
 #include "client/proposals/proposal_records.h"
+#include "consensus/configuration.h"
 #include "crypto/keyring.h"
 
 namespace loyal::cli {

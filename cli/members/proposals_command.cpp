@@ -10,6 +10,7 @@
 #include "cli/members/proposal_steps.h"
 #include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/interrupt.h"
+#include "client/proposals/proposal_feed.h"
 
 namespace loyal::cli {
 namespace {

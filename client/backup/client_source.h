@@ -2,7 +2,7 @@
 #pragma once
 
 #include "client/backup/take.h"
-#include "client/client.h"
+#include "client/replica_requests.h"
 
 namespace loyal::backup {
 
@@ -12,14 +12,14 @@ class ClientSource : public Source {
     explicit ClientSource(client::Client& client, std::stop_token stop = {})
         : client_(client), stop_(std::move(stop)) {}
     void checkpoint(consensus::ReplicaId replica, OnCheckpoint done) override {
-        client_.checkpoint(replica, std::move(done));
+        requests_.checkpoint(replica, std::move(done));
     }
     void part(consensus::ReplicaId replica, consensus::StateRequest request, OnPart done) override {
-        client_.state_part(replica, std::move(request), std::move(done));
+        requests_.state_part(replica, std::move(request), std::move(done));
     }
     Result<consensus::Height> keep_state() override;
     void snapshot(consensus::ReplicaId replica, consensus::Height from, OnCheckpoint done) override {
-        client_.checkpoint(replica, std::move(done), from);
+        requests_.checkpoint(replica, std::move(done), from);
     }
     std::optional<consensus::Membership> later_than(consensus::Epoch epoch) override {
         const config::Cluster now = client_.cluster();
@@ -28,6 +28,7 @@ class ClientSource : public Source {
 
  private:
     client::Client& client_;
+    client::ReplicaRequests requests_{client_};
     std::stop_token stop_;
 };
 

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "consensus/governance.h"
+#include "consensus/membership.h"
 #include "kvstore/operation/governed_clients.h"
 
 namespace loyal::backup {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/membership.h"
 #include "crypto/identity.h"
 #include "kvstore/checkpoint/tree_checkpoints.h"
 #include "kvstore/state/conversion.h"

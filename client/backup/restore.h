@@ -22,6 +22,7 @@
 #include "client/backup/verify.h"
 #include "config/cluster.h"
 #include "config/description.h"
+#include "config/init.h"
 #include "kvstore/operation/rights.h"
 #include "kvstore/tables/state_digest.h"
 

@@ -11,6 +11,7 @@
 #include "client/backup/reproduction.h"
 #include "client/backup/restore.h"
 #include "client/backup/survivors.h"
+#include "consensus/verifier.h"
 #include "crypto/stored_key.h"
 #include "kvstore/checkpoint/tree_checkpoints.h"
 

@@ -17,6 +17,7 @@
 
 #include "config/cluster.h"
 #include "config/description.h"
+#include "config/init.h"
 #include "kvstore/operation/rights.h"
 #include "kvstore/tables/kv_tables.h"
 

@@ -11,7 +11,9 @@
 #include <vector>
 
 #include "base/files.h"
+#include "config/birth.h"
 #include "config/cluster.h"
+#include "consensus/membership.h"
 #include "kvstore/log/consensus_log.h"
 #include "kvstore/store/store.h"
 

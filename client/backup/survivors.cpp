@@ -7,6 +7,7 @@
 
 #include "config/epochs.h"
 #include "consensus/any_epoch.h"
+#include "consensus/verifier.h"
 
 namespace loyal::backup {
 

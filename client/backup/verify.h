@@ -11,6 +11,7 @@
 #include "base/result.h"
 #include "client/backup/encrypted_file.h"
 #include "config/cluster.h"
+#include "consensus/membership.h"
 #include "consensus/messages.h"
 #include "kvstore/checkpoint/snapshot_proof.h"
 #include "kvstore/tables/kv_tables.h"

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "base/limits.h"
-#include "client/encryption/announced_prefix.h"
+#include "client/api/status.h"
 #include "consensus/quorum.h"
 #include "kvstore/operation/encrypted_prefixes.h"
 

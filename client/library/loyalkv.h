@@ -6,10 +6,14 @@
 #include "client/proof/journal_reader.h"
 #include "client/proof/proven_values.h"
 #include "client/proof/verify_proof.h"
+#include "client/proposals/proposal_steps.h"
 #include "client/recipes/keys.h"
 #include "client/recipes/lock.h"
+#include "client/recipes/prefix_copy.h"
+#include "client/recipes/printing.h"
 #include "client/recipes/range_pages.h"
 #include "client/recipes/reencrypt.h"
+#include "client/recipes/stm.h"
 #include "client/recipes/transaction.h"
 #include "client/recipes/watcher.h"
 #include "client/recipes/whole_range.h"
@@ -18,6 +22,17 @@
 #include "crypto/identity.h"
 #include "crypto/keyring_file.h"
 #include "crypto/random.h"
-#include "kvstore/operation/branches.h"
 #include "kvstore/operation/proposal.h"
 #include "kvstore/operation/system_keys.h"
+
+namespace loyal {
+
+// Throws like value(), which older versions of tl::expected lack for a result without a value.
+template <class E>
+void throw_if_failed(const tl::expected<void, E>& result) {
+    if (!result) {
+        throw tl::bad_expected_access<E>(result.error());
+    }
+}
+
+}  // namespace loyal

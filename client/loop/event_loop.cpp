@@ -16,14 +16,6 @@
 
 namespace loyal::client {
 
-namespace {
-thread_local bool runs_event_loop = false;
-}
-
-bool is_on_event_loop() {
-    return runs_event_loop;
-}
-
 std::thread start_library_thread(std::function<void()> run) {
     sigset_t callers, mask;
     (void)::pthread_sigmask(SIG_SETMASK, nullptr, &callers);
@@ -40,6 +32,10 @@ std::thread start_library_thread(std::function<void()> run) {
     });
 }
 
+void run_in_background(std::function<void()> task) {
+    start_library_thread(std::move(task)).detach();
+}
+
 // Comparing process IDs would cost a system call for every operation.
 unsigned EventLoop::Thread::fork_count() {
     static unsigned count = 0;  // Changes only while the process has one thread.
@@ -51,7 +47,6 @@ EventLoop::EventLoop() : thread_(std::make_unique<Thread>()) {
     // Asio opens the loop's descriptors with the first timer, so a lack of them is reported here and not to a client.
     const boost::asio::steady_timer first(thread_->io);
     thread_->thread = start_library_thread([&io = thread_->io] {
-        runs_event_loop = true;
         name_this_thread("loyal client");
         io.run();
     });

@@ -7,6 +7,7 @@
 // and runs their callbacks one at a time. Each client keeps its loop alive, and the thread stops with the last owner.
 #pragma once
 
+#include <functional>
 #include <memory>
 
 #include "base/result.h"
@@ -28,5 +29,8 @@ class EventLoop {
     EventLoop();
     std::unique_ptr<Thread> thread_;
 };
+
+// Runs `task` on a new, detached thread that blocks the program's signals. Throws like std::thread.
+void run_in_background(std::function<void()> task);
 
 }  // namespace loyal::client

@@ -16,7 +16,4 @@ class Client;
 // event loop, and in the child of a fork(). A helper calls this before it waits for a future or a condition variable.
 void assert_may_block(Client& client);
 
-// Returns true on the thread of any EventLoop.
-[[nodiscard]] bool is_on_event_loop();
-
 }  // namespace loyal::client

@@ -10,9 +10,9 @@
 #include <cstdint>
 #include <string>
 
-#include "client/client.h"
 #include "client/proof/proof_file.h"
 #include "client/proof/verify_proof.h"
+#include "client/recipes/transaction.h"
 
 namespace loyal::proof {
 
@@ -23,7 +23,10 @@ namespace loyal::proof {
 //   results, so f+1 receipts cannot be obtained. For a retried operation, the block of its first execution counts.
 [[nodiscard]] Result<Proof> collect_receipt(client::Client& client, const ProofVerifier& verifier,
                                             const kvstore::Operation& operation, const client::WriteResult& done,
-                                            std::uint64_t timeout_ms);
+                                            client::Milliseconds timeout_ms);
+// The same for a committed Transaction.
+[[nodiscard]] Result<Proof> collect_receipt(client::Client& client, const ProofVerifier& verifier,
+                                            const client::Committed& done, client::Milliseconds timeout_ms);
 
 struct StateProofOptions {
     // If true, the proof is for the last stable checkpoint, whose root a quorum has signed. It lacks recent writes.
@@ -41,11 +44,11 @@ struct StateProofOptions {
 // - Errc::invalid_argument: the cluster cannot take snapshots for proofs, for example because it has state format 2.
 // - Errc::unavailable or Errc::timed_out: there is no quorum, or with `from_checkpoint`, no stable checkpoint.
 [[nodiscard]] Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& verifier, ByteView key,
-                                                std::uint64_t timeout_ms, const StateProofOptions& options = {});
+                                                client::Milliseconds timeout_ms, const StateProofOptions& options = {});
 
 // Another name for collect_state_proof().
 [[nodiscard]] inline Result<Proof> collect_snapshot_proof(client::Client& client, const ProofVerifier& verifier,
-                                                          ByteView key, std::uint64_t timeout_ms,
+                                                          ByteView key, client::Milliseconds timeout_ms,
                                                           const StateProofOptions& options = {}) {
     return collect_state_proof(client, verifier, key, timeout_ms, options);
 }
@@ -65,7 +68,7 @@ struct ProofRange {
 // collect_state_proof(), and with Errc::invalid_argument if the cluster has state format 2 or the proof would exceed
 // `bytes_max`.
 [[nodiscard]] Result<Proof> collect_range_proof(client::Client& client, const ProofVerifier& verifier,
-                                                const ProofRange& range, std::uint64_t timeout_ms,
+                                                const ProofRange& range, client::Milliseconds timeout_ms,
                                                 const StateProofOptions& options = {});
 
 }  // namespace loyal::proof

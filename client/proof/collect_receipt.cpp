@@ -8,6 +8,8 @@
 #include <utility>
 
 #include "client/proof/collecting.h"
+#include "client/proof/proof_content.h"
+#include "client/session_types.h"
 
 namespace loyal::proof {
 
@@ -123,13 +125,18 @@ Result<Proof> ReceiptCollection::run(Clock::time_point deadline) {
 
 Result<Proof> collect_receipt(client::Client& client, const ProofVerifier& verifier,
                               const kvstore::Operation& operation, const client::WriteResult& done,
-                              std::uint64_t timeout_ms) {
-    const auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms);
+                              client::Milliseconds timeout_ms) {
+    const auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms.count());
     Proof proof = TRY(in_present_epoch(client, deadline, [&](const config::Cluster& cluster) {
         return ReceiptCollection(client, ProofVerifier(cluster), operation, done).run(deadline);
     }));
     TRY(verifier.check(proof));
     return proof;
+}
+
+Result<Proof> collect_receipt(client::Client& client, const ProofVerifier& verifier, const client::Committed& done,
+                              client::Milliseconds timeout_ms) {
+    return collect_receipt(client, verifier, done.operation(), done.written(), timeout_ms);
 }
 
 }  // namespace loyal::proof

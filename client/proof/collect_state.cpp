@@ -9,6 +9,8 @@
 #include "client/proof/boundary_keys.h"
 #include "client/proof/collect.h"
 #include "client/proof/collecting.h"
+#include "client/proof/proof_content.h"
+#include "client/replica_requests.h"
 #include "kvstore/checkpoint/tree_proof_check.h"
 
 namespace loyal::proof {
@@ -96,9 +98,9 @@ class StateCollection {
 
 void StateCollection::send_request(ReplicaId replica, const wire::StateProofAsk& request,
                                    const std::shared_ptr<StateAnswers>& answers) {
-    client_.state_proof_part(replica, request, [answers, replica](const Result<wire::StateProofAnswer>& answer) {
-        answers->put(replica, answer);
-    });
+    client::ReplicaRequests(client_).state_proof(
+        replica, request,
+        [answers, replica](const Result<wire::StateProofAnswer>& answer) { answers->put(replica, answer); });
 }
 
 std::shared_ptr<StateAnswers> StateCollection::query_all(const PageRequest& request, bool from_snapshot) {
@@ -191,7 +193,7 @@ Bytes StateCollection::epoch_certificates_to_root(const kvstore::StateProof& sta
 }
 
 Result<void> StateCollection::attach_gaps(Proof& proof) const {
-    auto& state = std::get<kvstore::StateProof>(proof.content);
+    auto& state = std::get<kvstore::StateProof>(proof.content());
     const auto checked = TRY(kvstore::check_range_proof(state.tree->range, state.root().root));
     state.tree->gaps.clear();
     for (const kvstore::KeyGap& gap : checked.gaps) {
@@ -220,7 +222,7 @@ Result<Proof> StateCollection::verified(kvstore::StateProof state, const PageReq
     }
     Bytes epoch_certificates = epoch_certificates_to_root(state);
     Proof proof{cluster_.cluster_id, std::move(state), std::move(epoch_certificates)};
-    auto& given = std::get<kvstore::StateProof>(proof.content);
+    auto& given = std::get<kvstore::StateProof>(proof.content());
     if (given.tree) {
         given.tree->gaps.clear();
         TRY(verifier_.check_root(proof));
@@ -257,7 +259,7 @@ Result<Proof> StateCollection::first_page(const PageRequest& request, Clock::tim
             }
             continue;
         }
-        if (newest && answer->proof.root().height <= std::get<kvstore::StateProof>(newest->content).root().height) {
+        if (newest && answer->proof.root().height <= std::get<kvstore::StateProof>(newest->content()).root().height) {
             continue;
         }
         answer->proof.cosigned.clear();  // An old snapshot must not pass for a checkpoint.
@@ -386,7 +388,7 @@ std::uint32_t page_limit_of(std::uint64_t keys) {
 }
 
 Result<Proof> StateCollection::other_pages(Proof first, const ProofRange& range, milliseconds page_timeout) {
-    auto& state = std::get<kvstore::StateProof>(first.content);
+    auto& state = std::get<kvstore::StateProof>(first.content());
     const kvstore::StateRoot root = state.root();
     kvstore::TreeProof tree = std::move(*state.tree);
     kvstore::RangeProof page = std::move(tree.range);
@@ -419,7 +421,7 @@ Result<Proof> StateCollection::other_pages(Proof first, const ProofRange& range,
 }
 
 Result<Proof> StateCollection::finish(Proof proof, const StateProofOptions& options, Clock::time_point deadline) {
-    auto& state = std::get<kvstore::StateProof>(proof.content);
+    auto& state = std::get<kvstore::StateProof>(proof.content());
     if (!state.tree) {
         return proof;  // State format 2 has only hashes of other keys.
     }
@@ -525,9 +527,9 @@ Result<void> check_proof_key(ByteView key) {
 }  // namespace
 
 Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& verifier, ByteView key,
-                                  std::uint64_t timeout_ms, const StateProofOptions& options) {
+                                  client::Milliseconds timeout_ms, const StateProofOptions& options) {
     TRY(check_proof_key(key));
-    const auto deadline = Clock::now() + milliseconds(timeout_ms);
+    const auto deadline = Clock::now() + milliseconds(timeout_ms.count());
     const PageRequest request{Bytes(key.begin(), key.end())};
     for (int attempt = 1;; ++attempt) {
         bool has_begun = false;
@@ -544,10 +546,10 @@ Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& v
 }
 
 Result<Proof> collect_range_proof(client::Client& client, const ProofVerifier& verifier, const ProofRange& range,
-                                  std::uint64_t timeout_ms, const StateProofOptions& options) {
+                                  client::Milliseconds timeout_ms, const StateProofOptions& options) {
     TRY(check_proof_key(range.begin));
     TRY(check_proof_key(range.end));
-    const milliseconds timeout(timeout_ms);
+    const milliseconds timeout(timeout_ms.count());
     const PageRequest request{range.begin, range.end, page_limit_of(range.limit), range.reverse};
     StateProofOptions source = options;
     source.from_checkpoint = options.from_checkpoint && !range.from_snapshot;

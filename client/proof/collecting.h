@@ -12,6 +12,7 @@
 #include "client/client.h"
 #include "client/loop/host_program.h"
 #include "client/proof/proof_file.h"
+#include "consensus/membership.h"
 
 namespace loyal::proof::detail {
 

@@ -11,6 +11,7 @@
 #include "base/safe_text.h"
 #include "client/proof/journal_cursor.h"
 #include "crypto/random.h"
+#include "kvstore/store/store.h"
 
 namespace loyal::proof {
 

@@ -25,6 +25,9 @@ struct JournalFailure {
     Kind kind = Kind::read;
     client::Failure cause;  // Unless a read failed, only `why` and `integrity` are meaningful.
 };
+[[nodiscard]] inline const std::string& error_message(const JournalFailure& failure) {
+    return failure.cause.why;
+}
 template <class T>
 using JournalAnswer = tl::expected<T, JournalFailure>;
 

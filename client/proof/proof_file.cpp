@@ -9,6 +9,7 @@
 
 #include "base/files.h"
 #include "base/limits.h"
+#include "client/proof/proof_content.h"
 #include "crypto/canonical.h"
 
 namespace loyal::proof {
@@ -33,7 +34,7 @@ Result<void> check_checksum(const crypto::Digest& computed, ByteView stored) {
 }
 
 std::uint16_t version_of(const Proof& proof) {
-    const auto* state = std::get_if<kvstore::StateProof>(&proof.content);
+    const auto* state = std::get_if<kvstore::StateProof>(&proof.content());
     const int offset = state == nullptr || !state->tree ? 0
                        : state->cosigned.empty()        ? version_tree_offset
                                                         : version_cosigned_offset;
@@ -126,13 +127,32 @@ Result<void> check_large_file(const std::filesystem::path& path, std::uintmax_t 
 
 }  // namespace
 
+Proof::Proof(const crypto::Digest& cluster, ProofContent content, Bytes epoch_certificates)
+    : cluster_id(cluster),
+      handovers(std::move(epoch_certificates)),
+      content_(std::make_unique<ProofContent>(std::move(content))) {}
+Proof::Proof(const Proof& other) : Proof(other.cluster_id, other.content(), other.handovers) {}
+Proof::Proof(Proof&& other) noexcept = default;
+Proof::~Proof() = default;
+
+Proof& Proof::operator=(Proof other) noexcept {
+    cluster_id = other.cluster_id;
+    handovers = std::move(other.handovers);
+    content_ = std::move(other.content_);
+    return *this;
+}
+
+bool Proof::operator==(const Proof& other) const {
+    return cluster_id == other.cluster_id && content() == other.content() && handovers == other.handovers;
+}
+
 Bytes encode_proof(const Proof& proof) {
-    const auto* receipt = std::get_if<SignedReceipt>(&proof.content);
+    const auto* receipt = std::get_if<SignedReceipt>(&proof.content());
     crypto::CanonicalWriter out;
     out.raw(view_of(magic)).number(version_of(proof));
     out.number(receipt != nullptr ? kind_operation : kind_state).digest(proof.cluster_id);
     out.sized(receipt != nullptr ? encode_signed(*receipt)
-                                 : kvstore::encode_state_proof(std::get<kvstore::StateProof>(proof.content)));
+                                 : kvstore::encode_state_proof(std::get<kvstore::StateProof>(proof.content())));
     if (!proof.handovers.empty()) {
         out.sized(proof.handovers);
     }
@@ -147,8 +167,7 @@ Result<Proof> decode_proof(ByteView bytes) {
     const ByteView covered = bytes.first(bytes.size() - checksum_bytes);
     TRY(check_checksum(crypto::digest_of(checksum_tag, covered), bytes.last(checksum_bytes)));
     const auto kind = in.number<std::uint8_t>();
-    Proof proof;
-    proof.cluster_id = in.digest();
+    Proof proof(in.digest(), {});
     const ByteView content = in.sized(bytes.size());
     if (has_epoch_certificates) {
         const ByteView epoch_certificates = in.sized(proof_bytes_max);
@@ -162,7 +181,7 @@ Result<Proof> decode_proof(ByteView bytes) {
         if (!receipt) {
             return damaged(receipt.error().message);
         }
-        proof.content = std::move(*receipt);
+        proof.content() = std::move(*receipt);
         return with_matching_version(std::move(proof), version);
     }
     if (kind == kind_state) {
@@ -170,7 +189,7 @@ Result<Proof> decode_proof(ByteView bytes) {
         if (!state) {
             return damaged(state.error().message);
         }
-        proof.content = std::move(*state);
+        proof.content() = std::move(*state);
         return with_matching_version(std::move(proof), version);
     }
     return damaged("it holds an unknown kind of proof");

@@ -19,34 +19,36 @@
 #pragma once
 
 #include <filesystem>
-#include <variant>
-#include <vector>
+#include <memory>
 
 #include "base/result.h"
-#include "crypto/signature.h"
-#include "kvstore/checkpoint/state_proof.h"
-#include "kvstore/operation/receipt.h"
+#include "crypto/digest.h"
 
 namespace loyal::proof {
 
-struct ReplicaSignature {
-    consensus::ReplicaIndex replica;
-    // The replica's signature over the receipt, as serialized by consensus::receipt_content.
-    crypto::Signature signature;
-    friend bool operator==(const ReplicaSignature&, const ReplicaSignature&) = default;
-};
-struct SignedReceipt {
-    kvstore::Receipt receipt;
-    std::vector<ReplicaSignature> signatures;
-    friend bool operator==(const SignedReceipt&, const SignedReceipt&) = default;
-};
-struct Proof {
+struct ProofContent;
+
+// A receipt or a state proof. ProofVerifier::check() returns what it proves.
+class Proof {
+ public:
+    Proof(const crypto::Digest& cluster, ProofContent content, Bytes epoch_certificates = {});
+    Proof(const Proof& other);
+    Proof(Proof&& other) noexcept;
+    Proof& operator=(Proof other) noexcept;
+    ~Proof();
+    bool operator==(const Proof& other) const;
+
+    // The header that defines this type is not installed.
+    [[nodiscard]] ProofContent& content() { return *content_; }
+    [[nodiscard]] const ProofContent& content() const { return *content_; }
+
     crypto::Digest cluster_id;
-    std::variant<SignedReceipt, kvstore::StateProof> content;
     // The encoded epoch-change certificates, which prove all membership changes up to the time the proof was signed
     // (see Membership::epoch_certificates_from).
-    Bytes handovers = {};
-    friend bool operator==(const Proof&, const Proof&) = default;
+    Bytes handovers;
+
+ private:
+    std::unique_ptr<ProofContent> content_;
 };
 
 // The maximum size of a proof file. It is enough for the largest possible receipt or state proof, plus the certificates

@@ -4,6 +4,7 @@
 #include <span>
 
 #include "base/safe_text.h"
+#include "kvstore/store/store.h"
 
 namespace loyal::proof {
 

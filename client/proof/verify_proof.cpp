@@ -3,8 +3,11 @@
 #include <set>
 #include <utility>
 
+#include "client/proof/proof_content.h"
 #include "consensus/any_epoch.h"
 #include "consensus/receipt.h"
+#include "consensus/verifier.h"
+#include "crypto/identity.h"
 #include "kvstore/checkpoint/tree_proof_check.h"
 
 namespace loyal::proof {
@@ -29,7 +32,7 @@ std::string other_cluster_text(const Proof& proof, const crypto::Digest& own, co
                "; this cluster was restored, and every restore changes the ID, so use the cluster.toml of the proof's "
                "time";
     }
-    if (const auto* state = std::get_if<kvstore::StateProof>(&proof.content)) {
+    if (const auto* state = std::get_if<kvstore::StateProof>(&proof.content())) {
         const auto meta = kvstore::decode_meta(state->tree ? state->tree->meta : state->meta.content.value_or(Bytes()));
         if (meta && meta->restored.first.value != 0) {
             text += "; it claims to be of a restored cluster, so get that cluster's file from a source that you trust";
@@ -188,30 +191,47 @@ Result<ProvenRecord> tree_record_of(const kvstore::StateProof& proof, const Proo
 
 }  // namespace
 
+struct ProofVerifier::Keys {
+    Keys(consensus::Membership members, const kvstore::Salt& state_salt, const crypto::Digest& restored_from,
+         const crypto::SignatureVerifier* scheme)
+        : membership(std::move(members)),
+          salt(state_salt),
+          origin(restored_from),
+          signatures(scheme != nullptr ? *scheme : ed25519) {}
+
+    const consensus::Membership membership;
+    const kvstore::Salt salt;
+    const crypto::Digest origin;  // The cluster file's genesis_cluster.
+    const crypto::Ed25519Verifier ed25519{};
+    const crypto::SignatureVerifier& signatures;
+    const consensus::MessageVerifier verifier{membership, signatures};
+};
+
 ProofVerifier::ProofVerifier(const config::Cluster& cluster)
-    : membership_(cluster.membership()),
-      salt_(kvstore::salt_of(cluster.salt_id())),
-      origin_(cluster.genesis_cluster),
-      signatures_(ed25519_),
-      verifier_(membership_, ed25519_) {}
+    : keys_(std::make_shared<const Keys>(cluster.membership(), kvstore::salt_of(cluster.salt_id()),
+                                         cluster.genesis_cluster, nullptr)) {}
 
 ProofVerifier::ProofVerifier(const consensus::Membership& membership, const kvstore::Salt& salt,
                              const crypto::SignatureVerifier& signatures)
-    : membership_(membership), salt_(salt), signatures_(signatures), verifier_(membership_, signatures) {}
+    : keys_(std::make_shared<const Keys>(membership, salt, crypto::Digest(), &signatures)) {}
+
+const consensus::Membership& ProofVerifier::membership() const {
+    return keys_->membership;
+}
 
 Result<consensus::Membership> ProofVerifier::members_of(const Proof& proof) const {
-    if (proof.cluster_id != membership_.context.cluster_id) {
-        return not_proven(other_cluster_text(proof, membership_.context.cluster_id, origin_));
+    if (proof.cluster_id != membership().context.cluster_id) {
+        return not_proven(other_cluster_text(proof, membership().context.cluster_id, keys_->origin));
     }
     // carried_epoch() verifies the proof's epoch-change certificates, and returns the membership that they lead to.
-    return consensus::carried_epoch(membership_, signatures_, proof.handovers);
+    return consensus::carried_epoch(membership(), keys_->signatures, proof.handovers);
 }
 
 // Converts the signers of `proven` from replica indexes of `members` to permanent IDs, and adds the epoch and cluster
 // size. Fails if the known membership history shows that this epoch ended before `height`.
 Result<Proven> ProofVerifier::in_epoch_of(const consensus::Membership& members, consensus::Height height,
                                           Proven proven) const {
-    TRY(consensus::check_within(membership_, members.epoch(), height));
+    TRY(consensus::check_within(membership(), members.epoch(), height));
     for (consensus::ReplicaId& signer : proven.signers) {
         signer.value = members.id_of(signer);
     }
@@ -223,21 +243,21 @@ Result<Proven> ProofVerifier::in_epoch_of(const consensus::Membership& members, 
 Result<Proven> ProofVerifier::check(const Proof& proof) const {
     const consensus::Membership members = TRY(members_of(proof));
     // `then` verifies with the membership at the time of signing, which may differ from the cluster file's.
-    const ProofVerifier then(members, salt_, signatures_);
-    if (const auto* receipt = std::get_if<SignedReceipt>(&proof.content)) {
+    const ProofVerifier then(members, keys_->salt, keys_->signatures);
+    if (const auto* receipt = std::get_if<SignedReceipt>(&proof.content())) {
         Proven proven = TRY(then.check_receipt(*receipt));
         return in_epoch_of(members, receipt->receipt.outcome.height, std::move(proven));
     }
-    const auto& state = std::get<kvstore::StateProof>(proof.content);
+    const auto& state = std::get<kvstore::StateProof>(proof.content());
     // Hashes first: signatures cost a hundred times as much.
-    ProvenRecord record = TRY(state.tree ? tree_record_of(state, then) : linked_record_of(state, salt_));
+    ProvenRecord record = TRY(state.tree ? tree_record_of(state, then) : linked_record_of(state, keys_->salt));
     Proven proven = TRY(check_signed_root(state, members));
     proven.what = std::move(record);
     return proven;
 }
 
 Result<Proven> ProofVerifier::check_root(const Proof& proof) const {
-    const auto* state = std::get_if<kvstore::StateProof>(&proof.content);
+    const auto* state = std::get_if<kvstore::StateProof>(&proof.content());
     if (state == nullptr) {
         return not_proven("it is not a state proof");
     }
@@ -249,34 +269,35 @@ Result<Proven> ProofVerifier::check_signed_root(const kvstore::StateProof& proof
     // Gaps are signed when the proof is collected, which can be in a later epoch than that of the certificate.
     if (proof.tree && !proof.tree->gaps.empty() && proof.certified) {
         if (const consensus::Epoch epoch = consensus::epoch_of(proof.certified->view); epoch < members.epoch()) {
-            members = TRY(
-                consensus::carried_epoch(membership_, signatures_, members.epoch_certificates_from({}, epoch.value)));
+            members = TRY(consensus::carried_epoch(membership(), keys_->signatures,
+                                                   members.epoch_certificates_from({}, epoch.value)));
         }
     }
     Proven proven;
-    TRY(check_word(consensus::MessageVerifier(members, signatures_), proof, proven.signers));
+    TRY(check_word(consensus::MessageVerifier(members, keys_->signatures), proof, proven.signers));
     return in_epoch_of(members, proof.root().height, std::move(proven));
 }
 
 bool ProofVerifier::root_signature_ok(const kvstore::SignedRoot& root) const {
-    return verifier_.signature_ok(root.replica, consensus::SignDomain::state_root,
-                                  kvstore::root_content(root.root, root.replica), root.signature);
+    return keys_->verifier.signature_ok(root.replica, consensus::SignDomain::state_root,
+                                        kvstore::root_content(root.root, root.replica), root.signature);
 }
 
 bool ProofVerifier::gap_signature_ok(const kvstore::SignedGap& gap) const {
-    return verifier_.signature_ok(gap.statement.replica, consensus::SignDomain::state_gap,
-                                  kvstore::gap_content(gap.statement), gap.signature);
+    return keys_->verifier.signature_ok(gap.statement.replica, consensus::SignDomain::state_gap,
+                                        kvstore::gap_content(gap.statement), gap.signature);
 }
 
 bool ProofVerifier::signature_ok(const kvstore::Receipt& receipt, const crypto::Digest& executed_digest,
                                  const ReplicaSignature& signature) const {
     const Bytes content =
         consensus::receipt_content({{receipt.outcome.height, receipt.block_id}, executed_digest, signature.replica});
-    return verifier_.signature_ok(signature.replica, consensus::SignDomain::receipt, content, signature.signature);
+    return keys_->verifier.signature_ok(signature.replica, consensus::SignDomain::receipt, content,
+                                        signature.signature);
 }
 
 Result<Proven> ProofVerifier::check_receipt(const SignedReceipt& of) const {
-    const std::size_t w = membership_.quorum().w;
+    const std::size_t w = membership().quorum().w;
     if (of.signatures.size() != w) {
         return not_proven("it has " + std::to_string(of.signatures.size()) + " signatures, but exactly " +
                           std::to_string(w) + " are needed");
@@ -292,7 +313,7 @@ Result<Proven> ProofVerifier::check_receipt(const SignedReceipt& of) const {
             return not_proven("its signatures are duplicated or out of order");
         }
         if (!signature_ok(of.receipt, *digest, each)) {
-            return not_proven("the signature of replica " + std::to_string(membership_.id_of(each.replica)) +
+            return not_proven("the signature of replica " + std::to_string(membership().id_of(each.replica)) +
                               " is not valid for this receipt");
         }
         proven.signers.push_back(each.replica);

@@ -9,10 +9,20 @@
 #include "base/result.h"
 #include "client/proof/proof_file.h"
 #include "config/cluster.h"
-#include "crypto/identity.h"
 #include "kvstore/operation/operation.h"
+#include "kvstore/operation/state_facts.h"
+
+namespace loyal::kvstore {
+struct Receipt;
+struct SignedGap;
+struct SignedRoot;
+struct StateProof;
+}  // namespace loyal::kvstore
 
 namespace loyal::proof {
+
+struct ReplicaSignature;
+struct SignedReceipt;
 
 // The fact that a receipt proves: this client's operation was executed with this outcome.
 struct ProvenOperation {
@@ -58,13 +68,13 @@ class ProofVerifier {
     explicit ProofVerifier(const config::Cluster& cluster);
     // For tests and simulations, which use a signature scheme other than Ed25519. `signatures` must outlive the
     // verifier.
-    ProofVerifier(const consensus::Membership& membership, const kvstore::Salt& salt,
+    ProofVerifier(const consensus::Membership& membership, const crypto::Digest& salt,
                   const crypto::SignatureVerifier& signatures);
-    ProofVerifier(const ProofVerifier&) = delete;
-    ProofVerifier& operator=(const ProofVerifier&) = delete;
 
     // Verifies a proof and returns what it proves. Fails with Errc::unauthentic and the reason if the proof is invalid.
     [[nodiscard]] Result<Proven> check(const Proof& proof) const;
+
+    // ---- The collectors (collect.h) use the remaining methods to check the response of a single replica.
     // Returns true if `signature` is a valid signature of the receipt by a replica in this verifier's membership.
     [[nodiscard]] bool signature_ok(const kvstore::Receipt& receipt, const crypto::Digest& executed_digest,
                                     const ReplicaSignature& signature) const;
@@ -74,9 +84,10 @@ class ProofVerifier {
     [[nodiscard]] bool gap_signature_ok(const kvstore::SignedGap& gap) const;
     // Verifies only the certificate or signature of a state proof's root, and returns its signers.
     [[nodiscard]] Result<Proven> check_root(const Proof& proof) const;
-    [[nodiscard]] const consensus::Membership& membership() const { return membership_; }
+    [[nodiscard]] const consensus::Membership& membership() const;
 
  private:
+    struct Keys;
     [[nodiscard]] Result<Proven> check_receipt(const SignedReceipt& of) const;
     [[nodiscard]] Result<consensus::Membership> members_of(const Proof& proof) const;
     [[nodiscard]] Result<Proven> check_signed_root(const kvstore::StateProof& proof,
@@ -84,12 +95,7 @@ class ProofVerifier {
     [[nodiscard]] Result<Proven> in_epoch_of(const consensus::Membership& members, consensus::Height height,
                                              Proven proven) const;
 
-    consensus::Membership membership_;
-    kvstore::Salt salt_;
-    crypto::Digest origin_;  // The cluster file's genesis_cluster.
-    crypto::Ed25519Verifier ed25519_;
-    const crypto::SignatureVerifier& signatures_;
-    consensus::MessageVerifier verifier_;
+    std::shared_ptr<const Keys> keys_;
 };
 
 }  // namespace loyal::proof

@@ -7,8 +7,10 @@
 #include <fmt/format.h>
 
 #include "base/safe_text.h"
+#include "client/proposals/proposal_feed.h"
 #include "client/recipes/keys.h"
 #include "client/recipes/range_pages.h"
+#include "consensus/membership.h"
 #include "kvstore/operation/system_keys.h"
 
 namespace loyal::client {

@@ -4,6 +4,7 @@
 
 #include "client/recipes/keys.h"
 #include "client/recipes/range_pages.h"
+#include "consensus/membership.h"
 #include "crypto/encrypted_value.h"
 #include "crypto/random.h"
 #include "kvstore/journal/journal.h"

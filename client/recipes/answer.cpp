@@ -19,6 +19,16 @@ Answer<void> in_words(Failure failure, bool denied, ByteView result) {
 
 }  // namespace
 
+std::string_view to_string(Verdict verdict) {
+    switch (verdict) {
+        case Verdict::success: return "success";
+        case Verdict::refused: return "refused";
+        case Verdict::not_applied: return "not_applied";
+        case Verdict::maybe_applied: return "maybe_applied";
+    }
+    return "unknown";
+}
+
 Answer<void> answer_to(const WriteResult& result) {
     if (result.verdict() == Verdict::success) {
         return {};
@@ -27,6 +37,7 @@ Answer<void> answer_to(const WriteResult& result) {
     Failure failure{result.verdict(), outcome.status,   result.why,           outcome.revision,    false,
                     result.malformed, result.timed_out, result.undecryptable, result.violates_rule};
     failure.applied = result.undecryptable && result.certainty == Certainty::maybe_applied;
+    failure.pending = result.pending;
     return in_words(std::move(failure), result.denied, outcome.result);
 }
 

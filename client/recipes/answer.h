@@ -19,14 +19,18 @@ struct Failure {
     // True if an integrity check failed: replicas responded, but did not agree on a well-formed result.
     bool integrity = false;
     bool malformed = false;  // True if the replicas rejected the write as malformed.
-    // True if the write timed out. The error message then already advises the user to read before retrying.
+    // True if the write timed out. The error message then already says how to retry safely.
     bool timed_out = false;
     bool undecryptable = false;  // True if a value that the operation needs or returns cannot be decrypted.
     bool violates_rule = false;  // True if a prefix rule is the reason for Status::denied.
     // True if keys are known to have changed, although the call failed: a transaction's result cannot be read, or a
     // delete stopped between its parts. The verdict is then maybe_applied, and the error message says what changed.
     bool applied = false;
+    std::shared_ptr<PendingWrite> pending = {};  // Set if Client::resume() can still learn the result of the write.
 };
+[[nodiscard]] inline const std::string& error_message(const Failure& failure) {
+    return failure.why;
+}
 
 template <class T>
 using Answer = tl::expected<T, Failure>;

@@ -1,5 +1,8 @@
 #include "client/recipes/keys.h"
 
+#include "client/recipes/pause.h"
+#include "client/recipes/range_delete.h"
+
 namespace loyal::client {
 
 Answer<kvstore::Revision> put_key(Client& client, std::string_view key, std::string_view value,
@@ -21,6 +24,19 @@ Answer<bool> delete_key(Client& client, std::string_view key, const CallOptions&
         return false;
     }
     return answer_to(result).map([] { return true; });
+}
+
+Answer<std::uint64_t> delete_prefix(Client& client, std::string_view prefix, const CallOptions& call) {
+    if (prefix.empty()) {
+        return empty_prefix_refused();
+    }
+    const auto start = [&](OnDeletedRange done) {
+        delete_range(client, {bytes_of(prefix), kvstore::end_of_prefix(view_of(prefix))}, std::move(done),
+                     {.call = call, .stops_between_parts = true});
+    };
+    return wait_for_callback<Answer<DeletedRange>>(client, start).map([](const DeletedRange& deleted) {
+        return deleted.done.keys;
+    });
 }
 
 kvstore::Range with_prefix(std::string_view prefix) {

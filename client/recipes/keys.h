@@ -1,4 +1,4 @@
-// Blocking helpers that put, get and delete a single key, with keys and values given as strings.
+// Blocking helpers that put, get and delete keys, with keys and values given as strings.
 #pragma once
 
 #include <optional>
@@ -16,6 +16,10 @@ namespace loyal::client {
                                                            const CallOptions& call = {});
 // Deletes the key. Returns false if the key did not exist.
 [[nodiscard]] Answer<bool> delete_key(Client& client, std::string_view key, const CallOptions& call = {});
+// Deletes all keys that start with `prefix`, which must not be empty, and returns their number. The delete is atomic if
+// it fits into one operation, and otherwise runs in parts (docs/reference/limits.md).
+[[nodiscard]] Answer<std::uint64_t> delete_prefix(Client& client, std::string_view prefix,
+                                                  const CallOptions& call = {});
 
 // Returns the range of all keys that start with `prefix`.
 [[nodiscard]] kvstore::Range with_prefix(std::string_view prefix);

@@ -102,13 +102,13 @@ void LeaseKeeper::lose(std::string_view how) {
     lose(Failure{Verdict::refused, kvstore::Status::no_lease, fmt::format("lease {} {}", lease_.value, how)});
 }
 
-Answer<std::unique_ptr<LeaseKeeper>> LeaseKeeper::grant(Client& client, std::uint64_t ttl_ms, const CallOptions& call) {
+Answer<std::unique_ptr<LeaseKeeper>> LeaseKeeper::grant(Client& client, Milliseconds ttl_ms, const CallOptions& call) {
     BootClock::time_point sent = BootClock::now();
     const WriteResult granted = client.write_sync(kvstore::LeaseGrant{ttl_ms}, call);
     TRY(answer_to(granted));
     const kvstore::LeaseId lease(TRY(kvstore::decode_count(granted.outcome.result).map_error(undecodable)));
     // After a slow grant, as during a failover, the lease would be lost before its first renewal completes.
-    if (const auto now = BootClock::now(); now - sent > milliseconds(ttl_ms) / 2) {
+    if (const auto now = BootClock::now(); now - sent > milliseconds(ttl_ms.count()) / 2) {
         sent = now;
         TRY(answer_to(client.write_sync(kvstore::LeaseKeepAlive{lease}, call)));
     }
@@ -188,11 +188,9 @@ void LeaseKeeper::run() {
         if (now >= next_check_ && !is_checking_) {
             start_check();
         }
-        client_.poll_session_status([this, inbox = inbox_](const SessionStatus& status) {
-            if (is_closed(status)) {
-                inbox->post([this] { lose("cannot be renewed, because the client is closed"); });
-            }
-        });
+        if (client_.is_closed()) {
+            lose("cannot be renewed, because the client is closed");
+        }
         const BootClock::time_point wake =
             std::min({now + sleep_max, good_until(), next_renewal_, is_checking_ ? good_until() : next_check_});
         for (const auto& task : inbox_->take(wake - now, stop_token())) {

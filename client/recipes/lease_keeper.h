@@ -15,7 +15,6 @@
 #pragma once
 
 #include <atomic>
-#include <chrono>
 #include <mutex>
 #include <string>
 #include <thread>
@@ -33,7 +32,7 @@ class LeaseKeeper {
 
     // Grants a new lease and keeps it alive. If the keeper is destroyed without revoke(), the lease expires after its
     // TTL.
-    [[nodiscard]] static Answer<std::unique_ptr<LeaseKeeper>> grant(Client& client, std::uint64_t ttl_ms,
+    [[nodiscard]] static Answer<std::unique_ptr<LeaseKeeper>> grant(Client& client, Milliseconds ttl_ms,
                                                                     const CallOptions& call = {});
     // Keeps an existing lease alive. `granted` is the time at which the grant or the last renewal was sent. `client`
     // must outlive the keeper.

@@ -219,8 +219,9 @@ Answer<void> Lock::wait_for_turn(const CallOptions& call) {
     Answer<void> held = position().held();
     position().was_canceled = !held && call.stop.stop_requested();
     if (!held && held.error().status == kvstore::Status::no_lock) {
-        held.error().why = position().was_canceled ? "interrupted while waiting for it"
-                                                   : fmt::format("{} after {} ms", held.error().why, call.timeout_ms);
+        held.error().why = position().was_canceled
+                               ? "interrupted while waiting for it"
+                               : fmt::format("{} after {} ms", held.error().why, call.timeout_ms.count());
     }
     if (!held) {
         held.error().why.insert(0, "lock not held: ");
@@ -250,7 +251,7 @@ Answer<kvstore::LockReport> next_leader(Client& client, std::string_view name, s
         Answer<kvstore::LockReport> report = read_lock(client, name, query);
         // An unavailable cluster may recover, but a closed client does not.
         if (report ? !report->queue.empty() && report->token > token
-                   : report.error().verdict != Verdict::not_applied || is_closed(client.session_status())) {
+                   : report.error().verdict != Verdict::not_applied || client.is_closed()) {
             return report;
         }
     } while (pause_for(std::min(observe_every, left()), call.stop) && left().count() > 0);

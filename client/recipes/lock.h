@@ -21,7 +21,7 @@
 namespace loyal::client {
 
 struct LockTerms {
-    std::uint64_t ttl_ms = 10'000;
+    Milliseconds ttl_ms = 10'000;
     std::string value{};  // The value that others see while this client holds the lock (for elections).
 };
 

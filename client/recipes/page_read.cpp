@@ -4,6 +4,7 @@
 #include <bit>
 
 #include "base/limits.h"
+#include "kvstore/store/store.h"
 
 namespace loyal::client {
 

@@ -135,6 +135,9 @@ class RangeDelete : public std::enable_shared_from_this<RangeDelete> {
                      .violates_rule = cause.violates_rule,
                      .applied = true};
         }
+        if (parts_) {
+            cause.pending = nullptr;  // The result of one part would not be that of the delete.
+        }
         done_(tl::unexpected(std::move(cause)));
     }
 

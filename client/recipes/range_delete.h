@@ -31,4 +31,10 @@ struct RangeDeleteOptions {
 // failure after any key was deleted has the verdict maybe_applied, and Failure::applied is set.
 void delete_range(Client& client, kvstore::Delete keys, OnDeletedRange done, RangeDeleteOptions options = {});
 
+// An empty prefix usually comes from a variable that was not set.
+[[nodiscard]] inline tl::unexpected<Failure> empty_prefix_refused() {
+    return tl::unexpected(Failure{Verdict::refused, kvstore::Status::invalid,
+                                  "the prefix is empty; to delete all keys, use a kvstore::Delete with empty bounds"});
+}
+
 }  // namespace loyal::client

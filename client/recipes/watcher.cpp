@@ -31,7 +31,7 @@ Failure end_of_watch(const WatchNews& news) {
 // Buffers the notifications of one underlying Client watch until next() takes them.
 struct Watcher::Inbox {
     void take(Client& client, const WatchNews& news) {
-        const std::lock_guard lock(mutex);
+        std::unique_lock lock(mutex);
         if (is_full()) {
             return client.unwatch(id);
         }
@@ -46,7 +46,18 @@ struct Watcher::Inbox {
             upto = std::max(upto, news.revision);
         }
         changed.notify_all();
+        if (is_ready()) {
+            end_wait(std::move(lock));
+        }
     }
+    void end_wait(std::unique_lock<std::mutex> lock) {
+        const std::function<void()> ready = std::exchange(on_ready, {});
+        lock.unlock();
+        if (ready) {
+            ready();
+        }
+    }
+    [[nodiscard]] bool is_ready() const { return !changes.empty() || ended; }
     [[nodiscard]] bool is_full() const { return bytes >= limits::watch_backlog_bytes_max; }
 
     std::mutex mutex;
@@ -56,6 +67,9 @@ struct Watcher::Inbox {
     std::size_t bytes = 0;
     kvstore::Revision upto;
     std::optional<Failure> ended;
+    std::function<void()> on_ready;
+    // Only the Watcher's thread uses this, without the mutex. It is last, because its callback uses the others.
+    std::optional<std::stop_callback<std::function<void()>>> on_stop;
 };
 
 Answer<Watcher> Watcher::open(Client& client, WatchOptions watched, const CallOptions& call) {
@@ -92,6 +106,18 @@ Watcher& Watcher::operator=(Watcher&& other) noexcept {
 Watcher::~Watcher() {
     if (inbox_) {
         client_->unwatch(inbox_->id);
+        inbox_->end_wait(std::unique_lock(inbox_->mutex));
+    }
+}
+
+void Watcher::notify_when_ready(std::function<void()> ready, const std::stop_token& stop) {
+    const std::shared_ptr<Inbox> inbox = inbox_;
+    inbox->on_stop.emplace(stop, [&waiting = *inbox] { waiting.end_wait(std::unique_lock(waiting.mutex)); });
+    std::unique_lock lock(inbox->mutex);
+    const std::function<void()> earlier = std::exchange(inbox->on_ready, std::move(ready));
+    inbox->is_ready() || stop.stop_requested() ? inbox->end_wait(std::move(lock)) : lock.unlock();
+    if (earlier) {
+        earlier();
     }
 }
 
@@ -108,8 +134,7 @@ Answer<std::vector<kvstore::Change>> Watcher::next(const CallOptions& call) {
     assert_may_block(*client_);
     const std::shared_ptr<Inbox> inbox = inbox_;
     std::unique_lock lock(inbox->mutex);
-    inbox->changed.wait_until(lock, call.stop, end_of_wait(call),
-                              [&] { return !inbox->changes.empty() || inbox->ended; });
+    inbox->changed.wait_until(lock, call.stop, end_of_wait(call), [&] { return inbox->is_ready(); });
     if (inbox->changes.empty() && inbox->ended) {
         return tl::unexpected(*inbox->ended);
     }

@@ -22,6 +22,9 @@ class Watcher {
     // cancellation. A failure means that the watch has terminated; after Status::compacted, a new watch can start at
     // Failure::revision. In the watch of a range, check holds_placeholder() before you use the values.
     [[nodiscard]] Answer<std::vector<kvstore::Change>> next(const CallOptions& call = {});
+    // Calls `ready` once, as soon as next() would return without waiting or `stop` is stopped. That happens on any
+    // thread, possibly before this returns. Another call, or the Watcher's destruction, ends an earlier wait too.
+    void notify_when_ready(std::function<void()> ready, const std::stop_token& stop = {});
     // Returns the revision up to which next() has returned all changes.
     [[nodiscard]] kvstore::Revision revision() const { return revision_; }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "client/recipes/gather.h"
 #include "client/recipes/range_reader.h"
 #include "kvstore/operation/selector.h"
 

@@ -155,18 +155,23 @@ void write_whole(Client& client, kvstore::Txn txn, OnWholeTxn done, CallOptions 
     write_whole_paced(client, std::move(txn), std::move(done), std::move(call), {});
 }
 
+void complete_write(Client& client, kvstore::Txn txn, const WriteResult& written, OnWholeTxn done, CallOptions call,
+                    PageGate gate) {
+    auto result = answer_to(written).and_then(
+        [&] { return kvstore::decode_txn_result(written.outcome.result).map_error(undecodable); });
+    if (!result) {
+        return done(tl::unexpected(std::move(result.error())));
+    }
+    std::make_shared<Completion>(client, std::move(txn), WholeTxn{std::move(*result), written.outcome.revision},
+                                 std::move(done), std::move(call), std::move(gate))
+        ->begin();
+}
+
 void write_whole_paced(Client& client, kvstore::Txn txn, OnWholeTxn done, CallOptions call, PageGate gate) {
     txn.want_path = true;
     auto take = [&client, txn, call, gate = std::move(gate),
                  done = std::move(done)](const WriteResult& written) mutable {
-        auto result = answer_to(written).and_then(
-            [&] { return kvstore::decode_txn_result(written.outcome.result).map_error(undecodable); });
-        if (!result) {
-            return done(tl::unexpected(std::move(result.error())));
-        }
-        std::make_shared<Completion>(client, std::move(txn), WholeTxn{std::move(*result), written.outcome.revision},
-                                     std::move(done), call, gate)
-            ->begin();
+        complete_write(client, std::move(txn), written, std::move(done), call, gate);
     };
     client.write(std::move(txn), std::move(take), call);
 }

@@ -11,7 +11,7 @@
 #include <functional>
 
 #include "client/placeholders.h"
-#include "client/recipes/whole_range.h"
+#include "client/recipes/gather.h"
 
 namespace loyal::client {
 
@@ -30,6 +30,9 @@ using OnWholeTxn = std::function<void(Answer<WholeTxn>)>;
 void write_whole(Client& client, kvstore::Txn txn, OnWholeTxn done, CallOptions call = {});
 // Like write_whole(), but reads the missing results through `gate`, unless that is empty.
 void write_whole_paced(Client& client, kvstore::Txn txn, OnWholeTxn done, CallOptions call, PageGate gate);
+// Does what write_whole_paced() does after the write. `written` is the result of `txn`, which had `want_path` set.
+void complete_write(Client& client, kvstore::Txn txn, const WriteResult& written, OnWholeTxn done, CallOptions call,
+                    PageGate gate = {});
 // Takes the partial result of a transaction that has already run, and reconstructs the missing step results from the
 // history. The partial result must record which branches were taken (`answer.result.path`).
 void make_whole(Client& client, kvstore::Txn txn, WholeTxn answer, OnWholeTxn done, CallOptions call = {});

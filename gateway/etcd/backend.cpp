@@ -59,7 +59,7 @@ Backend::~Backend() = default;
 void Backend::enter(Access access, const LanePtr& lane, const client::CallOptions& options, Weight weight,
                     std::function<void(client::Answer<Reservation>)> take) {
     RequestWindow& window = access == Access::read ? *reads_ : access == Access::write ? *writes_ : *large_pages_;
-    const std::chrono::milliseconds timeout(options.timeout_ms != 0 ? options.timeout_ms : shared.timeout_ms);
+    const std::chrono::milliseconds timeout(options.timeout_ms.or_else(shared.timeout_ms));
     RequestWindow::Request request{lane, weight.bytes, weight.extra_cost, std::chrono::steady_clock::now() + timeout,
                                    options.stop};
     if (window.refuses(request)) {

@@ -1,5 +1,6 @@
 #include "gateway/etcd/cluster_port.h"
 
+#include "client/recipes/gather.h"
 #include "gateway/etcd/backend.h"
 
 namespace loyal::gateway {

@@ -7,7 +7,7 @@
 
 #include <optional>
 
-#include "client/connections.h"
+#include "client/api/status.h"
 
 namespace loyal::gateway {
 

@@ -82,15 +82,6 @@ struct StateProof {
 // Decodes a proof. Fails with Errc::invalid_argument if it is malformed.
 [[nodiscard]] Result<StateProof> decode_state_proof(ByteView bytes);
 
-// Identifies the state that a valid proof refers to.
-struct StateFacts {
-    consensus::Height height;  // The proof is for the state after the block at this height.
-    crypto::Digest block;
-    consensus::Hlc hlc;  // The timestamp of that block.
-    Revision revision;   // The store's revision after that block.
-    // The last restore, unless `restored.first` is 0.
-    RestoredFrom restored = {};
-};
 // Decodes the `meta` record of the state with this root. Fails with Errc::unauthentic if it is of another height.
 [[nodiscard]] Result<StateFacts> facts_of_meta(ByteView content, const StateRoot& root);
 // For format 2: checks that both records hash up to the proof's root and that the `meta` record has the root's height.

@@ -45,6 +45,9 @@ struct Item {
     std::string author{};
     // The author's organization, the rules and the approvers. Set only with Range::seals, and in such a state proof.
     Seal seal{};
+
+    [[nodiscard]] std::string_view key_text() const { return text_of(key); }
+    [[nodiscard]] std::string_view value_text() const { return text_of(value); }
     // `author` and `seal` each count only if both items have one, so a version of a key equals itself however it was
     // read or proven.
     friend bool operator==(const Item& a, const Item& b) {

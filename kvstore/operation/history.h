@@ -87,6 +87,9 @@ struct Change {
     // before cluster feature version 4.
     std::string author{};
     std::string organization{};  // The author's organization, if the version's seal has one (seal.h).
+
+    [[nodiscard]] std::string_view key_text() const { return text_of(key); }
+    [[nodiscard]] std::string_view value_text() const { return text_of(now.value); }
     friend bool operator==(const Change&, const Change&) = default;
 };
 // Returns a copy of `change` whose value and previous value are empty.

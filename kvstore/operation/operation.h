@@ -397,10 +397,6 @@ struct EncodedOperation {
 // Returns the lowest cluster feature version that supports the operation (consensus/messages.h). If the operation
 // appears in a block of a lower version, its whole request batch (envelope) is treated as malformed.
 [[nodiscard]] std::uint8_t feature_version_of(const Operation& operation);
-// The name that releases up to 0.3.0 gave this function.
-[[nodiscard]] inline std::uint8_t execution_rules_of(const Operation& operation) {
-    return feature_version_of(operation);
-}
 
 // Validates an operation before a client sends it. On failure, the error message names the limit or rule that the
 // operation violates.

@@ -12,8 +12,12 @@
 #include <vector>
 
 #include "base/result.h"
-#include "crypto/canonical.h"
 #include "kvstore/operation/seal.h"
+
+namespace loyal::crypto {
+class CanonicalReader;
+class CanonicalWriter;
+}  // namespace loyal::crypto
 
 namespace loyal::kvstore {
 

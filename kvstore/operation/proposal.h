@@ -24,9 +24,13 @@
 #include <array>
 #include <variant>
 
-#include "consensus/governance.h"
+#include "consensus/policy.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/operation/prefix_rules.h"
+
+namespace loyal::consensus {
+struct Configuration;
+}
 
 namespace loyal::kvstore {
 

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "crypto/canonical.h"
+#include "kvstore/operation/result_tree.h"
 
 namespace loyal::kvstore {
 

@@ -16,7 +16,6 @@
 #include "base/result.h"
 #include "consensus/types.h"
 #include "kvstore/operation/operation.h"
-#include "kvstore/operation/result_tree.h"
 
 namespace loyal::kvstore {
 
@@ -42,18 +41,5 @@ struct Receipt {
 // Computes the digest that replicas must have signed for this receipt to be valid. Returns nullopt if the length of the
 // Merkle path does not match the leaf index.
 [[nodiscard]] std::optional<crypto::Digest> executed_digest_of(const Receipt& receipt);
-
-// The result tree of one block, shared by all receipts for that block. Building it costs a few hashes per operation.
-struct ReceiptTree {
-    ResultTree tree;
-    // The digest that replicas sign for this block's receipts. Each receipt's Merkle path leads to it.
-    crypto::Digest digest;
-};
-// Builds the result tree of an executed block. Fails with Errc::corrupted if an envelope in the block cannot be
-// decoded.
-[[nodiscard]] Result<ReceiptTree> receipt_tree(const BlockResults& results);
-// Builds the receipt for `results.operations[index]`, which must exist (asserted). Fails with Errc::corrupted if the
-// operation's envelope cannot be decoded.
-[[nodiscard]] Result<Receipt> make_receipt(const BlockResults& results, const ResultTree& tree, std::uint32_t index);
 
 }  // namespace loyal::kvstore

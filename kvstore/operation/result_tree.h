@@ -21,6 +21,7 @@
 
 #include "crypto/digest.h"
 #include "kvstore/operation/operation.h"
+#include "kvstore/operation/receipt.h"
 
 namespace loyal::kvstore {
 
@@ -88,5 +89,18 @@ struct BlockResults {
     std::vector<ExecutedOperationRef> operations;  // One entry per leaf of the result tree, in block order.
     [[nodiscard]] std::size_t bytes() const;       // Returns the approximate memory usage.
 };
+
+// The result tree of one block, shared by all receipts for that block. Building it costs a few hashes per operation.
+struct ReceiptTree {
+    ResultTree tree;
+    // The digest that replicas sign for this block's receipts. Each receipt's Merkle path leads to it.
+    crypto::Digest digest;
+};
+// Builds the result tree of an executed block. Fails with Errc::corrupted if an envelope in the block cannot be
+// decoded.
+[[nodiscard]] Result<ReceiptTree> receipt_tree(const BlockResults& results);
+// Builds the receipt for `results.operations[index]`, which must exist (asserted). Fails with Errc::corrupted if the
+// operation's envelope cannot be decoded.
+[[nodiscard]] Result<Receipt> make_receipt(const BlockResults& results, const ResultTree& tree, std::uint32_t index);
 
 }  // namespace loyal::kvstore

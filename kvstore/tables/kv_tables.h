@@ -16,6 +16,7 @@
 #include "crypto/digest.h"
 #include "kvstore/operation/history.h"
 #include "kvstore/operation/operation.h"
+#include "kvstore/operation/state_facts.h"
 #include "kvstore/store/store.h"
 #include "kvstore/tables/linked_table.h"
 #include "kvstore/tables/sessions.h"
@@ -72,19 +73,6 @@ inline constexpr std::array<RootedTable, 8> rooted_tables{{
 [[nodiscard]] Result<KeyView> decode_key_record(ByteView content);
 
 // The contents of the `sessions` table are defined in sessions.h.
-
-// Describes a cluster that was restored from a backup. Its revisions and fencing tokens jump ahead to numbers that the
-// old cluster cannot have issued after the backup was taken. No change has a revision strictly between `last` and
-// `first`, so a client that presents such a revision got it from the old cluster, for a change that was lost.
-struct RestoredFrom {
-    Revision last;   // The last revision in the backup.
-    Revision first;  // The revision that the restored cluster assigns to that same state.
-    consensus::Hlc at;
-    // The token floor: the fencing tokens of a lock without a record start above it. Deleting a lock's record raises it
-    // too, also in a cluster that was never restored (kvstore/state/locks.h).
-    std::uint64_t tokens = 0;
-    friend bool operator==(const RestoredFrom&, const RestoredFrom&) = default;
-};
 
 // The rounds in which replicas erase compacted values from their files (kvstore/state/erasure.h). All zeros in
 // format 2.

@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "config/init.h"
 #include "crypto/identity.h"
 
 namespace loyal::lab {

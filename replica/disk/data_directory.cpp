@@ -12,6 +12,7 @@
 #include "base/files.h"
 #include "config/data_directory.h"
 #include "config/directory_feature_version.h"
+#include "consensus/membership.h"
 #include "crypto/random.h"
 #include "replica/disk/data_recovery.h"
 #include "replica/disk/disk_reserve.h"

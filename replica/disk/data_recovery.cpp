@@ -8,6 +8,7 @@
 
 #include "config/data_directory.h"
 #include "config/directory_feature_version.h"
+#include "consensus/membership.h"
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/log_takeover.h"
 #include "replica/disk/directory_formats.h"

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "config/birth.h"
 #include "config/cluster.h"
 #include "replica/disk/start_error.h"
 

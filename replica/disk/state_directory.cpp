@@ -16,6 +16,7 @@
 
 #include "base/files.h"
 #include "config/data_directory.h"
+#include "consensus/membership.h"
 #include "crypto/identity.h"
 #include "kvstore/store/lmdb_store.h"
 #include "kvstore/store/store_check.h"

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/membership.h"
 #include "kvstore/operation/principals.h"
 #include "replica/links/descriptor_budget.h"
 

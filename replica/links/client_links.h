@@ -13,6 +13,7 @@
 #include "base/limits.h"
 #include "base/result.h"
 #include "config/cluster.h"
+#include "consensus/configuration.h"
 #include "crypto/signature.h"
 #include "kvstore/operation/rights.h"
 #include "replica/links/link_set.h"

@@ -14,6 +14,7 @@
 #include "consensus/messages.h"
 #include "crypto/signature.h"
 #include "kvstore/operation/receipt.h"
+#include "kvstore/operation/result_tree.h"
 #include "wire/client_messages.h"
 
 namespace loyal::replica {

@@ -13,6 +13,7 @@
 #include "base/daemon.h"
 #include "base/daemon/usable_cores.h"
 #include "base/thread_name.h"
+#include "consensus/membership.h"
 #include "kvstore/store/map_size.h"
 #include "replica/operations/audit_entries.h"
 #include "replica/operations/log.h"

@@ -7,6 +7,7 @@
 #include <set>
 #include <string>
 
+#include "consensus/configuration.h"
 #include "consensus/policy.h"
 #include "kvstore/operation/proposal.h"
 #include "sim/checkers/reference_model.h"

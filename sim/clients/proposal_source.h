@@ -5,6 +5,7 @@
 
 #include <functional>
 
+#include "consensus/configuration.h"
 #include "kvstore/operation/proposal.h"
 #include "sim/clients/operation_source.h"
 

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "config/init.h"
 #include "crypto/identity.h"
 #include "tests/unit/config/format_2.h"
 

@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "base/descriptor_limit.h"
+#include "consensus/verifier.h"
 #include "tests/floods/catalogue.h"
 
 namespace loyal::floods {

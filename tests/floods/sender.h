@@ -6,6 +6,7 @@
 #include <optional>
 #include <stdexcept>
 
+#include "consensus/membership.h"
 #include "tests/floods/connection.h"
 #include "wire/codec.h"
 

@@ -7,6 +7,7 @@
 
 #include "base/limits.h"
 #include "config/problem.h"
+#include "consensus/membership.h"
 #include "crypto/identity.h"
 
 namespace {

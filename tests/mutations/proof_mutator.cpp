@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/proof/proof_content.h"
 #include "crypto/canonical.h"
 #include "tests/mutations/tree_proofs.h"
 
@@ -33,7 +34,7 @@ ProofMutator::ProofMutator(const std::vector<Bytes>& proofs, const std::vector<B
     : proofs_(proofs), keys_(keys), random_(seed) {
     for (std::size_t i = 0; i < proofs.size(); ++i) {
         const auto proof = proof::decode_proof(proofs[i]);
-        const bool is_state = proof && std::holds_alternative<kvstore::StateProof>(proof->content);
+        const bool is_state = proof && std::holds_alternative<kvstore::StateProof>(proof->content());
         (is_state ? states_ : operations_).push_back(i);
     }
 }
@@ -128,13 +129,13 @@ void ProofMutator::exchange(Bytes& file) {
     // A few tries for one of the same kind.
     for (int i = 0; i < 4; ++i) {
         const auto from = proof::decode_proof(any_proof());
-        if (!from || from->content.index() != into->content.index()) {
+        if (!from || from->content().index() != into->content().index()) {
             continue;
         }
-        if (auto* receipt = std::get_if<proof::SignedReceipt>(&into->content)) {
-            exchange(*receipt, std::get<proof::SignedReceipt>(from->content));
+        if (auto* receipt = std::get_if<proof::SignedReceipt>(&into->content())) {
+            exchange(*receipt, std::get<proof::SignedReceipt>(from->content()));
         } else {
-            exchange(std::get<kvstore::StateProof>(into->content), std::get<kvstore::StateProof>(from->content));
+            exchange(std::get<kvstore::StateProof>(into->content()), std::get<kvstore::StateProof>(from->content()));
         }
         file = proof::encode_proof(*into);
         return;
@@ -231,8 +232,8 @@ void ProofMutator::exchange(kvstore::StateProof& into, const kvstore::StateProof
 void ProofMutator::exchange(kvstore::RecordProof& into, const kvstore::RecordProof& from) {
     switch (below(9)) {
         case 0: into.key = keys_[below(keys_.size())]; break;
-        case 1: into.content = from.content; break;
-        case 2: into.content.reset(); break;
+        case 1: into.content() = from.content(); break;
+        case 2: into.content().reset(); break;
         case 3: into.neighbours = from.neighbours; break;
         case 4:
             if (!into.neighbours.empty()) {

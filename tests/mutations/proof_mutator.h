@@ -6,6 +6,7 @@
 #include <random>
 #include <vector>
 
+#include "client/proof/proof_content.h"
 #include "client/proof/proof_file.h"
 
 namespace loyal::mutations {

@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "client/proof/proof_content.h"
 #include "consensus/receipt.h"
 #include "crypto/canonical.h"
 #include "kvstore/checkpoint/checkpoints.h"
@@ -341,7 +342,7 @@ ProofWorld::Claim ProofWorld::claim_of(const proof::Proof& proof, const proof::P
         out.number(record.facts.height.value);
         put_record(out, record.key, record.item);
         // In format 3, a range is closed either by boundary keys or by signatures, which makes different proofs.
-        if (const auto& tree = std::get<kvstore::StateProof>(proof.content).tree) {
+        if (const auto& tree = std::get<kvstore::StateProof>(proof.content()).tree) {
             out.number(static_cast<std::uint8_t>(record.range.has_value()));
             out.sized(record.range ? record.range->end : Bytes());
             out.numbers(static_cast<std::uint8_t>(tree->range.before.has_value()),

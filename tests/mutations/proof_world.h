@@ -12,7 +12,9 @@
 
 #include "client/proof/proof_file.h"
 #include "client/proof/verify_proof.h"
+#include "consensus/membership.h"
 #include "crypto/identity.h"
+#include "kvstore/checkpoint/state_proof.h"
 
 namespace loyal::mutations {
 

@@ -8,6 +8,7 @@
 #include "client/backup/etcd/etcd_users.h"
 #include "config/cluster.h"
 #include "config/description.h"
+#include "config/init.h"
 
 namespace loyal::backup {
 

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "config/init.h"
 #include "wire/codec.h"
 
 namespace loyal::instructions {

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "client/library/loyalkv.h"
+#include "client/recipes/whole_txn.h"
 #include "tests/system/cluster.h"
 #include "tests/unit/kvstore/state/operation_generator.h"
 

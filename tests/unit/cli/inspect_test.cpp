@@ -12,6 +12,7 @@
 
 #include "cli/command.h"
 #include "config/cluster.h"
+#include "consensus/membership.h"
 #include "kvstore/log/consensus_log.h"
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/store_log_records.h"

@@ -4,18 +4,13 @@ add_library(client_test_support STATIC distant_cluster.cpp loopback_cluster.cpp 
 target_link_libraries(client_test_support PUBLIC loyal_client loyal_crypto PRIVATE Boost::headers Threads::Threads loyal_flags)
 loyal_test_code(client_test_support)
 
-# This file is a separate library, so that it sees only the include paths that an application linking loyal_client sees.
-add_library(released_application STATIC released_application.cpp)
-target_link_libraries(released_application PRIVATE loyal_client)
-loyal_test_code(released_application)
-
 loyal_test(client_test
     SOURCES answer_rules_test.cpp session_write_test.cpp session_certainty_test.cpp session_read_test.cpp
             session_read_fallback_test.cpp session_large_read_test.cpp session_watch_test.cpp session_liars_test.cpp
-            client_links_test.cpp session_distance_test.cpp released_test.cpp session_long_keys_test.cpp
+            client_links_test.cpp session_distance_test.cpp session_long_keys_test.cpp session_resume_test.cpp
             signing_failure_test.cpp silent_replica_test.cpp loop/event_loop_test.cpp loop/host_program_test.cpp
             encryption/session_plaintext_test.cpp
-    LINK client_test_support released_application loyal_client loyal_wire Boost::headers Threads::Threads rapidcheck rapidcheck_gtest
+    LINK client_test_support loyal_client loyal_wire Boost::headers Threads::Threads rapidcheck rapidcheck_gtest
     LABELS unit memory
     LONG ClientByzantineReplies.up_to_f_byzantine_replicas_cannot_change_a_result)
 

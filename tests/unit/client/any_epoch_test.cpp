@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "client/backup/restore.h"
+#include "client/proof/proof_content.h"
 #include "client/proof/verify_proof.h"
 #include "config/epochs.h"
 #include "consensus/receipt.h"

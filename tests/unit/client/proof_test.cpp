@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <map>
 
+#include "client/proof/proof_content.h"
 #include "client/proof/proof_file.h"
 #include "client/proof/verify_proof.h"
 #include "tests/mutations/proof_mutator.h"
@@ -84,7 +85,7 @@ TEST(ProofFile, is_never_overwritten) {
 
 TEST(ReceiptVerification, needs_signatures_of_exactly_f_plus_1_different_replicas) {
     auto [proof, operation] = all_of<ProvenOperation>(byzantine()).front();
-    auto& signatures = std::get<SignedReceipt>(proof.content).signatures;
+    auto& signatures = std::get<SignedReceipt>(proof.content()).signatures;
     ASSERT_EQ(signatures.size(), 2U);
     const auto both = signatures;
     signatures = {both[0]};
@@ -97,7 +98,7 @@ TEST(ReceiptVerification, needs_signatures_of_exactly_f_plus_1_different_replica
     EXPECT_TRUE(verifies(byzantine(), proof));
     // In the crash model one is enough, and no more are taken.
     auto [alone, same] = all_of<ProvenOperation>(crash()).front();
-    EXPECT_EQ(std::get<SignedReceipt>(alone.content).signatures.size(), 1U);
+    EXPECT_EQ(std::get<SignedReceipt>(alone.content()).signatures.size(), 1U);
     EXPECT_TRUE(verifies(crash(), alone));
 }
 
@@ -128,7 +129,7 @@ TEST(StateProof, proves_that_a_key_exists_or_is_absent_from_an_empty_or_occupied
     for (const auto& [proof, record] : all_of<ProvenRecord>(byzantine())) {
         values += record.item ? 1 : 0;
         absences += record.item ? 0 : 1;
-        const auto& state = std::get<kvstore::StateProof>(proof.content);
+        const auto& state = std::get<kvstore::StateProof>(proof.content());
         beside_others += !record.item && !state.record.neighbours.empty() ? 1 : 0;
         EXPECT_EQ(record.facts.height.value % 4, 0U);
         ASSERT_TRUE(state.certified);
@@ -141,7 +142,7 @@ TEST(StateProof, proves_that_a_key_exists_or_is_absent_from_an_empty_or_occupied
 
 TEST(StateProof, rejects_an_omitted_or_invented_record) {
     for (auto& [proof, record] : all_of<ProvenRecord>(byzantine())) {
-        auto& state = std::get<kvstore::StateProof>(proof.content);
+        auto& state = std::get<kvstore::StateProof>(proof.content());
         const auto honest = state;
         if (record.item) {
             state.record.content.reset();  // "there was none"
@@ -165,7 +166,7 @@ TEST(StateProof, rejects_an_omitted_or_invented_record) {
 TEST(StateProof, a_proof_of_absence_also_verifies_for_another_absent_key_in_the_same_hash_bucket) {
     const auto& keys = byzantine().keys();
     for (auto& [proof, record] : all_of<ProvenRecord>(byzantine())) {
-        auto& state = std::get<kvstore::StateProof>(proof.content);
+        auto& state = std::get<kvstore::StateProof>(proof.content());
         if (state.record.key != keys[keys.size() - 1]) {
             continue;
         }
@@ -179,9 +180,9 @@ TEST(StateProof, a_proof_of_absence_also_verifies_for_another_absent_key_in_the_
 TEST(StateProof, a_bft_cluster_rejects_a_proof_in_the_weaker_form_used_by_crash_tolerant_clusters) {
     auto [proof, record] = all_of<ProvenRecord>(byzantine()).front();
     auto [other, same] = all_of<ProvenRecord>(crash()).front();
-    auto& state = std::get<kvstore::StateProof>(proof.content);
+    auto& state = std::get<kvstore::StateProof>(proof.content());
     state.certified.reset();
-    state.vouched = std::get<kvstore::StateProof>(other.content).vouched;
+    state.vouched = std::get<kvstore::StateProof>(other.content()).vouched;
     EXPECT_FALSE(verifies(byzantine(), proof));
     EXPECT_TRUE(verifies(crash(), other));
 }

@@ -11,13 +11,15 @@ crypto::Identity key_pair_of(std::uint8_t number) {
     return crypto::Identity::from_seed(seed);
 }
 
-SessionOptions options_of(std::vector<std::string> rules_off, std::uint64_t probe_every_ms, bool screens_plaintext) {
+SessionOptions options_of(std::vector<std::string> rules_off, std::uint64_t probe_every_ms, bool screens_plaintext,
+                          std::uint64_t resume_within_ms) {
     SessionOptions options;
     options.key.bytes.fill(0xC1);
     options.session = consensus::SessionId(4711);
     options.rules_off = std::move(rules_off);
     options.probe_every_ms = probe_every_ms;
     options.screens_plaintext = screens_plaintext;
+    options.resume_within_ms = resume_within_ms;
     return options;
 }
 
@@ -44,11 +46,12 @@ kvstore::Range key_range(std::string_view key) {
 }
 
 ScriptedCluster::ScriptedCluster(std::size_t n, FaultModel model, std::vector<std::string> rules_off,
-                                 std::uint64_t probe_every_ms, const crypto::Signer* signer, bool screens_plaintext)
+                                 std::uint64_t probe_every_ms, const crypto::Signer* signer, bool screens_plaintext,
+                                 std::uint64_t resume_within_ms)
     : membership(membership_of(n, model)),
       identity(key_pair_of(99)),
       session(membership, model == FaultModel::crash ? nullptr : (signer != nullptr ? signer : &identity),
-              options_of(std::move(rules_off), probe_every_ms, screens_plaintext)) {}
+              options_of(std::move(rules_off), probe_every_ms, screens_plaintext, resume_within_ms)) {}
 
 std::size_t ScriptedCluster::write(kvstore::Operation operation) {
     const std::size_t index = writes.size();

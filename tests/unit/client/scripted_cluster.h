@@ -29,7 +29,8 @@ class ScriptedCluster {
     // session signs with `identity`.
     explicit ScriptedCluster(std::size_t n = 4, FaultModel model = FaultModel::byzantine,
                              std::vector<std::string> rules_off = {}, std::uint64_t probe_every_ms = 0,
-                             const crypto::Signer* signer = nullptr, bool screens_plaintext = false);
+                             const crypto::Signer* signer = nullptr, bool screens_plaintext = false,
+                             std::uint64_t resume_within_ms = 0);
 
     // ---- The client's side
     std::size_t write(kvstore::Operation operation);  // Returns the operation's index in `writes`.

@@ -6,6 +6,7 @@
 #include <random>
 
 #include "client/proof/boundary_keys.h"
+#include "client/proof/proof_content.h"
 #include "client/proof/proven_values.h"
 #include "client/proof/verify_proof.h"
 #include "kvstore/checkpoint/tree_prover.h"
@@ -102,14 +103,14 @@ TEST(MerkleTreeProof, a_snapshot_needs_the_signatures_of_exactly_f_plus_1_differ
     const mutations::ProofWorld world;
     const auto is_of_snapshot = [](const Bytes& file) {
         const proof::Proof decoded = proof::decode_proof(file).value();
-        const auto* state = std::get_if<StateProof>(&decoded.content);
+        const auto* state = std::get_if<StateProof>(&decoded.content());
         return state != nullptr && !state->cosigned.empty();
     };
     const auto file = std::find_if(world.proofs().begin(), world.proofs().end(), is_of_snapshot);
     ASSERT_NE(file, world.proofs().end());
     const auto verifies = [&](const auto& change) {
         proof::Proof changed = proof::decode_proof(*file).value();
-        change(std::get<StateProof>(changed.content));
+        change(std::get<StateProof>(changed.content()));
         return world.verifier().check(changed).has_value();
     };
     EXPECT_TRUE(verifies([](StateProof&) {}));
@@ -235,7 +236,7 @@ const mutations::ProofWorld& tree_world() {
 
 proof::Proof proof_with_two_gaps() {
     for (const Bytes& file : tree_world().proofs()) {
-        if (auto read = proof::decode_proof(file); std::get<StateProof>(read->content).tree->gaps.size() == 2) {
+        if (auto read = proof::decode_proof(file); std::get<StateProof>(read->content()).tree->gaps.size() == 2) {
             return *read;
         }
     }
@@ -246,7 +247,7 @@ proof::Proof proof_with_two_gaps() {
 TEST(MerkleTreeProofFile, each_range_claimed_empty_needs_exactly_f_plus_1_signatures_of_its_own) {
     proof::Proof file = proof_with_two_gaps();
     EXPECT_EQ(std::get<proof::ProvenRecord>(tree_world().verifier().check(file).value().what).gap_signers.size(), 2U);
-    auto& gaps = std::get<StateProof>(file.content).tree->gaps;
+    auto& gaps = std::get<StateProof>(file.content()).tree->gaps;
     const auto lower = gaps[0], upper = gaps[1];
     using Gaps = std::vector<std::vector<GapSignature>>;
     for (const Gaps& other : {Gaps{}, Gaps{lower}, Gaps{upper, lower}, Gaps{lower, lower}, Gaps{lower, {upper[0]}},
@@ -266,7 +267,7 @@ TEST(MerkleTreeProofFile, a_proof_for_one_state_format_is_rejected_if_it_is_rela
         Bytes file = proof::encode_proof(mixed);
         file[8] = proof::encode_proof(root)[8];  // the file's version
         EXPECT_FALSE(proof::decode_proof(mutations::with_fresh_checksum(file)));
-        std::get<StateProof>(mixed.content).certified = std::get<StateProof>(root.content).certified;
+        std::get<StateProof>(mixed.content()).certified = std::get<StateProof>(root.content()).certified;
         EXPECT_FALSE(tree_world().verifier().check(mixed));
     }
 }

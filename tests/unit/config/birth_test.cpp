@@ -1,6 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "config/birth.h"
 #include "config/cluster.h"
 #include "tests/unit/base/temporary_directory.h"
 

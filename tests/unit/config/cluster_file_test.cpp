@@ -4,6 +4,7 @@
 
 #include "base/limits.h"
 #include "config/cluster.h"
+#include "consensus/membership.h"
 #include "crypto/identity.h"
 #include "tests/unit/base/temporary_directory.h"
 #include "tests/unit/config/sample_cluster.h"

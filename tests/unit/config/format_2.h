@@ -7,6 +7,7 @@
 #include <stdexcept>
 #include <string>
 
+#include "config/birth.h"
 #include "config/cluster.h"
 
 namespace loyal::config::test {

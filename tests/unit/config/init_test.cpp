@@ -8,8 +8,10 @@
 #include <thread>
 
 #include "base/limits.h"
+#include "config/birth.h"
 #include "config/cluster.h"
 #include "config/founders.h"
+#include "consensus/membership.h"
 #include "consensus/quorum.h"
 #include "crypto/identity.h"
 #include "tests/unit/base/temporary_directory.h"

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "kvstore/operation/result_tree.h"
 
 namespace loyal::wire::test {
 

@@ -11,6 +11,7 @@
 
 #include "base/files.h"
 #include "config/directory_feature_version.h"
+#include "consensus/membership.h"
 #include "kvstore/format2/checkpoint_tables.h"
 #include "kvstore/log/frame_format.h"
 #include "kvstore/log/log_takeover.h"

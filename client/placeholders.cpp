@@ -1,0 +1,32 @@
+#include "client/placeholders.h"
+
+#include <algorithm>
+
+namespace loyal::client {
+
+bool holds_placeholder(const kvstore::RangeResult& range) {
+    return std::any_of(range.items.begin(), range.items.end(),
+                       [](const kvstore::Item& item) { return crypto::is_undecryptable_placeholder(item.value); });
+}
+
+bool holds_placeholder(const kvstore::TxnResult& result) {
+    const auto in_part = [](const kvstore::TxnPart& part) -> bool {
+        if (const auto* put = std::get_if<kvstore::PutDone>(&part)) {
+            return put->previous && holds_placeholder(*put->previous);
+        }
+        if (const auto* erase = std::get_if<kvstore::DeleteDone>(&part)) {
+            return erase->previous && holds_placeholder(*erase->previous);
+        }
+        return holds_placeholder(std::get<kvstore::RangeResult>(part));
+    };
+    return result.parts && std::any_of(result.parts->begin(), result.parts->end(), in_part);
+}
+
+bool holds_placeholder(const std::vector<kvstore::Change>& changes) {
+    return std::any_of(changes.begin(), changes.end(), [](const kvstore::Change& change) {
+        return crypto::is_undecryptable_placeholder(change.now.value) ||
+               (change.previous && crypto::is_undecryptable_placeholder(change.previous->value));
+    });
+}
+
+}  // namespace loyal::client
