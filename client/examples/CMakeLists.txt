@@ -1,9 +1,30 @@
-# The examples are a standalone project that builds against an installed LoyalKV.
+# The examples are a standalone project that builds against an installed LoyalKV. A project that gets LoyalKV through
+# FetchContent can add this directory instead.
 cmake_minimum_required(VERSION 4.4)
 project(examples LANGUAGES CXX)
 
-find_package(LoyalKV REQUIRED)
-foreach(name put_get lock watch transaction propose)
+if(NOT TARGET LoyalKV::client)
+    find_package(LoyalKV REQUIRED)
+endif()
+set(examples put_get lock watch transaction transfer cache election propose)
+find_package(Boost 1.81 CONFIG)
+if(Boost_FOUND)
+    list(APPEND examples coroutines)
+endif()
+find_package(GTest)
+if(GTest_FOUND)
+    list(APPEND examples service_test)
+endif()
+
+set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
+foreach(name ${examples})
     add_executable(${name} ${name}.cpp)
     target_link_libraries(${name} PRIVATE LoyalKV::client)
 endforeach()
+add_custom_target(loyal_examples DEPENDS ${examples})
+if(Boost_FOUND)
+    target_link_libraries(coroutines PRIVATE Boost::headers)
+endif()
+if(GTest_FOUND)
+    target_link_libraries(service_test PRIVATE GTest::gtest_main)
+endif()

@@ -18,7 +18,7 @@ int main() {
         return put.error().verdict == Verdict::maybe_applied ? 4 : 1;
     }
     if (const auto got = get_key(client, "greeting/en"); got && *got) {
-        std::cout << loyal::text_of((*got)->value) << '\n';
+        std::cout << (*got)->value_text() << '\n';
     }
     for (const auto& page : RangePages(client, with_prefix("greeting/"))) {
         if (!page) {
@@ -26,7 +26,7 @@ int main() {
             return 1;
         }
         for (const auto& item : page->range.items) {
-            std::cout << loyal::text_of(item.key) << " has version " << item.version << '\n';
+            std::cout << item.key_text() << " has version " << item.version << '\n';
         }
     }
 }

@@ -25,8 +25,8 @@ int main() {
         return 1;
     }
     if (done->succeeded()) {
-        std::cout << "booked at revision " << done->revision().value << '\n';
+        std::cout << "booked at revision " << done->revision() << '\n';
     } else {
-        std::cout << "taken by " << loyal::text_of((*done)[holder]->value) << '\n';
+        std::cout << "taken by " << (*done)[holder]->value_text() << '\n';
     }
 }

@@ -25,8 +25,8 @@ int main() {
             return 1;
         }
         for (const auto& change : *changes) {
-            std::cout << loyal::text_of(change.key) << std::endl;
-            stop = stop || loyal::text_of(change.now.value) == "stop";
+            std::cout << change.key_text() << std::endl;
+            stop = stop || change.value_text() == "stop";
         }
         std::ofstream("position") << watcher->revision().value;
     }
