@@ -232,8 +232,8 @@ void ProofMutator::exchange(kvstore::StateProof& into, const kvstore::StateProof
 void ProofMutator::exchange(kvstore::RecordProof& into, const kvstore::RecordProof& from) {
     switch (below(9)) {
         case 0: into.key = keys_[below(keys_.size())]; break;
-        case 1: into.content() = from.content(); break;
-        case 2: into.content().reset(); break;
+        case 1: into.content = from.content; break;
+        case 2: into.content.reset(); break;
         case 3: into.neighbours = from.neighbours; break;
         case 4:
             if (!into.neighbours.empty()) {

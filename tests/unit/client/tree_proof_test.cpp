@@ -241,7 +241,7 @@ proof::Proof proof_with_two_gaps() {
         }
     }
     ADD_FAILURE() << "the world has no proof with two gaps";
-    return {};
+    return {{}, {}};
 }
 
 TEST(MerkleTreeProofFile, each_range_claimed_empty_needs_exactly_f_plus_1_signatures_of_its_own) {
