@@ -13,10 +13,10 @@ class WithCluster : public testing::Test {
         ASSERT_NE(::mkdtemp(name.data()), nullptr);
         directory_ = name;
         ASSERT_TRUE(loyal("cluster up --replicas 4 --base-port 0 --experiments"));
-        client = loyal::client::Client::open(directory_ / "cluster", "default").value();
+        client_ = loyal::client::Client::open(directory_ / "cluster", "default").value();
     }
     void TearDown() override {
-        client.reset();
+        client_.reset();
         EXPECT_TRUE(loyal("cluster down"));
         std::filesystem::remove_all(directory_);
     }
@@ -26,16 +26,16 @@ class WithCluster : public testing::Test {
         return std::system(command.c_str()) == 0;  // NOLINT(bugprone-command-processor): the arguments are our own
     }
 
-    std::unique_ptr<loyal::client::Client> client;
+    std::unique_ptr<loyal::client::Client> client_;
 
  private:
     std::filesystem::path directory_;
 };
 
 TEST_F(WithCluster, a_transfer_applies_once_although_the_primary_equivocates_and_lies) {
-    ASSERT_TRUE(put_key(*client, "alice", "100"));
+    ASSERT_TRUE(put_key(*client_, "alice", "100"));
     ASSERT_TRUE(loyal("traitor primary equivocate lie-to-clients"));
-    ASSERT_TRUE(transfer(*client, "alice", "bob", 60));
-    EXPECT_EQ(transfer(*client, "alice", "bob", 60).error().why, "alice has only 40");
-    EXPECT_EQ(get_key(*client, "bob").value()->value_text(), "60");
+    ASSERT_TRUE(transfer(*client_, "alice", "bob", 60));
+    EXPECT_EQ(transfer(*client_, "alice", "bob", 60).error().why, "alice has only 40");
+    EXPECT_EQ(get_key(*client_, "bob").value()->value_text(), "60");
 }

@@ -25,7 +25,7 @@ int main() {
             return 1;
         }
         for (const auto& change : *changes) {
-            std::cout << change.key_text() << std::endl;
+            std::cout << change.key_text() << '\n' << std::flush;
             stop = stop || change.value_text() == "stop";
         }
         std::ofstream("position") << watcher->revision().value;
