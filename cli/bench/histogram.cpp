@@ -2,7 +2,8 @@
 
 #include <algorithm>
 #include <bit>
-#include <cmath>
+
+#include "base/stats/percentile.h"
 
 namespace loyal::cli {
 
@@ -42,8 +43,7 @@ std::uint64_t Histogram::percentile(double percent) const noexcept {
     if (count_ == 0) {
         return 0;
     }
-    const double exact = std::ceil(static_cast<double>(count_) * percent / 100.0);
-    const std::uint64_t wanted = std::clamp<std::uint64_t>(static_cast<std::uint64_t>(exact), 1, count_);
+    const std::uint64_t wanted = nearest_rank(count_, percent);
     std::uint64_t seen = 0;
     for (std::size_t i = 0; i < counts_.size(); ++i) {
         seen += counts_[i];

@@ -23,7 +23,7 @@ loyal_library(loyal_lab_report COLD
     SOURCES
         deposition.cpp fault_strips.cpp history_model.cpp page.cpp play.cpp report.cpp sections.cpp story.cpp text.cpp
         timeline_model.cpp ../verdict/evidence_words.cpp ../verdict/moments.cpp ../verdict/price.cpp ../verdict/record_json.cpp
-        ../verdict/measures.cpp ../verdict/verdict.cpp
+        ../verdict/latency.cpp ../verdict/measures.cpp ../verdict/verdict.cpp
         ${CMAKE_CURRENT_BINARY_DIR}/assets.cpp
     PUBLIC loyal_lab_plan loyal_config loyal_faults loyal_consensus loyal_crypto nlohmann_json::nlohmann_json
     PRIVATE fmt::fmt PkgConfig::sodium)

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "base/stats/percentile.h"
 #include "lab/report/fault_strips.h"
 #include "lab/report/model.h"
 #include "lab/report/text.h"
@@ -161,14 +162,6 @@ std::size_t index_of(double at_s, double width_s, std::size_t count) {
     return static_cast<std::size_t>(std::clamp(at_s / width_s, 0.0, static_cast<double>(count - 1)));
 }
 
-// Returns the nearest-rank percentile: the smallest value that at least `share` of the values do not exceed.
-double percentile(std::vector<double>& values, double share) {
-    const auto rank = static_cast<std::size_t>(std::ceil(static_cast<double>(values.size()) * share));
-    const auto place = values.begin() + static_cast<std::ptrdiff_t>(std::max<std::size_t>(rank, 1) - 1);
-    std::nth_element(values.begin(), place, values.end());
-    return *place;
-}
-
 std::vector<Bucket> buckets_of(const Record& record, double width_s, std::size_t count) {
     std::vector<Bucket> buckets(count);
     for (const Operation& operation : record.operations) {
@@ -200,8 +193,8 @@ Json series_json(const Record& record, double end_s) {
         failed.push_back(bucket.failed);
         unknown.push_back(bucket.unknown);
         const bool any = !bucket.latencies_ms.empty();
-        p50.push_back(any ? value_json(percentile(bucket.latencies_ms, 0.5)) : Json());
-        p99.push_back(any ? value_json(percentile(bucket.latencies_ms, 0.99)) : Json());
+        p50.push_back(any ? value_json(percentile(bucket.latencies_ms, 50)) : Json());
+        p99.push_back(any ? value_json(percentile(bucket.latencies_ms, 99)) : Json());
         max.push_back(any ? value_json(*std::max_element(bucket.latencies_ms.begin(), bucket.latencies_ms.end()))
                           : Json());
     }

@@ -105,6 +105,8 @@ struct Operation {
     Status status = Status::unknown;
     // Times at which the operation was invoked and returned, in ns, on the same clock as the run's start time.
     std::uint64_t call_ns = 0, ret_ns = 0;
+    // With a fixed request rate, the time from which the operation waited for its client. It is at most `call_ns`.
+    std::optional<std::uint64_t> due_ns = {};
 };
 
 struct EvidenceFound {
@@ -173,6 +175,11 @@ struct Record {
     // expected event has not happened yet.
     bool unfinished = false;
     std::string trace_hash;  // Simulated runs only: hash of all events, which is equal for identical runs.
+
+    // Converts a timestamp of a client operation to seconds since the start of the run.
+    [[nodiscard]] double seconds_at(std::uint64_t ns) const {
+        return static_cast<double>(static_cast<std::int64_t>(ns - start_ns)) / 1e9;
+    }
 };
 
 }  // namespace loyal::lab
