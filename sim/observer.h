@@ -55,6 +55,7 @@ struct OperationSeen {
     RegisterOp op;
     Status status = Status::unknown;
     TimeUs call_us = 0, ret_us = 0;
+    std::optional<TimeUs> due_us = {};  // With a fixed request rate, the scheduled time of the call.
 };
 
 struct CostsSeen {  // The resources that a run used, summed over the correct replicas.

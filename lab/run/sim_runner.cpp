@@ -234,6 +234,7 @@ class Recorder final : public sim::Observer {
         operation.expect = seen.op.expect;
         operation.out = seen.op.out;
         operation.call_ns = seen.call_us * 1'000;
+        operation.due_ns = seen.due_us.transform([](TimeUs due_us) { return due_us * 1'000; });
         operation.status = seen.status == sim::OperationSeen::Status::ok     ? Operation::Status::ok
                            : seen.status == sim::OperationSeen::Status::fail ? Operation::Status::fail
                                                                              : Operation::Status::unknown;

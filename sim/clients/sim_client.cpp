@@ -324,6 +324,9 @@ void SimClient::read_back_next() {
 void SimClient::issue_one(bool last) {
     ++outstanding_;
     Call call = begin(last);
+    if (const auto interval_us = context_.scenario.workload.interval_us; interval_us && !last) {
+        call.due = next_issue_ - *interval_us;  // issue() has already scheduled the next call.
+    }
     const Bytes key = bytes_of(call.key);
     const OperationMix& mix = context_.scenario.workload.mix;
     if (mix.any > 0 && random_.below(100) < mix.any) {
@@ -455,6 +458,7 @@ void SimClient::report(const Call& call, OperationSeen::Status status, bool appl
     seen.op.applied = applied;
     seen.status = status;
     seen.call_us = call.begun;
+    seen.due_us = call.due;
     seen.ret_us = context_.scheduler.now();
     observer->answered(seen);
 }

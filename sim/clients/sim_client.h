@@ -127,6 +127,7 @@ class SimClient {
         bool reads_back = false;
         std::optional<LargeWrite> large;  // Set if the call is a large write, or the read that follows it.
         TimeUs begun = 0;
+        std::optional<TimeUs> due;  // See OperationSeen::due_us.
         ChainChecker::Mark mark;
     };
 
