@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
+#include "base/stats/percentile.h"
 #include "crypto/identity.h"
 #include "sim/generator.h"
 #include "sim/swarm.h"
@@ -23,12 +24,7 @@ constexpr std::array timings{sim::Timing::synchronous, sim::Timing::partial, sim
 constexpr std::array failure_models{Failures::crash_stop, Failures::crash_recovery, Failures::byzantine};
 
 std::optional<double> median(std::vector<double> values) {
-    if (values.empty()) {
-        return {};
-    }
-    const auto middle = values.begin() + static_cast<std::ptrdiff_t>(values.size() / 2);
-    std::nth_element(values.begin(), middle, values.end());
-    return *middle;
+    return values.empty() ? std::nullopt : std::optional(percentile(values, 50));
 }
 
 std::optional<double> per(std::uint64_t what, std::uint64_t operations) {

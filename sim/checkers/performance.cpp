@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <numeric>
 
+#include "base/stats/percentile.h"
+
 namespace loyal::sim {
 namespace {
 
@@ -24,7 +26,6 @@ Performance performance_of(std::vector<Completion> completions, std::uint64_t be
         latencies.push_back(completion.latency_us);
     }
     std::sort(times.begin(), times.end());
-    std::sort(latencies.begin(), latencies.end());
     result.per_second = result.worst_per_second = count_per_second(latencies.size(), end_us - begin_us);
     result.worst_from_us = begin_us;
     // The worst period begins at the start of the measurement, or right after a completion.
@@ -42,9 +43,9 @@ Performance performance_of(std::vector<Completion> completions, std::uint64_t be
     }
     if (!latencies.empty()) {
         result.mean_us = std::accumulate(latencies.begin(), latencies.end(), std::uint64_t{0}) / latencies.size();
-        result.median_us = latencies[latencies.size() / 2];
-        result.p99_us = latencies[latencies.size() * 99 / 100];
-        result.longest_us = latencies.back();
+        result.median_us = percentile(latencies, 50);
+        result.p99_us = percentile(latencies, 99);
+        result.longest_us = percentile(latencies, 100);
     }
     return result;
 }
