@@ -41,9 +41,14 @@ struct MessageSeen {
     // The numbers of the sending and the receiving replica or client. cue.h defines the numbering.
     std::uint16_t from = 0, to = 0;
     replica::MessageSummary summary;
-    // The message itself, if it is between replicas or a response to a client. It is valid only during the call.
+    // One of these is the message itself. It is valid only during the call.
     const consensus::PeerMessage* peer = nullptr;
     const wire::ReplicaMessage* response = nullptr;
+    const wire::ClientMessage* request = nullptr;
+
+    void point_to(const consensus::PeerMessage& message) { peer = &message; }
+    void point_to(const wire::ReplicaMessage& message) { response = &message; }
+    void point_to(const wire::ClientMessage& message) { request = &message; }
 };
 
 struct OperationSeen {

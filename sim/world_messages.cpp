@@ -52,6 +52,12 @@ void note_batch(Observer& observer, TimeUs now, std::uint16_t from, const consen
     observer.noted(now, fact);
 }
 
+// Summarizes a message to or from a client. A probe has the form of a read, and its response that of a refusal.
+template <class Message>
+replica::MessageSummary client_summary_of(const Message& message) {
+    return wire::is_probe(message) ? replica::probe_summary() : replica::summarize(message);
+}
+
 }  // namespace
 
 // ---- Reporting messages to the observer
@@ -63,11 +69,7 @@ std::uint64_t World::observe_sent(std::uint16_t from, std::uint16_t to, const Me
         return 0;
     }
     MessageSeen seen{++messages_seen_, from, to, replica::summarize(message)};
-    if constexpr (std::is_same_v<Message, consensus::PeerMessage>) {
-        seen.peer = &message;
-    } else if constexpr (std::is_same_v<Message, wire::ReplicaMessage>) {
-        seen.response = &message;
-    }
+    seen.point_to(message);
     observer->sent(scheduler_.now(), seen);
     return messages_seen_;
 }
@@ -86,8 +88,8 @@ std::uint64_t World::observe_aside(std::uint16_t from, std::uint16_t to, const M
     if (options_.observer == nullptr) {
         return 0;
     }
-    const MessageSeen seen{messages_seen_ + 1, from, to,
-                           wire::is_probe(message) ? replica::probe_summary() : replica::summarize(message)};
+    MessageSeen seen{messages_seen_ + 1, from, to, client_summary_of(message)};
+    seen.point_to(message);
     return options_.observer->sent_aside(scheduler_.now(), seen) ? ++messages_seen_ : 0;
 }
 
@@ -495,7 +497,7 @@ void World::client_request(std::size_t client, ReplicaIndex to, const wire::Clie
             read_premises_.arrived(server.number, server.process.node().core_state().entered, client, read->nonce);
         }
         if (options_.observer != nullptr) {
-            server.record.traffic[replica::summarize(*decoded).kind].add({1, frame->size()});
+            server.record.traffic[client_summary_of(*decoded).kind].add({1, frame->size()});
         }
         server.cpu.charge_message(frame->size());
         const std::uint64_t before = signatures_.verifications();
@@ -533,7 +535,7 @@ void World::client_send(Host& from, replica::LinkId link, const wire::ReplicaMes
     if (options_.observer != nullptr) {
         observe_cost(from, frame->size());
         if (!std::holds_alternative<wire::Welcome>(message)) {
-            from.record.traffic[replica::summarize(message).kind].add({1, frame->size()});
+            from.record.traffic[client_summary_of(message).kind].add({1, frame->size()});
         }
     }
     const auto deliver = [this, index, client, link, frame, id](const Arrival& arrival) {

@@ -10,6 +10,7 @@
 #include "base/files.h"
 #include "base/safe_text.h"
 #include "sim/cue.h"
+#include "wire/codec.h"
 
 namespace loyal::sim {
 namespace {
@@ -29,6 +30,12 @@ std::string process_name(std::uint16_t party) {
 
 std::string json_string(const std::string& text) {
     return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+std::size_t encoded_size(const MessageSeen& seen) {
+    return seen.peer != nullptr       ? wire::encode(*seen.peer).size()
+           : seen.response != nullptr ? wire::encode(*seen.response).size()
+                                      : wire::encode(*seen.request).size();
 }
 
 }  // namespace
@@ -59,8 +66,8 @@ void MessageLog::sent(TimeUs now, const MessageSeen& seen) {
     }
     VectorClock& clock = clocks_[seen.from];
     ++clock[seen.from];
-    const InFlight& message =
-        in_flight_[seen.id] = {seen.from, seen.to, ++count_, seen.summary, {clock.begin(), clock.end()}};
+    const InFlight& message = in_flight_[seen.id] = {seen.from,          seen.to,      ++count_,
+                                                     encoded_size(seen), seen.summary, {clock.begin(), clock.end()}};
     write_event(now, message, true);
 }
 
@@ -95,10 +102,10 @@ void MessageLog::write_event(TimeUs now, const InFlight& message, bool is_send) 
     }
     if (json_.stream.is_open()) {
         write(json_, fmt::format(R"({{"event":"{}","time_us":{},"message":{},"from":"{}","to":"{}","kind":"{}",)"
-                                 R"("view":{},"height":{},"detail":{},"content":{},"clock":{{{}}}}})"
+                                 R"("view":{},"height":{},"bytes":{},"detail":{},"content":{},"clock":{{{}}}}})"
                                  "\n",
                                  event, now, message.number, from, to, summary.kind, summary.view, summary.height,
-                                 json_string(summary.detail), json_string(summary.excerpt), clock));
+                                 message.bytes, json_string(summary.detail), json_string(summary.excerpt), clock));
     }
     if (shiviz_.stream.is_open()) {
         std::string text = fmt::format("{} {} #{} {} {}", event, summary.kind, message.number, is_send ? "to" : "from",

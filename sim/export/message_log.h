@@ -28,7 +28,7 @@ class MessageLog final : public Observer {
     using VectorClock = std::map<std::uint16_t, std::uint64_t>;  // By the numbers of cue.h.
     struct InFlight {
         std::uint16_t from = 0, to = 0;
-        std::uint64_t number = 0;
+        std::uint64_t number = 0, bytes = 0;
         replica::MessageSummary summary;
         std::vector<std::pair<std::uint16_t, std::uint64_t>> clock;  // The sender's.
     };
