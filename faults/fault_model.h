@@ -5,6 +5,7 @@
 // A model is not thread-safe; only the node calls it.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -47,6 +48,9 @@ struct FaultContext {
     std::optional<ByteView> script = {};
     // The time after which the cluster ends a view for a recovering replica (protocol rule A4).
     std::uint64_t recovery_rotation_ms = 10'000;
+    // If set, starts a timer that is exact, unlike tick(), and returns its deadline in a unit of the owner's choice.
+    // The owner then passes that deadline to FaultModel::timer_expired().
+    std::function<std::uint64_t(std::uint64_t delay_ms)> start_timer = {};
 };
 
 struct PeerSend {
@@ -97,6 +101,8 @@ class FaultModel {
 
     // ---- Timer. tick() is called periodically with the time of a monotonic clock.
     [[nodiscard]] virtual TraitorActions tick(std::uint64_t /*now_ms*/) { return {}; }
+    // Returns the messages that were held until this deadline of FaultContext::start_timer, or an earlier one.
+    [[nodiscard]] virtual std::vector<PeerSend> timer_expired(std::uint64_t /*deadline*/) { return {}; }
 
     // ---- Restart. recovered() may modify the state read from the log before the consensus core receives it.
     virtual void recovered(consensus::Recovered&) {}

@@ -81,6 +81,13 @@ class Chain final : public FaultModel {
         }
         return all;
     }
+    [[nodiscard]] std::vector<PeerSend> timer_expired(std::uint64_t deadline) override {
+        std::vector<PeerSend> all;
+        for (std::size_t i = 0; i < links_.size(); ++i) {
+            append(all, pass(i + 1, links_[i]->timer_expired(deadline)));
+        }
+        return all;
+    }
     void recovered(consensus::Recovered& recovered) override {
         for (const auto& link : links_) {
             link->recovered(recovered);

@@ -177,6 +177,13 @@ std::unique_ptr<faults::FaultModel> SimReplica::make_fault() {
                                  context_.scenario.mutation_script,
                                  context_.scenario.core.recovery_rotation_ms};
     context.accomplices.erase(id_);
+    context.start_timer = [this](std::uint64_t delay_ms) {
+        const TimeUs deadline = context_.scheduler.now() + delay_ms * ms;
+        const Job expire = [this, deadline] { node_->fault_timer_expired(deadline); };
+        // The inbox would add its own random delay.
+        after(delay_ms * ms, [this, expire] { paused() ? post(expire) : run_step(expire); });
+        return deadline;
+    };
     auto made = faults::make_fault(configured_fault_.value_or(faults::Mend{}), context);
     LOYAL_ASSERT(made.has_value(), "the scenario's Byzantine behavior must be valid");
     if (*made == nullptr || !context_.counts_actions) {

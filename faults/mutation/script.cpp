@@ -117,13 +117,17 @@ class Script final : public FaultModel {
     [[nodiscard]] TraitorActions tick(std::uint64_t now_ms) override {
         first_tick_ms_ = first_tick_ms_.value_or(now_ms);
         age_ms_ = now_ms - *first_tick_ms_;
-        TraitorActions actions;
-        while (!waiting_.empty() && waiting_.begin()->first <= age_ms_) {
+        return {context_.start_timer ? std::vector<PeerSend>() : timer_expired(age_ms_), {}};
+    }
+
+    [[nodiscard]] std::vector<PeerSend> timer_expired(std::uint64_t deadline) override {
+        std::vector<PeerSend> sends;
+        while (!waiting_.empty() && waiting_.begin()->first <= deadline) {
             Waiting due = std::move(waiting_.extract(waiting_.begin()).mapped());
             waiting_bytes_ -= due.bytes;
-            actions.sends.push_back(std::move(due.send));
+            sends.push_back(std::move(due.send));
         }
-        return actions;
+        return sends;
     }
 
  private:
@@ -190,7 +194,8 @@ class Script final : public FaultModel {
         const std::size_t bytes = wire::encode(send.message).size();
         if (waiting_.size() < script_waiting_max && waiting_bytes_ + bytes <= script_waiting_bytes_max) {
             waiting_bytes_ += bytes;
-            waiting_.emplace(age_ms_ + delay_ms, Waiting{std::move(send), bytes});
+            waiting_.emplace(context_.start_timer ? context_.start_timer(delay_ms) : age_ms_ + delay_ms,
+                             Waiting{std::move(send), bytes});
         }
     }
 
@@ -200,7 +205,7 @@ class Script final : public FaultModel {
     // Time counts from the first tick, because a message may be delayed before that tick reveals the clock.
     std::optional<std::uint64_t> first_tick_ms_;
     std::uint64_t age_ms_ = 0;
-    std::multimap<std::uint64_t, Waiting> waiting_;  // By the age at which each is due.
+    std::multimap<std::uint64_t, Waiting> waiting_;  // By deadline, which without a timer is an age.
     std::size_t waiting_bytes_ = 0;
 };
 

@@ -130,6 +130,12 @@ faults::TraitorActions ActionRecorder::tick(std::uint64_t now_ms) {
     return actions;
 }
 
+std::vector<faults::PeerSend> ActionRecorder::timer_expired(std::uint64_t deadline) {
+    std::vector<faults::PeerSend> outputs = model_->timer_expired(deadline);
+    compare(nullptr, outputs);
+    return outputs;
+}
+
 void ActionRecorder::compare(const faults::PeerSend* input, const std::vector<faults::PeerSend>& outputs) {
     const std::size_t input_hash = input == nullptr ? 0 : encoded_hash(input->message);
     const faults::PeerSend* missing = input;  // Null once an output accounts for the input.

@@ -37,6 +37,7 @@ class ActionRecorder final : public faults::FaultModel {
     [[nodiscard]] std::uint64_t wall_ms(std::uint64_t now) override;
     void executed(kvstore::ExecutedBlock& block) override;
     [[nodiscard]] faults::TraitorActions tick(std::uint64_t now_ms) override;
+    [[nodiscard]] std::vector<faults::PeerSend> timer_expired(std::uint64_t deadline) override;
     void recovered(consensus::Recovered& recovered) override;
 
     // Returns the number of actions so far, which is the sum of the counts in json().

@@ -163,6 +163,12 @@ class Node {
     // ---- Methods that inject Byzantine behavior in experiments
     // Sets the Byzantine behavior to inject for an experiment. Null makes the replica behave honestly.
     void set_fault(std::unique_ptr<faults::FaultModel> fault) { fault_ = std::move(fault); }
+    // Sends the messages that the behavior has held until this deadline (see FaultContext::start_timer).
+    void fault_timer_expired(std::uint64_t deadline) {
+        if (fault_) {
+            peers_.send_lies(fault_->timer_expired(deadline));
+        }
+    }
     [[nodiscard]] bool is_faulty() const { return fault_ != nullptr; }
     [[nodiscard]] std::string fault() const { return fault_ ? fault_->name() : std::string("none"); }
     // Returns the page of epoch-change certificates ("handovers") to send to a requester. This is `page` itself, unless
