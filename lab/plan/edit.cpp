@@ -317,12 +317,28 @@ Result<std::string> edited(std::string_view text, const Edit& edit) {
     }
     if (edit.open_ended) {
         remove_narration(root);
-        root.insert_or_assign("expect", toml::table{{"live", "either"}, {"beyond_model", true}});
+        root.insert_or_assign("expect",
+                              toml::table{{"live", "either"}, {"beyond_model", true}, {"traitors_act", false}});
     }
     if (root.contains("traitors")) {
         TRY(add_traitors(root));
     }
     return file_text(root);
+}
+
+std::string with_seed(std::string text, std::uint64_t seed) {
+    const std::string line = seed <= INT64_MAX ? fmt::format("seed = {}\n", seed)
+                                               : fmt::format("# --seed {} is too large for TOML.\n", seed);
+    const toml::table root = toml::parse(text);
+    const toml::node* old = root.get("seed");
+    std::size_t begin = text.starts_with("\xEF\xBB\xBF") ? 3 : 0;  // A byte order mark must stay first.
+    if (old == nullptr) {
+        return text.insert(begin, line);
+    }
+    for (auto number = old->source().begin.line; number > 1; --number) {
+        begin = text.find('\n', begin) + 1;
+    }
+    return text.replace(begin, std::min(text.find('\n', begin), text.size()) + 1 - begin, line);
 }
 
 }  // namespace loyal::lab

@@ -52,5 +52,7 @@ struct Edit {
 // Returns `text` with the edit applied. `text` must be a valid scenario. The result may be invalid, so check it with
 // parse_scenario().
 [[nodiscard]] Result<std::string> edited(std::string_view text, const Edit& edit);
+// Returns `text`, which must be a valid scenario, with this seed. Unlike edited(), it keeps comments and variants.
+[[nodiscard]] std::string with_seed(std::string text, std::uint64_t seed);
 
 }  // namespace loyal::lab

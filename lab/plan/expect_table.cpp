@@ -32,8 +32,8 @@ void read_bounds(TomlFields& fields, Expectation& expect, std::optional<Error>& 
 
 void read_expectation(const toml::table& table, Scenario& scenario, std::optional<Error>& error) {
     Expectation& expect = scenario.expect;
-    TomlFields::Names names = {"violated", "live",    "stalls",       "recovery_max_s",
-                               "evidence", "against", "beyond_model", "text"};
+    TomlFields::Names names = {"violated",     "live",         "stalls", "recovery_max_s", "evidence", "against",
+                               "beyond_model", "traitors_act", "text"};
     names.insert(names.end(), measure_names.begin(), measure_names.end());
     TomlFields fields(table, "[expect]", error, names);
     read_bounds(fields, expect, error);
@@ -76,6 +76,7 @@ void read_expectation(const toml::table& table, Scenario& scenario, std::optiona
         }
     }
     expect.beyond_model = fields.flag("beyond_model", false);
+    expect.traitors_act = fields.flag("traitors_act", expect.traitors_act);
     expect.text = fields.text("text", "");
     const std::vector<std::uint16_t> traitors = scenario.traitors();
     for (const std::uint16_t id : expect.against) {

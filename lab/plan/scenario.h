@@ -195,6 +195,7 @@ struct Expectation {
     std::vector<Bound> bounds;
     // True if the scenario deliberately has more Byzantine replicas than the cluster tolerates.
     bool beyond_model = false;
+    bool traitors_act = true;  // If true, each Byzantine replica must deviate from the protocol at least once.
     std::string text;  // Description of the expectation. It is generated from the other fields if the file has none.
 };
 
