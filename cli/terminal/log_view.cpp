@@ -1,4 +1,4 @@
-#include "cli/cluster/log_view.h"
+#include "cli/terminal/log_view.h"
 
 #include <fcntl.h>
 #include <sys/inotify.h>
