@@ -7,8 +7,10 @@ loyal_library(loyal_config COLD
     PRIVATE tomlplusplus::tomlplusplus fmt::fmt Threads::Threads)
 
 if(LOYAL_PROGRAMS)
-    # loyal_local: reads a replica's per-host settings file, NAME.local.toml, and starts and stops local replicas.
-    loyal_library(loyal_local COLD SOURCES local.cpp processes.cpp cluster_directory.cpp
+    # loyal_local: reads a replica's per-host settings file, NAME.local.toml, and starts and stops replicas, on this
+    # machine or over SSH.
+    loyal_library(loyal_local COLD
+        SOURCES local.cpp processes.cpp cluster_directory.cpp remote_replica.cpp ssh_layout.cpp ssh_shell.cpp
         PUBLIC loyal_config PRIVATE tomlplusplus::tomlplusplus fmt::fmt)
 
     # loyal_gateway_users: reads the gateway's file of etcd users.
