@@ -1,5 +1,5 @@
-// `loyal cluster` (init, up, down, reset, wipe, logs): creates, starts, stops and deletes a cluster on this machine,
-// and shows replica logs.
+// `loyal cluster` (init, up, down, reset, wipe, logs): creates, starts, stops and deletes a cluster on this machine or
+// over SSH, and shows replica logs.
 #include <unistd.h>
 
 #include <algorithm>
@@ -17,6 +17,7 @@
 #include "cli/cluster/init_options.h"
 #include "cli/cluster/replica_control.h"
 #include "cli/cluster/restore_check_command.h"
+#include "cli/cluster/ssh_cluster.h"
 #include "cli/command.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/log_view.h"
@@ -36,6 +37,7 @@ constexpr std::uint64_t down_grace_ms = 10'000;
 struct ClusterArguments {
     std::string directory;
     InitArguments init;
+    SshArguments ssh;
     std::vector<std::uint16_t> only;
     bool gateway = false;
     GatewayArguments gateway_settings;
@@ -198,6 +200,70 @@ Answer<config::Cluster> load_or_create(const Globals& globals, ClusterArguments&
     return cluster;
 }
 
+Answer<void> wipe_directory(const config::Cluster& cluster, bool keep_keys) {
+    TRY(delete_cluster(cluster, keep_keys));
+    (void)::unlink(config::ssh_layout_path(cluster.directory).c_str());
+    (void)::rmdir(cluster.directory.c_str());  // if it is empty
+    return {};
+}
+
+Answer<UpResult> start_replicas(const config::Cluster& cluster, const Globals& globals,
+                                const std::vector<MemberNumber>& only) {
+    const auto layout = TRY(ssh_layout_of(cluster));
+    return layout ? bring_up_on_hosts(cluster, *layout, globals, only) : bring_up(cluster, globals, only);
+}
+
+using StartedCluster = std::pair<config::Cluster, UpResult>;
+
+Answer<StartedCluster> start_cluster(const Globals& globals, ClusterArguments& arguments) {
+    config::Cluster cluster = TRY(load_or_create(globals, arguments));
+    (void)catch_interrupt(SecondInterrupt::ends_program);
+    UpResult result = TRY(start_replicas(cluster, globals, numbers_of(arguments.only)));
+    return StartedCluster{std::move(cluster), std::move(result)};
+}
+
+// Handles `up --ssh`. A new cluster that fails to start is deleted, so that the command can be repeated with other
+// hosts.
+Answer<StartedCluster> start_cluster_over_ssh(const Globals& globals, ClusterArguments& arguments) {
+    const fs::path directory = cluster_directory_of(globals, arguments.directory);
+    config::InitOptions& options = arguments.init.options;
+    if (options.base_port == 0) {
+        return refuse_input("--base-port 0 finds free ports only on this machine; with --ssh, give a port");
+    }
+    const config::SshLayout layout =
+        TRY(config::new_ssh_layout(options.hosts, arguments.ssh.directory.value_or(".")).map_error(failure_of));
+    options.hosts = TRY(config::addresses_of_hosts(layout).map_error(failure_of));
+    options.replicas = arguments.init.has("--replicas") ? options.replicas : options.hosts.size();
+    std::error_code ignored;
+    if (fs::exists(file_of(directory), ignored)) {
+        const auto known = TRY(load_cluster_of(directory).and_then(ssh_layout_of));
+        if (!known || known->hosts != layout.hosts || (arguments.ssh.directory && known->parent != layout.parent)) {
+            return refuse(Exit::usage, "conflict",
+                          fmt::format("{0} already holds a cluster that was created {1}; choose another directory, or "
+                                      "delete the cluster with `loyal cluster wipe {0}`",
+                                      directory.string(), known ? "with other --hosts or --ssh-dir" : "without --ssh"));
+        }
+        return start_cluster(globals, arguments);
+    }
+    if (fs::exists(config::ssh_layout_path(directory), ignored)) {
+        return refuse(Exit::usage, "conflict",
+                      fmt::format("{} lists the hosts of an earlier cluster; remove its replicas there, and then the "
+                                  "file",
+                                  config::ssh_layout_path(directory).string()));
+    }
+    const bool had_keys = fs::exists(directory / "keys", ignored);
+    (void)catch_interrupt(SecondInterrupt::ends_program);
+    config::Cluster cluster = TRY(create(directory, arguments.init));
+    Answer<UpResult> result = config::save_ssh_layout(cluster.directory, layout).map_error(failure_of).and_then([&] {
+        return bring_up_on_hosts(cluster, layout, globals, numbers_of(arguments.only));
+    });
+    if (!result) {
+        (void)wipe_directory(cluster, had_keys);
+        return tl::unexpected(std::move(result.error()));
+    }
+    return StartedCluster{std::move(cluster), std::move(*result)};
+}
+
 // Prints why replicas failed to start, and returns the exit status of the command that started them.
 Answer<Exit> report_start(const Globals& globals, const UpResult& result) {
     for (const std::string& death : result.deaths) {
@@ -229,10 +295,9 @@ Answer<Exit> up(const Globals& globals, ClusterArguments& arguments) {
     if (arguments.gateway && globals.raw_values) {
         return refuse_input("--gateway cannot be combined with --raw-values; run `loyal-gateway --raw-values` instead");
     }
-    const config::Cluster cluster = TRY(load_or_create(globals, arguments));
-    const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
-    const UpResult result = TRY(bring_up(cluster, globals, numbers_of(arguments.only)));
-    if (interrupted) {
+    const auto [cluster, result] =
+        TRY(arguments.ssh.enabled ? start_cluster_over_ssh(globals, arguments) : start_cluster(globals, arguments));
+    if (interrupt_signal() != 0) {
         print_lines(globals, result.replicas, std::nullopt, Json{{"serving", result.serving}});
         return refuse_interrupted("interrupted; the replicas keep running until you run `loyal cluster down " +
                                   shell_quoted(cluster.directory.string()) + "`");
@@ -257,8 +322,11 @@ Answer<Exit> down(const Globals& globals, const ClusterArguments& arguments) {
     const config::Cluster cluster = TRY(load_cluster_of(cluster_directory_of(globals, arguments.directory)));
     const Answer<std::optional<GatewayLine>> gateway =
         arguments.only.empty() ? bring_gateway_down(cluster) : std::optional<GatewayLine>();
+    const auto layout = TRY(ssh_layout_of(cluster));
+    const std::vector<MemberNumber> only = numbers_of(arguments.only);
+    const std::uint64_t grace_ms = globals.timeout_or(down_grace_ms);
     const std::vector<ReplicaLine> lines =
-        TRY(bring_down(cluster, numbers_of(arguments.only), globals.timeout_or(down_grace_ms)));
+        TRY(layout ? bring_down_on_hosts(cluster, *layout, only, grace_ms) : bring_down(cluster, only, grace_ms));
     print_lines(globals, lines, gateway.value_or(std::nullopt), Json::object());
     std::string left = gateway ? "" : gateway.error().message;
     for (const ReplicaLine& line : lines) {
@@ -291,7 +359,7 @@ Answer<Exit> reset_cluster(Globals globals, const ClusterArguments& arguments) {
                           cluster.cluster_id.hex()));
     }
     globals.key = cluster.client_key_path("default");  // The selected key may belong to the old cluster.
-    const UpResult result = TRY(bring_up(cluster, globals, {}));
+    const UpResult result = TRY(start_replicas(cluster, globals, {}));
     print_lines(globals, result.replicas, std::nullopt,
                 Json{{"cluster_id", cluster.cluster_id.hex()},
                      {"old_cluster_id", old.cluster_id.hex()},
@@ -304,8 +372,10 @@ Answer<Exit> wipe(const Globals& globals, const ClusterArguments& arguments) {
     if (!arguments.yes && !(input_is_terminal() && confirmed(cluster.directory, "wipe"))) {
         return refuse_input("nothing was wiped: confirm with --yes, or by typing \"wipe\" at the prompt on a terminal");
     }
-    TRY(delete_cluster(cluster, arguments.keep_keys));
-    (void)::rmdir(cluster.directory.c_str());  // if it is empty
+    if (const auto layout = TRY(ssh_layout_of(cluster))) {
+        TRY(remove_from_hosts(cluster, *layout));
+    }
+    TRY(wipe_directory(cluster, arguments.keep_keys));
     if (globals.format == OutputFormat::json) {
         print_json(Json{{"wiped", cluster.directory.string()}, {"keys_kept", arguments.keep_keys}});
     } else {
@@ -334,6 +404,9 @@ Answer<Exit> logs(const Globals& globals, const LogArguments& arguments) {
         return refuse_input(fmt::format("\"{}\" is not a replica of this cluster; the replica IDs are {}", number,
                                         span_of(numbers_of(cluster))));
     }
+    if (const auto layout = TRY(ssh_layout_of(cluster))) {
+        return show_log_on_host(cluster, *layout, replica->entry.number(), arguments.lines, arguments.follow);
+    }
     const fs::path& path = replica->log;
     std::error_code ignored;
     if (!fs::exists(path, ignored)) {
@@ -357,8 +430,9 @@ void add_reset(CLI::App& group, CommandContext& context) {
     auto arguments = std::make_shared<ClusterArguments>();
     CLI::App* command =
         add_command(group, "reset",
-                    "Replace a local cluster with an empty one, and start it\n"
-                    "The cluster must allow experiments. The new cluster has a new ID and keys, and the settings and "
+                    "Replace a cluster with an empty one, and start it\n"
+                    "The cluster must allow experiments, and be local or created with --ssh. The new cluster has a new "
+                    "ID and keys, and the settings and "
                     "ports in cluster.toml. All data, evidence, injected faults and membership changes are lost",
                     "loyal cluster reset\n  loyal cluster reset ./lab-cluster --yes");
     add_directory(command, arguments->directory);
@@ -370,7 +444,7 @@ void add_only(CLI::App* command, ClusterArguments& arguments) {
     command
         ->add_option("--only", arguments.only,
                      "Act only on the replicas with these comma-separated IDs, such as 0,2 (default: all replicas on "
-                     "this machine)")
+                     "this machine, or on the hosts of --ssh)")
         ->delimiter(',')
         ->allow_extra_args(false);
 }
@@ -399,11 +473,11 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
     auto up_arguments = std::make_shared<ClusterArguments>();
     CLI::App* up_command =
         add_command(*group, "up",
-                    "Start the replicas on this machine\n"
+                    "Start the replicas on this machine, or on others over SSH\n"
                     "It waits until a quorum is serving requests (--timeout, default 30s). If the cluster does not "
                     "exist and a creation option such as --replicas is given, it creates the cluster first",
                     "loyal cluster up ./loyal-cluster\n  loyal cluster up ./loyal-cluster --only 0,2\n"
-                    "  loyal cluster up ./new --replicas 7");
+                    "  loyal cluster up ./new --replicas 7\n  loyal cluster up ./remote --hosts a,b,c,d --ssh");
     add_directory(up_command, up_arguments->directory);
     add_only(up_command, *up_arguments);
     CLI::Option* gateway =
@@ -418,6 +492,9 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
                      "root, or `all` (default: the value of LOYAL_ALLOW_ACCOUNTS)")
         ->needs(gateway);
     add_init_options(up_command, up_arguments->init);
+    add_ssh_options(up_command, up_arguments->ssh,
+                    "Create a cluster with one replica on each of --hosts, which may be USER@HOST or aliases of ssh. "
+                    "Each host gets loyald and its own key. Later `loyal cluster` commands act on the same hosts");
     when_chosen(up_command, context, [&context, up_arguments] { return up(context.globals, *up_arguments); });
 
     add_status_command(*group, context);
@@ -426,7 +503,7 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
     auto down_arguments = std::make_shared<ClusterArguments>();
     CLI::App* down_command =
         add_command(*group, "down",
-                    "Stop the replicas on this machine gracefully\n"
+                    "Stop the replicas gracefully, here or over SSH\n"
                     "It stops the gateway too, unless --only is given. Replicas still running "
                     "after --timeout (default 10s) are killed. It exits with 7 and names any process that it cannot "
                     "stop, such as one that `loyal cluster up` did not start",
@@ -440,7 +517,8 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
     auto wipe_arguments = std::make_shared<ClusterArguments>();
     CLI::App* wipe_command = add_command(*group, "wipe",
                                          "Permanently delete a stopped cluster\n"
-                                         "That includes its data, its keys and cluster.toml",
+                                         "That includes its data, its keys and cluster.toml. A cluster that was "
+                                         "created with --ssh is also stopped, and deleted on its hosts",
                                          "loyal cluster wipe ./loyal-cluster --yes");
     add_directory(wipe_command, wipe_arguments->directory);
     add_skip_confirmation(wipe_command, *wipe_arguments);

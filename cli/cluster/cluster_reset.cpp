@@ -7,6 +7,7 @@
 #include "base/signals.h"
 #include "cli/cluster/cluster_removal.h"
 #include "cli/cluster/replica_control.h"
+#include "cli/cluster/ssh_cluster.h"
 #include "config/data_directory.h"
 #include "config/processes.h"
 #include "config/recreate.h"
@@ -91,6 +92,9 @@ Answer<config::Cluster> load_resettable_cluster(const fs::path& path) {
             Exit::not_allowed, "experiments_off",
             fmt::format("the cluster was not reset, because it does not allow experiments; {}", wipe_instead));
     }
+    if (TRY(ssh_layout_of(cluster))) {
+        return cluster;
+    }
     for (const config::ReplicaEntry& founder : cluster.founded().replicas) {
         config::DirectoryReplica replica = config::in_directory(cluster, founder);
         replica.standing = config::DirectoryReplica::Standing::gone;  // It may have moved, or erased its key.
@@ -107,7 +111,11 @@ Answer<config::Cluster> replace_cluster(const config::Cluster& old) {
     if (config::find_gateway(old)) {
         print_error("note: stopping the gateway; start it again with `loyal cluster up --gateway`\n");
     }
-    TRY(bring_down(old, {}, 0));
+    if (const auto layout = TRY(ssh_layout_of(old))) {
+        TRY(remove_from_hosts(old, *layout));
+    } else {
+        TRY(bring_down(old, {}, 0));
+    }
     // Signals are deferred while the settings exist only in memory.
     const BlockedSignals blocked;
     return delete_and_recreate(old);

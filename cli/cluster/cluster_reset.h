@@ -9,7 +9,8 @@
 
 namespace loyal::cli {
 
-// Loads the cluster at `path`. Fails unless it allows experiments, and runs entirely from its own directory.
+// Loads the cluster at `path`. Fails unless it allows experiments, and runs entirely from its own directory or was
+// created with --ssh.
 [[nodiscard]] Answer<config::Cluster> load_resettable_cluster(const std::filesystem::path& path);
 // Kills the processes of `old` and deletes its files. Returns the new cluster, which is not running yet.
 [[nodiscard]] Answer<config::Cluster> replace_cluster(const config::Cluster& old);

@@ -157,6 +157,16 @@ void add_init_options(CLI::App* command, InitArguments& init) {
     init.given.insert(init.given.end(), rules.begin(), rules.end());
 }
 
+CLI::Option* add_ssh_options(CLI::App* command, SshArguments& arguments, const std::string& help) {
+    CLI::Option* ssh = command->add_flag("--ssh", arguments.enabled, help)->needs("--hosts");
+    command
+        ->add_option("--ssh-dir", arguments.directory,
+                     "Existing directory on a local disk of every host, in which its replica gets a subdirectory "
+                     "(default: the home directory)")
+        ->needs(ssh);
+    return ssh;
+}
+
 void add_policy_options(CLI::App* command, PolicyArguments& arguments) {
     CLI::Option* governed = command->add_flag(
         "--governed", arguments.governed,

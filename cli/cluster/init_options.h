@@ -49,6 +49,13 @@ CLI::Option* add_fewer_faults(CLI::App* command, bool& fewer_faults);
 [[nodiscard]] Result<void> check_tolerates_a_fault(consensus::FaultModel model, std::size_t replicas,
                                                    bool fewer_faults);
 
+struct SshArguments {
+    bool enabled = false;
+    std::optional<std::string> directory;
+};
+// Adds --ssh and --ssh-dir to a command that has the option --hosts. Returns --ssh.
+CLI::Option* add_ssh_options(CLI::App* command, SshArguments& arguments, const std::string& help);
+
 struct PolicyArguments {
     bool governed = false;
     std::vector<std::string> settings;

@@ -20,6 +20,7 @@
 #include "cli/terminal/replica_numbers.h"
 #include "config/birth.h"
 #include "config/processes.h"
+#include "config/remote_replica.h"
 #include "consensus/membership.h"
 #include "crypto/identity.h"
 #include "health/reported_status.h"
@@ -40,21 +41,6 @@ constexpr std::chrono::seconds connections_wait{2};
 
 using DirectoryReplicas = std::vector<config::DirectoryReplica>;
 using DirectoryStanding = config::DirectoryReplica::Standing;
-
-// Returns the replicas selected by --only. An ID selects every past, current and future member with that ID.
-Answer<DirectoryReplicas> chosen(const config::Cluster& cluster, const std::vector<MemberNumber>& only) {
-    DirectoryReplicas all = config::replicas_of_directory(cluster);
-    for (const MemberNumber id : only) {
-        if (std::none_of(all.begin(), all.end(), [id](const auto& each) { return each.entry.id == id; })) {
-            return refuse_input(fmt::format("--only: there is no replica {}; the replica IDs are {}", id,
-                                            span_of(numbers_of(cluster))));
-        }
-    }
-    std::erase_if(all, [&only](const auto& each) {
-        return !only.empty() && std::find(only.begin(), only.end(), each.entry.id) == only.end();
-    });
-    return all;
-}
 
 bool may_run(const config::DirectoryReplica& replica, bool is_selected) {
     std::error_code ignored;
@@ -90,6 +76,7 @@ class Starting {
     Starting(const config::Cluster& cluster, const Globals& globals) : cluster_(cluster), globals_(globals) {}
 
     Answer<void> start(const DirectoryReplicas& wanted);
+    void watch(const config::RemoteReplica& remote);
     // Waits until a quorum is serving and every replica has responded or exited, or until the timeout. Then waits
     // briefly until the members are all connected to each other, because only then can any one of them fail.
     Answer<void> wait();
@@ -98,16 +85,20 @@ class Starting {
  private:
     struct Replica {
         config::DirectoryReplica files;
-        ProcessHandle process;
+        std::optional<ProcessHandle> process;  // Empty if the replica runs on another machine.
         bool ours = false;  // True if this process started the replica and can therefore read its exit code.
         bool dead = false;
         std::string role;  // Empty until the replica has responded or exited.
         // The number of other members that this member last reported being connected to.
         std::optional<std::uint64_t> connections = {};
         bool stopped_for_good = false;
+        const config::RemoteReplica* remote = nullptr;
+        std::optional<pid_t> remote_pid = {};
     };
 
-    void look_for_deaths();
+    // Returns nullopt while the replica is running.
+    static Answer<std::optional<config::ProcessExit>> exit_of(Replica& replica);
+    Answer<void> look_for_deaths();
     void pause() const;
     void request_status(client::Client& client);
     [[nodiscard]] bool all_settled() const;
@@ -133,15 +124,35 @@ Answer<void> Starting::start(const DirectoryReplicas& wanted) {
     return {};
 }
 
-void Starting::look_for_deaths() {
+void Starting::watch(const config::RemoteReplica& remote) {
+    replicas_.push_back({config::in_directory(cluster_, *cluster_.replica(remote.id())), {}, false, false, ""});
+    replicas_.back().remote = &remote;
+}
+
+Answer<std::optional<config::ProcessExit>> Starting::exit_of(Replica& replica) {
+    if (replica.remote != nullptr) {
+        const config::RemoteProcess process = TRY(replica.remote->process().map_error(failure_of));
+        replica.remote_pid = process.pid;
+        return process.pid ? std::nullopt : std::optional(process.exit);
+    }
+    if (!replica.process->wait_for_end(0)) {
+        return std::nullopt;
+    }
+    config::remove_pid_file(replica.files);
+    return replica.ours ? replica.process->reap() : config::ProcessExit{std::nullopt, "exit status unknown"};
+}
+
+Answer<void> Starting::look_for_deaths() {
     for (Replica& replica : replicas_) {
-        if (replica.dead || !replica.process.wait_for_end(0)) {
+        if (replica.dead) {
+            continue;
+        }
+        const std::optional<config::ProcessExit> exit = TRY(exit_of(replica));
+        if (!exit) {
             continue;
         }
         replica.dead = true;
-        const auto [code, how] =
-            replica.ours ? replica.process.reap() : config::ProcessExit{std::nullopt, "exit status unknown"};
-        config::remove_pid_file(replica.files);
+        const auto& [code, how] = *exit;
         if (code == static_cast<int>(FatalCode::retired) || replica.files.standing == DirectoryStanding::leaver) {
             replica.role = "retired";
             continue;
@@ -155,21 +166,25 @@ void Starting::look_for_deaths() {
                 replica.files.entry.id));
             continue;
         }
-        std::string text = fmt::format("replica {} died while starting ({}); last lines of {}:\n",
-                                       replica.files.entry.id, how, replica.files.log.string());
-        for (const std::string& line : config::last_lines(replica.files.log, last_words)) {
+        const config::RemoteReplica* remote = replica.remote;
+        std::string text =
+            fmt::format("replica {} died while starting ({}); last lines of {}:\n", replica.files.entry.id, how,
+                        remote != nullptr ? "its log on host " + remote->host() : replica.files.log.string());
+        for (const std::string& line : remote != nullptr ? remote->last_log_lines(last_words)
+                                                         : config::last_lines(replica.files.log, last_words)) {
             text += "  " + line + "\n";
         }
         result_.deaths.push_back(text);
     }
+    return {};
 }
 
 // Sleeps for 20 ms, or until a replica exits.
 void Starting::pause() const {
     std::vector<pollfd> entries;
     for (const Replica& replica : replicas_) {
-        if (!replica.dead) {
-            entries.push_back({replica.process.fd(), POLLIN, 0});
+        if (!replica.dead && replica.process) {
+            entries.push_back({replica.process->fd(), POLLIN, 0});
         }
     }
     (void)::poll(entries.data(), entries.size(), 20);
@@ -230,7 +245,7 @@ Answer<void> Starting::wait() {
         const auto deadline = Clock::now() + std::chrono::seconds(2);
         while (Clock::now() < deadline && living() > 0) {
             pause();
-            look_for_deaths();
+            TRY(look_for_deaths());
         }
         return {};
     }
@@ -244,7 +259,7 @@ Answer<void> Starting::wait() {
 
     auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms);
     while (Clock::now() < deadline && interrupt_signal() == 0) {
-        look_for_deaths();
+        TRY(look_for_deaths());
         if (!result_.serving && answer.valid() &&
             answer.wait_for(std::chrono::seconds(0)) == std::future_status::ready) {
             const client::ReadResult got = answer.get();
@@ -258,7 +273,10 @@ Answer<void> Starting::wait() {
         }
         request_status(**client);
         pause();
-        look_for_deaths();
+        TRY(look_for_deaths());
+        if (replicas_.front().remote != nullptr && living() < std::min(quorum, replicas_.size())) {
+            break;
+        }
         const bool enough = result_.serving || !result_.quorum_possible;
         if (enough && all_settled()) {
             if (all_connected()) {
@@ -280,7 +298,7 @@ UpResult Starting::take_result() {
         ReplicaLine line;
         line.entry = replica.files.entry;
         if (!replica.dead) {
-            line.pid = replica.process.pid();
+            line.pid = replica.process ? replica.process->pid() : replica.remote_pid;
         }
         line.state = replica.role.empty() ? "starting" : replica.role;
         line.stopped_for_good = replica.stopped_for_good;
@@ -343,9 +361,23 @@ std::string not_started_here(const std::string& name, std::int64_t pid) {
         name, pid);
 }
 
+Answer<DirectoryReplicas> select_replicas(const config::Cluster& cluster, const std::vector<MemberNumber>& only) {
+    DirectoryReplicas all = config::replicas_of_directory(cluster);
+    for (const MemberNumber id : only) {
+        if (std::none_of(all.begin(), all.end(), [id](const auto& each) { return each.entry.id == id; })) {
+            return refuse_input(fmt::format("--only: there is no replica {}; the replica IDs are {}", id,
+                                            span_of(numbers_of(cluster))));
+        }
+    }
+    std::erase_if(all, [&only](const auto& each) {
+        return !only.empty() && std::find(only.begin(), only.end(), each.entry.id) == only.end();
+    });
+    return all;
+}
+
 Answer<UpResult> bring_up(const config::Cluster& cluster, const Globals& globals,
                           const std::vector<MemberNumber>& only) {
-    DirectoryReplicas wanted = TRY(chosen(cluster, only));
+    DirectoryReplicas wanted = TRY(select_replicas(cluster, only));
     std::erase_if(wanted, [&only](const auto& each) { return !may_run(each, !only.empty()); });
     if (only.empty()) {
         keep_local_replicas(wanted);
@@ -366,9 +398,19 @@ Answer<UpResult> bring_up(const config::Cluster& cluster, const Globals& globals
     return starting.take_result();
 }
 
+Answer<UpResult> await_remote_replicas(const config::Cluster& cluster, const Globals& globals,
+                                       std::span<const config::RemoteReplica> replicas) {
+    Starting starting(cluster, globals);
+    for (const config::RemoteReplica& replica : replicas) {
+        starting.watch(replica);
+    }
+    TRY(starting.wait());
+    return starting.take_result();
+}
+
 Answer<std::vector<ReplicaLine>> bring_down(const config::Cluster& cluster, const std::vector<MemberNumber>& only,
                                             std::uint64_t grace_ms) {
-    DirectoryReplicas wanted = TRY(chosen(cluster, only));
+    DirectoryReplicas wanted = TRY(select_replicas(cluster, only));
     const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
     std::erase_if(wanted, [&cluster](const auto& each) {
         return each.standing > DirectoryStanding::learner && !config::find_replica(cluster, each);

@@ -4,11 +4,17 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "cli/terminal/connection.h"
 #include "cli/terminal/failure.h"
+#include "config/cluster_directory.h"
+
+namespace loyal::config {
+class RemoteReplica;
+}
 
 namespace loyal::cli {
 
@@ -33,6 +39,10 @@ struct UpResult {
     std::string why;  // The reason why the cluster is not serving requests, if known.
 };
 
+// Returns the replicas selected by --only. An ID selects every past, current and future member with that ID.
+[[nodiscard]] Answer<std::vector<config::DirectoryReplica>> select_replicas(const config::Cluster& cluster,
+                                                                            const std::vector<MemberNumber>& only);
+
 // Starts replicas on this machine and waits until the cluster serves requests. Replicas that are already running are
 // left alone.
 // `only` lists the IDs of the replicas to start. If it is empty, the function starts every replica that has an address
@@ -40,6 +50,10 @@ struct UpResult {
 // not yet erased their key and shut down permanently.
 [[nodiscard]] Answer<UpResult> bring_up(const config::Cluster& cluster, const Globals& globals,
                                         const std::vector<MemberNumber>& only);
+
+// Waits like bring_up(), for members that have been started on other machines.
+[[nodiscard]] Answer<UpResult> await_remote_replicas(const config::Cluster& cluster, const Globals& globals,
+                                                     std::span<const config::RemoteReplica> replicas);
 
 // Sends SIGTERM to the replicas whose IDs are in `only` (all replicas if it is empty) and waits for them to exit. Any
 // that are still running after `grace_ms` receive SIGKILL. A replica that `cluster up` did not start is not signaled,
