@@ -206,6 +206,9 @@ struct Finding {
 // ---- Environment
 
 std::string costs_text(const Costs& costs, std::uint64_t operations) {
+    if (costs.messages == 0) {
+        return "not measured";
+    }
     const auto each = [operations](std::uint64_t count) {
         return operations == 0 ? count_text(count)
                                : fmt::format("{} ({} per operation)", count_text(count),
