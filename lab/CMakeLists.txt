@@ -24,6 +24,7 @@ loyal_library(loyal_lab COLD
     SOURCES
         verdict/checks.cpp verdict/evaluate.cpp verdict/verdict_json.cpp
         run/answers.cpp run/cluster_service.cpp run/geography_links.cpp run/injector.cpp run/lab_cluster.cpp run/load.cpp run/lock_service.cpp
+        run/attachment.cpp run/placement.cpp run/remote_processes.cpp
         run/matrix.cpp run/naive_store.cpp run/observer.cpp run/runner.cpp run/sim_plan.cpp run/sim_runner.cpp
         run/cost_meter.cpp run/experiment.cpp run/janitor.cpp run/people.cpp run/rule_listing.cpp run/step_facts.cpp
         live/live.cpp live/real_cluster.cpp live/site.cpp live/web_server.cpp sweep/grid.cpp sweep/plot.cpp sweep/sweep.cpp sweep/tables.cpp

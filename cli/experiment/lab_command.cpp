@@ -18,6 +18,7 @@
 #include "cli/command.h"
 #include "cli/experiment/lab_commands.h"
 #include "cli/experiment/lab_text.h"
+#include "cli/experiment/placement_options.h"
 #include "cli/experiment/price_command.h"
 #include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/completed_words.h"
@@ -29,6 +30,7 @@
 #include "lab/report/report.h"
 #include "lab/run/experiment.h"
 #include "lab/run/matrix.h"
+#include "lab/run/placement.h"
 #include "lab/run/rule_listing.h"
 #include "lab/run/runner.h"
 #include "lab/verdict/evaluate.h"
@@ -47,6 +49,7 @@ struct LabRunArguments {
     std::vector<std::string> settings;
     bool simulate = false, keep = false, messages = false, shiviz = false;
     std::optional<std::uint64_t> seed;
+    PlacementArguments placement;
 };
 
 std::size_t terminal_width() {
@@ -172,6 +175,15 @@ Answer<void> check_export(const LabRunArguments& arguments, const lab::Scenario&
     return {};
 }
 
+// Nothing would clear the faults of an attached cluster if printing the progress into a closed pipe killed the lab.
+Result<lab::Run> run_variant(const lab::Scenario& variant, lab::Runner runner, const lab::RunOptions& options) {
+    std::optional<BrokenPipeAsError> survives;
+    if (options.placement != nullptr) {
+        survives.emplace();
+    }
+    return lab::run_experiment(variant, runner, options);
+}
+
 Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& arguments) {
     const auto as_input = [](const Error& error) { return input_failure_of(error); };
     const std::string text = TRY(text_to_run(arguments).map_error(as_input));
@@ -186,6 +198,12 @@ Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& argumen
     if (arguments.keep && std::ranges::count(runners, lab::Runner::processes) == 0) {
         return refuse_input("a simulated run has no cluster directory; omit --keep");
     }
+    const std::shared_ptr<lab::Placement> placement = TRY(placement_of(globals, arguments.placement));
+    // An interrupted run must finish its cleanup, so that no replica process or fault is left behind.
+    const std::atomic<bool>& stop = catch_interrupt(SecondInterrupt::is_ignored);
+    if (placement) {
+        TRY(lab::prepare_placement(*placement, variants, &stop).map_error(as_input));
+    }
     const fs::path directory = arguments.out.empty() ? fs::path("loyal-lab") / scenario.name : fs::path(arguments.out);
     TRY(make_out_directory(directory));
     const bool json = globals.format == OutputFormat::json;
@@ -193,8 +211,8 @@ Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& argumen
     lab::RunOptions options;
     options.seed = arguments.seed.value_or(scenario.seed.value_or(crypto::random_u64() & 0xFFFFFFFFU));
     options.keep = arguments.keep;
-    // An interrupted run must finish its cleanup, so that no replica process is left running.
-    options.stop = &catch_interrupt(SecondInterrupt::is_ignored);
+    options.stop = &stop;
+    options.placement = placement.get();
     options.progress = [&display](const lab::Progress& progress) { display.show(progress); };
     std::vector<lab::Run> runs;
     for (const lab::Scenario& variant : variants) {
@@ -204,7 +222,7 @@ Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& argumen
         options.messages_file = arguments.messages ? file_of(directory, "messages", "jsonl", runs.size()) : fs::path();
         options.shiviz_file = arguments.shiviz ? file_of(directory, "shiviz", "log", runs.size()) : fs::path();
         Result<lab::Run> run = *options.stop ? fail(Errc::unavailable, "stopped before the run began")
-                                             : lab::run_experiment(variant, runners[runs.size()], options);
+                                             : run_variant(variant, runners[runs.size()], options);
         display.clear();
         if (!run && runs.empty()) {
             Failure failure = input_failure_of(run.error());
@@ -353,6 +371,15 @@ void add_run(CLI::App& group, CommandContext& context) {
     run->add_flag("--shiviz", arguments->shiviz,
                   "In the simulator: write every message to shiviz.log in the output directory, for ShiViz");
     run->add_flag("--keep", arguments->keep, "Keep the temporary cluster directory after the run");
+    CLI::Option* ssh = add_host_options(run, arguments->placement);
+    CLI::Option* attach =
+        run->add_flag("--attach", arguments->placement.attach,
+                      "Run on the selected cluster (--cluster), which must be running and allow experiments. The lab "
+                      "uses the admin key, writes only under a prefix of its own, and clears its faults and keys")
+            ->excludes(ssh);
+    for (CLI::Option* option : {ssh, attach}) {
+        option->excludes("--sim", "--keep");
+    }
     when_chosen(run, context, [&context, arguments] { return run_scenario(context.globals, *arguments); });
 }
 

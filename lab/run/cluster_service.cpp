@@ -53,24 +53,24 @@ Ending ending_of(const client::ReadResult& result) {
 
 void ClusterService::get(std::size_t caller, const std::string& key, Done done) {
     kvstore::Range range;
-    range.begin = bytes_of(key);
+    range.begin = stored_key(key);
     client(caller).read(std::move(range),
                         [done = std::move(done)](const client::ReadResult& result) { done(ending_of(result)); });
 }
 
 void ClusterService::put(std::size_t caller, const std::string& key, const std::string& value, Done done) {
-    client(caller).write(kvstore::Put{bytes_of(key), bytes_of(value)},
+    client(caller).write(kvstore::Put{stored_key(key), bytes_of(value)},
                          [done = std::move(done)](const client::WriteResult& result) { done(ending_of(result)); });
 }
 
 void ClusterService::del(std::size_t caller, const std::string& key, Done done) {
-    client(caller).write(kvstore::Delete{bytes_of(key)},
+    client(caller).write(kvstore::Delete{stored_key(key)},
                          [done = std::move(done)](const client::WriteResult& result) { done(ending_of(result)); });
 }
 
 void ClusterService::cas(std::size_t caller, const std::string& key, const std::optional<std::string>& expect,
                          const std::string& value, Done done) {
-    kvstore::CompareAndSet operation{bytes_of(key), std::nullopt, bytes_of(value)};
+    kvstore::CompareAndSet operation{stored_key(key), std::nullopt, bytes_of(value)};
     if (expect) {
         operation.expect = bytes_of(*expect);
     }

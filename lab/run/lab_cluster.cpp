@@ -10,6 +10,7 @@
 
 #include "config/init.h"
 #include "crypto/identity.h"
+#include "lab/run/placement.h"
 
 namespace loyal::lab {
 
@@ -50,6 +51,10 @@ Result<void> write_settings(config::Cluster& cluster, const ClusterShape& shape)
 }  // namespace
 
 Result<std::unique_ptr<LabCluster>> LabCluster::create(const Scenario& scenario, const RunOptions& options) {
+    Placement* placement = options.placement;
+    if (placement != nullptr && placement->attached) {
+        return attach(scenario, options);
+    }
     fs::path loyald = TRY(config::find_program("loyald"));
     Result<fs::path> directory = options.directory;
     if (options.directory.empty()) {
@@ -64,6 +69,10 @@ Result<std::unique_ptr<LabCluster>> LabCluster::create(const Scenario& scenario,
     init.fault_model = scenario.cluster.fault_model;
     init.crash_mode = scenario.cluster.crash_mode;
     init.base_port = 0;
+    if (placement != nullptr) {
+        init.base_port = placement->base_port;
+        init.hosts.assign(placement->addresses.begin(), placement->addresses.begin() + scenario.cluster.replicas);
+    }
     init.experiments = true;
     init.clients = {{"lab", config::right_read | config::right_write}};
     for (const std::string& person : scenario.workload.people) {
@@ -77,6 +86,28 @@ Result<std::unique_ptr<LabCluster>> LabCluster::create(const Scenario& scenario,
         const char* others = std::getenv("LOYAL_WITHOUT");
         cluster->variable_ = fmt::format("LOYAL_WITHOUT=fast-commit,{}", others != nullptr ? others : "");
     }
+    if (placement != nullptr) {
+        TRY(cluster->install_on_hosts(*placement));
+    }
+    return cluster;
+}
+
+Result<void> LabCluster::install_on_hosts(Placement& placement) {
+    const auto hosts = std::span(placement.hosts).first(cluster_.replicas.size());
+    remote_ = std::make_unique<RemoteProcesses>(hosts, false);
+    return config::on_each_host(hosts, [this](const auto& host) { return host.install(cluster_, true); });
+}
+
+Result<std::unique_ptr<LabCluster>> LabCluster::attach(const Scenario& scenario, const RunOptions& options) {
+    Placement& placement = *options.placement;
+    std::unique_ptr<LabCluster> cluster(new LabCluster({}, nullptr, placement.attached->cluster, {}));
+    cluster->attachment_ = TRY(Attachment::open(*placement.attached));
+    if (!placement.hosts.empty()) {
+        cluster->remote_ = std::make_unique<RemoteProcesses>(placement.hosts, true);
+    }
+    if (const Result<void> begun = cluster->attachment_->begin(scenario, options.stop); !begun) {
+        return cluster->abandon(begun.error());
+    }
     return cluster;
 }
 
@@ -86,10 +117,14 @@ LabCluster::~LabCluster() {
 
 Result<std::unique_ptr<client::Client>> LabCluster::open_client(const std::string& name,
                                                                 std::uint64_t timeout_ms) const {
-    crypto::KeyFile key = TRY(crypto::read_key_file(cluster_.client_key_path(name)));
     client::ClientOptions options;
-    options.cluster = cluster_;
-    options.identity = std::make_shared<crypto::Identity>(std::move(key.identity));
+    if (attachment_) {
+        options = attachment_->client_options();
+    } else {
+        crypto::KeyFile key = TRY(crypto::read_key_file(cluster_.client_key_path(name)));
+        options.cluster = cluster_;
+        options.identity = std::make_shared<crypto::Identity>(std::move(key.identity));
+    }
     options.timeout_ms = timeout_ms;
     options.backoff_max_ms = 200;  // Replicas restart often in the lab.
     options.fail_fast = false;
@@ -97,6 +132,10 @@ Result<std::unique_ptr<client::Client>> LabCluster::open_client(const std::strin
 }
 
 Result<void> LabCluster::start(std::uint16_t id) {
+    if (remote_) {
+        remote_->start(id, variable_);
+        return {};
+    }
     config::ProcessHandle started =
         TRY(config::start_replica(loyald_, cluster_, config::in_directory(cluster_, cluster_.replicas[id]), variable_));
     processes_.insert_or_assign(id, std::move(started));
@@ -119,6 +158,10 @@ fs::path LabCluster::saved_path(std::uint16_t id) const {
 }
 
 Result<void> LabCluster::save_disk(std::uint16_t id) {
+    if (remote_) {
+        remote_->post(id, "save_disk");
+        return {};
+    }
     const auto process = processes_.find(id);
     if (process != processes_.end()) {
         (void)process->second.signal(SIGSTOP);
@@ -134,6 +177,10 @@ Result<void> LabCluster::save_disk(std::uint16_t id) {
 }
 
 Result<void> LabCluster::lose_disk(std::uint16_t id) {
+    if (remote_) {
+        remote_->post(id, "lose_disk");
+        return {};
+    }
     std::error_code error;
     fs::remove_all(cluster_.data_path(id), error);
     return error ? Result<void>(fail(Errc::io, "cannot remove its data directory: " + error.message()))
@@ -141,6 +188,10 @@ Result<void> LabCluster::lose_disk(std::uint16_t id) {
 }
 
 Result<void> LabCluster::roll_back_disk(std::uint16_t id) {
+    if (remote_) {
+        remote_->post(id, "roll_back_disk");
+        return {};
+    }
     std::error_code error;
     if (!fs::exists(saved_path(id), error)) {
         return fail(Errc::not_found, "cannot roll back its disk: no copy was saved");
@@ -153,6 +204,9 @@ Result<void> LabCluster::roll_back_disk(std::uint16_t id) {
 }
 
 void LabCluster::kill(std::uint16_t id) {
+    if (remote_) {
+        return remote_->kill(id);
+    }
     const auto found = processes_.find(id);
     if (found == processes_.end()) {
         return;
@@ -164,6 +218,9 @@ void LabCluster::kill(std::uint16_t id) {
 }
 
 std::vector<Death> LabCluster::take_deaths() {
+    if (remote_) {
+        return remote_->take_deaths();
+    }
     std::vector<Death> deaths;
     for (auto entry = processes_.begin(); entry != processes_.end();) {
         if (!entry->second.wait_for_end(0)) {
@@ -177,6 +234,9 @@ std::vector<Death> LabCluster::take_deaths() {
 }
 
 std::optional<config::ProcessExit> LabCluster::wait_for_end(std::uint16_t id, int timeout_ms) {
+    if (remote_) {
+        return remote_->wait_for_end(id, timeout_ms);
+    }
     const auto found = processes_.find(id);
     if (found == processes_.end()) {
         return config::ProcessExit{std::nullopt, "it was not running"};
@@ -190,10 +250,27 @@ std::optional<config::ProcessExit> LabCluster::wait_for_end(std::uint16_t id, in
 }
 
 std::vector<std::string> LabCluster::last_words(std::uint16_t id, std::size_t lines) const {
-    return config::last_lines(cluster_.log_path(id), lines);
+    return remote_ ? remote_->host(id).last_log_lines(lines) : config::last_lines(cluster_.log_path(id), lines);
 }
 
-void LabCluster::stop() {
+tl::unexpected<Error> LabCluster::abandon(Error cause) {
+    for (const std::string& failure : stop()) {
+        cause.message += "\n" + failure;
+    }
+    return tl::unexpected(std::move(cause));
+}
+
+std::vector<std::string> LabCluster::stop() {
+    std::vector<std::string> failures;
+    if (const std::unique_ptr<RemoteProcesses> remote = std::move(remote_)) {
+        attachment_ ? remote->start_all() : remote->clear();
+        std::ranges::copy(remote->take_failures(), std::back_inserter(failures));
+    }
+    if (const std::unique_ptr<Attachment> attachment = std::move(attachment_)) {
+        if (const Result<void> ended = attachment->end(); !ended) {
+            failures.push_back(ended.error().message);
+        }
+    }
     for (auto& [id, process] : processes_) {
         (void)process.signal(SIGTERM);
         (void)process.signal(SIGCONT);  // A paused process would not handle SIGTERM.
@@ -207,6 +284,7 @@ void LabCluster::stop() {
         config::remove_pid_file(config::in_directory(cluster_, cluster_.replicas[id]));
     }
     processes_.clear();
+    return failures;
 }
 
 }  // namespace loyal::lab

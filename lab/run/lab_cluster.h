@@ -1,6 +1,9 @@
 // LabCluster: a new cluster of real loyald processes with fault injection enabled, in its own directory and on free
 // local ports. Its processes are always stopped (by PID) when this object is destroyed or the lab's process dies. The
 // directory is removed too, unless RunOptions::keep is set. The class is single-threaded.
+//
+// With RunOptions::placement, the processes run on other hosts, or the object stands for a cluster that is already
+// running. Requests to another host return before they are executed, and stop() reports their errors.
 #pragma once
 
 #include <cstdint>
@@ -16,16 +19,12 @@
 #include "config/cluster.h"
 #include "config/processes.h"
 #include "lab/plan/scenario.h"
+#include "lab/run/attachment.h"
 #include "lab/run/janitor.h"
+#include "lab/run/remote_processes.h"
 #include "lab/run/run.h"
 
 namespace loyal::lab {
-
-// Records the exit of a replica process.
-struct Death {
-    std::uint16_t replica = 0;
-    std::string how;  // Describes how the process exited, for example "exit code 64" or "signal 9 (Killed)".
-};
 
 class LabCluster {
  public:
@@ -39,6 +38,8 @@ class LabCluster {
 
     [[nodiscard]] const config::Cluster& cluster() const { return cluster_; }
     [[nodiscard]] const std::filesystem::path& directory() const { return directory_; }
+    // Returns null unless the cluster was already running. All clients then authenticate with the user's key.
+    [[nodiscard]] const Attachment* attachment() const { return attachment_.get(); }
     // Opens a client that authenticates as `name`. The client "admin" has admin permission. The clients "default" and
     // "lab" and the scenario's scripted clients may read and write.
     [[nodiscard]] Result<std::unique_ptr<client::Client>> open_client(const std::string& name,
@@ -56,15 +57,21 @@ class LabCluster {
     // running.
     [[nodiscard]] Result<void> lose_disk(std::uint16_t id);
     [[nodiscard]] Result<void> roll_back_disk(std::uint16_t id);
-    [[nodiscard]] bool running(std::uint16_t id) const { return processes_.contains(id); }
+    [[nodiscard]] bool running(std::uint16_t id) const {
+        return remote_ ? remote_->running(id) : processes_.contains(id);
+    }
     // Returns the processes that have exited since the last call, except those that this object killed.
     [[nodiscard]] std::vector<Death> take_deaths();
     // Waits for the process to exit and returns how it exited. Returns nullopt if it is still running after
     // `timeout_ms`.
     [[nodiscard]] std::optional<config::ProcessExit> wait_for_end(std::uint16_t id, int timeout_ms);
     [[nodiscard]] std::vector<std::string> last_words(std::uint16_t id, std::size_t lines) const;
-    // Sends SIGTERM to all replicas, and SIGKILL to those that still run after a grace period.
-    void stop();
+    // Sends SIGTERM to all replicas, and SIGKILL to those that still run after a grace period. In an attached cluster,
+    // it instead restarts the replicas that are down, clears the faults and deletes the lab's keys. Returns the errors
+    // of that, and of all requests to other hosts.
+    std::vector<std::string> stop();
+    // Calls stop(), and returns `cause` with its errors.
+    [[nodiscard]] tl::unexpected<Error> abandon(Error cause);
 
  private:
     LabCluster(std::filesystem::path directory, std::unique_ptr<Janitor> janitor, config::Cluster cluster,
@@ -74,12 +81,17 @@ class LabCluster {
           cluster_(std::move(cluster)),
           loyald_(std::move(loyald)) {}
 
+    [[nodiscard]] static Result<std::unique_ptr<LabCluster>> attach(const Scenario& scenario,
+                                                                    const RunOptions& options);
+    [[nodiscard]] Result<void> install_on_hosts(Placement& placement);
     [[nodiscard]] std::filesystem::path saved_path(std::uint16_t id) const;
 
     std::filesystem::path directory_;
     std::unique_ptr<Janitor> janitor_;
     config::Cluster cluster_;
     std::filesystem::path loyald_;
+    std::unique_ptr<RemoteProcesses> remote_;  // Set instead of `processes_` if the lab controls them over SSH.
+    std::unique_ptr<Attachment> attachment_;
     std::string variable_;  // An entry for the environment of the replicas, or empty.
     std::map<std::uint16_t, config::ProcessHandle> processes_;
 };

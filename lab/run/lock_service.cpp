@@ -33,7 +33,8 @@ void LockService::del(std::size_t caller, const std::string& key, Done done) {
 
 void LockService::cas(std::size_t caller, const std::string& key, const std::optional<std::string>& expect,
                       const std::string& value, Done done) {
-    Section section{caller, bytes_of(key), std::nullopt, bytes_of(value)};
+    Section section{caller, cluster_.stored_key(key), cluster_.stored_key("lock/" + key), std::nullopt,
+                    bytes_of(value)};
     if (expect) {
         section.expect = bytes_of(*expect);
     }
@@ -116,9 +117,7 @@ std::uint64_t LockService::acquire(client::Client& client, const Bytes& name, kv
 // Acquires the lock, and then reads, compares and puts. A failure before the put, or a put that the fence rejects, is
 // certainly not applied. It is recorded as failed, which implies nothing about the key's value.
 Ending LockService::hold(client::Client& client, const Section& section, kvstore::LeaseId lease) {
-    Bytes name = bytes_of("lock/");
-    name.insert(name.end(), section.key.begin(), section.key.end());
-    const std::uint64_t token = acquire(client, name, lease);
+    const std::uint64_t token = acquire(client, section.lock, lease);
     if (token == 0) {
         return ending_with(Operation::Status::fail, false);
     }
@@ -136,7 +135,7 @@ Ending LockService::hold(client::Client& client, const Section& section, kvstore
     pause_if_requested();
     kvstore::Put put{section.key, section.value};
     if (workload_.cas_by == CasBy::fenced_lock) {
-        put.fence = kvstore::Fence{name, token};
+        put.fence = kvstore::Fence{section.lock, token};
     }
     const client::WriteResult written = client.write_sync(std::move(put));
     if (written.certainty == client::Certainty::maybe_applied) {

@@ -38,7 +38,7 @@ class LockService final : public Service {
  private:
     struct Section {
         std::size_t caller = 0;
-        Bytes key;
+        Bytes key, lock;
         std::optional<Bytes> expect;
         Bytes value;
     };

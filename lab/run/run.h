@@ -18,6 +18,8 @@
 
 namespace loyal::lab {
 
+struct Placement;
+
 struct Progress {
     double at_s = 0, total_s = 1;
     // The current phase of the run. In order, the phases are "starting", "before", "during", "after", "reading back"
@@ -35,6 +37,8 @@ struct RunOptions {
     // The directory is removed after the run unless `keep` is set.
     std::filesystem::path directory;
     bool keep = false;
+    // If set, real processes run on other machines. prepare_placement() must have accepted the scenario.
+    Placement* placement = nullptr;
     // Optional callback that receives frequent progress reports during the run.
     std::function<void(const Progress&)> progress;
     // Optional cancellation flag. Setting it to true, for example from a signal handler, makes the run stop early and

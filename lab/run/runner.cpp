@@ -6,6 +6,7 @@
 #include <thread>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "lab/run/cluster_service.h"
 #include "lab/run/injector.h"
@@ -59,6 +60,8 @@ class ProcessRun {
     void read_back();
     void close_clients();
     void follow_messages(double at_s);
+    // Traces carry the times of each replica's own clock, which is comparable only on this machine.
+    [[nodiscard]] bool traces() const { return options_.placement == nullptr; }
     void add_seen(Record& record) const;
     void report_so_far();
     void fill(Record& record);
@@ -95,7 +98,8 @@ Result<void> ProcessRun::open_clients() {
         auto opened = TRY(cluster_->open_client(name, scenario_.workload.timeout_ms));
         clients.push_back(std::move(opened));
     }
-    service_ = std::make_unique<ClusterService>(std::move(clients));
+    const Attachment* attachment = cluster_->attachment();
+    service_ = std::make_unique<ClusterService>(std::move(clients), attachment != nullptr ? attachment->prefix() : "");
     admin_ = TRY(cluster_->open_client("admin", 2'000));
     const Workload& workload = scenario_.workload;
     std::map<std::string, std::size_t> numbers;
@@ -119,29 +123,44 @@ Result<void> ProcessRun::open_clients() {
 }
 
 Result<void> ProcessRun::start_processes() {
-    for (std::uint16_t id = 0; id < scenario_.cluster.replicas; ++id) {
-        TRY(cluster_->start(id));
+    if (const Attachment* attachment = cluster_->attachment()) {
+        attachment->adapt(scenario_);
+    } else {
+        for (std::uint16_t id = 0; id < scenario_.cluster.replicas; ++id) {
+            TRY(cluster_->start(id));
+        }
     }
     TRY(open_clients());
     observer_ = std::make_unique<Observer>(*admin_, cluster_->cluster().membership(), clock_);
     // Waits until every replica has a role and one operation has succeeded.
     const auto answered = std::make_shared<std::atomic<bool>>(false);
     kvstore::Range range;
-    range.begin = bytes_of("key-000");
+    range.begin = service_->stored_key("key-000");
     service_->client(0).read(std::move(range), [answered](const client::ReadResult& result) { *answered = result.ok; });
+    std::string words;
     const bool up = await(
         [&] {
+            for (const Death& death : cluster_->take_deaths()) {
+                words += fmt::format("; replica {} exited: {}", death.replica, death.how);
+                for (const std::string& line : cluster_->last_words(death.replica, 3)) {
+                    words += "\n  " + line;
+                }
+            }
             const auto now = observer_->latest();
-            return answered->load() && now.size() == scenario_.cluster.replicas &&
-                   std::all_of(now.begin(), now.end(), [](const auto& entry) { return !entry.second.role.empty(); });
+            return !words.empty() ||
+                   (answered->load() && now.size() == scenario_.cluster.replicas &&
+                    std::all_of(now.begin(), now.end(), [](const auto& entry) { return !entry.second.role.empty(); }));
         },
         start_max_s, "starting");
+    if (!words.empty()) {
+        return fail(Errc::unavailable, "the cluster did not start" + words);
+    }
     if (!up && !stopped()) {
-        std::string words;
-        for (const Death& death : cluster_->take_deaths()) {
-            words += fmt::format("; replica {} exited: {}", death.replica, death.how);
-            for (const std::string& line : cluster_->last_words(death.replica, 3)) {
-                words += "\n  " + line;
+        const auto responding = observer_->latest();
+        for (const config::ReplicaEntry& replica : cluster_->cluster().replicas) {
+            if (!responding.contains(replica.id)) {
+                words += fmt::format("; replica {} does not respond at {} port {}", replica.id, replica.advertise,
+                                     replica.client_port);
             }
         }
         return fail(Errc::unavailable,
@@ -179,7 +198,15 @@ void ProcessRun::go(const char* phase) {
     load_ = std::make_unique<Load>(scenario_.workload, options_.seed, served, &RunClock::now_ns);
     phase_ = phase;
     observer_->add_event({0, Event::Kind::phase, std::nullopt, phase});
-    if (scenario_.workload.clients == 0) {
+    if (!traces()) {
+        std::vector<std::string> hosts;
+        std::ranges::transform(cluster_->cluster().replicas, std::back_inserter(hosts),
+                               &config::ReplicaEntry::advertise);
+        observer_->add_event(
+            {0, Event::Kind::note, std::nullopt,
+             fmt::format("the replicas run on {}; all times are from the lab's clock, so their messages are left out",
+                         fmt::join(hosts, ", "))});
+    } else if (scenario_.workload.clients == 0) {
         observer_->follow(0, scenario_.times.total(), parties_);
     }
     (void)await_baseline();
@@ -211,7 +238,9 @@ double ProcessRun::await_baseline() {
 }
 
 void ProcessRun::follow_messages(double at_s) {
-    observer_->follow(at_s - trace_before_s, at_s + trace_after_s, parties_);
+    if (traces()) {
+        observer_->follow(at_s - trace_before_s, at_s + trace_after_s, parties_);
+    }
 }
 
 void ProcessRun::perform_due() {
@@ -318,7 +347,7 @@ void ProcessRun::read_back() {
     for (const std::string& key : keys) {
         const auto answer = std::make_shared<Answer>();
         kvstore::Range range;
-        range.begin = bytes_of(key);
+        range.begin = service_->stored_key(key);
         reads.emplace_back(key, answer->get_future());
         service_->client(reads.size()).read(std::move(range), [answer](const client::ReadResult& result) {
             answer->set_value(result);
@@ -410,6 +439,9 @@ void ProcessRun::add_seen(Record& record) const {
     record.start_ns = clock_.start_ns;
     people_->add_to(record);
     observer_->add_to(record);
+    if (const Attachment* attachment = cluster_->attachment()) {
+        attachment->remove_past(record);
+    }
 }
 
 // Reports the run up to a moment shortly in the past, so that messages in flight are not shown as lost. Load operations
@@ -447,9 +479,8 @@ void ProcessRun::fill(Record& record) {
 }
 
 Result<Record> ProcessRun::run() {
-    TRY(start_processes());
-    if (stopped()) {
-        return fail(Errc::unavailable, "stopped before the run began");
+    if (const Result<void> started = start_processes(); !started || stopped()) {
+        return cluster_->abandon(started ? Error{Errc::unavailable, "stopped before the run began"} : started.error());
     }
     drive();
     drain();
@@ -459,7 +490,7 @@ Result<Record> ProcessRun::run() {
     }
     close_clients();  // the last completions run here
     fill(record_);
-    cluster_->stop();
+    std::ranges::move(cluster_->stop(), std::back_inserter(record_.failures));
     return std::move(record_);
 }
 

@@ -1,5 +1,5 @@
-// Runs a scenario on real loyald processes on this machine. It creates a cluster in a temporary directory, starts the
-// clients, performs each step at its time, and returns the observations as a Record. All processes have exited when it
+// Runs a scenario on real loyald processes. It creates a temporary cluster or attaches to one (lab_cluster.h), starts
+// the clients, performs each step at its time, and returns the observations as a Record. It has cleaned up when it
 // returns, even after an error.
 //
 // So that a busy machine does not change the verdict, the runner departs from the schedule in three cases:
