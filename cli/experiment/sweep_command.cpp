@@ -11,6 +11,7 @@
 
 #include "cli/experiment/fault_words.h"
 #include "cli/experiment/lab_commands.h"
+#include "cli/experiment/placement_options.h"
 #include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
@@ -30,6 +31,7 @@ struct SweepArguments {
     std::vector<std::string> settings;
     std::optional<std::uint64_t> seeds;
     lab::SweepOptions options;
+    PlacementArguments placement;
 };
 
 // An option that is short for --set PATH=VALUES.
@@ -52,6 +54,7 @@ std::string sweep_option(std::string_view name, const std::string& value) {
 std::string command_of(const SweepArguments& arguments) {
     const lab::SweepOptions& options = arguments.options;
     std::string text = "loyal lab sweep " + shell_quoted(std::filesystem::path(arguments.scenario).filename().string());
+    text += host_options_text(arguments.placement);
     for (const std::string& setting : arguments.settings) {
         text += sweep_option("--set", setting);
     }
@@ -63,10 +66,10 @@ std::string command_of(const SweepArguments& arguments) {
            fmt::format("{} --seeds {} --seed {}", options.real ? " --real" : "", options.seeds, options.first_seed);
 }
 
-std::string replay_command(const std::string& scenario, const lab::Sweep& sweep, const lab::SweepRun& run) {
+std::string replay_command(const SweepArguments& arguments, const lab::Sweep& sweep, const lab::SweepRun& run) {
     const lab::SweepCase& of = sweep.cases.at(run.case_index);
-    std::string text =
-        fmt::format("loyal lab run {}{} --seed {}", shell_quoted(scenario), sweep.real ? "" : " --sim", run.seed);
+    std::string text = fmt::format("loyal lab run {}{} --seed {}", shell_quoted(arguments.scenario),
+                                   sweep.real ? host_options_text(arguments.placement) : " --sim", run.seed);
     text += of.variant.empty() ? "" : sweep_option("--variant", of.variant);
     for (const lab::Setting& setting : of.settings) {
         text += sweep_option("--set", setting.path + "=" + setting.value);
@@ -75,7 +78,7 @@ std::string replay_command(const std::string& scenario, const lab::Sweep& sweep,
 }
 
 // Returns one table per cluster, and for each result its meaning and, unless it is safe, a run to look at.
-std::string traitor_grid_text(const std::string& scenario, const lab::Sweep& sweep) {
+std::string traitor_grid_text(const SweepArguments& arguments, const lab::Sweep& sweep) {
     std::string text;
     for (const auto group : lab::groups_of(sweep)) {
         text += fmt::format("{}\n{}\n", fmt::join(group.front().group, ", "), table(lab::grid_rows(group)));
@@ -86,7 +89,7 @@ std::string traitor_grid_text(const std::string& scenario, const lab::Sweep& swe
         if (first != sweep.runs.end()) {
             text += fmt::format("{} {}: {}\n", std::ranges::count(sweep.runs, result, &lab::SweepRun::result),
                                 words_for(result).name, words_for(result).meaning);
-            text += result == lab::RunClass::safe ? "" : "  " + replay_command(scenario, sweep, *first) + "\n";
+            text += result == lab::RunClass::safe ? "" : "  " + replay_command(arguments, sweep, *first) + "\n";
         }
     }
     const auto has_idle_traitor = [](const lab::SweepRun& run) {
@@ -95,7 +98,7 @@ std::string traitor_grid_text(const std::string& scenario, const lab::Sweep& swe
     if (const auto first = std::ranges::find_if(sweep.runs, has_idle_traitor); first != sweep.runs.end()) {
         text +=
             fmt::format("{} never acted: a traitor behaved correctly throughout, so the run did not test it\n  {}\n",
-                        std::ranges::count_if(sweep.runs, has_idle_traitor), replay_command(scenario, sweep, *first));
+                        std::ranges::count_if(sweep.runs, has_idle_traitor), replay_command(arguments, sweep, *first));
     }
     return text;
 }
@@ -176,7 +179,7 @@ bool plot_ends_in(const SweepArguments& arguments, const char* extension) {
 
 Answer<void> write_sweep_files(const lab::Sweep& sweep, const SweepArguments& arguments) {
     if (!arguments.runs_csv.empty()) {
-        const auto replay = [&](const lab::SweepRun& run) { return replay_command(arguments.scenario, sweep, run); };
+        const auto replay = [&](const lab::SweepRun& run) { return replay_command(arguments, sweep, run); };
         TRY(write_text(arguments.runs_csv, lab::runs_csv(sweep, LOYAL_VERSION, replay)));
     }
     if (!arguments.csv.empty()) {
@@ -192,6 +195,9 @@ Answer<void> write_sweep_files(const lab::Sweep& sweep, const SweepArguments& ar
 
 Answer<Exit> sweep_scenario(const Globals& globals, SweepArguments arguments) {
     const auto as_input = [](const Error& error) { return input_failure_of(error); };
+    const std::shared_ptr<lab::Placement> placement = TRY(placement_of(globals, arguments.placement));
+    arguments.options.placement = placement.get();
+    arguments.options.real = arguments.options.real || placement != nullptr;
     TRY(complete_sweep_arguments(arguments).map_error(as_input));
     const std::string text = TRY(lab::scenario_text(arguments.scenario).map_error(as_input));
     TRY(check_writable("--csv", arguments.csv));
@@ -207,7 +213,7 @@ Answer<Exit> sweep_scenario(const Globals& globals, SweepArguments arguments) {
     // The files come first, because printing kills the process if the output has no reader.
     const Answer<void> saved = write_sweep_files(sweep, arguments);
     print(json      ? lab::sweep_json(sweep)
-          : as_grid ? traitor_grid_text(arguments.scenario, sweep)
+          : as_grid ? traitor_grid_text(arguments, sweep)
                     : table(lab::sweep_rows(sweep)));
     TRY(saved);
     if (const std::string thin = lab::thin_samples_text(sweep); !thin.empty() && !json && !as_grid) {
@@ -268,6 +274,7 @@ void add_sweep_command(CLI::App& group, CommandContext& context) {
         ->allow_extra_args(false);
     sweep->add_flag("--real", options.real,
                     "Run on real processes, one cluster at a time, instead of in the simulator");
+    add_host_options(sweep, arguments->placement);
     sweep
         ->add_option("--seeds", arguments->seeds,
                      "Number of runs for each combination of values, each with a different seed (default: 20, or 1 "

@@ -15,6 +15,7 @@
 #include "lab/plan/traitors.h"
 #include "lab/report/sections.h"
 #include "lab/run/experiment.h"
+#include "lab/run/placement.h"
 #include "lab/verdict/measures.h"
 
 namespace loyal::lab {
@@ -117,6 +118,7 @@ std::optional<SweepRun> measured(const std::vector<Scenario>& cases, std::size_t
     RunOptions options;
     result.seed = options.seed = sweep.first_seed + index / cases.size();
     options.stop = sweep.stop;
+    options.placement = sweep.placement;
     options.messages = false;
     const Result<Run> run = run_experiment(cases[result.case_index], runner_of(sweep), options);
     if (run ? run->record.unfinished : is_stopped(sweep)) {
@@ -300,6 +302,9 @@ class SweepPlan {
                   options_.real};
         for (const Line& line : lines) {
             TRY(axes.behaviors.empty() ? add_series(line, axes.across.values) : add_traitor_group(line, axes));
+        }
+        if (options_.placement != nullptr) {
+            TRY(prepare_placement(*options_.placement, scenarios_, options_.stop));
         }
         std::vector<std::optional<SweepRun>> all = measure_all(scenarios_, options_);
         auto index = case_of_point_.begin();

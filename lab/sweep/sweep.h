@@ -17,6 +17,8 @@
 
 namespace loyal::lab {
 
+struct Placement;
+
 struct SweepOptions {
     // The scenario settings to vary, each with the values to try. The first setting is plotted on the x-axis of the
     // charts. Each combination of values of the other settings becomes a separate data series. If a setting is about
@@ -29,7 +31,8 @@ struct SweepOptions {
     const std::atomic<bool>* stop = nullptr;
     // Called at the start and after each run, by one thread at a time.
     std::function<void(std::size_t done, std::size_t runs)> progress;
-    bool real = false;  // If true, the runs use real processes, one run at a time.
+    bool real = false;               // If true, the runs use real processes, one run at a time.
+    Placement* placement = nullptr;  // If set, the real processes run on other hosts.
 };
 
 struct Spread {
