@@ -4,6 +4,8 @@ x-replica: &replica
   environment:
     FOUNDERS: org-a org-b org-c org-d
     GOVERNANCE: --governed
+    # With "true", the first start creates an ungoverned cluster that allows fault injection. Never in production.
+    EXPERIMENTS: "${LOYAL_EXPERIMENTS:-false}"
     SHARED: /shared
   init: true
   read_only: true

@@ -80,7 +80,14 @@ spec:
               trap 'exit 143' TERM
               [ ! -e /run/hold/reason ] || echo "waiting until the ConfigMap loyalkv-hold is deleted"
               while [ -e /run/hold/reason ]; do sleep 1; done
+              grep -Eq '^\s*experiments\s*=\s*true' /etc/loyalkv/cluster.toml && allowed=true || allowed=false
+              if [ "$allowed" != "$EXPERIMENTS" ]; then
+                echo "EXPERIMENTS is $EXPERIMENTS, but cluster.toml has experiments = $allowed; make them equal" >&2
+                exit 1
+              fi
           env:
+            # Set it to "true" for a cluster that allows fault injection. Never in production.
+            - {name: EXPERIMENTS, value: "false"}
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}

@@ -12,6 +12,7 @@ import network
 import rig
 
 CONTAINERS = rig.ROOT / "docs/containers"
+MAIN_SECTIONS, EXPERIMENTS_SECTION = (rig.ROOT / "docs/operate/containers.md").read_text().split("## Run experiments")
 needs_namespaces = pytest.mark.skipif(bool(network.why_not()), reason=str(network.why_not()))
 
 
@@ -40,8 +41,9 @@ def test_the_compose_file_is_valid():
 class Compose:
     """Simulates `docker compose`, with network namespaces for containers and directories for volumes."""
 
-    def __init__(self, folder, at_end):
+    def __init__(self, folder, at_end, **variables):
         self.folder, self.at_end, self.running, self.change = folder, at_end, {}, None
+        self.variables = variables
         self.services = yaml.safe_load((CONTAINERS / "compose.yaml").read_text())["services"]
         switch = network.Network(at_end)
         self.hosts = {name: switch.add() for name in self.services}
@@ -52,7 +54,8 @@ class Compose:
         volumes = {path: self.folder / volume for volume, path in (each.split(":") for each in service["volumes"])}
         for volume in volumes.values():
             volume.mkdir(exist_ok=True)
-        settings = [f"{key}={value}" for key, value in service["environment"].items()]
+        settings = [re.sub(r"\$\{(\w+):-(\w+)}", lambda found: self.variables.get(*found.groups()), f"{key}={value}")
+                    for key, value in service["environment"].items()]
         words = [word.replace("/shared", str(volumes["/shared"])) for word in settings + words]
         path = os.pathsep.join([str(CONTAINERS), rig.environment()["PATH"]])
         # The mount over /etc/hosts is visible only to this process.
@@ -88,12 +91,28 @@ class Compose:
                 raise AssertionError(f"unsupported docker compose command: {words}")
 
 
+def compose_commands(text):
+    return [line.split()[2:] for line in text.splitlines() if line.startswith("docker compose ")]
+
+
+@needs_namespaces
+def test_the_lab_attaches_to_a_compose_cluster_whose_switch_is_on(tmp_path, at_end):
+    compose = Compose(tmp_path, at_end, **dict(re.findall(r"([A-Z_]+)=(\w+)", EXPERIMENTS_SECTION)))
+    for words in compose_commands(EXPERIMENTS_SECTION):
+        compose.type(words)
+    verdict = json.loads((tmp_path / "org-a/loyal-lab/equivocating-primary/verdict.json").read_text())
+    assert verdict["verdict"] == "as-expected"
+
+
 @needs_namespaces
 def test_the_commands_on_the_containers_page_work(tmp_path, at_end):
     compose = Compose(tmp_path, at_end)
-    lines = [line.split()[2:] for line in (rig.ROOT / "docs/operate/containers.md").read_text().splitlines()
-             if line.startswith("docker compose ")]
-    assert "hello" in [compose.type(words) for words in lines]
+    assert "hello" in [compose.type(words) for words in compose_commands(MAIN_SECTIONS)]
+    attach = compose.line("org-a", "loyal lab run steady-load --attach --as org-a-admin".split())
+    assert "does not allow injected faults" in rig.run(attach, 5)
+    compose.variables["LOYAL_EXPERIMENTS"] = "true"
+    assert "created without experiments" in rig.run(compose.line("org-a", ["run-replica", "org-a"]), 2)
+    compose.variables.clear()
     # The new approver gets its permissions even though no client writes after the change.
     count = compose.line("org-e", "loyal get --prefix e/ --count --as org-e-admin".split())
     rig.soon(lambda: rig.run(count, None) == "0\n")

@@ -62,6 +62,17 @@ def test_the_docker_image_has_the_packages_and_version_that_the_kubernetes_manif
     assert documents()[1]["spec"]["template"]["spec"]["containers"][0]["image"].endswith(f":{version}")
 
 
+@pytest.mark.parametrize("in_file", ["false", "true"])
+def test_the_pod_starts_only_if_the_switch_for_experiments_agrees_with_the_cluster_file(tmp_path, in_file):
+    rig.run(f"loyal cluster init {tmp_path} {'--experiments' * (in_file == 'true')}")
+    (hold,) = documents()[1]["spec"]["template"]["spec"]["initContainers"]
+    assert {"name": "EXPERIMENTS", "value": "false"} in hold["env"]
+    command = shlex.join(word.replace("/etc/loyalkv", str(tmp_path)) for word in hold["command"])
+    for switch in "false", "true":
+        shown = rig.run(f"env POD_NAME=loyalkv-0 EXPERIMENTS={switch} {command}", int(switch != in_file))
+        assert ("make them equal" in shown) == (switch != in_file)
+
+
 class Operator:
     """Organization A's operator, with a stand-in for kubectl. The other organizations run plain processes."""
 
