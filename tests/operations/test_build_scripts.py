@@ -55,6 +55,7 @@ class System:
         self.stub("dpkg", '[[ ! "$2" < "$4" ]]')
         self.stub("apt-cache", f'[[ "$2" == "{lacks}" ]] || echo "Candidate: 1.0"')
         self.stub("apt-get")
+        self.stub("install")
         self.stub("sudo", '[[ "$1" == -n ]] || "$@"')
 
     def with_conda(self):
@@ -108,6 +109,14 @@ def test_an_old_tool_gets_advice_or_the_environment(system, tool, version, wante
     system.with_conda()
     assert "Node.js 26" in system.run("script/bootstrap", "release", code=1)[0]
     assert "micromamba env create" in system.run("script/bootstrap", "build")[1]
+
+
+def test_installing_sshd_for_the_tests_does_not_open_the_machine_to_logins(system):
+    system.with_apt("2.36-9")
+    before, _, after = system.run("script/bootstrap", "servers")[1].partition("/etc/ssh/sshd_not_to_be_run")
+    assert "--yes" not in before and "openssh-server" in after.partition("--yes")[2]
+    system.stub("dpkg-query", '[[ "$*" == *libc6 ]] && echo 2.36-9 || [[ "$*" != *openssh-server ]] || echo installed')
+    assert "sshd_not_to_be_run" not in system.run("script/bootstrap", "servers")[1]
 
 
 def test_a_variable_chooses_the_source_of_the_packages_until_it_chooses_the_other(system):
