@@ -202,7 +202,7 @@ void Experiments::send(LinkId to, const wire::ReplicaMessage& message) {
         delay = links_.send(to, std::make_shared<const Bytes>(std::move(frame)));
     }
     if (const consensus::ClientId* client = sockets_.client_of(to)) {
-        MessageSummary summary = summarize(message);
+        MessageSummary summary = wire::is_probe(message) ? probe_summary() : summarize(message);
         if (std::holds_alternative<wire::Reply>(message) || std::holds_alternative<wire::ReadReply>(message) ||
             std::holds_alternative<wire::Refusal>(message)) {
             traffic_[summary.kind].add({1, bytes});
@@ -210,7 +210,7 @@ void Experiments::send(LinkId to, const wire::ReplicaMessage& message) {
         if (auto result = result_in(*client, message, summary)) {
             observations_.answered(std::move(*result));
         }
-        trace_.answered(*client, wire::is_probe(message) ? probe_summary() : std::move(summary), monotonic_us(), delay);
+        trace_.answered(*client, std::move(summary), monotonic_us(), delay);
     }
 }
 
@@ -223,10 +223,10 @@ void Experiments::receive(VerifyResult result) {
     if (!summary) {
         return sockets_.receive(std::move(result));
     }
-    traffic_[summary->kind].add({1, result.frame_bytes});
     if (const auto* request = std::get_if<wire::ClientMessage>(&result.outcome); request && wire::is_probe(*request)) {
         summary = probe_summary();
     }
+    traffic_[summary->kind].add({1, result.frame_bytes});
     const consensus::ClientId client = std::get<ClientFrame>(result.author).client;
     if (!links_.spoils_requests()) {
         trace_.requested(client, std::move(*summary), monotonic_us(), 0);
