@@ -150,6 +150,22 @@ Answer<void> store(const fs::path& directory, const std::string& scenario_toml, 
     return {};
 }
 
+// Removes the files of an earlier run that the first variant of this one has not replaced.
+Answer<void> remove_earlier_run(const fs::path& directory, const LabRunArguments& arguments) {
+    for (std::size_t i = 0; i < lab::variants_max; ++i) {
+        for (const auto& [stem, extension, is_written] :
+             {std::tuple("record", "json", true), std::tuple("history", "jsonl", true),
+              std::tuple("messages", "jsonl", arguments.messages), std::tuple("shiviz", "log", arguments.shiviz)}) {
+            const fs::path path = file_of(directory, stem, extension, i);
+            if (std::error_code error; (i > 0 || !is_written) && !fs::remove(path, error) && error) {
+                return refuse(Exit::internal, "io",
+                              fmt::format("cannot remove {}: {}", path.string(), error.message()));
+            }
+        }
+    }
+    return {};
+}
+
 // Chooses real processes or the simulator. A scenario that only the simulator supports does not need --sim.
 Answer<lab::Runner> runner_for(const lab::Scenario& scenario, bool simulate) {
     const lab::Runner runner = simulate || !scenario.runs_real ? lab::Runner::simulator : lab::Runner::processes;
@@ -229,6 +245,9 @@ Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& argumen
             failure.message = fmt::format("scenario {}: {}", scenario.name, failure.message);
             return tl::unexpected<Failure>(std::move(failure));
         }
+        if (runs.empty()) {
+            TRY(remove_earlier_run(directory, arguments));
+        }
         // Save the results after each variant, so that they survive a failure of a later one.
         runs.push_back(run ? std::move(*run) : lab::not_run(variant, options.seed, run.error().message));
         if (!json) {
@@ -238,7 +257,7 @@ Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& argumen
         for (std::size_t i = runs.size(); i < variants.size(); ++i) {
             all.push_back(lab::not_run(variants[i], options.seed, "the lab exited before running this variant"));
         }
-        TRY(store(directory, text, all));
+        TRY(store(directory, lab::with_seed(text, options.seed), all));
     }
     if (json) {
         print(lab::verdict_json(runs));

@@ -199,6 +199,8 @@ struct Expectation {
     std::string text;  // Description of the expectation. It is generated from the other fields if the file has none.
 };
 
+inline constexpr std::size_t variants_max = 8;
+
 struct Scenario {
     std::string name;  // The scenario's name, which is its file name without ".toml".
     std::string title;

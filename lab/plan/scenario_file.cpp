@@ -27,7 +27,7 @@ namespace loyal::lab {
 namespace {
 
 constexpr std::size_t file_bytes_max = 256 * 1024;
-constexpr std::size_t steps_max = 200, variants_max = 8, people_max = 4, name_bytes_max = 10;
+constexpr std::size_t steps_max = 200, people_max = 4, name_bytes_max = 10;
 constexpr std::uint16_t replicas_max = 31;  // All replicas run on one machine.
 constexpr std::uint64_t timer_ms_max = 600'000;
 constexpr std::uint64_t cpu_cost_max = 100'000;

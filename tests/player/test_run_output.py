@@ -43,6 +43,21 @@ def test_lab_run_reports_no_recovery_time_with_more_than_f_byzantine_replicas(tm
     assert json.loads(done.stdout)["recovery_s"] is None
 
 
+@pytest.mark.parametrize("own_seed", ["", "seed = 5  # a comment\n"])
+def test_the_output_directory_holds_one_run_which_its_scenario_repeats(tmp_path, own_seed):
+    out, file = tmp_path / "out", tmp_path / "s.toml"
+    short = SCENARIO.replace("during = 2, after = 1", "during = 0.2, after = 0.2")
+    file.write_text(short + "variant = [{name = 'a'}, {name = 'b'}]")
+    loyal("lab", "run", file, "--sim", "--messages", "--shiviz", "--out", out)
+    (out / "notes.txt").write_text("not the lab's")
+    file.write_text(short + own_seed)
+    first = json.loads(loyal("lab", "run", file, "--sim", "--seed", 77, "--out", out, "-w", "json").stdout)
+    assert {each.name for each in out.iterdir()} == {
+        "history.jsonl", "notes.txt", "record.json", "report.html", "scenario.toml", "verdict.json"}
+    again = json.loads(loyal("lab", "run", out / "scenario.toml", "--sim", "--out", out, "-w", "json").stdout)
+    assert (again["seed"], again["trace_hash"]) == (77, first["trace_hash"])
+
+
 @pytest.mark.parametrize("store", ["loyal", "last-write-wins"])
 def test_a_simulated_run_prints_every_step_with_its_time(tmp_path, store):
     done, _ = run(tmp_path, f"cluster.store = '{store}'\nworkload.clients = 0\nworkload.people = ['Ada']\n"
