@@ -36,11 +36,19 @@ void name_values(std::vector<Message>& messages) {
     }
 }
 
-// Drops repeated messages. A message to or from a client is kept twice, to show a retry.
+// Drops repeated messages. A message to or from a client is kept twice, to show a retry. A new read is no repetition
+// of an earlier one, even if its messages look the same.
 void drop_repeats(Record& record) {
     using Identity = std::tuple<std::uint16_t, std::uint16_t, std::string, std::uint64_t, std::uint64_t, std::string,
-                                std::string, bool>;
+                                std::string, bool, std::ptrdiff_t>;
     std::map<Identity, int> seen;
+    std::vector<double> reads_s;
+    for (const Operation& operation : record.operations) {
+        if (operation.op == "get") {
+            reads_s.push_back(record.seconds_at(operation.call_ns));
+        }
+    }
+    std::ranges::sort(reads_s);
     auto fact = record.facts.begin();
     record.messages_left_out += std::erase_if(record.messages, [&](const Message& message) {
         for (; fact != record.facts.end() && fact->at_s <= message.sent_s; ++fact) {
@@ -50,8 +58,9 @@ void drop_repeats(Record& record) {
         }
         const bool of_client = std::max(message.from, message.to) >= sim::first_client;
         const bool is_read = message.kind.starts_with("READ");
+        const auto reads = is_read ? std::ranges::upper_bound(reads_s, message.sent_s) - reads_s.begin() : 0;
         const int count = ++seen[{message.from, message.to, message.kind, message.view, message.height, message.detail,
-                                  message.excerpt, message.received_s.has_value()}];
+                                  message.excerpt, message.received_s.has_value(), reads}];
         return count > (of_client ? 2 : 1) && !(is_read && record.operations.size() > followable_max / 10);
     });
 }
