@@ -446,6 +446,23 @@ class AttackNarrator {
         return run_.last([&](const Deed& event) { return event.kind == kind && run_.is_correct_replica(event.who); });
     }
 
+    // Some checkers judge a replica only when it syncs its log. Adds when that replica accepted the finding's block.
+    void add_logged_acceptance() {
+        const auto sync = run_.last([](const Deed&) { return true; }, run_.failed_at);
+        if (!sync || run_.events[*sync].kind != Deed::Kind::synced) {
+            return;
+        }
+        for (const BlockRef& block : named_) {
+            const auto accepted = run_.first([&](const Deed& event) {
+                return event.kind == Deed::Kind::accepted && event.who == run_.events[*sync].who &&
+                       run_.extends(event.block, block);
+            });
+            if (accepted && run_.violation.contains(block.id.short_hex())) {
+                add(*accepted, Weight::essential, words_.deed_with_cause(*accepted));
+            }
+        }
+    }
+
     void narrate_finding() {
         const bool is_unsafe = run_.result.numbers.unsafe != 0;
         if (const auto last = is_unsafe ? final_deed(run_) : std::nullopt) {
@@ -467,6 +484,7 @@ class AttackNarrator {
                 add(*commit, Weight::background, words_.commit(*commit, block));
             }
         }
+        add_logged_acceptance();
         add_false_elapsed_time();
         add_futile_views();
         story_.guarantee = is_unsafe ? "safety" : "liveness";

@@ -166,6 +166,21 @@ def test_every_step_of_a_story_is_in_the_recorded_run(attacks, rule):
         assert f'with "{value}"' in attack.json["steps"][-1]["text"] and "STALE READ" in attack.json["violation"]
 
 
+def test_a_step_shows_the_acceptance_that_the_failed_check_names(attacks):
+    story = attacks("H2").story
+    blamed = re.search(r"check fails: replica (\d+) accepted block A", story)[1]
+    assert re.search(rf"\d\. Replica {blamed} .*accepts A", story)
+
+
+def test_the_player_keeps_the_response_to_the_last_read_although_it_repeats_an_earlier_one(tmp_path):
+    attack = Attack(tmp_path, "R2-vote", "--seed", 7, "--jobs", 1, "--time", "5m")
+    traitor, value = re.search(r'traitor (\d+) responds with "(.*?)"', " ".join(attack.story.split())).groups()
+    stale = {each["block"] for each in attack.messages("READ_REPLY", says=value)}
+    start = max(each["t"] for each in attack.messages("READ"))
+    assert stale & {each["block"] for each in attack.messages("READ_REPLY", **{"from": int(traitor)})
+                    if each["t"] >= start}
+
+
 def test_the_replay_with_the_rule_lacks_the_commit_that_the_story_names(attacks):
     attack = attacks("second-round")
     step, replica = map(int, re.search(r"until step (\d+), where replica (\d+) does not commit",
