@@ -30,7 +30,8 @@ std::string live_text(const lab::Verdict& verdict) {
 std::string phase_figures_text(const lab::Run& run) {
     const auto rate = [](std::optional<double> value) { return value ? fmt::format("{:.0f}/s", *value) : "-"; };
     const auto p99 = [](const lab::PhaseNumbers& phase) {
-        return phase.ok > 0 ? fmt::format("{:.1f}", phase.p99_ms) : "-";
+        const char* bound = phase.is_lower_bound(phase.p99_ms) ? ">" : "";
+        return phase.requests > 0 ? fmt::format("{}{:.1f}", bound, phase.p99_ms) : "-";
     };
     const auto [before, during, after] = lab::phase_rates(run);
     const lab::Verdict& verdict = run.verdict;
@@ -109,6 +110,7 @@ std::string verdict_text(const lab::Run& run) {
     line("live", verdict.live && run.scenario.workload.clients > 0 ? live_text(verdict) : held_text(verdict.live));
     line("view changes", std::to_string(verdict.view_changes));
     line("operations", phase_figures_text(run));
+    line_if_any("never ended", lab::unanswered_text(verdict));
     line_if_any("rate", verdict.rate_limit);
     line_if_any("per commit", lab::per_commit_text(verdict));
     line_if_any("CPU time", verdict.simulated ? lab::cpu_text(run.scenario.cluster.cpu) : "");

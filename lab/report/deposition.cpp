@@ -61,7 +61,7 @@ double quiet_before(const Record& record, double at_s) {
     double last_s = 0;
     for (const Operation& operation : record.operations) {
         if (operation.status == Operation::Status::ok) {
-            const double answered_s = seconds_of(record, operation.ret_ns);
+            const double answered_s = record.seconds_at(operation.ret_ns);
             last_s = answered_s <= at_s ? std::max(last_s, answered_s) : last_s;
         }
     }

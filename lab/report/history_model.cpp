@@ -53,10 +53,10 @@ Json histories_model(const Record& record, const Verdict& verdict) {
                             {"status", operation.status == Operation::Status::ok     ? "ok"
                                        : operation.status == Operation::Status::fail ? "fail"
                                                                                      : "unknown"},
-                            {"call", micros_json(seconds_of(record, operation.call_ns))},
+                            {"call", micros_json(record.seconds_at(operation.call_ns))},
                             {"ret", operation.status == Operation::Status::unknown || operation.ret_ns == 0
                                         ? Json()
-                                        : micros_json(seconds_of(record, operation.ret_ns))}});
+                                        : micros_json(record.seconds_at(operation.ret_ns))}});
         }
         if (!rows.empty()) {
             pictures.push_back({{"operations", rows},

@@ -48,6 +48,5 @@ struct Marks {
 // ---- Time helpers that both the report's charts and its text use
 // Returns the end of the time axis: the end of the run or, if that is unknown, the time of the last sample or event.
 [[nodiscard]] double end_of(const Record& record);
-[[nodiscard]] double seconds_of(const Record& record, std::uint64_t ns);
 
 }  // namespace loyal::lab

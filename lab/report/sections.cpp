@@ -364,6 +364,8 @@ std::string environment_html(const Run& run) {
     text += record.trace_hash.empty() ? "" : row("Trace hash", record.trace_hash);
     text += row("Workload", workload_text(run.scenario));
     text += row("Total cost of correct replicas", costs_text(record.costs, run.verdict.ops));
+    const std::string unanswered_requests = unanswered_text(run.verdict);
+    text += unanswered_requests.empty() ? "" : row("Requests that never ended", unanswered_requests);
     const std::string per_commit = per_commit_text(run.verdict);
     text += per_commit.empty() ? "" : row("Cost per commit in the fault phase", per_commit);
     text += record.simulated ? row("CPU time", cpu_text(run.scenario.cluster.cpu)) : "";

@@ -208,7 +208,8 @@ std::string numbers(const Verdict& verdict) {
                                  number_text(verdict.after.ops_per_s));
     }
     const auto latency = [](const PhaseNumbers& phase) {
-        return phase.ok == 0 ? std::string("none") : ms_text(phase.p50_ms);
+        const char* bound = phase.is_lower_bound(phase.p50_ms) ? "over " : "";
+        return phase.requests == 0 ? std::string("none") : bound + ms_text(phase.p50_ms);
     };
     return fmt::format(
         "Operations per second: {} before, {} during ({:.0f} % of the earlier rate) and {} after the faults; the "

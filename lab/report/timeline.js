@@ -55,7 +55,8 @@ class Timeline {
       this.add(svg('rect', {x: from, y: 0.5, width: Math.max(room, 0.5), height: 36, class: 'phase'}));
       const middle = from + room / 2;
       const name = fitted(names[phase.name] || phase.name, room - 8, 12, true);
-      const figures = phase.ok > 0 ? `${number(phase.rate)}/s · ${number(phase.p50)} ms` : 'no responses';
+      const median = `${phase.p50_is_lower_bound ? '>' : ''}${number(phase.p50)}`;
+      const figures = phase.ok > 0 ? `${number(phase.rate)}/s · ${median} ms` : 'no responses';
       const fits = widthOf(figures, 11) < room - 6;
       this.add(this.text(middle, fits ? 15 : 23, name, 'middle strong'),
                fits ? this.text(middle, 30, figures, 'middle small muted') : null);
@@ -496,6 +497,9 @@ class Timeline {
     if (series.p50[index] !== null) {
       lines.push(`latency: median ${number(series.p50[index])}, p99 ${number(series.p99[index])}, slowest ${
           number(series.max[index])} ms`);
+    }
+    if (series.unanswered[index] > 0) {
+      lines.push(`${series.unanswered[index]} never ended, so the latency is a lower bound`);
     }
     const missed = series.failed[index] + series.unknown[index];
     if (missed > 0) {

@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/stats/percentile.h"
 #include "lab/report/fault_strips.h"
 #include "lab/report/model.h"
 #include "lab/report/text.h"
@@ -143,7 +142,6 @@ Json lane_json(const Record& record, const Scenario& scenario, std::uint16_t rep
 
 struct Bucket {
     std::uint64_t ok = 0, failed = 0, unknown = 0;
-    std::vector<double> latencies_ms;
 };
 
 // Returns a width of 1, 2 or 5 times a power of ten that divides `end_s` into at most buckets_max buckets.
@@ -165,14 +163,12 @@ std::size_t index_of(double at_s, double width_s, std::size_t count) {
 std::vector<Bucket> buckets_of(const Record& record, double width_s, std::size_t count) {
     std::vector<Bucket> buckets(count);
     for (const Operation& operation : record.operations) {
-        // An operation counts at the time of its response, or at the time of its request if it got no response.
+        // As in the verdict, a success counts at the time of its response, and a failure when it was due.
         const bool ok = operation.status == Operation::Status::ok;
-        const std::uint64_t when = operation.ret_ns == 0 ? operation.call_ns : operation.ret_ns;
-        Bucket& bucket = buckets[index_of(seconds_of(record, when), width_s, count)];
+        const std::uint64_t when = ok ? operation.ret_ns : operation.due_ns.value_or(operation.call_ns);
+        Bucket& bucket = buckets[index_of(record.seconds_at(when), width_s, count)];
         if (ok) {
             ++bucket.ok;
-            const std::uint64_t took = operation.ret_ns > operation.call_ns ? operation.ret_ns - operation.call_ns : 0;
-            bucket.latencies_ms.push_back(static_cast<double>(took) * 1e-6);
         } else {
             ++(operation.status == Operation::Status::fail ? bucket.failed : bucket.unknown);
         }
@@ -180,26 +176,29 @@ std::vector<Bucket> buckets_of(const Record& record, double width_s, std::size_t
     return buckets;
 }
 
-Json series_json(const Record& record, double end_s) {
+Json series_json(const Record& record, const Scenario& scenario, double end_s) {
+    const std::vector<TimedRequest> requests = timed_requests(scenario, record);
     const double width_s = bucket_width(end_s);
     const auto count = static_cast<std::size_t>(std::max(1.0, std::ceil(end_s / width_s - 1e-9)));
     Json rate = Json::array(), failed = Json::array(), unknown = Json::array();
-    Json p50 = Json::array(), p99 = Json::array(), max = Json::array();
+    Json p50 = Json::array(), p99 = Json::array(), max = Json::array(), unanswered = Json::array();
     std::size_t number = 0;
-    for (Bucket& bucket : buckets_of(record, width_s, count)) {
+    for (const Bucket& bucket : buckets_of(record, width_s, count)) {
+        const double from_s = static_cast<double>(number) * width_s, to_s = static_cast<double>(++number) * width_s;
         // The last bucket may be cut short by the end of the run.
-        const double seconds = std::min(width_s, end_s - static_cast<double>(number++) * width_s);
+        const double seconds = std::min(width_s, end_s - from_s);
         rate.push_back(value_json(static_cast<double>(bucket.ok) / std::max(seconds, width_s / 10)));
         failed.push_back(bucket.failed);
         unknown.push_back(bucket.unknown);
-        const bool any = !bucket.latencies_ms.empty();
-        p50.push_back(any ? value_json(percentile(bucket.latencies_ms, 50)) : Json());
-        p99.push_back(any ? value_json(percentile(bucket.latencies_ms, 99)) : Json());
-        max.push_back(any ? value_json(*std::max_element(bucket.latencies_ms.begin(), bucket.latencies_ms.end()))
-                          : Json());
+        const Latency latency = latency_between(requests, from_s, to_s);
+        const auto figure = [&latency](double ms) { return latency.requests > 0 ? value_json(ms) : Json(); };
+        p50.push_back(figure(latency.p50_ms));
+        p99.push_back(figure(latency.p99_ms));
+        max.push_back(figure(latency.max_ms));
+        unanswered.push_back(latency.unanswered);
     }
     return {{"bucket", width_s}, {"rate", rate}, {"failed", failed}, {"unknown", unknown},
-            {"p50", p50},        {"p99", p99},   {"max", max}};
+            {"p50", p50},        {"p99", p99},   {"max", max},       {"unanswered", unanswered}};
 }
 
 // Returns, for each replica and bucket, the highest suspicion (phi) that any other replica had of it. Returns null if
@@ -237,6 +236,7 @@ Json phase_json(const char* name, double from_s, double to_s, const PhaseNumbers
             {"to", seconds_json(to_s)},
             {"rate", value_json(numbers.ops_per_s)},
             {"p50", value_json(numbers.p50_ms)},
+            {"p50_is_lower_bound", numbers.is_lower_bound(numbers.p50_ms)},
             {"ok", numbers.ok}};
 }
 
@@ -300,10 +300,6 @@ const char* name_of(Event::Kind kind) {
         case Event::Kind::note: break;
     }
     return "note";
-}
-
-double seconds_of(const Record& record, std::uint64_t ns) {
-    return ns > record.start_ns ? static_cast<double>(ns - record.start_ns) * 1e-9 : 0.0;
 }
 
 double end_of(const Record& record) {
@@ -372,7 +368,7 @@ Json timeline_model(const Record& record, const Scenario& scenario, const Verdic
             {"phases", phases_json(record, verdict, end_s)},
             {"lanes", lanes},
             {"marks", marks_json(marks_of(record))},
-            {"series", series_json(record, end_s)},
+            {"series", series_json(record, scenario, end_s)},
             {"suspicion", suspicion_json(record, scenario.cluster.timers.phi_threshold, end_s)},
             {"gap", gap},
             {"recovery", recovery}};

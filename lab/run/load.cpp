@@ -22,6 +22,11 @@ unsigned percent(std::mt19937_64& random) {
     return static_cast<unsigned>(random() % 100);
 }
 
+// Returns the time between two requests of one client at a fixed rate. The cap, which no run reaches, avoids overflow.
+std::uint64_t interval_ns(const Workload& workload) {
+    return static_cast<std::uint64_t>(std::min(1e9 * workload.clients / workload.rate_per_s, 1e15));
+}
+
 }  // namespace
 
 Load::Load(const Workload& workload, std::uint64_t seed, Service& service, Now now)
@@ -31,9 +36,12 @@ Load::Load(const Workload& workload, std::uint64_t seed, Service& service, Now n
     const std::uint64_t start = now_();
     for (std::size_t i = 0; i < callers_.size(); ++i) {
         callers_[i].client = i;
-        callers_[i].due_ns = start + i * ms_ns;  // Staggers the clients' first requests.
+        if (workload.rate_per_s > 0) {
+            callers_[i].due_ns = start + interval_ns(workload) * i / callers_.size();
+        } else {
+            callers_[i].free_ns = start + i * ms_ns;  // Staggers the clients' first requests.
+        }
     }
-    next_due_ns_ = start;
 }
 
 void Load::pump() {
@@ -43,14 +51,15 @@ void Load::pump() {
         const std::uint64_t now = now_();
         for (std::size_t i = 0; i < callers_.size() && open_; ++i) {
             Caller& caller = callers_[i];
-            const bool at_rate = workload_.rate_per_s > 0;
-            if (caller.busy || now < caller.due_ns || (at_rate && now < next_due_ns_)) {
+            if (caller.busy || now < std::max(caller.free_ns, caller.due_ns)) {
                 continue;
             }
-            if (at_rate) {
-                next_due_ns_ += static_cast<std::uint64_t>(1e9 / workload_.rate_per_s);
-            }
             choose(caller, i);
+            if (workload_.rate_per_s > 0) {
+                // If the client was free in time, only the interval between two calls of pump() delayed it.
+                caller.operation.due_ns = caller.free_ns > caller.due_ns ? caller.due_ns : now;
+                caller.due_ns += interval_ns(workload_);
+            }
             caller.operation.call_ns = now;
             caller.busy = true;
             ready.emplace_back(i, caller.operation);
@@ -111,7 +120,7 @@ void Load::complete(std::size_t index, const Ending& ending) {
         operation.applied = ending.applied;
     }
     operation.out = ending.out;
-    caller.due_ns = now + (workload_.rate_per_s > 0 ? 0 : workload_.pause_ms * ms_ns);
+    caller.free_ns = now + (workload_.rate_per_s > 0 ? 0 : workload_.pause_ms * ms_ns);
     switch (ending.status) {
         case Operation::Status::ok:
             ++counts_.ok;
@@ -121,11 +130,11 @@ void Load::complete(std::size_t index, const Ending& ending) {
             break;
         case Operation::Status::fail:
             ++counts_.failed;
-            caller.due_ns = now + refused_pause_ns;
+            caller.free_ns = now + refused_pause_ns;
             break;
         case Operation::Status::unknown:
             ++counts_.unknown;
-            caller.client += callers_.size();
+            caller.client += callers_.size() + workload_.people.size();
             break;
     }
     operations_.push_back(std::move(operation));

@@ -70,7 +70,8 @@ class Load {
         std::uint64_t client = 0;
         std::uint64_t values = 0;
         bool busy = false;
-        std::uint64_t due_ns = 0;
+        std::uint64_t free_ns = 0;  // The earliest start of its next operation, which follows its last response.
+        std::uint64_t due_ns = 0;   // With a fixed rate, the scheduled start of its next operation.
         Operation operation;
     };
     void choose(Caller& caller, std::size_t index);
@@ -88,8 +89,6 @@ class Load {
     std::vector<Operation> operations_;
     Counts counts_;
     bool open_ = true;
-    // Time at which the next operation should start, in ns. It is used only if the workload has a fixed request rate.
-    std::uint64_t next_due_ns_ = 0;
 };
 
 }  // namespace loyal::lab

@@ -134,6 +134,7 @@ std::optional<SweepRun> measured(const std::vector<Scenario>& cases, std::size_t
     result.detail = verdict.violations.empty() ? "" : verdict.violations.front().text;
     result.trace_hash = verdict.trace_hash;
     result.operations = verdict.during.ok;
+    result.unanswered = verdict.during.unanswered;
     result.actions = run->record.actions;
     result.by_kind = per_commit_by_kind(verdict);
     result.rate_limit = verdict.rate_limit;
@@ -208,6 +209,7 @@ void summarise(const std::vector<std::optional<SweepRun>>& all, std::size_t inde
             actions.push_back(static_cast<double>(*total));
         }
         point.traitors.add(run->actions);
+        point.unanswered += run->unanswered;
         if (!run->by_kind.empty()) {
             kinds.push_back(&run->by_kind);
         }

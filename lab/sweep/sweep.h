@@ -47,7 +47,7 @@ struct SweepPoint {
     std::size_t runs = 0, unsafe = 0;  // Number of finished runs, and how many of them violated safety.
     std::optional<std::uint64_t> first_unsafe_seed;
     std::array<std::optional<Spread>, measure_names.size()> measures;
-    // Successful operations per run in the fault phase, which are the samples of the latency percentiles.
+    // Successful operations per run in the fault phase. With too few of them, a latency percentile is thin.
     std::optional<Spread> operations;
     std::array<std::size_t, run_classes.size()> results{};  // Number of runs in each RunClass.
     bool beyond_model = false;           // True if the sweep added more traitors than the cluster tolerates.
@@ -55,6 +55,7 @@ struct SweepPoint {
     IdleTraitors traitors = {};
     PerCommitByKind by_kind = {};  // The medians.
     std::string rate_limit = {};   // Verdict::rate_limit of the first run that has one.
+    std::uint64_t unanswered = 0;  // The sum over the runs.
 };
 [[nodiscard]] RunClass worst_result(const SweepPoint& point);
 // Returns the name of the worst result, and its share if the runs differ, such as "forked 2/5". It adds
@@ -94,6 +95,7 @@ struct SweepRun {
     std::map<std::uint16_t, std::uint64_t> actions = {};  // See Record::actions.
     PerCommitByKind by_kind = {};
     std::string rate_limit = {};
+    std::uint64_t unanswered = 0;  // The requests that were due in the fault phase and never ended.
 };
 // Returns the number of actions of all traitors together, or nullopt if the run had no traitor.
 [[nodiscard]] std::optional<std::uint64_t> total_actions(const SweepRun& run);

@@ -141,7 +141,8 @@ std::vector<std::vector<std::string>> sweep_rows(const Sweep& sweep) {
                 rows.back().back() += fmt::format(" (seed {})", *point.first_unsafe_seed);
             }
             for (std::size_t i = 0; i < measure_names.size(); ++i) {
-                rows.back().push_back(spread_text(point.measures.at(i)) + (is_thin(point, i) ? "*" : ""));
+                const char* bound = point.unanswered > 0 && is_latency(measure_names.at(i)) ? ">=" : "";
+                rows.back().push_back(bound + spread_text(point.measures.at(i)) + (is_thin(point, i) ? "*" : ""));
             }
             rows.back().push_back(result_text(point));
         }
@@ -170,9 +171,10 @@ std::string thin_samples_text(const Sweep& sweep) {
 std::vector<std::string> sweep_remarks(const Sweep& sweep) {
     constexpr std::size_t limits_shown_max = 8;
     std::vector<std::string> remarks;
-    std::size_t limited = 0;
+    std::size_t limited = 0, unanswered = 0;
     for (const SweepSeries& series : sweep.series) {
         for (const SweepPoint& point : series.points) {
+            unanswered += point.unanswered > 0 ? 1 : 0;
             if (!point.rate_limit.empty() && ++limited <= limits_shown_max) {
                 const std::string place = sweep.path.empty() ? "" : fmt::format(", {}={}", sweep.path, point.value);
                 remarks.push_back(fmt::format("{}{}: {}.", series.name, place, point.rate_limit));
@@ -182,6 +184,12 @@ std::vector<std::string> sweep_remarks(const Sweep& sweep) {
     if (limited > limits_shown_max) {
         remarks.push_back(
             fmt::format("The rate was also missed at {}.", counted(limited - limits_shown_max, "more point")));
+    }
+    if (unanswered > 0) {
+        remarks.push_back(
+            fmt::format("Some requests never ended at {}. They count with the time that they waited, so "
+                        "the latency there is a lower bound.",
+                        counted(unanswered, "point")));
     }
     std::set<std::string> cpus;
     for (const SweepCase& each : sweep.cases) {
@@ -200,7 +208,7 @@ std::string sweep_csv(const Sweep& sweep) {
     text += ",operations_min,operations_q1,operations_median,operations_q3,operations_max,thin";
     text += spread_headings(trailing(measure_names));
     text += ",messages_by_kind,bytes_by_kind,actions_min,actions_q1,actions_median,actions_q3,actions_max";
-    text += ",never_acted,rate_limit";
+    text += ",never_acted,rate_limit,unanswered";
     for (const SweepSeries& series : sweep.series) {
         for (const SweepPoint& point : series.points) {
             text += fmt::format("\n{},{},{},{},{},{}", csv_field(series.name), csv_field(sweep.path),
@@ -209,7 +217,7 @@ std::string sweep_csv(const Sweep& sweep) {
             text += spreads_csv(leading(point.measures));
             text += fmt::format("{},{}", spread_csv(point.operations), fmt::join(thin_measures(point), " "));
             text += spreads_csv(trailing(point.measures)) + kinds_csv(point.by_kind) + spread_csv(point.actions);
-            text += fmt::format(",{},{}", point.traitors.idle, csv_field(point.rate_limit));
+            text += fmt::format(",{},{},{}", point.traitors.idle, csv_field(point.rate_limit), point.unanswered);
         }
     }
     return text + "\n";
@@ -219,7 +227,8 @@ std::string runs_csv(const Sweep& sweep, std::string_view version,
                      const std::function<std::string(const SweepRun&)>& replay) {
     std::string text = fmt::format(
         "scenario,variant,settings,fault_model,replicas,f,traitors,behavior,result,{},operations,detail,runner,seed,"
-        "version,trace_hash,replay,{},messages_by_kind,bytes_by_kind,actions,actions_by_traitor,rate_limit\n",
+        "version,trace_hash,replay,{},messages_by_kind,bytes_by_kind,actions,actions_by_traitor,rate_limit,"
+        "unanswered\n",
         fmt::join(leading(measure_names), ","), fmt::join(trailing(measure_names), ","));
     for (const SweepRun& run : sweep.runs) {
         const SweepCase& of = sweep.cases.at(run.case_index);
@@ -235,7 +244,7 @@ std::string runs_csv(const Sweep& sweep, std::string_view version,
                             csv_field(run.detail), sweep.real ? "real" : "sim", run.seed, version, run.trace_hash,
                             csv_quoted(replay(run)));
         text += values_csv(trailing(run.values)) + kinds_csv(run.by_kind) + actions_csv(run);
-        text += fmt::format(",{}\n", csv_field(run.rate_limit));
+        text += fmt::format(",{},{}\n", csv_field(run.rate_limit), run.unanswered);
     }
     return text;
 }
@@ -255,6 +264,7 @@ std::string sweep_json(const Sweep& sweep) {
                 one[std::string(measure_names.at(i))] = spread_json(point.measures.at(i));
             }
             one["operations"] = spread_json(point.operations);
+            one["unanswered"] = point.unanswered;
             one["thin"] = thin_measures(point);
             for (std::size_t i = 0; i < run_classes.size(); ++i) {
                 one["results"][std::string(run_classes.at(i).name)] = point.results.at(i);

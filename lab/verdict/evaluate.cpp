@@ -17,10 +17,6 @@ namespace {
 
 constexpr double silence_min_s = 0.5;
 
-double seconds_of(const Record& record, std::uint64_t ns) {
-    return (static_cast<double>(ns) - static_cast<double>(record.start_ns)) * 1e-9;
-}
-
 // The latest moment at which the lab did something to the cluster, pauses included.
 double last_step_s(const Scenario& scenario) {
     double last = 0;
@@ -30,35 +26,17 @@ double last_step_s(const Scenario& scenario) {
     return last;
 }
 
-PhaseNumbers numbers_of(const Record& record, double from_s, double to_s) {
-    PhaseNumbers numbers;
-    std::vector<double> latencies_ms;
+PhaseNumbers numbers_of(const Record& record, const std::vector<TimedRequest>& requests, double from_s, double to_s) {
+    PhaseNumbers numbers{latency_between(requests, from_s, to_s)};
     for (const Operation& operation : record.operations) {
-        const bool answered = operation.status != Operation::Status::unknown;
-        const double at_s = seconds_of(record, answered ? operation.ret_ns : operation.call_ns);
-        if (at_s < from_s || at_s >= to_s) {
-            continue;
-        }
-        switch (operation.status) {
-            case Operation::Status::ok:
-                ++numbers.ok;
-                latencies_ms.push_back(static_cast<double>(operation.ret_ns - operation.call_ns) * 1e-6);
-                break;
-            case Operation::Status::fail: ++numbers.failed; break;
-            case Operation::Status::unknown: ++numbers.unknown; break;
+        const bool is_ok = operation.status == Operation::Status::ok;
+        const double at_s = record.seconds_at(is_ok ? operation.ret_ns : operation.due_ns.value_or(operation.call_ns));
+        if (from_s <= at_s && at_s < to_s) {
+            ++(is_ok ? numbers.ok : operation.status == Operation::Status::fail ? numbers.failed : numbers.unknown);
         }
     }
     const double length_s = (record.unfinished ? std::min(to_s, record.end_s) : to_s) - from_s;
     numbers.ops_per_s = length_s > 0 ? static_cast<double>(numbers.ok) / length_s : 0;
-    if (!latencies_ms.empty()) {
-        std::sort(latencies_ms.begin(), latencies_ms.end());
-        const auto at = [&](double part) {
-            return latencies_ms[static_cast<std::size_t>(part * static_cast<double>(latencies_ms.size() - 1))];
-        };
-        numbers.p50_ms = at(0.5);
-        numbers.p99_ms = at(0.99);
-        numbers.max_ms = latencies_ms.back();
-    }
     return numbers;
 }
 
@@ -70,7 +48,7 @@ Gap longest_gap(const Record& record, double from_s, double to_s) {
     std::vector<double> ends = {from_s, to_s};
     for (const Operation& operation : record.operations) {
         if (operation.status == Operation::Status::ok) {
-            const double at_s = seconds_of(record, operation.ret_ns);
+            const double at_s = record.seconds_at(operation.ret_ns);
             if (at_s > from_s && at_s < to_s) {
                 ends.push_back(at_s);
             }
@@ -89,14 +67,14 @@ Gap longest_gap(const Record& record, double from_s, double to_s) {
 // Returns true if the operation succeeded before the end of the run. Later responses show nothing about liveness,
 // because the lab has then cleared all faults.
 bool succeeded_by(const Record& record, const Operation& operation, double total) {
-    return operation.status == Operation::Status::ok && seconds_of(record, operation.ret_ns) <= total;
+    return operation.status == Operation::Status::ok && record.seconds_at(operation.ret_ns) <= total;
 }
 
 double silence_at_end(const Record& record, double total) {
     double last = 0;
     for (const Operation& operation : record.operations) {
         if (succeeded_by(record, operation, total)) {
-            last = std::max(last, seconds_of(record, operation.ret_ns));
+            last = std::max(last, record.seconds_at(operation.ret_ns));
         }
     }
     return total - last;
@@ -108,7 +86,7 @@ std::optional<double> writes_stopped_at(const Scenario& scenario, const Record& 
     const double timeout_s = static_cast<double>(scenario.workload.timeout_ms) / 1000;
     double succeeded_s = 0, in_vain_s = -1;
     for (const Operation& operation : record.operations) {
-        const double call_s = seconds_of(record, operation.call_ns), ret_s = seconds_of(record, operation.ret_ns);
+        const double call_s = record.seconds_at(operation.call_ns), ret_s = record.seconds_at(operation.ret_ns);
         if (operation.op == "get") {
             continue;
         }
@@ -124,8 +102,8 @@ std::optional<double> writes_stopped_at(const Scenario& scenario, const Record& 
 std::optional<double> recovery_of(const Record& record, double last_s, double total) {
     std::optional<double> first;
     for (const Operation& operation : record.operations) {
-        if (succeeded_by(record, operation, total) && seconds_of(record, operation.call_ns) >= last_s) {
-            const double took = seconds_of(record, operation.ret_ns) - last_s;
+        if (succeeded_by(record, operation, total) && record.seconds_at(operation.call_ns) >= last_s) {
+            const double took = record.seconds_at(operation.ret_ns) - last_s;
             first = first ? std::min(*first, took) : took;
         }
     }
@@ -236,9 +214,6 @@ void count_costs(const Record& record, Verdict& verdict) {
         }
     }
     verdict.fault_phase = record.fault_phase;
-    if (verdict.ops > 0 && record.costs.messages > 0) {
-        verdict.messages_per_op = static_cast<double>(record.costs.messages) / static_cast<double>(verdict.ops);
-    }
 }
 
 // Returns the share of the fault phase for which the average client had a request pending.
@@ -246,10 +221,10 @@ double waiting_share(const Workload& load, const Record& record) {
     const double from_s = record.during_from_s, to_s = record.during_to_s;
     double waited_s = 0;
     for (const Operation& operation : record.operations) {
-        const double call_s = seconds_of(record, operation.call_ns);
+        const double call_s = record.seconds_at(operation.call_ns);
         const double ret_s = operation.status == Operation::Status::unknown
                                  ? call_s + static_cast<double>(load.timeout_ms) / 1000
-                                 : seconds_of(record, operation.ret_ns);
+                                 : record.seconds_at(operation.ret_ns);
         waited_s += std::max(0.0, std::min(ret_s, to_s) - std::max(call_s, from_s));
     }
     return std::min(1.0, waited_s / (load.clients * (to_s - from_s)));
@@ -292,7 +267,11 @@ void expect_bounds(const Scenario& scenario, Verdict& verdict) {
         if (!value && bound.measure == "recovery_s" && !bound.min && verdict.live == true) {
             continue;  // A run without faults exceeds no limit on its recovery.
         }
-        if (!value) {
+        if (const std::uint64_t count = verdict.during.unanswered;
+            count > 0 && bound.max && is_latency(bound.measure)) {
+            verdict.reasons.push_back(fmt::format("{} was expected to be at most {}, but {} of {} requests never ended",
+                                                  bound.measure, *bound.max, count, verdict.during.requests));
+        } else if (!value) {
             verdict.reasons.push_back(fmt::format("{} could not be measured: {}", bound.measure,
                                                   bound.measure == "recovery_s"
                                                       ? "the run had no recovery from a fault"
@@ -381,6 +360,18 @@ void expect_evidence(const Scenario& scenario, const Record& record, Verdict& ve
     }
 }
 
+// A run in which a traitor follows the protocol says nothing about that traitor's behavior.
+void expect_actions(const Scenario& scenario, const Record& record, Verdict& verdict) {
+    for (const auto& [replica, count] : record.actions) {
+        if (count == 0 && scenario.expect.traitors_act) {
+            verdict.reasons.push_back(fmt::format(
+                "the Byzantine replica {} never acted; give it something to act on, or set traitors_act = false in "
+                "[expect]",
+                replica));
+        }
+    }
+}
+
 bool is_undecided(const Scenario& scenario, const Verdict& verdict) {
     // A run is undecided if a property is expected to hold but could not be checked. This applies only if progress is
     // expected, because otherwise there may be nothing to read.
@@ -429,9 +420,10 @@ Verdict evaluate_run(const Scenario& scenario, const Record& record) {
         (scenario.workload.clients == 0 ? evaluate_scripted : evaluate_liveness)(scenario, record, verdict);
         evaluate_halts(record, verdict);
     }
-    verdict.before = numbers_of(record, 0, record.during_from_s);
-    verdict.during = numbers_of(record, record.during_from_s, record.during_to_s);
-    verdict.after = numbers_of(record, record.during_to_s, scenario.times.total());
+    const std::vector<TimedRequest> requests = timed_requests(scenario, record);
+    verdict.before = numbers_of(record, requests, 0, record.during_from_s);
+    verdict.during = numbers_of(record, requests, record.during_from_s, record.during_to_s);
+    verdict.after = numbers_of(record, requests, record.during_to_s, scenario.times.total());
     verdict.ops = static_cast<std::uint64_t>(
         std::count_if(record.operations.begin(), record.operations.end(),
                       [](const Operation& each) { return each.status == Operation::Status::ok; }));
@@ -447,6 +439,7 @@ Verdict evaluate_run(const Scenario& scenario, const Record& record) {
     expect_bounds(scenario, verdict);
     expect_liveness(scenario, record, verdict);
     expect_evidence(scenario, record, verdict);
+    expect_actions(scenario, record, verdict);
     verdict.outcome = verdict.reasons.empty() ? Outcome::as_expected : Outcome::violated;
     // A scenario with no expectation about liveness needs no baseline: a step may come before anything was measured.
     const bool measured =

@@ -11,9 +11,9 @@
 namespace loyal::lab {
 
 std::optional<double> measure(const Verdict& verdict, std::string_view name) {
-    if (name == "p50_ms" || name == "p99_ms") {
+    if (is_latency(name)) {
         const double ms = name == "p50_ms" ? verdict.during.p50_ms : verdict.during.p99_ms;
-        return verdict.during.ok > 0 ? std::optional(ms) : std::nullopt;
+        return verdict.during.requests > 0 ? std::optional(ms) : std::nullopt;
     }
     if (name == "ops_per_s") {
         return verdict.during.ops_per_s;
@@ -27,10 +27,12 @@ std::optional<double> measure(const Verdict& verdict, std::string_view name) {
     if (name == "view_changes") {
         return static_cast<double>(verdict.view_changes);
     }
-    if (name == "messages_per_op") {
-        return verdict.messages_per_op;
-    }
     const PhaseCosts& costs = verdict.fault_phase;
+    if (name == "messages_per_op") {  // It divides two rates, because the samples may cover only a part of the phase.
+        const double operations = verdict.during.ops_per_s * costs.seconds;
+        return operations > 0 ? std::optional(static_cast<double>(total_of(costs.traffic).messages) / operations)
+                              : std::nullopt;
+    }
     const auto per_commit = [&costs](std::uint64_t total, double unit) {
         const double value = static_cast<double>(total) / unit;
         return total > 0 && costs.commits > 0 ? std::optional(value / static_cast<double>(costs.commits))
@@ -85,6 +87,17 @@ std::string per_commit_text(const Verdict& verdict) {
     return fmt::format("{:.1f} messages ({}), {:.0f} bytes{}", measure(verdict, "messages_per_commit").value_or(0),
                        fmt::join(kinds, ", "), measure(verdict, "bytes_per_commit").value_or(0),
                        cpu_ms ? fmt::format(", {:.2f} ms of the busiest replica's CPU", *cpu_ms) : "");
+}
+
+std::string unanswered_text(const Verdict& verdict) {
+    std::vector<std::string> parts;
+    for (const auto& [name, phase] : {std::pair("before", &verdict.before), std::pair("during", &verdict.during),
+                                      std::pair("after", &verdict.after)}) {
+        if (phase->unanswered > 0) {
+            parts.push_back(fmt::format("{} of {} due {} the faults", phase->unanswered, phase->requests, name));
+        }
+    }
+    return fmt::format("{}", fmt::join(parts, ", "));
 }
 
 std::string actions_text(const Record& record) {

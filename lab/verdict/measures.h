@@ -13,8 +13,11 @@
 namespace loyal::lab {
 
 // Returns the metric `name` of a run, or nullopt if the run completed no operation from which to compute it.
-// Throughput, latency and the costs per commit cover only the phase in which faults were active.
+// Throughput, latency and the costs per operation or commit cover only the phase in which faults were active.
 [[nodiscard]] std::optional<double> measure(const Verdict& verdict, std::string_view name);
+[[nodiscard]] constexpr bool is_latency(std::string_view name) {
+    return name == "p50_ms" || name == "p99_ms";
+}
 // Returns the throughput before, during and after the faults, or nullopt for a phase that the run did not reach.
 [[nodiscard]] std::array<std::optional<double>, 3> phase_rates(const Run& run);
 
@@ -28,6 +31,8 @@ using PerCommitByKind = std::map<std::string, PerCommit>;
 // ---- Descriptions for the terminal and for reports
 // Returns, for example, "24.0 messages (12.0 VOTE, ...), 5120 bytes", or nothing if no block was committed.
 [[nodiscard]] std::string per_commit_text(const Verdict& verdict);
+// Returns, for example, "3 of 120 due during the faults", or nothing if every request ended.
+[[nodiscard]] std::string unanswered_text(const Verdict& verdict);
 // Returns, for example, "replica 0 acted 12 times; replica 1 never acted", or nothing for a run without traitors.
 [[nodiscard]] std::string actions_text(const Record& record);
 // Says whether the simulator charges CPU time, and how much.

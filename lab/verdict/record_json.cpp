@@ -197,7 +197,8 @@ Json json_of(const Operation& operation) {
             {"applied", optional_json(operation.applied)},
             {"status", statuses[static_cast<std::size_t>(operation.status)]},
             {"call", operation.call_ns},
-            {"ret", operation.ret_ns}};
+            {"ret", operation.ret_ns},
+            {"due", optional_json(operation.due_ns)}};
 }
 
 Operation operation_of(const Json& json) {
@@ -212,6 +213,7 @@ Operation operation_of(const Json& json) {
     operation.status = enum_of<Operation::Status>(json.at("status"), statuses);
     operation.call_ns = json.at("call").get<std::uint64_t>();
     operation.ret_ns = json.at("ret").get<std::uint64_t>();
+    operation.due_ns = optional_of<std::uint64_t>(json.value("due", Json()));  // Releases up to 0.6 did not write it.
     return operation;
 }
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "lab/plan/scenario.h"
+#include "lab/verdict/latency.h"
 #include "lab/verdict/record.h"
 
 namespace loyal::lab {
@@ -35,9 +36,10 @@ struct Violation {
     std::optional<double> at_s;
 };
 
-struct PhaseNumbers {
+// The throughput counts the operations that succeeded in the phase. All other figures are about those that were due in
+// it.
+struct PhaseNumbers : Latency {
     double ops_per_s = 0;
-    double p50_ms = 0, p99_ms = 0, max_ms = 0;  // Latency of the successful operations that completed in this phase.
     std::uint64_t ok = 0, failed = 0, unknown = 0;
 };
 
@@ -65,7 +67,6 @@ struct Verdict {
     std::string waits_for;
     // Number of view changes in the run, measured as the highest view that a correct replica was seen in.
     std::uint64_t view_changes = 0;
-    std::optional<double> messages_per_op;
     PhaseCosts fault_phase;
     // Says what kept the throughput of the fault phase below the scenario's rate. Empty if the rate was delivered.
     std::string rate_limit;

@@ -29,7 +29,9 @@ Json phase_json(const PhaseNumbers& phase) {
                 {"unknown", phase.unknown},
                 {"p50_ms", rounded(phase.p50_ms)},
                 {"p99_ms", rounded(phase.p99_ms)},
-                {"max_ms", rounded(phase.max_ms)}};
+                {"max_ms", rounded(phase.max_ms)},
+                {"requests", phase.requests},
+                {"unanswered", phase.unanswered}};
 }
 
 Json evidence_json(const std::vector<EvidenceFound>& all) {
@@ -59,19 +61,20 @@ Json violations_json(const std::vector<Violation>& all) {
     return list;
 }
 
+Json measure_json(const Verdict& verdict, const char* name) {
+    const std::optional<double> value = measure(verdict, name);
+    return value ? Json(rounded(*value)) : Json();
+}
+
 Json per_commit_json(const Verdict& verdict) {
-    const auto of = [&verdict](const char* name) {
-        const std::optional<double> value = measure(verdict, name);
-        return value ? Json(rounded(*value)) : Json();
-    };
     Json kinds = Json::object();
     for (const auto& [kind, each] : per_commit_by_kind(verdict)) {
         kinds[kind] = {{"messages", rounded(each.messages)}, {"bytes", rounded(each.bytes)}};
     }
     return {{"commits", verdict.fault_phase.commits},
-            {"messages", of("messages_per_commit")},
-            {"bytes", of("bytes_per_commit")},
-            {"cpu_ms", of("cpu_ms_per_commit")},
+            {"messages", measure_json(verdict, "messages_per_commit")},
+            {"bytes", measure_json(verdict, "bytes_per_commit")},
+            {"cpu_ms", measure_json(verdict, "cpu_ms_per_commit")},
             {"by_kind", std::move(kinds)}};
 }
 
@@ -137,6 +140,7 @@ Json json_of(const Run& run) {
                   {"after", phase_json(verdict.after)}}},
                 {"actions", actions_json(run.record)},
                 {"per_commit", per_commit_json(verdict)},
+                {"messages_per_op", measure_json(verdict, "messages_per_op")},
                 {"rate_limit", verdict.rate_limit.empty() ? Json() : Json(verdict.rate_limit)},
                 {"cpu_costs", cpu_costs_json(run)}};
 }
@@ -199,6 +203,9 @@ std::string history_jsonl(const std::vector<Operation>& operations) {
             line["applied"] = *operation->applied;
         }
         line["status"] = name_of(operation->status);
+        if (operation->due_ns) {
+            line["due"] = *operation->due_ns;
+        }
         line["call"] = operation->call_ns;
         line["ret"] = operation->status == Operation::Status::unknown ? 0 : operation->ret_ns;
         text += dump(line, -1) + "\n";

@@ -14,10 +14,10 @@ OLD_RUN_COLUMNS = ("scenario,variant,settings,fault_model,replicas,f,traitors,be
                    "trace_hash,replay,")
 
 
-def run(directory, text, *words):
+def run(directory, text, *words, code=0):
     """Returns the output and the verdict of one run."""
     (directory / "s.toml").write_text(HEAD + text)
-    done = loyal("lab", "run", "s.toml", "--seed", 1, "--out", ".", *words, cwd=directory)
+    done = loyal("lab", "run", "s.toml", "--seed", 1, "--out", ".", *words, code=code, cwd=directory)
     return done.stdout, json.loads((directory / "verdict.json").read_text())
 
 
@@ -46,6 +46,44 @@ def test_a_run_counts_the_actions_of_each_traitor_even_after_its_fault_is_cleare
     assert "replica 2 never acted" in (tmp_path / "report.html").read_text()
 
 
+def test_a_run_whose_traitor_never_acts_is_not_as_expected_unless_the_scenario_allows_it(tmp_path):
+    write_idle_traitor(tmp_path)
+    text = "step = [{at = 0.3, fault = '2 script=late.toml'}]\n"
+    output, verdict = run(tmp_path, text, "--sim", code=1)
+    assert verdict["verdict"] == "violated" and "replica 2 never acted; give it" in output
+    run(tmp_path, text + "expect.traitors_act = false", "--sim")
+
+
+def test_the_delay_of_a_traitor_file_is_exact_in_the_simulator(tmp_path):
+    for ms in (1, 10, 11):
+        (tmp_path / f"{ms}.toml").write_text(f"[[rule]]\nkind = 'propose'\ndelay = '{ms}ms'\n")
+    _, rows = sweep(tmp_path, "--traitors", "0,1", "--behaviors", "script=1.toml,script=10.toml,script=11.toml",
+                    text=WRITER.replace("0ms", "23ms") + "cluster.delay = '2ms'")
+    base, *delayed = [float(row["p50_ms"]) for row in rows]
+    assert [each - base for each in delayed] == pytest.approx([1, 10, 11], abs=0.5)
+
+
+def test_a_request_that_never_ends_is_shown_and_fails_a_bound_on_latency(tmp_path):
+    text = ("workload = {reads = 0, timeout = '200ms'}\nstep = [{at = 0.7, net = 'all -> all cut'}]\n"
+            "expect = {live = 'either', p50_ms = {max = 1000}}")
+    output, verdict = run(tmp_path, text, "--sim", code=1)
+    during = verdict["phases"]["during"]
+    assert (during["unanswered"], during["p99_ms"]) == (4, 200) and during["p50_ms"] < 20
+    assert f"4 of {during['requests']} due during" in output and ">200.0" in output
+    assert [reason.endswith("requests never ended") for reason in verdict["reasons"]] == [True]
+    assert "Requests that never ended" in (tmp_path / "report.html").read_text()
+    done, (row,) = sweep(tmp_path, text=text)
+    assert row["unanswered"] == "4" and ">=200" in done.stdout and "lower bound" in done.stderr
+
+
+@pytest.mark.parametrize("runner", [["--sim"], []], ids=["sim", "real"])
+def test_at_a_fixed_rate_a_stall_delays_every_request_that_was_due_during_it(tmp_path, runner):
+    text = ("workload = {clients = 2, rate = 200, reads = 0}\nstep = [{at = 0.3, pause = 'all 500ms'}]\n"
+            "expect.live = 'either'")
+    during = run(tmp_path, text, *runner)[1]["phases"]["during"]
+    assert during["requests"] == pytest.approx(100, abs=2) and during["p50_ms"] > 200
+
+
 def test_a_sweep_marks_an_idle_traitor_and_counts_its_messages(tmp_path):
     write_idle_traitor(tmp_path)
     done, (none, idle, liar) = sweep(tmp_path, "--traitors", "0,1", "--behaviors", "script=late.toml,lie-to-clients",
@@ -55,7 +93,7 @@ def test_a_sweep_marks_an_idle_traitor_and_counts_its_messages(tmp_path):
     assert int(liar["actions"]) > 0
     assert done.stdout.count("safe, never acted") == (tmp_path / "grid.svg").read_text().count("never acted") == 1
     assert float(idle["messages_per_commit"]) == pytest.approx(float(none["messages_per_commit"]), rel=0.03)
-    assert float(idle["messages_per_op"]) < 0.8 * float(none["messages_per_op"])
+    assert float(idle["messages_per_op"]) == pytest.approx(float(none["messages_per_op"]), rel=0.03)
 
 
 def test_a_sweep_gives_a_straggler_to_the_behaviors_that_need_one(tmp_path):

@@ -66,7 +66,7 @@ PhaseNumbers phase_numbers(const Record& record, double from_s, double to_s) {
         latencies.push_back(static_cast<double>(operation.ret_ns - operation.call_ns) * 1e-6);
     }
     std::sort(latencies.begin(), latencies.end());
-    numbers.ok = latencies.size();
+    numbers.ok = numbers.requests = latencies.size();
     if (!latencies.empty()) {
         numbers.p50_ms = latencies[latencies.size() / 2];
         numbers.p99_ms = latencies[latencies.size() * 99 / 100];
