@@ -172,6 +172,26 @@ Answer<void> check_no_other_keys(const WorkloadShape& shape, client::Client& cli
     return {};
 }
 
+// Returns true if an earlier run has stored all keys of this one. A count alone could be that of longer keys.
+Answer<bool> has_all_keys(const WorkloadShape& shape, client::Client& client) {
+    const Bytes last = bytes_of(key_text(shape, shape.keys - 1));
+    const client::ReadResult final_key = client.read_sync(kvstore::Range{.begin = last, .keys_only = true});
+    TRY(check_result(final_key));
+    if (final_key.range.items.empty() || shape.keys == 1) {
+        return !final_key.range.items.empty();
+    }
+    kvstore::Range others{.begin = bytes_of(key_text(shape, 0)), .end = last};
+    others.count_only = true;
+    std::uint64_t found = 1;
+    for (const auto& page : client::RangePages(client, others, 0, {}, {}, client::PageRevisions::latest)) {
+        if (!page) {
+            return tl::unexpected(failure_of_read(page.error()));
+        }
+        found += page->range.count;
+    }
+    return found == shape.keys;
+}
+
 std::string progress_text(const BenchProgress& now, const BenchProgress& before) {
     const double seconds = now.seconds - before.seconds;
     const double rate = seconds > 0.0 ? static_cast<double>(now.answered - before.answered) / seconds : 0.0;
@@ -198,7 +218,8 @@ Answer<Outcome> run_plan(const BenchPlan& plan, const BenchArguments& arguments,
     ProgressLine progress;
     // Ctrl-C stops the run early, and the report is still printed.
     const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
-    if (arguments.prefix.empty() && (plan.mix.cas || plan.mix.read_percent > 0)) {
+    const bool needs_keys = plan.mix.cas || plan.mix.read_percent > 0;
+    if (needs_keys && (arguments.prefix.empty() || !TRY(has_all_keys(plan.shape, *clients.front())))) {
         progress.show(fmt::format("preloading {} keys", plan.shape.keys));
         TRY(engine.load(interrupted));
     }
@@ -317,7 +338,7 @@ void add_bench_command(CLI::App& app, CommandContext& context) {
         ->capture_default_str();
     command->add_option(
         "--prefix", arguments->prefix,
-        "Prefix of the keys, which are not preloaded; to reuse those of an earlier run, give the same --keys and "
+        "Prefix of the keys; a mix that reads preloads them unless all exist, as after a run with the same --keys and "
         "--key-bytes (default: a new random prefix under bench/)");
     command->add_option("--value-bytes", plan.shape.value_bytes, "Size of each value in bytes, at most 1572864")
         ->capture_default_str();

@@ -30,3 +30,17 @@ def test_the_advice_for_keys_without_padding_spares_keys_that_are_written_later(
     cluster.loyal("put shop/orders/1 paid")
     cluster.loyal(report.partition("remove them with: loyal ")[2])
     assert cluster.loyal("get --prefix shop/") == "shop/orders/1\tpaid\n"
+
+
+def test_bench_loads_the_keys_that_a_prefix_lacks_and_reuses_a_complete_set(cluster, tmp_path):
+    def operations(shape):
+        history = tmp_path / "history"
+        history.unlink(missing_ok=True)
+        cluster.loyal(f"--timeout 60s bench --prefix run/ --clients 2 --seconds 0.2 --history {history} {shape}")
+        return [json.loads(line) for line in history.read_text().splitlines()]
+
+    assert "cas" in {each["op"] for each in operations("--mix cas --keys 5")}
+    assert {each["op"] for each in operations("--mix read --keys 5")} == {"get"}
+    for shape in ("--keys 5 --key-bytes 5", "--keys 9"):  # The shorter keys enclose the five longer ones.
+        reads = [each for each in operations(f"--mix read {shape}") if each["op"] == "get"]
+        assert reads and all("out" in each for each in reads)
