@@ -51,6 +51,12 @@ Json version_json(const kvstore::Item& item, const HistoryOptions& options) {
     return document;
 }
 
+// Appends the counter to the milliseconds as five more digits, so that the text is still RFC 3339 and sorts in order.
+std::string time_with_counter(consensus::Hlc timestamp) {
+    const std::string time = rfc3339(timestamp.wall_ms());
+    return fmt::format("{}{:05}Z", time.substr(0, time.size() - 1), timestamp.counter());
+}
+
 class VersionPrinter {
  public:
     VersionPrinter(const HistoryOptions& options, OutputFormat format, Bytes key)
@@ -80,7 +86,7 @@ class VersionPrinter {
                 print(author_column_.text(item.author, item.seal.organization));
                 print(names_approvers ? ", approved by " + party_names_text(item.seal.approvers) + "\t" : "\t");
             }
-            print(fmt::format("{}\t{}\t{}\t{}\n", item.revision.value, rfc3339(item.timestamp.wall_ms()), name,
+            print(fmt::format("{}\t{}\t{}\t{}\n", item.revision.value, time_with_counter(item.timestamp), name,
                               value_line(item.value, options_.form)));
         }
         ++count_;
@@ -137,12 +143,12 @@ class VersionPrinter {
             rows_.push_back(std::move(row));
         };
         if (rows_.empty()) {
-            append("AUTHOR", "APPROVERS", {"REVISION", "VERSION", "TIMESTAMP", "CHANGE", "VALUE"});
+            append("AUTHOR", "APPROVERS", {"REVISION", "VERSION", "TIMESTAMP", "COUNTER", "CHANGE", "VALUE"});
         }
         append(author_text(item.author, item.seal.organization),
                item.seal.approvers.empty() ? "-" : party_names_text(item.seal.approvers),
                {std::to_string(item.revision.value), std::to_string(item.version), rfc3339(item.timestamp.wall_ms()),
-                name, listed_value(item.value, options_.form)});
+                std::to_string(item.timestamp.counter()), name, listed_value(item.value, options_.form)});
         row_bytes_ += item.value.size();
         if (rows_.size() > limits::range_items_max || row_bytes_ > limits::range_bytes_max) {
             flush_table();
@@ -347,7 +353,8 @@ void add_history_commands(CLI::App& app, CommandContext& context) {
     auto options = std::make_shared<HistoryOptions>();
     CLI::App* command = add_command(app, "history",
                                     "List the versions of a key, newest first\n"
-                                    "Each has its revision, time, type of change and value",
+                                    "Each has its revision, time, type of change and value. The five digits after the "
+                                    "time's milliseconds are the counter of the hybrid logical clock",
                                     "loyal history greeting\n  loyal history greeting --limit 3 --rev 17 -w json");
     command->add_option("key", options->key, "Key whose versions to list")->required();
     command->add_option("--rev", options->revision, "Start at this revision and go backward (default: the latest)")
