@@ -224,6 +224,8 @@ void parse_versions(Value json, ReportedStatus& status) {
 void parse_counters(Value json, ReportedStatus& status) {
     status.erased_revision = json["erasure"]["revision"].count().value_or(0);
     status.erased_height = json["erasure"]["height"].count().value_or(0);
+    status.state_repairs = json["repairs"]["state"].count().value_or(0);
+    status.log_repairs = json["repairs"]["log_records"].count().value_or(0);
     if (json["costs"]->is_object()) {
         status.costs = parse_counts(json["costs"]);
     }

@@ -121,6 +121,7 @@ struct ReportedStatus {
 
     // ---- Counters
     std::uint64_t erased_revision = 0, erased_height = 0;
+    std::uint64_t state_repairs = 0, log_repairs = 0;
     std::optional<Counts> costs;
     std::map<std::string, Stage, std::less<>> stages;
     std::optional<Experiment> experiment;

@@ -315,8 +315,8 @@ std::string Experiments::in_force() const {
     add(links_.in_force());
     add(clock_.in_force());
     add(data_.disk_faults->in_force());
-    if (rotten_bits_ > 0) {
-        add(line_of(faults::Disk{faults::Disk::Kind::rot, rotten_bits_}));
+    if (rot_.bits() > 0) {
+        add(line_of(faults::Disk{faults::Disk::Kind::rot, rot_.bits()}));
     }
     return text.empty() ? "none" : text;
 }
@@ -328,6 +328,15 @@ std::optional<std::uint64_t> Experiments::action_count() const {
 std::string Experiments::activity() {
     nlohmann::ordered_json report = observations_.json();
     report["traitor"] = actions_ == nullptr ? nlohmann::ordered_json() : actions_->json();
+    if (rot_.bits() > 0) {
+        const Repairs now = hooks_.repairs();
+        report["rot"] = {{"state_bits", rot_.state_bits},
+                         {"log_bits", rot_.log_bits},
+                         {"state_corruptions", now.state_corruptions - rot_.before.state_corruptions},
+                         {"state_repairs", now.states - rot_.before.states},
+                         {"log_repairs", now.log_records - rot_.before.log_records},
+                         {"finding", now.finding}};
+    }
     return report.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
 }
 
@@ -351,7 +360,7 @@ Result<std::string> Experiments::obey(const faults::Mend& mend) {
         case faults::Mend::Part::disk: break;
     }
     data_.disk_faults->mend();
-    rotten_bits_ = 0;  // The flips are no longer reported, but they are not undone.
+    rot_ = {};  // The flips are no longer reported, but they are not undone.
     hooks_.disk_changed();
     spdlog::warn("event=disk_set disk=\"\"");
     return std::string("mended");
@@ -408,20 +417,24 @@ Result<std::string> Experiments::obey(const faults::Disk& fault) {
     return now.empty() ? std::string("mended") : now;
 }
 
-// Flips half of the bits in the log, and the other half in the state.
+// Flips half of the bits in the log, and the other half in the state. The state reaches the disk a few seconds after
+// the log, so the log takes a single bit until then.
 Result<std::string> Experiments::rot(std::uint64_t bits) {
     // The seed selects different bits on each call, but the same ones when the experiment is repeated.
-    const std::uint64_t seed = (std::uint64_t{own_id_} << 32U) + rotten_bits_;
+    const std::uint64_t seed = (std::uint64_t{own_id_} << 32U) + rot_.bits();
     if (!data_.state.store) {
         return fail(Errc::unavailable, "this replica is recovering its state; try again later");
     }
     const auto tables = kvstore::StateMachine::state_tables(node_.state().membership.state_formats().newest());
-    const auto in_state = rot_bits(*data_.state.store, tables.size(), bits - bits / 2, seed);
-    const auto in_log =
-        TRY(in_state.and_then([&](std::uint64_t) { return rot_bits(*data_.log_records, bits / 2, seed + 1); }));
-    rotten_bits_ += *in_state + in_log;
-    spdlog::warn("event=disk_rot state_bits={} log_bits={} seed={}", *in_state, in_log, seed);
-    return "flipped " + std::to_string(*in_state) + " bits of the state and " + std::to_string(in_log) + " of the log";
+    const Repairs before = hooks_.repairs();
+    const std::uint64_t in_state = TRY(rot_bits(*data_.state.store, tables.size(), bits - bits / 2, seed));
+    const std::uint64_t in_log = TRY(rot_bits(*data_.log_records, bits == 1 ? 1 - in_state : bits / 2, seed + 1));
+    if (in_state + in_log == 0) {
+        return refuse_order("this replica has stored no record that could rot; write a key first");
+    }
+    rot_ = {rot_.state_bits + in_state, rot_.log_bits + in_log, rot_.bits() == 0 ? before : rot_.before};
+    spdlog::warn("event=disk_rot state_bits={} log_bits={} seed={}", in_state, in_log, seed);
+    return "flipped " + std::to_string(in_state) + " bits of the state and " + std::to_string(in_log) + " of the log";
 }
 
 }  // namespace loyal::replica

@@ -19,6 +19,7 @@
 #include "replica/faults/message_trace.h"
 #include "replica/host.h"
 #include "replica/node/node.h"
+#include "replica/report.h"
 #include "replica/transport.h"
 
 namespace loyal::replica {
@@ -37,6 +38,7 @@ struct ExperimentHooks {
     std::function<void()> begin_input;   // Called before a delayed request is delivered to the node.
     std::function<void()> flush;         // Called after delayed frames were queued, to write them to the sockets.
     std::function<void()> disk_changed;  // Called when a disk fault is set or cleared.
+    std::function<Repairs()> repairs;
 };
 
 class Experiments final : public Transport {
@@ -76,6 +78,13 @@ class Experiments final : public Transport {
     [[nodiscard]] std::optional<std::uint64_t> action_count() const;
 
  private:
+    struct Rot {  // The bits that were flipped since the disk's faults were last cleared.
+        std::uint64_t state_bits = 0, log_bits = 0;
+        Repairs before;  // The totals at the first flip.
+
+        [[nodiscard]] std::uint64_t bits() const { return state_bits + log_bits; }
+    };
+
     [[nodiscard]] Result<std::string> obey(const faults::Mend& mend);
     [[nodiscard]] Result<std::string> obey(const faults::Lies& lies);
     [[nodiscard]] Result<std::string> obey(const faults::Crash& crash_fault);
@@ -110,7 +119,7 @@ class Experiments final : public Transport {
     std::optional<faults::Crash> crash_;
     boost::asio::steady_timer crash_timer_;
     boost::asio::steady_timer pause_timer_;
-    std::uint64_t rotten_bits_ = 0;
+    Rot rot_;
     bool stopped_ = false;
 };
 

@@ -120,7 +120,8 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
       experiments_(cluster_.experiments
                        ? std::make_unique<Experiments>(loop_, sockets_, host_, data_, node_, clock_, options_.arguments,
                                                        ExperimentHooks{[this] { begin_input(); }, [this] { flush(); },
-                                                                       [this] { storage_.check_disk_space(); }})
+                                                                       [this] { storage_.check_disk_space(); },
+                                                                       [this] { return storage_.repairs(); }})
                        : nullptr),
       transport_(experiments_ ? static_cast<Transport&>(*experiments_) : sockets_),
       transition_(loop_, host_, services_, data_, signatures_, node_, peers_, alarms_,

@@ -438,6 +438,7 @@ std::string status_json(const Report& report) {
     json["conviction_proofs"] = conviction_proofs_json(report);
     json["watches"] = report.watches;
     json["transfer"] = transfer_json(report);
+    json["repairs"] = {{"state", report.repairs.states}, {"log_records", report.repairs.log_records}};
     json["db_used_bytes"] = report.db_used_bytes;
     json["erasure"] = {{"revision", report.state.erased.revision.value},
                        {"height", report.state.erased.height.value},

@@ -43,6 +43,12 @@ struct UpgradeView {
     bool can_go_back = false;
 };
 
+// The corruption that the replica has found on its disk while it ran, and has repaired. The counts start at startup.
+struct Repairs {
+    std::uint64_t state_corruptions = 0, states = 0, log_records = 0;
+    std::string finding;  // Describes the latest corruption of the state.
+};
+
 struct Report {
     // Returns the permanent replica ID (number) that operators see, given a replica index. The per-peer lists
     // in this report are ordered by index.
@@ -128,6 +134,7 @@ struct Report {
     };
     std::optional<ExperimentCounts> experiment;
     KeeperStatus state;
+    Repairs repairs;
     // Number of times that a state transfer or repair has replaced this replica's key-value state.
     std::uint64_t state_repairs = 0;
     std::uint64_t log_scrubbed = 0, log_scrubs = 0, log_blocks_damaged = 0, log_blocks_repaired = 0,

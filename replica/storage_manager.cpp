@@ -70,6 +70,8 @@ void StorageManager::state_damaged(const std::string& why) {
         return;
     }
     spdlog::error("event=state_lost why=\"{}\"", why);
+    ++repairs_.state_corruptions;
+    repairs_.finding = why;
     hooks_.begin_input();
     node_.state_lost(why);
     poll();
@@ -148,6 +150,7 @@ void StorageManager::install(StateRebuilt rebuilt) {
     }
     adopt_state();
     ++installs_;
+    repairs_.states = repairs_.state_corruptions;  // Other installs only catch up.
     alarms_.clear("state");
     spdlog::info("event=state_installed checkpoint={} generation={} executed={} committed={}", checkpoint.value,
                  data_.state.generation, recovered->executed.value, recovered->committed.height.value);
@@ -206,6 +209,7 @@ void StorageManager::check_log(const DiskUse& use) {
     alarms_.raise("log_damage", !use.log_damaged.empty(),
                   "some blocks in the consensus log are corrupt, and are being fetched again from the other replicas");
     const kvstore::LogRepairs before = std::exchange(log_repairs_, use.log_repairs);
+    repairs_.log_records = log_repairs_.blocks + log_repairs_.records;
     if (before.blocks != log_repairs_.blocks || before.records != log_repairs_.records) {
         spdlog::info("event=log_repaired blocks={} records={} blocks_left={}", log_repairs_.blocks - before.blocks,
                      log_repairs_.records - before.records, use.log_damaged.size());
@@ -220,6 +224,7 @@ void StorageManager::add_to(Report& report) const {
     report.disk_free_bytes = disk_use_.free_bytes;
     report.disk_held_bytes = disk_use_.held_bytes;
     report.refuses_writes = disk_watch_.refuses_writes() || workers_.log_writer.waits_for_disk_space();
+    report.repairs = repairs_;
     report.state_repairs = installs_;
     report.log_blocks_damaged = disk_use_.log_damaged.size();
     report.log_blocks_repaired = disk_use_.log_repairs.blocks;

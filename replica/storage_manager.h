@@ -57,6 +57,7 @@ class StorageManager {
     // injected disk fault is set or cleared.
     void check_disk_space();
     void add_to(Report& report) const;
+    [[nodiscard]] const Repairs& repairs() const { return repairs_; }
 
  private:
     void adopt_state();
@@ -78,6 +79,7 @@ class StorageManager {
 
     StateSupervisor supervisor_;
     std::uint64_t installs_ = 0;
+    Repairs repairs_;
 
     kvstore::ServeQueue serve_queue_;
     bool is_erasing_ = false;  // True while a round of erasure is in progress.

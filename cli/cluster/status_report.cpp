@@ -112,6 +112,15 @@ std::string transfer_line(const std::string& name, const ReportedStatus& replica
         transfer.records_local);
 }
 
+// A repair raises no lasting alarm, but an operator should know that the disk has corrupted data.
+std::string repair_line(const std::string& name, const ReportedStatus& replica) {
+    if (replica.state_repairs == 0 && replica.log_repairs == 0) {
+        return "";
+    }
+    return fmt::format("{}repaired corrupt data since it started (state: {}, log records: {}); check its disk\n", name,
+                       replica.state_repairs, replica.log_repairs);
+}
+
 // Returns a line about the parties that the replica is throttling, however briefly.
 std::string throttling_line(const std::string& name, const ReportedStatus& replica) {
     constexpr std::size_t line_bytes_max = 117;
@@ -241,8 +250,8 @@ std::string status_table(const ClusterStatus& status, std::size_t columns) {
             below += name;
             below.append("fault ").append(fault).append("\n");
         }
-        below += transfer_line(name, replica) + free_space_line(name, replica) + throttling_line(name, replica) +
-                 alarm_lines(name, replica, has_quota_lines);
+        below += transfer_line(name, replica) + repair_line(name, replica) + free_space_line(name, replica) +
+                 throttling_line(name, replica) + alarm_lines(name, replica, has_quota_lines);
         rows.push_back({id, cell(replica.role), cell(replica.view), cell(replica.executed),
                         cell(replica.stable_checkpoint), cell(replica.lag), clock_cell(replica.clock),
                         suspicion_cell(replica), fault_cell(fault), uptime_cell(replica.uptime_s),

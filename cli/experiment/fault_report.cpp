@@ -61,6 +61,12 @@ Answer<Exit> report_traitors(const Globals& globals, bool has_details) {
     for (const Json& traitor : report["traitors"]) {
         text += (text.empty() ? "" : "\n") + traitor_section_text(traitor, has_details);
     }
+    for (const Json& disk : report["disks"]) {
+        text += fmt::format("{}replica {}: disk rot\n", text.empty() ? "" : "\n", disk["id"].dump());
+        for (const Json& line : disk["story"]) {
+            text += report_item("  ", line.get<std::string>());
+        }
+    }
     if (text.empty()) {
         text = "No replica reports a Byzantine behaviour. To start one, run:\n  loyal traitor primary equivocate\n";
     }
@@ -110,7 +116,9 @@ Answer<Json> collect_traitor_report(client::Client& client) {
 
 void add_fault_report(CLI::App& group, CommandContext& context) {
     CLI::App* command =
-        add_command(group, "report", "Show what each Byzantine replica did, and what stopped it",
+        add_command(group, "report",
+                    "Show what each Byzantine replica did, and what stopped it\n"
+                    "It also shows what became of the bits that `loyal disk rot` flipped",
                     "loyal traitor primary equivocate\n  loyal put greeting hello\n  loyal fault report");
     auto has_details = std::make_shared<bool>(false);
     command->add_flag("--details", *has_details, "Also list every action and reaction, with heights and hashes");

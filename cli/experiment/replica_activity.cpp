@@ -106,6 +106,11 @@ std::optional<ReplicaActivity> parse_activity(std::string_view text, const Repli
     if (const auto& traitor = json_field(document, "traitor"); traitor.is_object()) {
         activity.traitor = parse_traitor_activity(ActivityFields(traitor), members);
     }
+    if (const auto& object = json_field(document, "rot"); object.is_object()) {
+        const ActivityFields rot(object);
+        activity.rot = {rot.number("state_bits"),    rot.number("log_bits"),    rot.number("state_corruptions"),
+                        rot.number("state_repairs"), rot.number("log_repairs"), rot.text("finding")};
+    }
     return activity;
 }
 

@@ -55,6 +55,13 @@ struct TraitorActivity {
     std::vector<FalseResult> false_results;
 };
 
+// The bits that `loyal disk rot` has flipped, and what the replica has found and repaired since the first.
+struct RotActivity {
+    std::uint64_t state_bits = 0, log_bits = 0;
+    std::uint64_t state_corruptions = 0, state_repairs = 0, log_repairs = 0;
+    std::string finding;  // Describes the latest corruption of the state.
+};
+
 struct ReplicaActivity {
     struct Slot {
         std::set<std::string> voted;
@@ -73,6 +80,7 @@ struct ReplicaActivity {
     std::vector<ReturnedResult> results;
     std::map<std::pair<std::uint64_t, std::string>, Reaction> reactions;  // By peer and kind.
     std::optional<TraitorActivity> traitor;
+    std::optional<RotActivity> rot = {};
 };
 
 // Returns nullopt if `text` is not such a response.

@@ -545,16 +545,49 @@ Json TraitorSection::build(bool is_tolerated) {
             {"story", story()}};
 }
 
+Json rot_section(MemberNumber id, const RotActivity& rot) {
+    std::vector<std::string> story;
+    if (rot.state_bits > 0) {
+        story.push_back(
+            fmt::format("The disk flipped {} in the state, which LMDB stores.", count_phrase(rot.state_bits, "bit")));
+        story.push_back(rot.state_corruptions > 0
+                            ? fmt::format("The replica found corruption and stopped using its state: {}.", rot.finding)
+                            : "The replica has found no corruption there yet. Its next scrub or read of the record "
+                              "will, unless a write has replaced the record.");
+    }
+    if (rot.state_corruptions > 0) {
+        story.emplace_back(rot.state_repairs >= rot.state_corruptions
+                               ? "It has repaired its state."
+                               : "It is repairing its state; `loyal status` shows the progress.");
+    }
+    if (rot.log_bits > 0) {
+        story.push_back(fmt::format("The disk flipped {} in the consensus log.", count_phrase(rot.log_bits, "bit")));
+        story.push_back(rot.log_repairs > 0 ? fmt::format("The replica found and repaired {} there.",
+                                                          count_phrase(rot.log_repairs, "corrupt record"))
+                                            : "The replica has repaired no record there yet.");
+    }
+    return {{"id", id},
+            {"state_bits", rot.state_bits},
+            {"log_bits", rot.log_bits},
+            {"state_corruptions", rot.state_corruptions},
+            {"state_repairs", rot.state_repairs},
+            {"log_repairs", rot.log_repairs},
+            {"story", story}};
+}
+
 }  // namespace
 
 Json traitor_report(const ClusterActivity& cluster) {
     const auto traitors = static_cast<std::size_t>(
         std::ranges::count_if(cluster.replicas, [](const auto& each) { return each.second.traitor.has_value(); }));
     const bool is_tolerated = traitors <= cluster.quorum.fb && traitors + cluster.missing.size() <= cluster.quorum.f;
-    Json sections = Json::array(), notes = Json::array(), missing = Json::array();
+    Json sections = Json::array(), disks = Json::array(), notes = Json::array(), missing = Json::array();
     for (const auto& [id, replica] : cluster.replicas) {
         if (replica.traitor) {
             sections.push_back(TraitorSection(cluster, id, *replica.traitor).build(is_tolerated));
+        }
+        if (replica.rot) {
+            disks.push_back(rot_section(id, *replica.rot));
         }
     }
     for (const auto& [id, why] : cluster.missing) {
@@ -571,7 +604,10 @@ Json traitor_report(const ClusterActivity& cluster) {
                         "nothing is listed as having stopped one",
                         traitors + cluster.missing.size(), count_phrase(cluster.quorum.f, "fault")));
     }
-    return {{"traitors", std::move(sections)}, {"missing", std::move(missing)}, {"notes", std::move(notes)}};
+    return {{"traitors", std::move(sections)},
+            {"missing", std::move(missing)},
+            {"notes", std::move(notes)},
+            {"disks", std::move(disks)}};
 }
 
 }  // namespace loyal::cli

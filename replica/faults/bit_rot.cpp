@@ -115,15 +115,17 @@ Result<std::uint64_t> rot_bits(const kvstore::FileLogRecords& log, std::uint64_t
         return 0;
     }
     std::mt19937_64 random(seed);
+    std::uint64_t flipped = 0;
     for (std::uint64_t i = 0; i < bits; ++i) {
         const auto& [number, size] = records[random() % records.size()];
         const auto place = log.place_of(number, random() % size);
         const auto bit = static_cast<unsigned>(random() % 8);
         if (place) {  // The record may have been truncated from the log meanwhile.
             TRY(flip(place, bit));
+            ++flipped;
         }
     }
-    return bits;
+    return flipped;
 }
 
 }  // namespace loyal::replica
