@@ -58,9 +58,9 @@ def shortened(line):
 
 
 def run_file(name, directory):
-    if "rule" in tomllib.loads((directory / name).read_text()):
+    if "rule" in tomllib.loads((directory / name).read_text()):  # The primary sends every kind of message.
         (directory / "traitor-scenario.toml").write_text(
-            f"title = 't'\nparagraph = 'p'\nstep = [{{at = 1.5, fault = '3 script={name}'}}]\n")
+            f"title = 't'\nparagraph = 'p'\nstep = [{{at = 1.5, fault = '0 script={name}'}}]\n")
         name = "traitor-scenario.toml"
     rig.run(shortened(f"loyal lab run {name}"), cwd=directory)
 
