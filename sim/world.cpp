@@ -254,6 +254,7 @@ void World::violation(const std::string& what) {
 
 void World::fail_run(Observer::Happening kind, const std::string& what) {
     observe(kind, std::nullopt, what);
+    only_warned_ = false;
     if (!failure_) {
         failure_ = fmt::format("at {:.3f} ms: {}", static_cast<double>(scheduler_.now()) / 1'000.0, what);
         trace_.text([&] { return "VIOLATION " + what; });
@@ -337,6 +338,7 @@ void World::count(RunNumbers& numbers) const {
     numbers.completed = completed_ && !failure_ ? 1 : 0;
     numbers.disagreed = disagreed_ ? 1 : 0;
     numbers.unsafe = failure_ && !only_slow_ ? 1 : 0;
+    numbers.warned = only_warned_ ? 1 : 0;
     numbers.steady = endurance_.longest();
     numbers.view_ends = view_changes_.ends();
     numbers.latency_share = latency_.closest();

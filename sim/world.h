@@ -65,6 +65,7 @@ struct RunNumbers {
     std::uint64_t completed = 0;  // 1 if every operation of the run got a definite response, and 0 otherwise.
     std::uint64_t disagreed = 0;  // 1 if correct replicas executed different blocks or reached different states.
     std::uint64_t unsafe = 0;     // 1 if a safety property was violated. Liveness failures do not count.
+    std::uint64_t warned = 0;     // 1 if the only findings were warnings of harm that had not happened yet.
     std::uint64_t wasteful = 0;   // 1 if the only findings were a needless view change or too much traffic.
     std::uint64_t crashes = 0;
     // Height of the latest checkpoint for which a correct replica computed the hash of its state.
@@ -291,6 +292,8 @@ class World final : private ClientWorld {
     void note_disturbances();
     void note_clock(const Host& host);
     void report(const Finding& finding);
+    // Fails the run for a finding that can lead to a fork or a wrong result, but is neither.
+    void warn(const Finding& finding);
 
     // Functions that check the premises of the safety proof. They are implemented in world_premises.cpp.
     [[nodiscard]] premises::History empty_history();
@@ -456,7 +459,7 @@ class World final : private ClientWorld {
     // The first needless view change or excess of traffic. It fails the run but does not stop it, because a swarm's
     // budget for such runs must not hide a later violation.
     std::optional<std::string> waste_;
-    bool finished_ = false, completed_ = false, only_slow_ = false, disagreed_ = false;
+    bool finished_ = false, completed_ = false, only_slow_ = false, only_warned_ = false, disagreed_ = false;
     std::uint64_t crashes_ = 0, accusations_ = 0, moments_ = 0;
     std::uint64_t installs_ = 0, amnesias_ = 0;
     std::uint64_t messages_seen_ = 0;

@@ -27,6 +27,14 @@ void World::report(const Finding& finding) {
     }
 }
 
+void World::warn(const Finding& finding) {
+    if (finding) {
+        const bool is_unharmed = !failure_ || only_warned_;
+        violation(*finding);
+        only_warned_ = is_unharmed;
+    }
+}
+
 // ---- Process lifecycle and disk
 
 void World::on_starting(Host& host) {
@@ -43,7 +51,7 @@ void World::on_recovered(Host& host, const consensus::Recovered& recovered) {
     }
     host.record.recovery.started(recovered.voting);
     if (auto finding = host.record.signatures.recovered(recovered)) {
-        violation(fmt::format("replica {} recovered: {}", host.number, *finding));
+        warn(fmt::format("replica {} recovered: {}", host.number, *finding));
     }
 }
 
@@ -64,11 +72,11 @@ void World::on_durable(Host& host, const std::vector<consensus::Persist>& group)
             note_clock(host);
             // A replica with a faulty disk may compare a proposal with a wrong state.
             const bool has_true_state = !host.record.signatures.disk_lies() && !host.record.ever_deceived;
-            report(about(host, validity_.durable(host.number, persist.records, has_true_state)));
+            warn(about(host, validity_.durable(host.number, persist.records, has_true_state)));
         }
         for (const consensus::LogRecord& record : persist.records) {
             if (const auto* state = std::get_if<consensus::VotingState>(&record)) {
-                report(about(host, host.record.recovery.durable(*state)));
+                warn(about(host, host.record.recovery.durable(*state)));
                 crash_if_entering(host, *state);
             } else if (const auto* commit = std::get_if<consensus::CommitRecord>(&record)) {
                 check_provable(host, *commit);
@@ -159,9 +167,9 @@ void World::on_executed(Host& host, const consensus::Block& block, const kvstore
 // Called for the first execution of each height by a correct replica.
 void World::on_committed(const consensus::Block& block, const kvstore::ExecutedBlock& result) {
     const consensus::Epoch epoch = consensus::epoch_of(block.header.view);
-    report(epoch == membership_.epoch()
-               ? validity_.committed(membership_, block, result.digest, result.is_extra_checkpoint)
-               : validity_.committed(membership_.in(epoch), block, result.digest, result.is_extra_checkpoint));
+    warn(epoch == membership_.epoch()
+             ? validity_.committed(membership_, block, result.digest, result.is_extra_checkpoint)
+             : validity_.committed(membership_.in(epoch), block, result.digest, result.is_extra_checkpoint));
     if (result.governance && result.governance->decision) {
         epoch_ends_.emplace(result.governance->epoch().value, result.governance->last);
     }
@@ -187,7 +195,7 @@ void World::on_root(Host& host, const consensus::StateRoot& root) {
         violation(fmt::format("DIVERGENCE: replica {} has a different state root than another replica at height {}",
                               host.number, root.height.value));
     }
-    report(validity_.root_computed(root));
+    warn(validity_.root_computed(root));
     voting_premises_.computed(root);
 }
 
@@ -200,7 +208,7 @@ void World::on_installed(Host& host, const consensus::Recovered& recovered) {
     host.record.diverged = false;
     observe(Observer::Happening::note, host, fmt::format("installed the state of height {}", recovered.executed.value));
     if (auto finding = host.record.signatures.recovered(recovered)) {
-        violation(fmt::format("replica {} restarted from an installed state: {}", host.number, *finding));
+        warn(fmt::format("replica {} restarted from an installed state: {}", host.number, *finding));
     }
 }
 
@@ -231,7 +239,7 @@ void World::on_step(Host& host, const consensus::CoreState& status) {
         }
         observe(Observer::Happening::note, host, "notices that it may have lost votes");
     }
-    report(about(host, record.recovery.stepped(status)));
+    warn(about(host, record.recovery.stepped(status)));
     record.views = {status.promised, status.entered};
     if (status.entered > highest_view_) {
         highest_view_ = status.entered;
@@ -256,11 +264,11 @@ void World::on_step(Host& host, const consensus::CoreState& status) {
 void World::check_step(const Host& host, const consensus::CoreState& status) {
     const replica::Node& node = host.process.node();
     if (const char* what = node.core().beyond_bounds()) {
-        violation(fmt::format("BOUND: replica {}: {}", host.number, what));
+        warn(fmt::format("BOUND: replica {}: {}", host.number, what));
     }
     if (node.waiting_sends() > waiting_sends_max) {
-        violation(fmt::format("BOUND: {} messages of replica {} are waiting for a log sync", node.waiting_sends(),
-                              host.number));
+        warn(fmt::format("BOUND: {} messages of replica {} are waiting for a log sync", node.waiting_sends(),
+                         host.number));
     }
     const bool may_diverge = host.record.signatures.disk_lies() || host.record.ever_deceived ||
                              scenario_.traitors.size() > scenario_.quorum().fb;
@@ -402,10 +410,10 @@ void World::check_sent(Host& from, const consensus::PeerMessage& message) {
     }
     from.record.recovery.sent(message, from.process.id());
     if (auto finding = from.record.epochs.sent(message, from.membership, from.is_member(), end_of(from.epoch()))) {
-        violation(fmt::format("BEYOND THE EPOCH: replica {} {}", from.number, *finding));
+        warn(fmt::format("BEYOND THE EPOCH: replica {} {}", from.number, *finding));
     }
     if (auto finding = from.record.signatures.sent(message); !from.record.put_back && !scenario_.awaits_harm) {
-        report(finding);
+        warn(finding);
     }
 }
 

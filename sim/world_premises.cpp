@@ -58,12 +58,11 @@ void World::on_breach(std::string_view premise, const premises::Event& event) {
         return;
     }
     if (event.by_client) {
-        violation(fmt::format("PREMISE {}: broken by the {} of client {}", premise, event.kind, event.actor));
+        warn(fmt::format("PREMISE {}: broken by the {} of client {}", premise, event.kind, event.actor));
     } else {
-        violation(
-            fmt::format("PREMISE {}: broken by the {} of replica {} in view {} at height {}{}", premise, event.kind,
-                        event.actor, event.view.value, event.height.value,
-                        contradicts ? ", which contradicts a message that this correct replica signed earlier" : ""));
+        warn(fmt::format("PREMISE {}: broken by the {} of replica {} in view {} at height {}{}", premise, event.kind,
+                         event.actor, event.view.value, event.height.value,
+                         contradicts ? ", which contradicts a message that this correct replica signed earlier" : ""));
     }
 }
 

@@ -94,6 +94,7 @@ AttackReport explain(const Attack& attack, const sim::RunResult& result) {
                                              {"trace.txt", broken.trace}});
     auto json = summary_json(attack, report);
     json["guarantee"] = story.guarantee;
+    json["ends_at_warning"] = story.ends_at_warning;
     json["violation"] = broken.violation;
     json["trace_hash"] = hash;
     for (const AttackStory::Step& step : story.steps) {

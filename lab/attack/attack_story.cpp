@@ -160,6 +160,11 @@ class AttackNarrator {
             case Harm::Kind::stale_read: narrate_stale_read(); break;
             case Harm::Kind::other: narrate_finding(); break;
         }
+        story_.ends_at_warning = run_.result.numbers.warned != 0 &&
+                                 (harm_.kind == Harm::Kind::other || harm_.kind == Harm::Kind::lost_block);
+        if (story_.ends_at_warning) {
+            story_.broken += " The run stops at this warning, before a fork or a wrong result has harmed any user.";
+        }
         add_turning_point();
         add_faults();
         // Drops the earliest of the least important steps until the story fits.

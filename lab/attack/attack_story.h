@@ -29,7 +29,8 @@ struct AttackStory {
     std::string guarantee;
     std::optional<Fork> fork;
     std::string broken;
-    std::string instead;  // What the replay with the rules did. Empty if the protocol was not changed.
+    bool ends_at_warning = false;  // True if a checker stopped the run before any user was harmed.
+    std::string instead;           // What the replay with the rules did. Empty if the protocol was not changed.
 
     [[nodiscard]] std::vector<std::string> lines() const;
 };

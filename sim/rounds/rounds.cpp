@@ -717,7 +717,7 @@ void Rounds::check_promise(const Host& from, const PeerMessage& message) {
         requested_[from.number] = change->new_view;
     } else if (const auto* vote = std::get_if<consensus::Vote>(&message);
                vote != nullptr && vote->view < requested_[from.number] && !world_.scenario_.awaits_harm) {
-        world_.violation(
+        world_.warn(
             fmt::format("PROMISE: replica {} voted in view {} after its VIEW-CHANGE for view {}, so it could help to "
                         "commit a block that the new view drops (I2)",
                         from.number, vote->view.value, requested_[from.number].value));
@@ -756,7 +756,7 @@ void Rounds::check_keeps_commits(const Host& host, View view, const BlockRef& bl
     const auto commit =
         std::find_if(commits_.rbegin(), commits_.rend(), [&](const Commit& each) { return each.by < view; });
     if (commit != commits_.rend() && !extends(block, commit->block) && !is_over() && !world_.scenario_.awaits_harm) {
-        world_.violation(
+        world_.warn(
             fmt::format("LOST BLOCK: in view {}, replica {} {} {}@{}, which does not extend the committed block {}@{}",
                         view.value, host.number, what, block.id.short_hex(), block.height.value,
                         commit->block.id.short_hex(), commit->block.height.value));
