@@ -39,4 +39,4 @@ loyal_library(loyal_lab_attack COLD
     SOURCES
         attack/attack.cpp attack/attack_page.cpp attack/attack_report.cpp attack/attack_story.cpp attack/harm.cpp
         attack/phrases.cpp attack/search.cpp attack/transcript.cpp
-    PRIVATE loyal_lab loyal_sim fmt::fmt)
+    PRIVATE loyal_lab loyal_message_log loyal_sim fmt::fmt)

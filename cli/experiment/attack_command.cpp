@@ -22,6 +22,7 @@ namespace {
 struct AttackArguments {
     lab::AttackSearch search;
     std::string time = "60s", replay, out;
+    bool messages = false, shiviz = false;
 };
 
 Result<lab::AttackReport> replay_attack_file(const std::string& path) {
@@ -69,10 +70,25 @@ Result<lab::AttackReport> search_with_progress(const AttackArguments& arguments,
     return lab::find_attack(search);
 }
 
-Answer<void> save_attack(const lab::AttackReport& report, const std::filesystem::path& directory) {
+Answer<void> save_attack(const lab::AttackReport& report, const std::filesystem::path& directory,
+                         const AttackArguments& arguments) {
     TRY(make_out_directory(directory));
+    // The files of an earlier attack must not pass for those of this one.
+    for (const char* name : {"story.txt", "player.html", "trace.txt", "messages.jsonl", "messages-2.jsonl",
+                             "shiviz.log", "shiviz-2.log"}) {
+        std::error_code ignored;
+        std::filesystem::remove(directory / name, ignored);
+    }
     for (const auto& [name, content] : report.files) {
         TRY(write_private_text(directory / name, content));
+    }
+    for (std::size_t i = 0; i < report.runs.size() && (arguments.messages || arguments.shiviz); ++i) {
+        const auto path_if = [&](bool is_wanted, const char* stem, const char* extension) {
+            return is_wanted ? directory / fmt::format("{}{}.{}", stem, i == 0 ? "" : "-2", extension) : "";
+        };
+        TRY(lab::export_attack_messages(report.runs[i], path_if(arguments.messages, "messages", "jsonl"),
+                                        path_if(arguments.shiviz, "shiviz", "log"))
+                .map_error(failure_of));
     }
     return {};
 }
@@ -89,7 +105,7 @@ Answer<Exit> run_attack(const Globals& globals, const AttackArguments& arguments
     }
     const std::filesystem::path directory = arguments.out.empty() ? "loyal-lab/" + report->name : arguments.out;
     // The files come first, because printing kills the process if the output has no reader.
-    const Answer<void> saved = report->found ? save_attack(*report, directory) : Answer<void>();
+    const Answer<void> saved = report->found ? save_attack(*report, directory, arguments) : Answer<void>();
     print(json ? report->json : fmt::format("{}\n", fmt::join(report->lines, "\n")));
     TRY(saved);
     TRY(finish_output());
@@ -143,6 +159,11 @@ void add_attack_command(CLI::App& group, CommandContext& context) {
     attack->add_option("--out", arguments->out,
                        "Output directory for story.txt, player.html, attack.json and trace.txt (default: "
                        "./loyal-lab/attack-CHANGE)");
+    attack->add_flag("--messages", arguments->messages,
+                     "Write every message to messages.jsonl in the output directory, with vector clocks, and those "
+                     "of the replay with the rule to messages-2.jsonl");
+    attack->add_flag("--shiviz", arguments->shiviz,
+                     "Write the same messages to shiviz.log and shiviz-2.log, for ShiViz");
     when_chosen(attack, context, [&context, arguments] { return run_attack(context.globals, *arguments); });
 }
 

@@ -10,6 +10,7 @@
 #include "lab/attack/attack_story.h"
 #include "lab/attack/search.h"
 #include "lab/report/text.h"
+#include "sim/export/message_log.h"
 #include "sim/rules/rule_table.h"
 #include "sim/swarm.h"
 
@@ -100,7 +101,9 @@ AttackReport explain(const Attack& attack, const sim::RunResult& result) {
     for (const AttackStory::Step& step : story.steps) {
         json["steps"].push_back({{"at_ms", in_ms(step.at)}, {"text", step.text}});
     }
+    report.runs = {broken.scenario};
     if (!attack.change.empty()) {
+        report.runs.push_back(sound.scenario);
         json["with_rule"] = {{"passed", sound.result.passed}, {"text", story.instead}};
     }
     report.json = json_text(json);
@@ -140,6 +143,15 @@ Result<AttackReport> replay_attack(const std::string& text) {
         report.warning = "This run differs from the saved one: the file was edited, or another version wrote it.";
     }
     return report;
+}
+
+Result<void> export_attack_messages(const sim::Scenario& run, const std::filesystem::path& json,
+                                    const std::filesystem::path& shiviz) {
+    sim::MessageLog log(json, shiviz);
+    sim::RunOptions options;
+    options.observer = &log;
+    (void)sim::run_scenario(run, options);
+    return log.failure() ? Result<void>(fail(Errc::io, *log.failure())) : Result<void>();
 }
 
 }  // namespace loyal::lab

@@ -1,8 +1,9 @@
-// The two operations of `loyal lab attack` (docs/experiments/attacks.md). They fork, so the process must have no other
+// The operations of `loyal lab attack` (docs/experiments/attacks.md). They fork, so the process must have no other
 // threads.
 #pragma once
 
 #include <cstdint>
+#include <filesystem>
 #include <functional>
 #include <optional>
 #include <string>
@@ -10,6 +11,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "sim/scenario.h"
 
 namespace loyal::lab {
 
@@ -36,11 +38,16 @@ struct AttackReport {
     std::string warning;             // May be empty.
     std::string json;
     std::vector<std::pair<std::string, std::string>> files;  // The name and content of each file to save.
+    // The runs that the player shows: the broken one, and its replay with the rules if the protocol was changed.
+    std::vector<sim::Scenario> runs;
 };
 
 // Both functions fail with Errc::invalid_argument for bad input.
 [[nodiscard]] Result<AttackReport> find_attack(const AttackSearch& search);
 // `text` is the content of the file attack.json.
 [[nodiscard]] Result<AttackReport> replay_attack(const std::string& text);
+// Repeats one of AttackReport::runs, and writes all its messages (sim/export/message_log.h). Either path may be empty.
+[[nodiscard]] Result<void> export_attack_messages(const sim::Scenario& run, const std::filesystem::path& json,
+                                                  const std::filesystem::path& shiviz);
 
 }  // namespace loyal::lab

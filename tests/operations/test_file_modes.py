@@ -30,7 +30,7 @@ OUTPUTS = {
     "loyal backup --directory": "backup --directory {out}/backups",
     "loyal bench --history": "bench --seconds 1 --clients 1 --rate 10 --keys 1 --history {out}/file",
     "loyal lab run --out": "lab run {scenario} --sim --messages --shiviz --out {out}",
-    "loyal lab attack --out": "lab attack quorum=2 --jobs 1 --time 2m --out {out}",
+    "loyal lab attack --out": "lab attack quorum=2 --jobs 1 --time 2m --messages --shiviz --out {out}",
 }
 # Command lines that overwrite or continue the given file.
 OVERWRITES = [

@@ -209,6 +209,30 @@ def test_a_saved_attack_replays_and_an_edited_one_says_so(attacks, tmp_path):
     assert "breaks no guarantee with all rules on" in done.stdout and "differs" in done.stderr
 
 
+def test_an_attack_exports_the_messages_of_both_runs_and_a_later_one_removes_them(attacks, tmp_path):
+    attack = attacks("R2-vote")
+    replay = ["lab", "attack", "--replay", attack.directory / "attack.json", "--out", tmp_path]
+    assert loyal(*replay, "--messages", "--shiviz").stdout == attack.story
+    for number, run in [("", attack.broken), ("-2", attack.sound[0])]:
+        events = [json.loads(line) for line in (tmp_path / f"messages{number}.jsonl").open()]
+        votes = {(each["time_us"], each["from"], each["to"]) for each in events
+                 if each["event"] == "send" and each["kind"] == "VOTE"}
+        played = {(round(each["t"] * 1000), f"r{each['from']}", f"r{each['to']}") for each in run["messages"]
+                  if each["kind"] == "VOTE" and max(each["from"], each["to"]) < run["n"]}
+        assert played and played <= votes
+        assert len((tmp_path / f"shiviz{number}.log").read_text().splitlines()) == len(events) + 2
+    assert (tmp_path / "messages.jsonl").read_text() != (tmp_path / "messages-2.jsonl").read_text()
+    loyal(*replay)
+    assert {file.name for file in tmp_path.iterdir()} == {"attack.json", "player.html", "story.txt", "trace.txt"}
+
+
+def test_a_story_says_if_it_ends_at_a_warning_and_no_user_was_harmed(attacks):
+    for rule, is_warning in [("H2", True), ("R2-vote", False)]:
+        attack = attacks(rule)
+        assert attack.json["ends_at_warning"] == is_warning
+        assert ("before a fork or a wrong result has harmed any user" in " ".join(attack.story.split())) == is_warning
+
+
 def test_the_story_does_not_depend_on_the_number_of_jobs(attacks, tmp_path):
     assert Attack(tmp_path, "R2-vote", "--jobs", 5, "--time", "5m").story == attacks("R2-vote").story
 
