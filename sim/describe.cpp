@@ -61,6 +61,7 @@ const char* name_of(SimFault::Kind kind) {
         case Kind::remove_hostile: return "the hostile client is removed";
         case Kind::upgrade: return "upgrade";
         case Kind::heal_clients: return "heal clients";
+        case Kind::replace: return "replace";
         case Kind::cue: return "cue";
     }
     return "?";
@@ -137,6 +138,7 @@ std::string text_of(const SimFault& fault) {
         case Kind::heal_clients: return text;
         case Kind::forget_clock:
         case Kind::upgrade:
+        case Kind::replace:
         case Kind::crash_in_sync:
         case Kind::crash_for_good:
         case Kind::diverge: break;

@@ -110,6 +110,7 @@ Bytes Host::epoch_certificates_for(const consensus::Membership& requester, std::
 }
 
 void Host::learn(ByteView epoch_certificates) {
+    is_entering_epoch = true;
     process.crash();
     const consensus::Epoch before = membership.epoch();
     if (const auto learnt = membership.learn(epoch_certificates, world_.signatures_); !learnt) {
@@ -118,6 +119,7 @@ void Host::learn(ByteView epoch_certificates) {
     world_.on_epoch_certificates(epoch_certificates);
     world_.premises_at_entry(number, false, before, membership);
     start();
+    is_entering_epoch = false;
 }
 
 void Host::lose_disk(DiskPart part, const std::optional<crypto::Digest>& new_directory) {

@@ -129,6 +129,8 @@ class Host final : private ReplicaWorld {
     bool ends_epochs = true;
     bool gone = false;     // True if the host has crashed permanently.
     bool retired = false;  // True if the host was removed from the cluster and has shut down for good.
+    bool is_entering_epoch =
+        false;  // True during the restart for a new epoch, which observers must not see as a crash.
     Record record;
     SimReplica process;
 

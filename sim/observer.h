@@ -84,6 +84,8 @@ class Observer {
     // Reports that one of the scenario's planned faults was injected. The last argument is the affected replica, if
     // any. For a fault that targets a role such as "primary", it is the replica that had the role.
     virtual void injected(TimeUs, std::size_t /*index of the plan*/, std::optional<consensus::ReplicaIndex>) {}
+    // Reports that SimFault::Kind::replace has taken effect for the member `id`, and passes the new membership.
+    virtual void replaced(TimeUs, std::uint16_t /*id*/, const consensus::Membership&) {}
     // Reports a message that belongs to no operation of the workload: a client's probe, its response, or a request of a
     // malicious client. An implementation returns true to be told of its arrival.
     [[nodiscard]] virtual bool sent_aside(TimeUs, const MessageSeen&) { return false; }

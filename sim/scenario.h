@@ -111,6 +111,9 @@ struct SimFault {
         remove_hostile,  // Makes an admin remove the rule-breaking client (hostile_client.h) from the cluster.
         upgrade,         // Restarts the target replica as a release that supports the newest cluster feature version.
         heal_clients,
+        // Replaces the initial member SimFault::a by a new host with a new key, whose number is Scenario::n higher. It
+        // requires Scenario::members_may_change, and each member can be replaced once.
+        replace,
         // Runs a hand-written event, such as an operation of a scripted client. The fault's argument is the event's
         // index in Scenario::cues.
         cue,
@@ -332,7 +335,7 @@ struct Scenario {
     std::uint32_t codec_ppm = 1'000'000;
     std::size_t changes_of_members = 0;  // Maximum number of random membership changes (see random_changes.h).
     // If true, the cluster supports membership changes even if the run makes no random ones. It is for tests that
-    // propose their own changes.
+    // propose their own changes, and for SimFault::Kind::replace.
     bool members_may_change = false;
     // True if the fault plan corrupts the disk of one of the initial members. That member counts as faulty, so no other
     // member may be made to fail permanently.

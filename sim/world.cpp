@@ -102,7 +102,7 @@ TrafficByKind traffic_at(const std::deque<Host>& hosts, ProcessIndex address) {
 World::World(Scenario scenario, const RunOptions& options)
     : scenario_(with_operator(std::move(scenario))),
       options_(options),
-      addresses_(scenario_.is_reconfigurable() ? hosts_max : scenario_.n),
+      addresses_(scenario_.is_reconfigurable() ? std::max(hosts_max, 2 * scenario_.n) : scenario_.n),
       trace_(scheduler_, options.trace),
       random_(scenario_.seed, world_stream),
       network_(scheduler_, Random(scenario_.seed, network_stream), addresses_ + scenario_.workload.clients),
@@ -268,7 +268,7 @@ void World::observe(Observer::Happening what, std::optional<ReplicaIndex> replic
 }
 
 void World::observe(Observer::Happening what, const Host& host, const std::string& text) {
-    if (!host.is_twin) {
+    if (!host.is_twin && !host.is_entering_epoch) {
         observe(what, name_of(host), text);
     }
 }

@@ -203,7 +203,7 @@ class World final : private ClientWorld {
         bool by_member = false;
     };
     static constexpr TimeUs client_tick_us = 10 * ms;
-    static constexpr std::size_t hosts_max = 32;  // Maximum number of hosts in a run with membership changes.
+    static constexpr std::size_t hosts_max = 32;  // Maximum number of hosts in a run with random changes.
 
     // Methods of the ClientWorld interface, through which simulated clients reach the network and the checkers.
     void client_request(std::size_t client, consensus::ReplicaIndex to, const wire::ClientMessage& message) override;
@@ -314,6 +314,7 @@ class World final : private ClientWorld {
     void make_reconfigurable();
     // `signer` is 0 for the operator, and 1 for the approver that signs after it.
     void sign_change(const consensus::Configuration& configuration, std::size_t signer, bool was_in_doubt = false);
+    void replace_founder(std::uint16_t id);
     void make_governed(consensus::Configuration& founders);
     void on_epoch_certificates(ByteView epoch_certificates);
     void hosts_follow_epochs();
@@ -453,6 +454,8 @@ class World final : private ClientWorld {
 
     // The fields in this group track the progress of the run and collect its statistics.
     consensus::Epoch proposed_epoch_;
+    std::optional<std::uint16_t>
+        replacing_;  // The member that the pending change replaces, if the plan has asked for it.
     consensus::View highest_view_;
     TimeUs steady_until_ = 0, catch_up_us_ = 0;
     std::optional<std::string> failure_;

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "base/assert.h"
 #include "crypto/canonical.h"
@@ -112,6 +113,24 @@ void World::propose(const consensus::Configuration& configuration) {
     sign_change(configuration, 0);
 }
 
+// Sites, clocks and network faults apply to host numbers modulo n, so the new host inherits those of its predecessor.
+void World::replace_founder(std::uint16_t id) {
+    if (is_changing()) {
+        scheduler_.after(10 * ms, [this, id] { replace_founder(id); });
+        return;
+    }
+    while (hosts_.size() <= scenario_.n + id) {
+        add_host().retired = true;
+    }
+    Host& heir = hosts_[scenario_.n + id];
+    heir.retired = false;
+    heir.start();
+    consensus::Configuration next = next_configuration();
+    next.members.at(id).key = heir.key.public_key();
+    replacing_ = id;
+    propose(next);
+}
+
 void World::sign_change(const consensus::Configuration& configuration, std::size_t signer, bool was_in_doubt) {
     const std::size_t index = clients_.size() - 1 - signer;
     const kvstore::MembersStep step{
@@ -163,6 +182,9 @@ void World::on_epoch_certificates(ByteView epoch_certificates) {
         return;
     }
     record_epochs();
+    if (const auto id = std::exchange(replacing_, std::nullopt); id && options_.observer != nullptr) {
+        options_.observer->replaced(scheduler_.now(), *id, membership_);
+    }
     Scenario now = scenario_;
     now.n = membership_.replicas.size();
     now.window = membership_.window;

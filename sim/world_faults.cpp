@@ -250,6 +250,7 @@ void World::apply(const SimFault& fault) {
                 victim.start();
             }
             return;
+        case Kind::replace: return replace_founder(fault.a);
         case Kind::cue: return follow(scenario_.cues.at(static_cast<std::size_t>(fault.arg)));
     }
 }

@@ -33,7 +33,7 @@ std::string client_name_of(std::string_view person) {
 
 bool is_injection(const Step& step) {
     if (step.kind != Step::Kind::orders) {
-        return true;
+        return step.kind != Step::Kind::replace;
     }
     const faults::Machine* machine = machine_of(step);
     return machine != nullptr ? ends_processes(machine->kind) : fault_of<faults::Mend>(step) == nullptr;

@@ -116,6 +116,7 @@ struct Step {
         expect_restart_refused,  // The step restarts its target replicas and expects them to refuse to start.
         pause_holder,  // The step makes the next client that acquires a distributed lock sleep just before it writes.
         cue,           // The step runs an operation of a scripted client, or partitions the network for certain views.
+        replace,       // The step replaces a member by a new machine with a new key and the same replica ID.
     };
     double at_s = 0;  // Time at which the step is performed, in seconds since the start of the run.
     Kind kind = Kind::orders;
@@ -128,11 +129,13 @@ struct Step {
     std::optional<sim::Cue> cue = {};
     // For a step that partitions the network in certain views: the step's `split` value, as written in the file.
     std::string split_spec = {};
+    std::uint16_t replaced = 0;  // The replica ID of a `replace` step.
 };
 [[nodiscard]] inline const sim::ScriptedOperation* scripted_operation_of(const Step& step) {
     return step.cue ? std::get_if<sim::ScriptedOperation>(&*step.cue) : nullptr;
 }
-// Returns true if the scenario step injects a fault. Returns false if it clears a fault or restarts a replica.
+// Returns true if the scenario step injects a fault. Returns false if it clears a fault, or restarts or replaces a
+// replica.
 [[nodiscard]] bool is_injection(const Step& step);
 // Returns the step's machine-level action (such as kill, restart or disk loss), or null if it has none.
 [[nodiscard]] inline const faults::Machine* machine_of(const Step& step) {

@@ -30,6 +30,21 @@ Result<Step> parse_pause_holder(const std::string& value) {
     return step;
 }
 
+Result<Step> parse_replace(const std::string& value, const ClusterShape& cluster) {
+    const faults::Who who = TRY(faults::parse_who(value, cluster.replicas));
+    if (who.role != faults::Who::Role::ids || who.ids.size() != 1) {
+        return fail(Errc::invalid_argument, "expected one replica ID; use one step for each replica to replace");
+    }
+    if (!cluster.twins.empty()) {
+        return fail(Errc::invalid_argument, "a cluster with twins cannot replace a member; remove twins");
+    }
+    Step step;
+    step.kind = Step::Kind::replace;
+    step.replaced = who.ids.front();
+    step.text = fmt::format("replica {}: the admin proposes its replacement", step.replaced);
+    return step;
+}
+
 // Tracks which replicas are down as the steps are applied in order.
 class Lives {
  public:
@@ -38,6 +53,11 @@ class Lives {
     }
 
     [[nodiscard]] Result<void> take(const Step& step) {
+        TRY(check_not_replaced(step));
+        if (step.kind == Step::Kind::replace) {
+            replaced_.insert(step.replaced);
+            dead_.erase(step.replaced);
+        }
         const faults::Machine* machine = machine_of(step);
         if (machine == nullptr) {
             // A disk fault or a crash fault may also make a replica exit.
@@ -75,6 +95,21 @@ class Lives {
     static tl::unexpected<Error> refuse(const Step& step, const std::string& why) {
         return fail(Errc::invalid_argument, fmt::format("at {} s: {}", step.at_s, why));
     }
+    // A replacement takes an unknown time, so the ID could mean either machine.
+    [[nodiscard]] Result<void> check_not_replaced(const Step& step) const {
+        const faults::Fault* fault = fault_of(step);
+        const bool names_machines = !step.orders.empty() && (fault == nullptr || device_of(*fault) != "net");
+        for (const std::uint16_t id : replaced_) {
+            if (names_machines ? std::ranges::contains(step.orders.front().who.ids, id)
+                               : step.kind == Step::Kind::replace && step.replaced == id) {
+                return refuse(step,
+                              fmt::format("an earlier step replaces replica {0}, so {0} could mean the old or the "
+                                          "new machine; name other replicas, or move this step before that one",
+                                          id));
+            }
+        }
+        return {};
+    }
     [[nodiscard]] Result<void> start(const Step& step, const std::vector<std::uint16_t>& ids) {
         for (const std::uint16_t id : ids) {
             if (!somebody_unknown_ && !dead_.contains(id)) {
@@ -97,7 +132,7 @@ class Lives {
     }
 
     std::vector<std::uint16_t> everybody_;
-    std::set<std::uint16_t> dead_, saved_;
+    std::set<std::uint16_t> dead_, saved_, replaced_;
     bool all_saved_ = false;         // True if a step saved a disk by role, so that any disk may have been saved.
     bool somebody_unknown_ = false;  // True if an unknown replica may be down: it was killed by role, or by a fault.
 };
@@ -114,6 +149,9 @@ Result<Step> parse_step(std::string_view key, const std::string& value, const Sc
     }
     if (key == "pause-holder") {
         return parse_pause_holder(value);
+    }
+    if (key == "replace") {
+        return parse_replace(value, scenario.cluster);
     }
     const bool must_be_refused = key == "expect-restart-refused";
     Step step;

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <map>
 
+#include "base/limits.h"
 #include "consensus/quorum.h"
 #include "lab/report/model.h"
 #include "lab/report/story.h"
@@ -122,7 +123,7 @@ std::optional<Deposition> first_deposition(const Record& record, double from_s, 
         }
         const std::uint64_t before = view.value_or(sample.view);
         view = std::max(before, sample.view);
-        if (*view == before || sample.at_s < from_s) {
+        if (*view == before || *view % limits::views_per_epoch == 0 || sample.at_s < from_s) {
             continue;
         }
         Deposition found;

@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "base/limits.h"
 #include "lab/report/fault_strips.h"
 #include "lab/report/model.h"
 #include "lab/report/text.h"
@@ -175,16 +176,27 @@ std::string cause_text(const Deposition& deposition) {
     return "clients saw no interruption, which suggests a planned rotation or the replacement of a slow primary";
 }
 
+std::string replacements(const Record& record) {
+    std::string text;
+    for (const Fact& fact : record.facts) {
+        if (fact.what == "replaced") {
+            append_sentence(text, fmt::format("At {} a new machine with a new key replaced replica {}.",
+                                              seconds_text(fact.at_s), fact.who));
+        }
+    }
+    return text;
+}
+
 std::string views(const Record& record, const Scenario& scenario) {
     const std::optional<Deposition> first =
         first_deposition(record, record.during_from_s, scenario.cluster.timers.phi_threshold);
     if (!first) {
-        return record.samples.empty() ? "" : "The primary did not change.";
+        return record.samples.empty() || !replacements(record).empty() ? "" : "The primary did not change.";
     }
     std::set<std::uint64_t> entered;
     for (const Sample& sample : record.samples) {
         if (sample.up && !lied(record, sample.replica) && sample.at_s >= record.during_from_s &&
-            sample.view > first->from_view) {
+            sample.view > first->from_view && sample.view % limits::views_per_epoch != 0) {
             entered.insert(sample.view);
         }
     }
@@ -426,6 +438,7 @@ Story story_of(const Record& record, const Scenario& scenario, const Verdict& ve
     if (scenario.cluster.store == Store::loyal) {
         append_sentence(story.seen, views(record, scenario));
     }
+    append_sentence(story.seen, replacements(record));
     append_sentence(story.seen, record.unfinished ? "" : numbers(verdict));
     append_sentence(story.seen, unanswered(verdict));
     append_sentence(story.because, safety(record, verdict));

@@ -24,6 +24,14 @@ std::string not_accepted(std::uint16_t id, const std::string& line, const std::s
     return fmt::format("replica {} did not accept the command \"{}\": {}", id, line, why);
 }
 
+// Returns true for the commands that set or clear a lasting fault of the network, the clock or the disk.
+bool is_lasting_device_command(const faults::Fault& fault) {
+    if (const auto* disk = std::get_if<faults::Disk>(&fault)) {
+        return disk->kind == faults::Disk::Kind::slow || disk->kind == faults::Disk::Kind::full;
+    }
+    return device_of(fault) != "fault" && !std::holds_alternative<faults::Pause>(fault);
+}
+
 }  // namespace
 
 struct Injector::Shared {
@@ -72,6 +80,9 @@ std::vector<std::uint16_t> Injector::ids_of(const faults::Who& who) const {
 void Injector::send_or_queue(std::uint16_t id, const faults::Fault& fault) {
     if (dead_.contains(id)) {
         return;  // The fault is dropped, because it would not survive the restart anyway.
+    }
+    if (is_lasting_device_command(fault) && !(geography_ && device_of(fault) == "net")) {
+        device_faults_[id].sent.push_back(fault);
     }
     if (geography_ && fault == faults::Fault(faults::Mend{faults::Mend::Part::links})) {
         geography_->heal(id);
@@ -181,7 +192,40 @@ void Injector::keep_geography() {
     }
 }
 
+void Injector::follow_replacements() {
+    const Result<std::optional<std::uint16_t>> replaced = replacer_.poll();
+    if (!replaced) {
+        failure(replaced.error().message);
+    } else if (const std::optional<std::uint16_t> id = *replaced) {
+        const consensus::Membership membership = cluster_.cluster().membership();
+        restarting_.erase(*id);
+        expected_to_crash_.erase(*id);
+        forget_faults(*id);
+        observer_.add_facts({replacement_fact(*id, membership, clock_.now_s())});
+        note(Event::Kind::mend, id, replacement_text(*id, membership));
+    }
+    if (!cluster_.cluster().as_changed) {
+        return;
+    }
+    for (const auto& [id, sample] : observer_.latest()) {
+        DeviceFaults& before = device_faults_[id];
+        if (const consensus::Epoch epoch = consensus::epoch_of(consensus::View(sample.view)); epoch > before.epoch) {
+            before.epoch = epoch;
+            for (const faults::Fault& fault : std::exchange(before.sent, {})) {
+                send_or_queue(id, fault);
+            }
+            if (geography_) {
+                restore_geography(id);
+            }
+        }
+    }
+}
+
 void Injector::perform(const Step& step) {
+    if (step.kind == Step::Kind::replace) {
+        note(Event::Kind::mend, std::nullopt, step.text);
+        return replacer_.request(step.replaced);
+    }
     const std::vector<std::uint16_t> chosen =
         step.orders.empty() ? std::vector<std::uint16_t>() : ids_of(step.orders.front().who);
     observer_.add_facts(facts_of(step, chosen.empty() ? 0 : chosen.front(), replicas_, clock_.now_s()));
@@ -303,17 +347,21 @@ void Injector::start(std::uint16_t id) {
         failure(fmt::format("replica {} cannot be started: {}", id, started.error().message));
         return;
     }
+    forget_faults(id);
+    note(Event::Kind::restart, id, fmt::format("replica {} was restarted", id));
+}
+
+// Records that the replica has a new process, which has none of the faults of the old one.
+void Injector::forget_faults(std::uint16_t id) {
     dead_.erase(id);
+    device_faults_[id].sent.clear();
     if (geography_) {
         geography_->heal(id);
         restore_geography(id);
     }
-    clear_broken(fmt::format("dead {}", id));
-    // The faults that were injected into the process disappeared when it exited.
-    for (const char* what : {"fault", "clock", "disk"}) {
+    for (const char* what : {"dead", "fault", "clock", "disk"}) {
         clear_broken(fmt::format("{} {}", what, id));
     }
-    note(Event::Kind::restart, id, fmt::format("replica {} was restarted", id));
 }
 
 // Checks that a replica of a crash-stop cluster refuses to restart and reports the reason.
@@ -338,6 +386,7 @@ void Injector::expect_refusal(std::uint16_t id) {
 
 void Injector::look_for_deaths() {
     keep_geography();
+    follow_replacements();
     for (const std::uint16_t id : restarting_) {
         send_queued(id);
     }
@@ -353,6 +402,12 @@ void Injector::look_for_deaths() {
     }
     for (const Death& death : cluster_.take_deaths()) {
         dead_.insert(death.replica);
+        // A removed member erases its key and exits, possibly before the lab has learned of the new epoch.
+        if (std::error_code ignored;
+            std::ranges::contains(replacer_.pending(), death.replica) &&
+            !std::filesystem::exists(cluster_.cluster().replica_key_path(death.replica), ignored)) {
+            continue;
+        }
         set_broken(fmt::format("dead {}", death.replica), fmt::format("replica {}: down", death.replica));
         note(Event::Kind::crash, death.replica, fmt::format("replica {} exited: {}", death.replica, death.how));
         if (!expected_to_crash_.contains(death.replica)) {
@@ -410,6 +465,7 @@ std::vector<std::string> Injector::take_failures() {
                 "replica {} had not confirmed the command \"{}\" when the run ended", id, queue.lines.front()));
         }
     }
+    std::ranges::transform(replacer_.pending(), std::back_inserter(shared_->failures), pending_replacement_text);
     return std::exchange(shared_->failures, {});
 }
 
@@ -419,7 +475,7 @@ std::string Injector::take_news() {
 
 bool Injector::settled() const {
     const std::lock_guard lock(shared_->mutex);
-    return shared_->awaited == 0 &&
+    return shared_->awaited == 0 && replacer_.pending().empty() &&
            std::ranges::all_of(shared_->queues, [](const auto& each) { return each.second.lines.empty(); });
 }
 

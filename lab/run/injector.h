@@ -18,6 +18,7 @@
 #include "lab/run/geography_links.h"
 #include "lab/run/lab_cluster.h"
 #include "lab/run/observer.h"
+#include "lab/run/replacer.h"
 #include "lab/verdict/record.h"
 
 namespace loyal::lab {
@@ -32,7 +33,7 @@ class Injector {
     void set_geography(const ClusterShape& shape);
     void perform(const Step& step);
     // Checks for replica processes that have exited without being killed, and records them. It also removes injected
-    // pauses that have expired from the list of active faults.
+    // pauses that have expired from the list of active faults, and advances the replacement of a member.
     void look_for_deaths();
     // Clears all Byzantine behaviors and network, clock and disk faults. It does not restart stopped processes.
     void heal_all(const std::string& why);
@@ -44,7 +45,7 @@ class Injector {
     [[nodiscard]] std::vector<std::string> take_failures();
     // Returns a description of the events since the last call, for the progress display.
     [[nodiscard]] std::string take_news();
-    // Returns true if the replicas have responded to all fault commands sent so far.
+    // Returns true if the replicas have responded to all fault commands sent so far, and no replacement is pending.
     [[nodiscard]] bool settled() const;
 
  private:
@@ -59,6 +60,8 @@ class Injector {
     void send_link_faults(std::uint16_t from, faults::Links links);
     void restore_geography(std::uint16_t id);
     void keep_geography();
+    void follow_replacements();
+    void forget_faults(std::uint16_t id);
     void kill(const std::vector<std::uint16_t>& ids);
     void change_disk(faults::Machine::Kind kind, std::uint16_t id);
     void start(std::uint16_t id);
@@ -81,6 +84,13 @@ class Injector {
     std::optional<GeographyLinks> geography_;
     std::set<std::uint16_t> restarting_;  // Replicas that were given the fault `crash-recovery`.
     double geography_kept_s_ = 0;         // The time of the last check for replicas that have lost their geography.
+    Replacer replacer_{cluster_, admin_};
+    // A replica loses its network, clock and disk faults when it enters a new epoch, so they are sent again.
+    struct DeviceFaults {
+        consensus::Epoch epoch;
+        std::vector<faults::Fault> sent;
+    };
+    std::map<std::uint16_t, DeviceFaults> device_faults_;
     std::string news_;
     std::shared_ptr<Shared> shared_;
 };

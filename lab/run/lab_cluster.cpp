@@ -5,6 +5,7 @@
 
 #include <cstring>
 #include <fstream>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -142,6 +143,23 @@ Result<void> LabCluster::start(std::uint16_t id) {
     return {};
 }
 
+Result<void> LabCluster::start_learner(const config::ReplicaEntry& entry) {
+    auto started = TRY(config::start_replica(loyald_, cluster_, config::in_directory(cluster_, entry), variable_));
+    non_voters_.push_back(std::move(started));
+    return {};
+}
+
+// The removed member keeps running until it retires, because the others may still fetch the change from it.
+void LabCluster::promote_learner(std::uint16_t id, config::Cluster changed) {
+    auto removed = processes_.extract(id);
+    processes_.emplace(id, std::move(non_voters_.back()));
+    non_voters_.pop_back();
+    if (removed) {
+        non_voters_.push_back(std::move(removed.mapped()));
+    }
+    cluster_ = std::move(changed);
+}
+
 void LabCluster::kill_at_once(const std::vector<std::uint16_t>& ids) {
     for (const std::uint16_t id : ids) {
         if (const auto found = processes_.find(id); found != processes_.end()) {
@@ -270,6 +288,11 @@ std::vector<std::string> LabCluster::stop() {
         if (const Result<void> ended = attachment->end(); !ended) {
             failures.push_back(ended.error().message);
         }
+    }
+    for (const config::ProcessHandle& process : std::exchange(non_voters_, {})) {
+        (void)process.signal(SIGKILL);
+        (void)process.wait_for_end(kill_grace_ms);
+        (void)process.reap();
     }
     for (auto& [id, process] : processes_) {
         (void)process.signal(SIGTERM);

@@ -46,6 +46,10 @@ class LabCluster {
                                                                       std::uint64_t timeout_ms) const;
 
     [[nodiscard]] Result<void> start(std::uint16_t id);
+    // Starts a learner whose key and description are in the cluster directory.
+    [[nodiscard]] Result<void> start_learner(const config::ReplicaEntry& entry);
+    // Makes the last learner the replica `id`, after the membership change that has led to `changed`.
+    void promote_learner(std::uint16_t id, config::Cluster changed);
     // Kills the replica with SIGKILL and waits until it has exited.
     void kill(std::uint16_t id);
     void kill_at_once(const std::vector<std::uint16_t>& ids);
@@ -94,6 +98,7 @@ class LabCluster {
     std::unique_ptr<Attachment> attachment_;
     std::string variable_;  // An entry for the environment of the replicas, or empty.
     std::map<std::uint16_t, config::ProcessHandle> processes_;
+    std::vector<config::ProcessHandle> non_voters_;  // The removed members, and then the learner, if there is one.
 };
 
 }  // namespace loyal::lab

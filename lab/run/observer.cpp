@@ -47,7 +47,7 @@ double RunClock::seconds_of(std::uint64_t ns) const {
 struct Observer::Shared {
     explicit Shared(consensus::Membership m) : membership(std::move(m)) {}
 
-    const consensus::Membership membership;
+    consensus::Membership membership;
     mutable std::mutex mutex;
     bool is_polling = false;
     double next_sample_s = 0, next_evidence_s = 0, next_verdict_s = 0;
@@ -183,9 +183,11 @@ void Observer::look() {
         shared_->next_sample_s = now + sample_every_s;
     }
     admin_.status(
-        [shared = shared_, clock = clock_, replicas = replicas_](const std::vector<client::ReplicaStatus>& responses) {
+        [shared = shared_, clock = clock_, replicas = replicas_, &admin = admin_](const auto& responses) {
             const health::ReportedStatuses all = health::parse_statuses(responses);
+            consensus::Membership membership = admin.cluster().membership();  // A step may have replaced a member.
             const std::lock_guard lock(shared->mutex);
+            shared->membership = std::move(membership);
             const double at_s = clock.now_s();
             for (const health::ReportedStatus& status : all) {
                 shared->take_status(status, at_s, replicas);

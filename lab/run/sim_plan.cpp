@@ -156,6 +156,10 @@ class Translation {
                         fmt::format("{}: {}: {}", from_.name, step.text, sound.error().message));
         }
         const TimeUs at = us_of(step.at_s);
+        if (step.kind == Step::Kind::replace) {
+            plan_.scenario.members_may_change = true;
+            add(at, sim::SimFault{sim::SimFault::Kind::replace, step.replaced});
+        }
         if (step.cue) {
             sim::SimFault cue{sim::SimFault::Kind::cue};
             cue.arg = static_cast<std::int64_t>(plan_.scenario.cues.size());

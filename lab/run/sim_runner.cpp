@@ -62,6 +62,11 @@ class Recorder final : public sim::Observer {
         if (log_.failure()) {
             record_.failures.push_back(*log_.failure());
         }
+        for (const Step& step : scenario_.steps) {
+            if (step.kind == Step::Kind::replace && !replaced_.contains(step.replaced) && !record_.unfinished) {
+                record_.failures.push_back(pending_replacement_text(step.replaced));
+            }
+        }
         std::stable_sort(record_.events.begin(), record_.events.end(),
                          [](const Event& a, const Event& b) { return a.at_s < b.at_s; });
         return std::move(record_);
@@ -84,20 +89,24 @@ class Recorder final : public sim::Observer {
 
     void sampled(TimeUs now, const sim::ReplicaSample& seen) override {
         meter_.read(seconds(now), seen.replica.value, {seen.executed.value, seen.traffic, seen.cpu_us});
+        const std::optional<std::uint16_t> id = id_of(seen.replica.value);
+        if (!id) {
+            return;
+        }
         Sample sample;
         sample.at_s = seconds(now);
-        sample.replica = seen.replica.value;
+        sample.replica = *id;
         sample.up = seen.up;
         sample.fault = seen.fault;
         if (seen.up) {
             const consensus::Status& status = seen.status;
-            sample.role = status.halted ? "halted" : status.primary == seen.replica ? "primary" : "backup";
+            sample.role = status.halted ? "halted" : status.primary.value == *id ? "primary" : "backup";
             sample.view = status.entered.value;
             sample.executed = seen.executed.value;
             sample.digest = to_hex(seen.digest.view());
             sample.time_out = status.last_time_out;
             for (std::size_t peer = 0; peer < status.suspicion.size(); ++peer) {
-                if (peer != seen.replica.value) {
+                if (peer != *id) {
                     sample.suspicion[static_cast<std::uint16_t>(peer)] = status.suspicion[peer].phi;
                 }
             }
@@ -109,7 +118,10 @@ class Recorder final : public sim::Observer {
         const double at_s = seconds(now);
         std::optional<std::uint16_t> who;
         if (replica) {
-            who = replica->value;
+            who = what == Happening::view ? replica->value : id_of(replica->value);
+            if (!who) {
+                return;
+            }
         }
         switch (what) {
             case Happening::crash: return note_about(at_s, Event::Kind::crash, who, text);
@@ -140,6 +152,9 @@ class Recorder final : public sim::Observer {
             return;
         }
         last_step_s_ = seconds(now);
+        if (replica) {
+            replica = ReplicaIndex(id_of(replica->value).value_or(0));
+        }
         std::ranges::move(facts_of(step, replica.value_or(ReplicaIndex()).value, record_.n, seconds(now)),
                           std::back_inserter(record_.facts));
         if (scripted_operation_of(step) != nullptr) {
@@ -169,6 +184,12 @@ class Recorder final : public sim::Observer {
         }
     }
 
+    void replaced(TimeUs now, std::uint16_t id, const consensus::Membership& membership) override {
+        replaced_.insert(id);
+        record_.facts.push_back(replacement_fact(id, membership, seconds(now)));
+        note(seconds(now), Event::Kind::mend, id, replacement_text(id, membership));
+    }
+
     [[nodiscard]] bool sent_aside(TimeUs now, const sim::MessageSeen& seen) override {
         return log_.sent_aside(now, seen);
     }
@@ -190,13 +211,14 @@ class Recorder final : public sim::Observer {
             record_.facts.push_back({{"heartbeat", seen.from, {}, {{"to", seen.to}}}, seconds(now)});
             return;
         }
-        if (is_background(summary.kind)) {
+        const std::optional<std::uint16_t> from = id_of(seen.from), to = id_of(seen.to);
+        if (is_background(summary.kind) || !from || !to) {
             ++record_.messages_left_out;
             return;
         }
         under_way_[seen.id] = record_.messages.size();
-        record_.messages.push_back({seconds(now), std::nullopt, seen.from, seen.to, summary.kind, summary.view,
-                                    summary.height, summary.detail, summary.excerpt});
+        record_.messages.push_back({seconds(now), std::nullopt, *from, *to, summary.kind, summary.view, summary.height,
+                                    summary.detail, summary.excerpt});
     }
     void received(TimeUs now, std::uint64_t id) override {
         log_.received(now, id);
@@ -216,14 +238,18 @@ class Recorder final : public sim::Observer {
     }
     void noted(TimeUs now, const sim::Fact& fact) override {
         const bool of_a_person = fact.who >= sim::first_client;
-        if (of_a_person || (options_.messages && record_.facts.size() < recorded_max)) {
+        const std::optional<std::uint16_t> who = id_of(fact.who);
+        if (who && (of_a_person || (options_.messages && record_.facts.size() < recorded_max))) {
             record_.facts.push_back({fact, seconds(now)});
+            record_.facts.back().who = *who;
         }
     }
 
     void executed(ReplicaIndex replica, consensus::Height height, const crypto::Digest& digest) override {
         // A replica that executed a height before its crash and again after it must have come to the same state.
-        record_.digests[height.value].try_emplace(replica.value, to_hex(digest.view()));
+        if (const std::optional<std::uint16_t> id = id_of(replica.value)) {
+            record_.digests[height.value].try_emplace(*id, to_hex(digest.view()));
+        }
     }
 
     void answered(const sim::OperationSeen& seen) override {
@@ -266,18 +292,22 @@ class Recorder final : public sim::Observer {
     }
 
     void convicted(TimeUs now, ReplicaIndex by, const consensus::Evidence& evidence, bool verified) override {
+        const std::optional<std::uint16_t> holder = id_of(by.value);
+        if (!holder) {
+            return;
+        }
         EvidenceFound found;
         found.at_s = seconds(now);
-        found.by = by.value;
+        found.by = *holder;
         found.culprit = evidence.culprit.value;
         found.kind = consensus::name_of(evidence.kind);
         found.id = to_hex(consensus::evidence_id(evidence).view());
         found.explanation = consensus::explanation_of(evidence.kind);
         found.verified = verified;
         found.statements = lab::words_of(evidence);
-        if (held_.insert({by.value, found.id}).second) {
+        if (held_.insert({found.by, found.id}).second) {
             note(found.at_s, Event::Kind::evidence, found.culprit,
-                 fmt::format("replica {} holds evidence {} against replica {}", by.value, found.kind, found.culprit));
+                 fmt::format("replica {} holds evidence {} against replica {}", found.by, found.kind, found.culprit));
             record_.evidence.push_back(std::move(found));
         }
     }
@@ -294,6 +324,18 @@ class Recorder final : public sim::Observer {
     }
 
  private:
+    // Returns the record's number for a party of the simulator. A replica ID stands for the host that is the member at
+    // this moment, so the record omits learners and removed members, and also the admin who replaces them.
+    [[nodiscard]] std::optional<std::uint16_t> id_of(std::uint16_t party) const {
+        if (!plan_.scenario.members_may_change) {
+            return party;
+        }
+        if (party >= sim::first_client) {
+            return party < sim::first_client + plan_.scenario.workload.clients ? std::optional(party) : std::nullopt;
+        }
+        const auto id = static_cast<std::uint16_t>(party % record_.n);
+        return replaced_.contains(id) == (party >= record_.n) ? std::optional(id) : std::nullopt;
+    }
     // Returns true for a heartbeat of the primary, if the scenario's lesson draws timeouts.
     [[nodiscard]] bool is_drawn_heartbeat(TimeUs now, const sim::MessageSeen& seen) const {
         const std::optional<Lesson>& lesson = scenario_.lesson;
@@ -344,6 +386,7 @@ class Recorder final : public sim::Observer {
     std::unordered_map<std::uint64_t, std::size_t> heartbeats_;  // message -> the index of its fact
     std::map<std::size_t, std::uint64_t> renamed_;               // caller -> its count of unknown outcomes
     std::set<std::pair<std::uint16_t, std::string>> held_;
+    std::set<std::uint16_t> replaced_;
     std::size_t violations_ = 0;
     std::uint64_t answered_ok_ = 0, answered_shown_ = 0;
 };

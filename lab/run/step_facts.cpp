@@ -108,6 +108,22 @@ std::vector<Fact> facts_of(const Step& step, std::uint16_t chosen, std::uint16_t
     return facts;
 }
 
+Fact replacement_fact(std::uint16_t id, const consensus::Membership& membership, double at_s) {
+    return {{"replaced", id, {}, {{"height", static_cast<double>(membership.first_block().height.value)}}}, at_s};
+}
+
+std::string replacement_text(std::uint16_t id, const consensus::Membership& membership) {
+    return fmt::format("a new machine with a new key has replaced replica {}, and epoch {} begins", id,
+                       membership.epoch().value);
+}
+
+std::string pending_replacement_text(std::uint16_t id) {
+    return fmt::format(
+        "replica {} had not been replaced when the run ended; a membership change needs a working quorum, "
+        "and time for the new replica to copy the state",
+        id);
+}
+
 Record record_for(const Scenario& scenario, std::uint64_t seed) {
     const consensus::Quorum quorum = scenario.cluster.quorum();
     Record record;

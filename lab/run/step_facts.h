@@ -4,6 +4,7 @@
 
 #include <vector>
 
+#include "consensus/membership.h"
 #include "lab/plan/scenario.h"
 #include "lab/verdict/record.h"
 
@@ -14,6 +15,12 @@ namespace loyal::lab {
 // Crashes, restarts and the operations of scripted clients produce no entries here, because they are recorded
 // elsewhere.
 [[nodiscard]] std::vector<Fact> facts_of(const Step& step, std::uint16_t chosen, std::uint16_t replicas, double at_s);
+
+// Describes a `replace` step that has taken effect, and has led to `membership`.
+[[nodiscard]] Fact replacement_fact(std::uint16_t id, const consensus::Membership& membership, double at_s);
+[[nodiscard]] std::string replacement_text(std::uint16_t id, const consensus::Membership& membership);
+// Returns the failure of a run that has ended before its `replace` step took effect.
+[[nodiscard]] std::string pending_replacement_text(std::uint16_t id);
 
 // Returns a new Record with the scenario's cluster size, quorum, Byzantine replicas and fault phase filled in.
 [[nodiscard]] Record record_for(const Scenario& scenario, std::uint64_t seed);

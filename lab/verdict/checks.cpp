@@ -198,10 +198,17 @@ std::string short_digest(const std::string& digest) {
 
 Finding check_agreement(const Record& record) {
     Finding finding;
+    std::map<std::uint16_t, double> replaced_at;  // The machine that replaces a traitor is correct.
+    for (const Fact& fact : record.facts) {
+        if (fact.what == "replaced") {
+            replaced_at[fact.who] = number_in(fact, "height");
+        }
+    }
     for (const auto& [height, replicas] : record.digests) {
         std::map<std::string, std::vector<std::uint16_t>> camps;
         for (const auto& [replica, digest] : replicas) {
-            if (is_correct(record, replica)) {
+            if (is_correct(record, replica) ||
+                (replaced_at.contains(replica) && static_cast<double>(height) > replaced_at.at(replica))) {
                 camps[digest].push_back(replica);
             }
         }

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/limits.h"
 #include "lab/verdict/checks.h"
 #include "lab/verdict/measures.h"
 
@@ -208,10 +209,15 @@ void evaluate_halts(const Record& record, Verdict& verdict) {
 }
 
 void count_costs(const Record& record, Verdict& verdict) {
+    std::map<std::uint64_t, std::uint64_t> views_by_epoch;
     for (const Sample& sample : record.samples) {
         if (sample.up && std::count(record.traitors.begin(), record.traitors.end(), sample.replica) == 0) {
-            verdict.view_changes = std::max(verdict.view_changes, sample.view);
+            std::uint64_t& highest = views_by_epoch[sample.view / limits::views_per_epoch];
+            highest = std::max(highest, sample.view % limits::views_per_epoch);
         }
+    }
+    for (const auto& [epoch, views] : views_by_epoch) {
+        verdict.view_changes += views;
     }
     verdict.fault_phase = record.fault_phase;
 }

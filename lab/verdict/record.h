@@ -64,6 +64,7 @@ struct Event {
 // - link: a network fault was injected from `who` to `to`, either of which may be `all_clients`. Texts: `fault`.
 //   Numbers: `to`, `cut`, `drop`, `delay`.
 // - split: the network was partitioned for certain views. Texts: `fault` (as written in the step).
+// - replaced: a new machine took over the replica ID `who`. Numbers: `height` (the last block of the old one's epoch).
 // - healed: faults were cleared. Texts: `part` (links or all).
 // - dropped: the last-write-wins store discarded a write. Texts: `key`, `value`, `kept`. Numbers: `stamp`, `kept_stamp`
 //   (the timestamps of the two writes, in ms).

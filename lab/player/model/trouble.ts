@@ -112,6 +112,8 @@ export function troubleSentence(world: World, facts: readonly Fact[]): Sentence 
       );
     case 'split':
       return splitSentence(world.run, fact);
+    case 'replaced':
+      return [`**A new machine with a new key replaces ${whom}.**`, 'good'];
     case 'healed':
       return [
         fact.part === 'all' ? 'All faults are cleared, but crashed replicas stay down.' : 'The network works again.',

@@ -342,6 +342,9 @@ export class World {
           disk: ['lost', 'rolled back'].includes(replica.disk) ? '' : replica.disk,
         });
         break;
+      case 'replaced':
+        Object.assign(replica, { lies: '', fault: '', skew: '', disk: '', caught: false, dead: false, frozen: false });
+        break;
       case 'misses':
         if (fact.silent) replica.misses.add(fact.peer);
         else replica.misses.delete(fact.peer);
