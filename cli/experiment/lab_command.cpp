@@ -26,7 +26,6 @@
 #include "cli/terminal/progress.h"
 #include "crypto/random.h"
 #include "lab/plan/edit.h"
-#include "lab/plan/traitor_files.h"
 #include "lab/report/report.h"
 #include "lab/run/experiment.h"
 #include "lab/run/matrix.h"
@@ -124,8 +123,7 @@ Result<std::string> text_to_run(const LabRunArguments& arguments) {
         }
         edit.settings.push_back({path, setting.substr(equals + 1)});
     }
-    text = TRY(lab::edited(text, edit));
-    return lab::with_traitor_files(text);
+    return lab::edited_with_files(text, edit);
 }
 
 // Returns the path of an output file. The first variant's files are not numbered; the others are numbered from 2.

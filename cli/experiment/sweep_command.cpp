@@ -112,10 +112,8 @@ Result<void> complete_sweep_arguments(SweepArguments& arguments) {
             settings.push_back(fmt::format("{}={}", each.path, arguments.*each.values));
         }
     }
-    bool has_traitors = false;
     for (const std::string& setting : settings) {
         lab::Axis axis = TRY(lab::parse_axis(setting));
-        has_traitors = has_traitors || axis.path == lab::traitor_count_path || axis.path == lab::traitor_behavior_path;
         options.axes.push_back(std::move(axis));
     }
     if (arguments.scenario.empty() && settings.empty() && options.models.empty()) {
@@ -128,7 +126,7 @@ Result<void> complete_sweep_arguments(SweepArguments& arguments) {
                     "real clusters run one at a time, so that they do not slow each other; omit --jobs");
     }
     arguments.scenario = arguments.scenario.empty() ? default_sweep_scenario : arguments.scenario;
-    options.seeds = arguments.seeds.value_or(has_traitors || options.real ? 1 : options.seeds);
+    options.seeds = arguments.seeds.value_or(lab::makes_grid(options.axes) || options.real ? 1 : options.seeds);
     return {};
 }
 
@@ -278,7 +276,7 @@ void add_sweep_command(CLI::App& group, CommandContext& context) {
     sweep
         ->add_option("--seeds", arguments->seeds,
                      "Number of runs for each combination of values, each with a different seed (default: 20, or 1 "
-                     "with --traitors, --behaviors or --real)")
+                     "for a grid of traitors and with --real)")
         ->check(CLI::Range(1, 100'000));
     sweep->add_option("--seed", options.first_seed, "Random seed of the first run")->capture_default_str();
     sweep->add_option("--jobs", options.jobs, "Number of parallel threads (default: 0, one per CPU core)")

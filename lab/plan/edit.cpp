@@ -10,9 +10,11 @@
 #include <boost/algorithm/string/split.hpp>
 
 #include "faults/fault.h"
+#include "faults/traitor_file.h"
 #include "lab/plan/exercise_table.h"
 #include "lab/plan/scenario.h"
 #include "lab/plan/toml_fields.h"
+#include "lab/plan/traitor_files.h"
 #include "lab/plan/traitors.h"
 
 namespace loyal::lab {
@@ -152,7 +154,8 @@ Result<void> put_in_force(const Setting& setting, toml::table& root) {
     if (top != "step" || path.size() < 2 || path.size() > 3) {
         return fail(Errc::invalid_argument,
                     fmt::format("unknown setting \"{}\"; use cluster.FIELD, timers.FIELD, workload.FIELD, "
-                                "times.FIELD, traitors.count, traitors.behavior, step.WORD or step.NUMBER.WORD",
+                                "times.FIELD, traitors.count, traitors.behavior, step.WORD, step.NUMBER.WORD, "
+                                "rule.FIELD or rule.NUMBER.FIELD",
                                 setting.path));
     }
     bool found = false;
@@ -239,6 +242,63 @@ std::string file_text(const toml::table& root) {
     return text;
 }
 
+// Applies a setting to the word `script=NAME:base64:CONTENT`. Returns false if no matching rule has the field.
+Result<bool> set_in_traitor_file(std::string& word, const Setting& setting) {
+    std::vector<std::string> path;
+    boost::split(path, setting.path, [](char c) { return c == '.'; });
+    const bool has_number = path.size() > 2 && quantity_of(path[1]).has_value();
+    faults::TraitorFile file = TRY(faults::unpack_traitor_file(word.substr(word.find('=') + 1)));
+    toml::table root;
+    try {
+        root = toml::parse(TRY(faults::stripped_text(file)));
+    } catch (const toml::parse_error& error) {
+        return faults::fail_at_line(file.name, error.source().begin.line, error.description());
+    }
+    toml::array* rules = root["rule"].as_array();
+    if (rules == nullptr || !rules->is_array_of_tables() || root.size() > 1) {
+        return fail(Errc::invalid_argument, fmt::format("{}: expected only [[rule]] tables", file.name));
+    }
+    bool found = false;
+    file.text.clear();
+    for (std::size_t i = 0; i < rules->size(); ++i) {
+        toml::table* table = (*rules)[i].as_table();
+        for (std::size_t part = has_number ? 2 : 1; part + 1 < path.size() && table != nullptr; ++part) {
+            table = (*table)[path[part]].as_table();
+        }
+        if (table != nullptr && table->contains(path.back()) && (!has_number || path[1] == std::to_string(i + 1))) {
+            set_field(*table, path.back(), setting.value);
+            found = true;
+        }
+        file.text += section_text("[[rule]]", *(*rules)[i].as_table());
+    }
+    word = TRY(faults::pack_traitor_file(file));
+    return found;
+}
+
+Result<void> set_in_traitor_files(const Setting& setting, toml::table& root) {
+    bool found = false;
+    toml::array* steps = root["step"].as_array();
+    for (std::size_t i = 0; steps != nullptr && i < steps->size(); ++i) {
+        if (auto* line = (*steps)[i].at_path("fault").as_string()) {
+            const faults::Words words = faults::words_of_line(line->get());
+            std::vector<std::string> changed(words.begin(), words.end());
+            for (std::string& word : changed) {
+                if (word.starts_with(fmt::format("{}=", faults::script_name))) {
+                    found = TRY(set_in_traitor_file(word, setting)) || found;
+                }
+            }
+            *line = fmt::format("{}", fmt::join(changed, " "));
+        }
+    }
+    if (!found) {
+        return fail(Errc::invalid_argument,
+                    fmt::format("{}: no matching rule of a traitor file has this field; add it to a rule, and name the "
+                                "file in a step or as the traitors' behavior",
+                                setting.path));
+    }
+    return {};
+}
+
 // Turns the settings of the traitors into steps. They depend on the cluster and the times, so this edit comes last.
 Result<void> add_traitors(toml::table& root) {
     const Scenario scenario = TRY(parse_scenario(file_text(root), "the edited scenario"));
@@ -303,7 +363,7 @@ Result<std::string> edited(std::string_view text, const Edit& edit) {
         root = with_variant(root, *(*variants)[edit.variant].as_table());
     }
     for (const Setting& setting : edit.settings) {
-        TRY(put_in_force(setting, root));
+        TRY(is_rule_setting(setting.path) ? set_in_traitor_files(setting, root) : put_in_force(setting, root));
     }
     add_steps(edit, root);
     if (edit.seed) {
@@ -339,6 +399,18 @@ std::string with_seed(std::string text, std::uint64_t seed) {
         begin = text.find('\n', begin) + 1;
     }
     return text.replace(begin, std::min(text.find('\n', begin), text.size()) + 1 - begin, line);
+}
+
+// The settings of rules come last, because the others can add a traitor file.
+Result<std::string> edited_with_files(std::string_view text, Edit edit) {
+    Edit of_rules;
+    const auto is_of_rule = [](const Setting& setting) { return is_rule_setting(setting.path); };
+    std::ranges::copy_if(edit.settings, std::back_inserter(of_rules.settings), is_of_rule);
+    std::erase_if(edit.settings, is_of_rule);
+    const std::string changed = TRY(edited(text, edit));
+    return with_traitor_files(changed).and_then([&of_rules](const std::string& embedded) {
+        return of_rules.settings.empty() ? embedded : edited(embedded, of_rules);
+    });
 }
 
 }  // namespace loyal::lab

@@ -1,5 +1,5 @@
 // Edits the TOML text of a lab scenario, for parameter sweeps and the interactive web page. The result is text again,
-// so that the edited scenario can be saved and rerun. The functions are pure.
+// so that the edited scenario can be saved and rerun. Only edited_with_files() reads files.
 #pragma once
 
 #include <cstdint>
@@ -12,14 +12,18 @@
 
 namespace loyal::lab {
 
-// One value to override in a scenario file. The path selects what to set, in one of four forms:
+// One value to override in a scenario file. The path selects what to set, in one of five forms:
 // - "cluster.replicas" sets the field `replicas` of the table [cluster], and likewise for other tables.
 // - "step.delay" sets the value of `delay` in every step that uses it, as an argument or as a Byzantine behavior.
 // - "step.2.at" sets the field or argument `at` of the second step only, and "step.2.fault" its whole fault.
 // - "traitors.count" and "traitors.behavior" add Byzantine replicas (see traitors.h).
+// - "rule.delay" sets `delay` in every rule of a traitor file that has it, and "rule.2.delay" in the second rule only.
 struct Setting {
     std::string path, value;
 };
+[[nodiscard]] inline bool is_rule_setting(std::string_view path) {
+    return path.starts_with("rule.");
+}
 struct Axis {
     std::string path;
     std::vector<std::string> values;
@@ -54,5 +58,7 @@ struct Edit {
 [[nodiscard]] Result<std::string> edited(std::string_view text, const Edit& edit);
 // Returns `text`, which must be a valid scenario, with this seed. Unlike edited(), it keeps comments and variants.
 [[nodiscard]] std::string with_seed(std::string text, std::uint64_t seed);
+// Like edited(), but the settings can name traitor files, which it embeds. Never call it for a web request.
+[[nodiscard]] Result<std::string> edited_with_files(std::string_view text, Edit edit);
 
 }  // namespace loyal::lab

@@ -83,6 +83,8 @@ std::string setting_label(const std::string& path) {
         {"cluster.replicas", "Replicas, n"},
         {"traitors.count", "Traitors"},
         {"cluster.delay", "One-way message delay"},
+        {"rule.delay", "Delay that the traitor adds"},
+        {"rule.probability", "Probability that the traitor acts"},
         {"step.delay", "Added one-way delay"},
         {"step.jitter", "Added jitter"},
         {"step.drop", "Drop probability"},
@@ -108,19 +110,23 @@ std::string setting_label(const std::string& path) {
         {"times.before", "Time before the faults (s)"},
         {"times.during", "Fault phase (s)"},
         {"times.after", "Time after the faults (s)"}};
-    const std::size_t first_dot = path.find('.'), last_dot = path.rfind('.');
+    const std::size_t first_dot = path.find('.');
     if (first_dot == std::string::npos) {
         return path;
     }
-    std::string name = path.substr(last_dot + 1);
-    if (const auto known = labels.find(path.substr(0, first_dot + 1) + name); known != labels.end()) {
+    const std::string table = path.substr(0, first_dot);
+    const std::size_t digits_end = path.find_first_not_of("0123456789", first_dot + 1);
+    const bool has_number = digits_end > first_dot + 1 && digits_end < path.size();
+    std::string name = path.substr((has_number ? digits_end : first_dot) + 1);
+    if (const auto known = labels.find(table + "." + name); known != labels.end()) {
         name = known->second;
-    } else if (!name.empty()) {
+    } else if (!name.empty() && !name.contains('.')) {
         name.resize(name.size() - (name.ends_with("_ms") ? 3 : 0));
         std::ranges::replace(name, '_', ' ');
         name[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(name[0])));
     }
-    return first_dot == last_dot ? name : name + " in step " + path.substr(first_dot + 1, last_dot - first_dot - 1);
+    return has_number ? fmt::format("{} in {} {}", name, table, path.substr(first_dot + 1, digits_end - first_dot - 1))
+                      : name;
 }
 
 struct HorizontalAxis {

@@ -11,7 +11,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "lab/plan/traitor_files.h"
 #include "lab/plan/traitors.h"
 #include "lab/report/sections.h"
 #include "lab/run/experiment.h"
@@ -66,6 +65,10 @@ Result<std::vector<Line>> lines_of(const Scenario& scenario, const SweepOptions&
     return lines;
 }
 
+bool is_about_traitors(const Axis& axis) {
+    return axis.path == traitor_count_path || axis.path == traitor_behavior_path;
+}
+
 // The settings of a sweep, by their role in its plot.
 struct SweepAxes {
     Axis across{"", {""}};
@@ -75,15 +78,16 @@ struct SweepAxes {
 
 Result<SweepAxes> axes_by_role(const std::vector<Axis>& all) {
     SweepAxes axes;
+    const bool is_grid = makes_grid(all);
     std::set<std::string> paths;
     for (const Axis& axis : all) {
         if (!paths.insert(axis.path).second) {
             return fail(Errc::invalid_argument,
                         fmt::format("{} is varied twice; give all its values in one option", axis.path));
         }
-        if (axis.path == traitor_count_path) {
+        if (is_grid && axis.path == traitor_count_path) {
             axes.across = axis;
-        } else if (axis.path == traitor_behavior_path) {
+        } else if (is_grid && axis.path == traitor_behavior_path) {
             for (const std::string& value : axis.values) {
                 std::ranges::copy(value == "all" ? built_in_behaviors() : std::vector{value},
                                   std::back_inserter(axes.behaviors));
@@ -92,13 +96,13 @@ Result<SweepAxes> axes_by_role(const std::vector<Axis>& all) {
             axes.others.push_back(axis);
         }
     }
-    if (paths.contains(traitor_count_path)) {
+    if (is_grid) {
         axes.behaviors = axes.behaviors.empty() ? built_in_behaviors() : axes.behaviors;
-    } else if (!axes.behaviors.empty()) {
-        axes.across = {traitor_count_path, {"0..f+1"}};
-    } else if (!axes.others.empty()) {
-        axes.across = axes.others.front();
-        axes.others.erase(axes.others.begin());
+        axes.across = paths.contains(traitor_count_path) ? axes.across : Axis{traitor_count_path, {"0..f+1"}};
+    } else if (const auto first = std::ranges::find_if_not(axes.others, is_about_traitors);
+               first != axes.others.end()) {
+        axes.across = *first;
+        axes.others.erase(first);
     }
     return axes;
 }
@@ -285,7 +289,8 @@ SweepCase case_of(const Scenario& scenario, const std::string& variant, const Ed
             given != edit.settings.end() ? given->value : fmt::format("{}", fmt::join(behaviors, " ")),
             cluster.replicas,
             cluster.quorum().f,
-            count != edit.settings.end() ? std::stoul(count->value) : scenario.traitors().size(),
+            count != edit.settings.end() ? traitor_counts(count->value, cluster).value().front()
+                                         : scenario.traitors().size(),
             cluster.cpu};
 }
 
@@ -335,9 +340,9 @@ class SweepPlan {
     }
 
     [[nodiscard]] Result<Scenario> scenario_of(const Edit& edit) const {
-        auto scenario = edited(text_, edit)
-                            .and_then([](const std::string& text) { return with_traitor_files(text); })
-                            .and_then([this](const std::string& text) { return parse_scenario(text, origin_); });
+        auto scenario = edited_with_files(text_, edit).and_then([this](const std::string& text) {
+            return parse_scenario(text, origin_);
+        });
         const auto able =
             scenario.and_then([this](const Scenario& one) { return check_runner(one, runner_of(options_)); });
         if (!able) {
@@ -440,6 +445,10 @@ std::optional<std::uint64_t> total_actions(const SweepRun& run) {
         total = total.value_or(0) + count;
     }
     return total;
+}
+
+bool makes_grid(const std::vector<Axis>& axes) {
+    return std::ranges::any_of(axes, is_about_traitors) && std::ranges::none_of(axes, is_rule_setting, &Axis::path);
 }
 
 bool varies_traitors(const Sweep& sweep) {

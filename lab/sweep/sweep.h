@@ -21,8 +21,8 @@ struct Placement;
 
 struct SweepOptions {
     // The scenario settings to vary, each with the values to try. The first setting is plotted on the x-axis of the
-    // charts. Each combination of values of the other settings becomes a separate data series. If a setting is about
-    // traitors (plan/traitors.h), their number is the x-axis. It defaults to 0..f+1, and their behavior to "all".
+    // charts. Each combination of values of the other settings becomes a separate data series. In a grid (see
+    // makes_grid()), the number of traitors is the x-axis. It defaults to 0..f+1, and their behavior to "all".
     std::vector<Axis> axes;
     // Fault models to compare. If empty, the scenario's model is used.
     std::vector<std::string> models;
@@ -34,6 +34,9 @@ struct SweepOptions {
     bool real = false;               // If true, the runs use real processes, one run at a time.
     Placement* placement = nullptr;  // If set, the real processes run on other hosts.
 };
+
+// Returns true if a setting is about traitors (plan/traitors.h), and none varies a parameter of their traitor file.
+[[nodiscard]] bool makes_grid(const std::vector<Axis>& axes);
 
 struct Spread {
     double min = 0, q1 = 0, median = 0, q3 = 0, max = 0;
