@@ -27,7 +27,8 @@ loyal_library(loyal_lab COLD
         run/attachment.cpp run/placement.cpp run/remote_processes.cpp
         run/matrix.cpp run/naive_store.cpp run/observer.cpp run/runner.cpp run/sim_plan.cpp run/sim_runner.cpp
         run/cost_meter.cpp run/experiment.cpp run/janitor.cpp run/people.cpp run/replacer.cpp run/rule_listing.cpp run/step_facts.cpp
-        live/live.cpp live/real_cluster.cpp live/site.cpp live/web_server.cpp sweep/grid.cpp sweep/plot.cpp sweep/sweep.cpp sweep/tables.cpp
+        live/live.cpp live/real_cluster.cpp live/site.cpp live/web_server.cpp
+        sweep/figure.cpp sweep/grid.cpp sweep/plot.cpp sweep/sweep.cpp sweep/tables.cpp sweep/timeline.cpp
     PUBLIC loyal_client loyal_local loyal_lab_report loyal_config loyal_faults loyal_consensus nlohmann_json::nlohmann_json
     PRIVATE loyal_health loyal_message_log loyal_sim Boost::headers fmt::fmt)
 # Compile the embedded scenarios separately, so that a change to a scenario rebuilds quickly.

@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 #include <CLI/CLI.hpp>
 
+#include "base/duration.h"
 #include "cli/experiment/fault_words.h"
 #include "cli/experiment/lab_commands.h"
 #include "cli/experiment/placement_options.h"
@@ -17,6 +18,7 @@
 #include "cli/terminal/progress.h"
 #include "cli/terminal/shell_quote.h"
 #include "lab/plan/traitors.h"
+#include "lab/sweep/figure.h"
 #include "lab/sweep/sweep.h"
 
 namespace loyal::cli {
@@ -26,7 +28,8 @@ namespace {
 constexpr const char* default_sweep_scenario = "steady-load";
 
 struct SweepArguments {
-    std::string scenario, csv, runs_csv, plot;
+    std::string scenario, csv, runs_csv, plot, time_csv, time_plot;
+    std::optional<std::string> interval;
     std::string replicas, traitors, behaviors;
     std::vector<std::string> settings;
     std::optional<std::uint64_t> seeds;
@@ -43,6 +46,17 @@ constexpr std::array<SweepShorthand, 3> sweep_shorthands{
     {{"--replicas", "cluster.replicas", &SweepArguments::replicas},
      {"--traitors", lab::traitor_count_path, &SweepArguments::traitors},
      {"--behaviors", lab::traitor_behavior_path, &SweepArguments::behaviors}}};
+
+struct SweepOutput {
+    const char* option;
+    std::string SweepArguments::*path;
+    bool is_figure = false;
+};
+constexpr std::array<SweepOutput, 5> sweep_outputs{{{"--csv", &SweepArguments::csv},
+                                                    {"--runs-csv", &SweepArguments::runs_csv},
+                                                    {"--time-csv", &SweepArguments::time_csv},
+                                                    {"--plot", &SweepArguments::plot, true},
+                                                    {"--time-plot", &SweepArguments::time_plot, true}}};
 
 // Formats an option for a shell. The punctuation of settings needs no quotes.
 std::string sweep_option(std::string_view name, const std::string& value) {
@@ -62,6 +76,7 @@ std::string command_of(const SweepArguments& arguments) {
         text += (arguments.*each.values).empty() ? "" : sweep_option(each.option, arguments.*each.values);
     }
     text += options.models.empty() ? "" : fmt::format(" --models {}", fmt::join(options.models, ","));
+    text += arguments.interval ? sweep_option("--interval", *arguments.interval) : "";
     return text +
            fmt::format("{} --seeds {} --seed {}", options.real ? " --real" : "", options.seeds, options.first_seed);
 }
@@ -103,6 +118,28 @@ std::string traitor_grid_text(const SweepArguments& arguments, const lab::Sweep&
     return text;
 }
 
+Result<void> complete_time_arguments(SweepArguments& arguments) {
+    using OverTime = lab::SweepOptions::OverTime;
+    lab::SweepOptions& options = arguments.options;
+    options.over_time = !arguments.time_plot.empty()  ? OverTime::figure
+                        : !arguments.time_csv.empty() ? OverTime::table
+                                                      : OverTime::no;
+    if (!arguments.interval) {
+        return {};
+    }
+    if (options.over_time == OverTime::no) {
+        return fail(Errc::invalid_argument, "--interval has no effect without --time-plot or --time-csv");
+    }
+    const auto ms = parse_duration_ms(*arguments.interval, 600'000);
+    if (!ms || *ms == 0) {
+        return fail(
+            Errc::invalid_argument,
+            fmt::format("--interval {}: expected a duration from 1ms to 10m, such as 250ms", *arguments.interval));
+    }
+    options.interval_s = static_cast<double>(*ms) / 1'000;
+    return {};
+}
+
 // Parses the settings to vary, and fills in the defaults that depend on them.
 Result<void> complete_sweep_arguments(SweepArguments& arguments) {
     lab::SweepOptions& options = arguments.options;
@@ -127,7 +164,7 @@ Result<void> complete_sweep_arguments(SweepArguments& arguments) {
     }
     arguments.scenario = arguments.scenario.empty() ? default_sweep_scenario : arguments.scenario;
     options.seeds = arguments.seeds.value_or(lab::makes_grid(options.axes) || options.real ? 1 : options.seeds);
-    return {};
+    return complete_time_arguments(arguments);
 }
 
 // Runs the sweep with a progress bar on a terminal, and otherwise with a line every few seconds unless `quiet`.
@@ -140,7 +177,8 @@ Result<lab::Sweep> sweep_with_progress(const std::string& text, const SweepArgum
     std::atomic<bool>& stop =
         catch_interrupt(options.real ? SecondInterrupt::is_ignored : SecondInterrupt::ends_program);
     options.stop = &stop;
-    const bool only_prints = arguments.csv.empty() && arguments.runs_csv.empty() && arguments.plot.empty();
+    const bool only_prints =
+        std::ranges::all_of(sweep_outputs, [&](const SweepOutput& each) { return (arguments.*each.path).empty(); });
     options.progress = [&](std::size_t done, std::size_t runs) {
         if (only_prints && output_is_closed()) {
             stop = true;
@@ -171,8 +209,25 @@ Answer<void> check_writable(const char* option, const std::string& path) {
     return {};
 }
 
-bool plot_ends_in(const SweepArguments& arguments, const char* extension) {
-    return ::strcasecmp(std::filesystem::path(arguments.plot).extension().c_str(), extension) == 0;
+bool plot_ends_in(const std::string& path, const char* extension) {
+    return ::strcasecmp(std::filesystem::path(path).extension().c_str(), extension) == 0;
+}
+
+Answer<void> check_sweep_outputs(const SweepArguments& arguments) {
+    for (const SweepOutput& output : sweep_outputs) {
+        const std::string& path = arguments.*output.path;
+        if (output.is_figure && std::ranges::none_of(std::array{".svg", ".html", ".htm", ""},
+                                                     [&](const char* each) { return plot_ends_in(path, each); })) {
+            return refuse_input(
+                fmt::format("{} writes only SVG and HTML; give a file name that ends in .svg or .html", output.option));
+        }
+        TRY(check_writable(output.option, path));
+    }
+    return {};
+}
+
+Answer<void> write_figure(const std::string& path, const lab::Figure& figure) {
+    return write_text(path, plot_ends_in(path, ".svg") ? lab::figure_svg(figure) : lab::figure_html(figure));
 }
 
 Answer<void> write_sweep_files(const lab::Sweep& sweep, const SweepArguments& arguments) {
@@ -183,10 +238,15 @@ Answer<void> write_sweep_files(const lab::Sweep& sweep, const SweepArguments& ar
     if (!arguments.csv.empty()) {
         TRY(write_text(arguments.csv, lab::sweep_csv(sweep)));
     }
+    if (!arguments.time_csv.empty()) {
+        TRY(write_text(arguments.time_csv, lab::timelines_csv(sweep)));
+    }
+    const lab::PlotSource source{command_of(arguments), LOYAL_VERSION};
     if (!arguments.plot.empty()) {
-        const lab::PlotSource source{command_of(arguments), LOYAL_VERSION};
-        TRY(write_text(arguments.plot, plot_ends_in(arguments, ".svg") ? lab::sweep_svg(sweep, source)
-                                                                       : lab::sweep_html(sweep, source)));
+        TRY(write_figure(arguments.plot, lab::sweep_figure(sweep, source)));
+    }
+    if (!arguments.time_plot.empty()) {
+        TRY(write_figure(arguments.time_plot, lab::time_figure(sweep, source)));
     }
     return {};
 }
@@ -198,13 +258,7 @@ Answer<Exit> sweep_scenario(const Globals& globals, SweepArguments arguments) {
     arguments.options.real = arguments.options.real || placement != nullptr;
     TRY(complete_sweep_arguments(arguments).map_error(as_input));
     const std::string text = TRY(lab::scenario_text(arguments.scenario).map_error(as_input));
-    TRY(check_writable("--csv", arguments.csv));
-    TRY(check_writable("--runs-csv", arguments.runs_csv));
-    if (std::ranges::none_of(std::array{".svg", ".html", ".htm", ""},
-                             [&](const char* each) { return plot_ends_in(arguments, each); })) {
-        return refuse_input("--plot writes only SVG and HTML; give a file name that ends in .svg or .html");
-    }
-    TRY(check_writable("--plot", arguments.plot));
+    TRY(check_sweep_outputs(arguments));
     const bool json = globals.format == OutputFormat::json;
     const lab::Sweep sweep = TRY(sweep_with_progress(text, arguments, json).map_error(as_input));
     const bool as_grid = lab::varies_traitors(sweep);
@@ -214,7 +268,7 @@ Answer<Exit> sweep_scenario(const Globals& globals, SweepArguments arguments) {
           : as_grid ? traitor_grid_text(arguments, sweep)
                     : table(lab::sweep_rows(sweep)));
     TRY(saved);
-    if (const std::string thin = lab::thin_samples_text(sweep); !thin.empty() && !json && !as_grid) {
+    if (const std::string thin = lab::thin_samples_text(sweep); !thin.empty() && !json) {
         TRY(finish_output());
         print_error("* Thin sample: " + thin + "\n");
     }
@@ -245,7 +299,8 @@ void add_sweep_command(CLI::App& group, CommandContext& context) {
                     "The runs vary the traitors, the cluster or other settings",
                     "loyal lab sweep --replicas 4,7 --traitors 0..f+1 --plot traitors.svg --runs-csv runs.csv\n  "
                     "loyal lab sweep slow-network --set step.delay=0..200ms/25ms --seeds 20 "
-                    "--models byzantine,crash --csv sweep.csv --plot sweep.svg");
+                    "--models byzantine,crash --csv sweep.csv --plot sweep.svg\n  "
+                    "loyal lab sweep replace-traitor --replicas 4,7 --time-plot attack.svg --time-csv attack.csv");
     complete_scenarios(sweep->add_option(
         "scenario", arguments->scenario,
         "Scenario name from `loyal lab list`, or the path of a scenario file (default: steady-load)"));
@@ -287,6 +342,14 @@ void add_sweep_command(CLI::App& group, CommandContext& context) {
                       "Write one row per run, with its result, seed, version and replay command, to this CSV file");
     sweep->add_option("--plot", arguments->plot,
                       "Write charts to this file: an image if its name ends in .svg, or a page for .html");
+    sweep->add_option(
+        "--time-plot", arguments->time_plot,
+        "Like --plot, but chart throughput and latency over time, with one line per combination of values");
+    sweep->add_option("--time-csv", arguments->time_csv,
+                      "Write the points of --time-plot, with medians and quartiles, to this CSV file");
+    sweep->add_option("--interval", arguments->interval,
+                      "Time that each point of --time-plot and --time-csv covers, such as 250ms (default: a round "
+                      "length that gives at most 60 points)");
     when_chosen(sweep, context, [&context, arguments] { return sweep_scenario(context.globals, *arguments); });
 }
 

@@ -248,9 +248,10 @@ Result<bool> set_in_traitor_file(std::string& word, const Setting& setting) {
     boost::split(path, setting.path, [](char c) { return c == '.'; });
     const bool has_number = path.size() > 2 && quantity_of(path[1]).has_value();
     faults::TraitorFile file = TRY(faults::unpack_traitor_file(word.substr(word.find('=') + 1)));
+    const std::string text = TRY(faults::stripped_text(file));
     toml::table root;
     try {
-        root = toml::parse(TRY(faults::stripped_text(file)));
+        root = toml::parse(text);
     } catch (const toml::parse_error& error) {
         return faults::fail_at_line(file.name, error.source().begin.line, error.description());
     }

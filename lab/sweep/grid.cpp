@@ -85,11 +85,11 @@ class GridPainter {
 
  private:
     void add_bars(const char* caption, std::string_view name) {
-        const auto index = static_cast<std::size_t>(std::ranges::find(measure_names, name) - measure_names.begin());
+        const auto index = measure_index(name);
         GridPanel panel{caption, std::max(grid_bar_width, cell_width_min_), index, 1};
         for (const SweepSeries& series : sweep_.series) {
             for (const SweepPoint& point : series.points) {
-                panel.highest = std::max(panel.highest, point.measures.at(index).value_or(Spread{}).median);
+                panel.highest = std::max(panel.highest, point.measures.at(index).value_or(Spread{}).q3);
             }
         }
         panels_.push_back(panel);
@@ -181,6 +181,11 @@ class GridPainter {
         if (const auto spread = panel.measure ? point.measures.at(*panel.measure) : std::nullopt) {
             const double value = spread->median;
             box(x, y, width * value / panel.highest, "bar");
+            if (spread->q3 > spread->q1) {
+                figure_.elements += fmt::format(R"(<path class="quartiles" d="M{:.1f} {}H{:.1f}"/>)",
+                                                x + width * spread->q1 / panel.highest, y + grid_row - 3,
+                                                x + width * spread->q3 / panel.highest);
+            }
             text = fmt::format("{:.{}f}{}", value, value > 0 && value < 10 ? 1 : 0,
                                is_thin(point, *panel.measure) ? "*" : "");
         }

@@ -19,7 +19,7 @@ struct GridFigure {
 inline constexpr const char* grid_style = R"(
 .small{font-size:12px}.ink{fill:#1c2330}.inverse{fill:#fff;font-weight:bold}.track{fill:#f3f4f6}.bar{fill:#b9d4ea}
 .safe{fill:#cdebdc}.unknown{fill:#d9dbe0}.stalled{fill:#f7cf6b}.wrong{fill:#7b4ea3}.forked{fill:#b3122f}
-.limit{stroke:#1c2330;stroke-width:1.5;stroke-dasharray:4 3}
+.limit{stroke:#1c2330;stroke-width:1.5;stroke-dasharray:4 3}.quartiles{stroke:#0072b2;stroke-width:2}
 )";
 
 }  // namespace loyal::lab

@@ -7,6 +7,7 @@
 #include <set>
 #include <span>
 #include <thread>
+#include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -15,13 +16,15 @@
 #include "lab/report/sections.h"
 #include "lab/run/experiment.h"
 #include "lab/run/placement.h"
+#include "lab/sweep/figure.h"
 #include "lab/verdict/measures.h"
 
 namespace loyal::lab {
 
 namespace {
 
-constexpr std::size_t series_max = 8, sweep_runs_max = 1'000'000;
+constexpr std::size_t series_max = figure_series_max, sweep_runs_max = 1'000'000;
+constexpr double intervals_usual = 60, intervals_max = 2'000, sweep_intervals_max = 5'000'000;
 
 struct Line {  // a series before it is run
     std::vector<std::string> names;
@@ -116,7 +119,8 @@ bool is_stopped(const SweepOptions& options) {
 }
 
 // Returns nullopt if the run was interrupted.
-std::optional<SweepRun> measured(const std::vector<Scenario>& cases, std::size_t index, const SweepOptions& sweep) {
+std::optional<SweepRun> measured(const std::vector<Scenario>& cases, const std::vector<Timeline>& timelines,
+                                 std::size_t index, const SweepOptions& sweep) {
     SweepRun result;
     result.case_index = index % cases.size();
     RunOptions options;
@@ -142,20 +146,24 @@ std::optional<SweepRun> measured(const std::vector<Scenario>& cases, std::size_t
     result.actions = run->record.actions;
     result.by_kind = per_commit_by_kind(verdict);
     result.rate_limit = verdict.rate_limit;
+    if (!timelines.empty()) {
+        result.intervals = measure_intervals(cases[result.case_index], timelines[result.case_index], *run);
+    }
     std::ranges::transform(measure_names, result.values.begin(),
                            [&verdict](std::string_view name) { return measure(verdict, name); });
     return result;
 }
 
 // Runs the cases seed by seed, so that an interrupted sweep has about the same number of runs for every point.
-std::vector<std::optional<SweepRun>> measure_all(const std::vector<Scenario>& cases, const SweepOptions& options) {
+std::vector<std::optional<SweepRun>> measure_all(const std::vector<Scenario>& cases,
+                                                 const std::vector<Timeline>& timelines, const SweepOptions& options) {
     std::vector<std::optional<SweepRun>> all(cases.size() * options.seeds);
     std::atomic<std::size_t> next{0};
     std::mutex progress_mutex;
     std::size_t done = 0;
     const auto work = [&] {
         for (std::size_t i = next++; i < all.size() && !is_stopped(options); i = next++) {
-            all[i] = measured(cases, i, options);
+            all[i] = measured(cases, timelines, i, options);
             if (all[i] && options.progress) {
                 const std::scoped_lock lock(progress_mutex);
                 options.progress(++done, all.size());
@@ -310,10 +318,13 @@ class SweepPlan {
         for (const Line& line : lines) {
             TRY(axes.behaviors.empty() ? add_series(line, axes.across.values) : add_traitor_group(line, axes));
         }
+        if (options_.over_time != SweepOptions::OverTime::no) {
+            TRY(plan_timelines());
+        }
         if (options_.placement != nullptr) {
             TRY(prepare_placement(*options_.placement, scenarios_, options_.stop));
         }
-        std::vector<std::optional<SweepRun>> all = measure_all(scenarios_, options_);
+        std::vector<std::optional<SweepRun>> all = measure_all(scenarios_, sweep_.timelines, options_);
         auto index = case_of_point_.begin();
         for (SweepSeries& series : sweep_.series) {
             for (SweepPoint& point : series.points) {
@@ -325,18 +336,66 @@ class SweepPlan {
                 sweep_.runs.push_back(std::move(*each));
             }
         }
+        summarize_timelines();
         sweep_.unfinished = sweep_.runs.size() < all.size();
         return std::move(sweep_);
     }
 
  private:
-    [[nodiscard]] std::string label_of(const Edit& edit) const {
-        const std::string& variant = variants_.at(edit.variant).variant;
+    [[nodiscard]] std::string label_of(const std::string& variant, const std::vector<Setting>& settings) const {
         std::string label = variant.empty() ? sweep_.scenario : variant;
-        for (const Setting& setting : edit.settings) {
+        for (const Setting& setting : settings) {
             label += fmt::format(", {}={}", setting.path, setting.value);
         }
         return label;
+    }
+    [[nodiscard]] std::string label_of(const Edit& edit) const {
+        return label_of(variants_.at(edit.variant).variant, edit.settings);
+    }
+
+    [[nodiscard]] Result<void> plan_timelines() {
+        if (options_.over_time == SweepOptions::OverTime::figure && scenarios_.size() > series_max) {
+            return fail(
+                Errc::invalid_argument,
+                fmt::format("a plot over time has one line for each of the {} combinations of values, but at most "
+                            "{} fit; use fewer values, or write only the CSV file",
+                            scenarios_.size(), series_max));
+        }
+        double longest_s = 0;
+        for (const Scenario& scenario : scenarios_) {
+            longest_s = std::max(longest_s, scenario.times.total());
+        }
+        const double interval_s = options_.interval_s.value_or(round_step(longest_s / intervals_usual));
+        const double most =
+            std::min(intervals_max, sweep_intervals_max / static_cast<double>(scenarios_.size() * options_.seeds));
+        if (longest_s / interval_s > most) {
+            return fail(
+                Errc::invalid_argument,
+                fmt::format("a run would have {:.0f} intervals, but this sweep can keep only {:.0f} of each; use "
+                            "a longer --interval",
+                            longest_s / interval_s, std::floor(most)));
+        }
+        for (std::size_t i = 0; i < scenarios_.size(); ++i) {
+            const std::span<const Scenario> one(&scenarios_[i], 1);
+            Timeline& timeline = sweep_.timelines.emplace_back(planned_timeline(scenarios_[i], interval_s));
+            timeline.name = label_of(sweep_.cases[i].variant, sweep_.cases[i].settings);
+            timeline.cluster = swept_cluster_text(one) + swept_protocol_text(one, !options_.real);
+            timeline.workload = workload_text(scenarios_[i]);
+        }
+        return {};
+    }
+
+    void summarize_timelines() {
+        std::vector<std::vector<std::vector<RunInterval>>> by_case(sweep_.timelines.size());
+        for (SweepRun& run : sweep_.runs) {
+            if (!run.intervals.empty()) {
+                by_case[run.case_index].push_back(std::exchange(run.intervals, {}));
+                sweep_.timelines[run.case_index].unsafe += run.result >= RunClass::wrong ? 1 : 0;
+            }
+        }
+        for (std::size_t i = 0; i < by_case.size(); ++i) {
+            summarize_intervals(by_case[i], sweep_.timelines[i]);
+        }
     }
 
     [[nodiscard]] Result<Scenario> scenario_of(const Edit& edit) const {
@@ -472,6 +531,10 @@ RunClass worst_result(const SweepPoint& point) {
         worst = point.results.at(i) > 0 ? static_cast<RunClass>(i) : worst;
     }
     return worst;
+}
+
+std::size_t measure_index(std::string_view name) {
+    return static_cast<std::size_t>(std::ranges::find(measure_names, name) - measure_names.begin());
 }
 
 bool is_thin(const SweepPoint& point, std::size_t measure) {

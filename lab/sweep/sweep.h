@@ -12,6 +12,7 @@
 #include "base/result.h"
 #include "lab/plan/edit.h"
 #include "lab/plan/scenario.h"
+#include "lab/sweep/timeline.h"
 #include "lab/verdict/measures.h"
 #include "lab/verdict/run_class.h"
 
@@ -33,17 +34,13 @@ struct SweepOptions {
     std::function<void(std::size_t done, std::size_t runs)> progress;
     bool real = false;               // If true, the runs use real processes, one run at a time.
     Placement* placement = nullptr;  // If set, the real processes run on other hosts.
+    // Whether to fill in Sweep::timelines. A figure can show fewer of them than a table.
+    enum class OverTime : std::uint8_t { no, table, figure } over_time = OverTime::no;
+    std::optional<double> interval_s;  // By default, a round length that gives the longest run at most 60 intervals.
 };
 
 // Returns true if a setting is about traitors (plan/traitors.h), and none varies a parameter of their traitor file.
 [[nodiscard]] bool makes_grid(const std::vector<Axis>& axes);
-
-struct Spread {
-    double min = 0, q1 = 0, median = 0, q3 = 0, max = 0;
-};
-// Returns the minimum, quartiles and maximum, or nullopt if `values` is empty. Quartiles are interpolated as in a
-// spreadsheet (Hyndman and Fan's type 7).
-[[nodiscard]] std::optional<Spread> spread_of(std::vector<double> values);
 
 struct SweepPoint {
     std::string value;                 // The value of the swept setting (the chart's x-axis) at this point.
@@ -64,6 +61,7 @@ struct SweepPoint {
 // Returns the name of the worst result, and its share if the runs differ, such as "forked 2/5". It adds
 // "never acted" if a traitor did not act.
 [[nodiscard]] std::string result_text(const SweepPoint& point);
+[[nodiscard]] std::size_t measure_index(std::string_view name);  // Returns its index in `measure_names`.
 // The numbers of samples below which a latency percentile is marked as unreliable.
 inline constexpr int p50_samples_min = 20, p99_samples_min = 100;
 // Returns true if the metric with this index in `measure_names` is a percentile, and the point's median run has too few
@@ -98,7 +96,8 @@ struct SweepRun {
     std::map<std::uint16_t, std::uint64_t> actions = {};  // See Record::actions.
     PerCommitByKind by_kind = {};
     std::string rate_limit = {};
-    std::uint64_t unanswered = 0;  // The requests that were due in the fault phase and never ended.
+    std::uint64_t unanswered = 0;             // The requests that were due in the fault phase and never ended.
+    std::vector<RunInterval> intervals = {};  // Moved into Sweep::timelines when the sweep ends.
 };
 // Returns the number of actions of all traitors together, or nullopt if the run had no traitor.
 [[nodiscard]] std::optional<std::uint64_t> total_actions(const SweepRun& run);
@@ -109,7 +108,8 @@ struct Sweep {
     std::vector<SweepSeries> series;
     bool real = false;
     std::vector<SweepCase> cases = {};
-    std::vector<SweepRun> runs = {};  // The finished runs.
+    std::vector<SweepRun> runs = {};       // The finished runs.
+    std::vector<Timeline> timelines = {};  // One per case, with SweepOptions::over_time.
 };
 [[nodiscard]] bool varies_traitors(const Sweep& sweep);
 // Splits the series into groups with the same headings. The series of a group have the same values on the x-axis.
@@ -119,14 +119,17 @@ struct Sweep {
 // fails with Errc::invalid_argument before running anything.
 [[nodiscard]] Result<Sweep> run_sweep(const std::string& text, const std::string& origin, const SweepOptions& options);
 
-// ---- Pure functions that format a sweep's results (implemented in tables.cpp and plot.cpp)
+// ---- Pure functions that format a sweep's results (implemented in tables.cpp)
 // Returns the sweep's results as table rows, the first of which is the heading. Each metric is shown as its median over
 // the seeds, with the quartiles if they differ, and with an asterisk if its sample is thin.
 [[nodiscard]] std::vector<std::vector<std::string>> sweep_rows(const Sweep& sweep);
-// Returns the grid of one group as table rows, the first of which is the heading.
+// Returns the grid of one group as table rows, the first of which is the heading. Each result is followed by the
+// medians of the throughput and of the 99th percentile latency.
 [[nodiscard]] std::vector<std::vector<std::string>> grid_rows(std::span<const SweepSeries> group);
 // Returns one CSV row per point.
 [[nodiscard]] std::string sweep_csv(const Sweep& sweep);
+// Returns one CSV row per timeline and interval.
+[[nodiscard]] std::string timelines_csv(const Sweep& sweep);
 // Returns one CSV row per run. `replay` returns the command that repeats a run.
 [[nodiscard]] std::string runs_csv(const Sweep& sweep, std::string_view version,
                                    const std::function<std::string(const SweepRun&)>& replay);
@@ -135,14 +138,5 @@ struct Sweep {
 [[nodiscard]] std::string thin_samples_text(const Sweep& sweep);
 // Returns the remarks that belong below the results: whether CPU time was charged, and where a rate was not delivered.
 [[nodiscard]] std::vector<std::string> sweep_remarks(const Sweep& sweep);
-
-// What a reader needs to reproduce a plot. It is printed below the charts.
-struct PlotSource {
-    std::string command, version;
-};
-// Returns an HTML page of charts that needs no script and can be printed.
-[[nodiscard]] std::string sweep_html(const Sweep& sweep, const PlotSource& source);
-// Returns the same charts, legend and notes as one standalone SVG document.
-[[nodiscard]] std::string sweep_svg(const Sweep& sweep, const PlotSource& source);
 
 }  // namespace loyal::lab

@@ -122,10 +122,18 @@ std::vector<std::vector<std::string>> grid_rows(std::span<const SweepSeries> gro
     std::vector<std::vector<std::string>> rows = {{"behavior"}};
     for (const SweepPoint& point : group.front().points) {
         rows.back().push_back(point.value + (point.value == "1" ? " traitor" : " traitors"));
+        rows.back().insert(rows.back().end(), {"ops/s", "p99 ms"});
     }
     for (const SweepSeries& series : group) {
         rows.push_back({series.row});
-        std::ranges::transform(series.points, std::back_inserter(rows.back()), result_text);
+        for (const SweepPoint& point : series.points) {
+            rows.back().push_back(result_text(point));
+            for (const std::size_t measure : {measure_index("ops_per_s"), measure_index("p99_ms")}) {
+                const std::optional<Spread>& spread = point.measures.at(measure);
+                rows.back().push_back(spread ? number_text(spread->median) + (is_thin(point, measure) ? "*" : "")
+                                             : "-");
+            }
+        }
     }
     return rows;
 }
@@ -221,6 +229,28 @@ std::string sweep_csv(const Sweep& sweep) {
         }
     }
     return text + "\n";
+}
+
+std::string timelines_csv(const Sweep& sweep) {
+    std::string text = "series,from_s,to_s,runs,latency_runs" + spread_headings(timed_names) + ",lower_bound,steps\n";
+    for (const Timeline& timeline : sweep.timelines) {
+        for (const TimelineInterval& interval : timeline.intervals) {
+            std::vector<std::string> bounds, steps;
+            for (std::size_t i = 0; i < timed_names.size(); ++i) {
+                if (interval.is_lower_bound.at(i)) {
+                    bounds.emplace_back(timed_names.at(i));
+                }
+            }
+            for (auto at = timeline.steps.lower_bound(interval.from_s); at != timeline.steps.lower_bound(interval.to_s);
+                 ++at) {
+                steps.append_range(at->second);
+            }
+            text += fmt::format("{},{},{},{},{}{},{},{}\n", csv_field(timeline.name), interval.from_s, interval.to_s,
+                                timeline.runs, interval.latency_runs, spreads_csv(interval.spreads),
+                                fmt::join(bounds, " "), csv_field(fmt::format("{}", fmt::join(steps, "; "))));
+        }
+    }
+    return text;
 }
 
 std::string runs_csv(const Sweep& sweep, std::string_view version,

@@ -44,7 +44,7 @@ NOT_TESTED = {
     r"|loyal export --format|loyal backup --keep|loyal members \S+ --(add-)?count"
     r"|loyal members (add|replace) file|loyald --start-after": "It names no output.",
     r"loyal backup --metrics-file|loyal-gateway --url-file|loyal lab site directory|loyal keyring share file"
-    r"|loyal members export file|loyal lab sweep --(csv|runs-csv|plot)|loyal import --resume":
+    r"|loyal members export file|loyal lab sweep --(runs-|time-)?(csv|plot)|loyal import --resume":
         "The file holds neither values nor requests.",
     r"loyal-sim run --(messages|shiviz)-file|loyal lab report folder": "`loyal lab run` uses the same code.",
     r"loyal (key new --out|restore dir|cluster \S+ (dir|--create-data))|loyald --log-file":

@@ -72,7 +72,8 @@ def test_a_network_fault_outlasts_the_start_of_an_epoch(tmp_path, runner):
 
 
 def test_a_replacement_without_a_quorum_makes_the_run_inconclusive(tmp_path):
-    verdict, record = run(tmp_path, "cluster.fault_model = 'crash-stop'\ntimes = {before = 0.3, during = 0.3, after = 0.2}\n"
+    verdict, record = run(tmp_path, "cluster.fault_model = 'crash-stop'\n"
+                          "times = {before = 0.3, during = 0.3, after = 0.2}\n"
                           "step = [{at = 0.3, kill = '1,2'}, {at = 0.4, replace = 1}]\n", "--sim", code=1)
     assert verdict["verdict"] == "inconclusive" and "replica 1 had not been replaced" in " ".join(verdict["reasons"])
     assert not replacements(record)

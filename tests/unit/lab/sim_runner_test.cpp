@@ -6,6 +6,7 @@
 #include <set>
 
 #include "lab/run/sim_plan.h"
+#include "lab/sweep/figure.h"
 #include "lab/sweep/sweep.h"
 #include "lab/verdict/evaluate.h"
 
@@ -300,8 +301,8 @@ TEST(LabParameterSweepTest, labels_are_escaped_in_csv_html_and_svg) {
     sweep.series.front().points.front().value = "-5";
     EXPECT_NE(sweep_csv(sweep).find("\n'=1+1<b>,'@path,-5,0,0,"), std::string::npos);
     sweep.series.front().cluster = sweep.series.front().workload = "<b>";
-    EXPECT_EQ(sweep_html(sweep, {"<b>", "<b>"}).find("<b>"), std::string::npos);
-    EXPECT_EQ(sweep_svg(sweep, {"<b>", "<b>"}).find("<b>"), std::string::npos);
+    EXPECT_EQ(figure_html(sweep_figure(sweep, {"<b>", "<b>"})).find("<b>"), std::string::npos);
+    EXPECT_EQ(figure_svg(sweep_figure(sweep, {"<b>", "<b>"})).find("<b>"), std::string::npos);
 }
 
 }  // namespace
