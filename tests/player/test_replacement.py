@@ -35,6 +35,14 @@ def test_one_run_shows_an_attack_its_evidence_and_the_replacement(tmp_path, runn
     assert "a new machine with a new key replaced replica 0" in (tmp_path / "out/report.html").read_text()
 
 
+def test_the_player_narrates_a_replacement(page, tmp_path):
+    run(tmp_path, "workload = {clients = 0, people = ['Ada']}\ntimes = {before = 0.2, during = 1, after = 0.5}\n"
+        "step = [{at = 0.2, replace = 0}, {at = 1.2, ask = 'ada put seat 1'}]\n", "--sim")
+    page.open((tmp_path / "out/report.html").as_uri())
+    page.js("lab.move((playback) => playback.go(0))")
+    assert "A new machine with a new key replaces replica 0" in " ".join(page.to_the_end())
+
+
 def test_the_state_of_the_machine_that_replaces_a_traitor_is_checked(tmp_path):
     _, record = run(tmp_path, "replace-traitor", "--sim")
     text = (tmp_path / "out/record.json").read_text()

@@ -76,8 +76,12 @@ export interface Costs {
   wait: { who: Party; ms: number } | undefined;
 }
 
+/** The views of an epoch start at a multiple of this number. */
+const VIEWS_PER_EPOCH = 1_000_000_000;
+
 export function costsOf(world: World, t: number): Costs {
-  const replaced = [...Array(world.view).keys()].map((view) => world.replicas.get(view % world.run.n));
+  const views = [...Array(world.view % VIEWS_PER_EPOCH).keys()].map((back) => world.view - 1 - back);
+  const replaced = views.map((view) => world.replicas.get(view % world.run.n));
   const waits = [...world.people].flatMap(([who, { errand, told }]) =>
     errand ? [{ who, ms: Math.max(0, (told?.t ?? t) - errand.t) }] : [],
   );
