@@ -45,10 +45,9 @@ def test_a_sweep_shows_failures_only_beyond_f_byzantine_replicas_and_is_reproduc
     for name, result in beyond.items():
         (printed,) = [line.split()[1:] for line in done.stdout.splitlines() if line.startswith(name + " ")]
         assert printed[::3] == ["safe", "safe", result]
-        figures = [float(row[each]) for row in rows if row["behavior"] in ("", name)
-                   for each in ("ops_per_s", "p99_ms")]
-        assert [float(cell.strip("*>=").replace(",", "")) for i, cell in enumerate(printed) if i % 3] == \
-            pytest.approx(figures, rel=0.01)
+        figures = [row[each] for row in rows if row["behavior"] in ("", name) for each in ("ops_per_s", "p99_ms")]
+        assert [float(cell.strip("*>=-").replace(",", "") or 0) for i, cell in enumerate(printed) if i % 3] == \
+            pytest.approx([float(each or 0) for each in figures], rel=0.01)
         assert drawn[name][:3] == ["safe", "safe", result]
         rates = [float(row["ops_per_s"]) for row in rows if row["behavior"] in ("", name)]
         assert [float(cell) for cell in drawn[name][3:6]] == pytest.approx(rates, abs=0.51)
