@@ -402,10 +402,8 @@ void Injector::look_for_deaths() {
     }
     for (const Death& death : cluster_.take_deaths()) {
         dead_.insert(death.replica);
-        // A removed member erases its key and exits, possibly before the lab has learned of the new epoch.
-        if (std::error_code ignored;
-            std::ranges::contains(replacer_.pending(), death.replica) &&
-            !std::filesystem::exists(cluster_.cluster().replica_key_path(death.replica), ignored)) {
+        // A removed member can exit before the lab has learned of the new epoch.
+        if (death.has_retired && std::ranges::contains(replacer_.pending(), death.replica)) {
             continue;
         }
         set_broken(fmt::format("dead {}", death.replica), fmt::format("replica {}: down", death.replica));

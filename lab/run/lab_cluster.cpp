@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "base/fatal.h"
 #include "config/init.h"
 #include "crypto/identity.h"
 #include "lab/run/placement.h"
@@ -245,7 +246,8 @@ std::vector<Death> LabCluster::take_deaths() {
             ++entry;
             continue;
         }
-        deaths.push_back({entry->first, entry->second.reap().text});
+        const config::ProcessExit how = entry->second.reap();
+        deaths.push_back({entry->first, how.text, how.code == static_cast<int>(FatalCode::retired)});
         entry = processes_.erase(entry);
     }
     return deaths;

@@ -16,7 +16,8 @@ namespace loyal::lab {
 // Records the exit of a replica process.
 struct Death {
     std::uint16_t replica = 0;
-    std::string how;  // Describes how the process exited, for example "exit code 64" or "signal 9 (Killed)".
+    std::string how;           // Describes how the process exited, for example "exit code 64" or "signal 9 (Killed)".
+    bool has_retired = false;  // True if it exited because a membership change had removed it.
 };
 
 class RemoteProcesses {
