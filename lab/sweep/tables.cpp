@@ -36,6 +36,12 @@ std::string spread_text(const std::optional<Spread>& spread) {
     return number_text(spread->median) + (low == high ? "" : fmt::format(" ({}..{})", low, high));
 }
 
+// Adds the marks of a lower bound and of a thin sample to the text of a measurement.
+std::string marked(const std::string& text, const SweepPoint& point, std::size_t measure) {
+    const char* bound = point.unanswered > 0 && is_latency(measure_names.at(measure)) ? ">=" : "";
+    return bound + text + (is_thin(point, measure) ? "*" : "");
+}
+
 std::string csv_field(const std::string& label) {
     return csv_label(readable(label, label.size()));
 }
@@ -130,8 +136,7 @@ std::vector<std::vector<std::string>> grid_rows(std::span<const SweepSeries> gro
             rows.back().push_back(result_text(point));
             for (const std::size_t measure : {measure_index("ops_per_s"), measure_index("p99_ms")}) {
                 const std::optional<Spread>& spread = point.measures.at(measure);
-                rows.back().push_back(spread ? number_text(spread->median) + (is_thin(point, measure) ? "*" : "")
-                                             : "-");
+                rows.back().push_back(spread ? marked(number_text(spread->median), point, measure) : "-");
             }
         }
     }
@@ -149,8 +154,7 @@ std::vector<std::vector<std::string>> sweep_rows(const Sweep& sweep) {
                 rows.back().back() += fmt::format(" (seed {})", *point.first_unsafe_seed);
             }
             for (std::size_t i = 0; i < measure_names.size(); ++i) {
-                const char* bound = point.unanswered > 0 && is_latency(measure_names.at(i)) ? ">=" : "";
-                rows.back().push_back(bound + spread_text(point.measures.at(i)) + (is_thin(point, i) ? "*" : ""));
+                rows.back().push_back(marked(spread_text(point.measures.at(i)), point, i));
             }
             rows.back().push_back(result_text(point));
         }
