@@ -182,6 +182,10 @@ def check_commits_and_views(run):
         return max((each[field] for each in events if each["kind"] in kinds and each["time_us"] * 1000 < until),
                    default=0)
 
+    def view_changes(events, kinds, until=math.inf):  # The views of epoch e start at e * 10**9.
+        return sum(highest([each for each in events if each["view"] // 10**9 == epoch], "view", kinds, until) % 10**9
+                   for epoch in {each["view"] // 10**9 for each in events})
+
     def executed_by(at):  # The block was proposed before, and has been executed soon after a heartbeat names it.
         return (max(highest(correct, "height", {"READ_REPLY"}, at), highest(correct, "height", {"HEARTBEAT"},
                                                                             at - 100 * MS)),
@@ -190,8 +194,8 @@ def check_commits_and_views(run):
     (first_min, first_max), (last_min, last_max) = map(executed_by, run.phases["during"])
     assert last_min - first_max <= run.verdict["per_commit"]["commits"] <= last_max - first_min
     views = run.verdict["view_changes"]
-    assert highest(correct, "view", {"HEARTBEAT", "VOTE"}, run.end - 100 * MS) <= views
-    assert views <= highest(sends, "view", {"NEW-VIEW"}) and run.line("view changes") == str(views)
+    assert view_changes(correct, {"HEARTBEAT", "VOTE"}, run.end - 100 * MS) <= views
+    assert views <= view_changes(sends, {"NEW-VIEW"}) and run.line("view changes") == str(views)
 
 
 def check_runs_of(file, directory):

@@ -3,6 +3,7 @@ import json
 
 import pytest
 from conftest import loyal
+from test_reports import open_report
 
 HEAD = "title = 't'\nparagraph = 'p'\n"
 VIEWS_PER_EPOCH = 10 ** 9
@@ -38,7 +39,7 @@ def test_one_run_shows_an_attack_its_evidence_and_the_replacement(tmp_path, runn
 def test_the_player_narrates_a_replacement(page, tmp_path):
     run(tmp_path, "workload = {clients = 0, people = ['Ada']}\ntimes = {before = 0.2, during = 1, after = 0.5}\n"
         "step = [{at = 0.2, replace = 0}, {at = 1.2, ask = 'ada put seat 1'}]\n", "--sim")
-    page.open((tmp_path / "out/report.html").as_uri())
+    open_report(page, tmp_path / "out")
     page.js("lab.move((playback) => playback.go(0))")
     assert "A new machine with a new key replaces replica 0" in " ".join(page.to_the_end())
 
