@@ -88,7 +88,10 @@ class Recorder final : public sim::Observer {
     }
 
     void sampled(TimeUs now, const sim::ReplicaSample& seen) override {
-        meter_.read(seconds(now), seen.replica.value, {seen.executed.value, seen.traffic, seen.cpu_us});
+        // A replica that is down reports no height, but the blocks that it has executed since the last sample count.
+        const std::uint64_t height =
+            std::max(seen.executed.value, record_.digests.empty() ? 0 : record_.digests.rbegin()->first);
+        meter_.read(seconds(now), seen.replica.value, {height, seen.traffic, seen.cpu_us});
         const std::optional<std::uint16_t> id = id_of(seen.replica.value);
         if (!id) {
             return;
