@@ -115,7 +115,7 @@ func measure(clients []*clientv3.Client, value string) map[string]any {
 	sort.Float64s(latenciesMs)
 	return map[string]any{
 		"ops": count, "errors": failures, "seconds": took, "ops_per_s": float64(count) / took,
-		"p50_ms": latenciesMs[count/2], "p99_ms": latenciesMs[count*99/100],
+		"p50_ms": latenciesMs[(count-1)/2], "p99_ms": latenciesMs[(count*99-1)/100],
 		"prefix": *prefix, "begin_ns": clock.Nano() + int64(*warmUp*1e9),
 	}
 }
