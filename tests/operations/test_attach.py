@@ -87,7 +87,7 @@ def test_the_lab_never_attaches_without_the_option(shared_cluster, tmp_path):
     ("kill = 1", "", "--ssh"), ("power-cut = true", "", "--ssh"), ("fault = '1 crash-stop'", "", "--ssh"),
     ("disk = '1 fail-sync'", "", "--ssh"), ("lose-disk = 1", "", "stored data"),
     ("disk = '1 rot=1'", "", "stored data"), ("fault = '1 amnesia'", "", "stored data"),
-    ("fault = '1 censor=client:lab'", "", "names a client"),
+    ("replace = 1", "", "on this machine"), ("fault = '1 censor=client:lab'", "", "names a client"),
     ("fault = '0,1 silent'", "expect = {beyond_model = true}", "more traitors"),
     ("heal = true", "cluster = {replicas = 7}", "needs 7 replicas"),
     ("heal = true", "cluster = {fault_model = 'crash'}", "fault model"),

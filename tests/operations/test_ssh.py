@@ -173,7 +173,7 @@ def test_a_name_that_is_not_plain_is_refused_before_ssh_runs(tmp_path, command):
 
 @pytest.mark.parametrize("line, cause", [
     ("run one-traitor-too-many", "only its own"), ("run liars-of-seven", "needs 7 hosts"),
-    ("run twins", "only in the simulator"),
+    ("run twins", "only in the simulator"), ("run replace-traitor", "on this machine"),
     ("sweep steady-load --replicas 4,7", "needs 7 hosts"), ("run crash-f --sim", "--sim")])
 def test_a_scenario_that_cannot_run_on_hosts_is_refused_without_ssh(tmp_path, line, cause):
     assert cause in rig.run(f"env PATH={rig.PROGRAMS} loyal lab {line} {HOSTS}", 2, tmp_path)
