@@ -33,10 +33,21 @@ Answer<std::vector<RemoteReplica>> selected_hosts(const config::Cluster& cluster
     return hosts;
 }
 
-// A new replica's data directory stays on this machine until the replica has served on its host. From then on, a host
-// without the directory has lost it, and its replica must not start as a new one.
+// A new replica's data directory stays on this machine until hand_over(). From then on, a host without the directory
+// has lost it, and its replica must not start as a new one.
 bool has_never_run(const config::Cluster& cluster, const RemoteReplica& replica) {
     return config::read_birth(cluster.data_path(replica.id())).has_value();
+}
+
+// Makes the hosts keep their directories. The local ones go first, so that no replica is ever initialized twice.
+Answer<void> hand_over(const config::Cluster& cluster, const std::vector<RemoteReplica>& hosts) {
+    for (const RemoteReplica& host : hosts) {
+        TRY(config::remove_data_directory(cluster.data_path(host.id())).map_error(failure_of));
+    }
+    for (const RemoteReplica& host : hosts) {
+        TRY(host.run("keep").map_error(failure_of));
+    }
+    return {};
 }
 
 // Fails if the replicas that were just started must be stopped again.
@@ -68,7 +79,7 @@ Answer<void> check_started(const UpResult& result, const config::SshLayout& layo
 // No replica starts until all are installed. `started` gets the ones that this function may have started.
 Answer<UpResult> install_and_start(const config::Cluster& cluster, const config::SshLayout& layout,
                                    const Globals& globals, std::vector<RemoteReplica>& hosts,
-                                   std::vector<const RemoteReplica*>& started) {
+                                   std::vector<const RemoteReplica*>& started, OnFailure on_failure) {
     const std::atomic<bool>& stop = catch_interrupt(SecondInterrupt::ends_program);
     const config::ProgramFiles program = TRY(config::read_program_files().map_error(failure_of));
     TRY(config::on_each_host(hosts, [&](RemoteReplica& host) { return host.connect(&stop); }).map_error(failure_of));
@@ -80,6 +91,11 @@ Answer<UpResult> install_and_start(const config::Cluster& cluster, const config:
         return host.install(cluster, has_never_run(cluster, host));
     };
     TRY(config::on_each_host(hosts, install).map_error(failure_of));
+    const bool is_new = has_never_run(cluster, hosts.front());
+    // A replica may vote as soon as it starts, so its data must then last as long as the cluster.
+    if (on_failure == OnFailure::cluster_stays) {
+        TRY(hand_over(cluster, hosts));
+    }
     for (const RemoteReplica& host : hosts) {
         if (!stop && !TRY(host.process().map_error(failure_of)).pid) {
             started.push_back(&host);
@@ -90,11 +106,8 @@ Answer<UpResult> install_and_start(const config::Cluster& cluster, const config:
     if (stop) {
         return refuse_interrupted("interrupted");
     }
-    TRY(check_started(result, layout, has_never_run(cluster, hosts.front())));
-    for (const RemoteReplica& host : hosts) {
-        TRY(config::remove_data_directory(cluster.data_path(host.id())).map_error(failure_of));
-        TRY(host.run("keep").map_error(failure_of));
-    }
+    TRY(check_started(result, layout, is_new));
+    TRY(hand_over(cluster, hosts));
     return result;
 }
 
@@ -110,7 +123,8 @@ Answer<std::optional<config::SshLayout>> ssh_layout_of(const config::Cluster& cl
 }
 
 Answer<UpResult> bring_up_on_hosts(const config::Cluster& cluster, const config::SshLayout& layout,
-                                   const Globals& globals, const std::vector<MemberNumber>& only) {
+                                   const Globals& globals, const std::vector<MemberNumber>& only,
+                                   OnFailure on_failure) {
     std::vector<RemoteReplica> hosts = TRY(selected_hosts(cluster, layout, only));
     std::erase_if(hosts, [&cluster](const RemoteReplica& host) {
         const config::ReplicaEntry* member = cluster.replica(host.id());
@@ -122,7 +136,7 @@ Answer<UpResult> bring_up_on_hosts(const config::Cluster& cluster, const config:
     }
     const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
     std::vector<const RemoteReplica*> started;
-    Answer<UpResult> result = install_and_start(cluster, layout, globals, hosts, started);
+    Answer<UpResult> result = install_and_start(cluster, layout, globals, hosts, started, on_failure);
     if (result) {
         return result;
     }
