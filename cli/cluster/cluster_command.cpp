@@ -54,6 +54,14 @@ fs::path file_of(const fs::path& path) {
 }
 
 Answer<config::Cluster> create(const fs::path& directory, InitArguments& arguments) {
+    // `up` would copy the new cluster's keys to those hosts.
+    std::error_code ignored;
+    if (fs::exists(config::ssh_layout_path(directory), ignored) && !fs::exists(file_of(directory), ignored)) {
+        return refuse(Exit::usage, "conflict",
+                      fmt::format("{} lists the hosts of an earlier cluster; remove its replicas there, and then the "
+                                  "file",
+                                  config::ssh_layout_path(directory).string()));
+    }
     TRY(take_clients(arguments));
     TRY(check_tolerates_a_fault(arguments.options.fault_model, arguments.options.replicas, arguments.fewer_faults)
             .map_error(failure_of));
@@ -244,12 +252,6 @@ Answer<StartedCluster> start_cluster_over_ssh(const Globals& globals, ClusterArg
                                       directory.string(), known ? "with other --hosts or --ssh-dir" : "without --ssh"));
         }
         return start_cluster(globals, arguments);
-    }
-    if (fs::exists(config::ssh_layout_path(directory), ignored)) {
-        return refuse(Exit::usage, "conflict",
-                      fmt::format("{} lists the hosts of an earlier cluster; remove its replicas there, and then the "
-                                  "file",
-                                  config::ssh_layout_path(directory).string()));
     }
     const bool had_keys = fs::exists(directory / "keys", ignored);
     (void)catch_interrupt(SecondInterrupt::ends_program);

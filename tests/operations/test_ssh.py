@@ -231,3 +231,9 @@ def test_a_replica_that_may_have_voted_is_not_initialized_again_after_a_failed_s
     hosts["d"].listen(7403)
     assert "host d" in hosts.loyal("cluster up remote", 1)
     assert list(hosts["c"].home.glob("loyalkv-*/data")) and not list((hosts.laptop.home / "remote").glob("data/*/*"))
+
+
+def test_no_cluster_is_created_beside_the_hosts_of_an_earlier_one(tmp_path):
+    (tmp_path / "cluster.ssh").touch()
+    assert "earlier cluster" in rig.run(f"loyal cluster up {tmp_path} --replicas 4 --base-port 0", 2)
+    assert not (tmp_path / "keys").exists()
