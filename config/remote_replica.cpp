@@ -29,7 +29,8 @@ is_running() {
     [ -s "$dir/pids" ] && read -r parent pid < "$dir/pids" &&
         { [ "/proc/$parent/cwd" -ef "$dir" ] || [ "/proc/$pid/cwd" -ef "$dir" ]; }
 }
-send_signal() { ! is_running || kill -s "$1" "$pid" 2> /dev/null; }
+is_loyald() { [ "$(cat "/proc/$pid/comm" 2> /dev/null)" = loyald ]; }
+send_signal() { ! is_running || ! is_loyald || kill -s "$1" "$pid" 2> /dev/null; }
 exits_within() {
     left=$(($1 / 20))
     while is_running; do
@@ -223,7 +224,11 @@ Result<RemoteProcess> RemoteReplica::process() const {
 Result<std::string> RemoteReplica::stop(std::uint64_t grace_ms) const {
     SshRequest request{"stop", std::to_string(grace_ms)};
     request.patience += 2 * std::chrono::milliseconds(grace_ms);  // The script's sleeps add up to more than the time.
-    return shell_->call(std::move(request));
+    std::string state = TRY(shell_->call(std::move(request)));
+    if (state != "stopped" && state != "killed" && state != "was not running") {
+        return fail(Errc::unavailable, fmt::format("host {}: unexpected reply to the request to stop", host_));
+    }
+    return state;
 }
 
 std::vector<std::string> RemoteReplica::last_log_lines(std::size_t count) const {

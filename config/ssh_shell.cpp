@@ -193,8 +193,8 @@ void SshShell::take_lines() {
         const std::size_t length = end > 0 && received_[end - 1] == '\r' ? end - 1 : end;  // ssh's messages have CR LF.
         const std::string line = terminal_safe(std::string_view(received_).substr(0, length), Lines::kept);
         received_.erase(0, end + 1);
-        last_activity_ = std::chrono::steady_clock::now();
         if (line.starts_with(reply_mark)) {
+            last_activity_ = std::chrono::steady_clock::now();  // Other lines must not let a host prolong a request.
             const OnReply on_reply = std::move(pending_.front().on_reply);
             pending_.pop_front();
             const std::string text = std::exchange(reply_, {});
