@@ -1,6 +1,7 @@
 #include "lab/run/placement.h"
 
 #include <algorithm>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -64,6 +65,22 @@ std::string obstacle_when_attached(const Step& step, const Scenario& scenario, c
     return "";
 }
 
+// Timestamps never go back, so more than f such clocks would affect all users long after the run.
+std::size_t clocks_that_may_be_ahead(const Scenario& scenario) {
+    const std::vector<std::uint16_t> traitors = scenario.traitors();
+    std::set<std::uint16_t> ids(traitors.begin(), traitors.end());
+    for (const Step& step : scenario.steps) {
+        if (const auto* clock = fault_of<faults::Clock>(step); clock != nullptr && clock->value > 0) {
+            const std::vector<std::uint16_t>& named = step.orders.front().who.ids;
+            if (named.empty()) {
+                return scenario.cluster.replicas;  // A role can stand for any replica.
+            }
+            ids.insert(named.begin(), named.end());
+        }
+    }
+    return ids.size();
+}
+
 std::string obstacle_in_cluster(const Scenario& scenario, const config::Cluster& cluster) {
     const ClusterShape& shape = scenario.cluster;
     config::Timers lab_timers;
@@ -81,8 +98,12 @@ std::string obstacle_in_cluster(const Scenario& scenario, const config::Cluster&
         (shape.checkpoint_interval != 0 && shape.checkpoint_interval != cluster.checkpoint_interval)) {
         return "its [timers], fast_commits or checkpoint_interval would need a restart with other settings";
     }
-    if (scenario.traitors().size() > (shape.fault_model == consensus::FaultModel::byzantine ? shape.quorum().f : 0U)) {
+    const std::size_t tolerated = shape.fault_model == consensus::FaultModel::byzantine ? shape.quorum().f : 0U;
+    if (scenario.traitors().size() > tolerated) {
         return "it has more traitors than the cluster tolerates, so they could corrupt keys that are not the lab's";
+    }
+    if (clocks_that_may_be_ahead(scenario) > tolerated) {
+        return "too many clocks would be ahead, and the cluster's timestamps would stay ahead after the run";
     }
     return scenario.workload.people.empty() ? "" : "its `people` need client keys of their own";
 }

@@ -89,6 +89,7 @@ def test_the_lab_never_attaches_without_the_option(shared_cluster, tmp_path):
     ("disk = '1 rot=1'", "", "stored data"), ("fault = '1 amnesia'", "", "stored data"),
     ("replace = 1", "", "on this machine"), ("fault = '1 censor=client:lab'", "", "names a client"),
     ("fault = '0,1 silent'", "expect = {beyond_model = true}", "more traitors"),
+    ("clock = 'all offset=1h'", "", "clocks"), ("clock = '0,1 jump=1h'", "", "clocks"),
     ("heal = true", "cluster = {replicas = 7}", "needs 7 replicas"),
     ("heal = true", "cluster = {fault_model = 'crash'}", "fault model"),
     ("heal = true", "timers = {heartbeat_ms = 20}", "[timers]"),
