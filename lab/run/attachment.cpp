@@ -21,7 +21,8 @@ namespace loyal::lab {
 namespace {
 
 constexpr std::uint64_t attached_timeout_ms = 5'000, attached_status_ms = 1'000;
-constexpr std::chrono::seconds attached_patience{30};
+constexpr std::chrono::seconds attached_patience{30}, attached_lock_ttl{120};
+constexpr std::string_view attached_lock = "loyal-lab/run";
 constexpr std::chrono::milliseconds attached_retry{50};
 // How long a write that was pending at the end of the run may still take once the faults are cleared.
 constexpr std::chrono::milliseconds late_write_wait{500};
@@ -65,7 +66,7 @@ health::ReportedStatuses Attachment::statuses() const {
     return health::parse_statuses(admin_->poll_status_sync(attached_status_ms));
 }
 
-Result<void> Attachment::check_is_ready() const {
+Result<void> Attachment::check_is_ready() {
     const auto refuse = [](Errc code, const std::string& why) {
         return fail(code, "cannot attach: " + terminal_safe(why, Lines::escaped));
     };
@@ -95,6 +96,16 @@ Result<void> Attachment::check_is_ready() const {
     if (const auto deleted = client::delete_prefix(*admin_, prefix_); !deleted) {
         return refuse(Errc::unavailable, fmt::format("cannot write under {}: {}", prefix_, deleted.error().why));
     }
+    auto lock = client::Lock::enter(*admin_, attached_lock, {.ttl_ms = attached_lock_ttl});
+    if (!lock) {
+        return refuse(Errc::unavailable, fmt::format("cannot take the lock {}: {}", attached_lock, lock.error().why));
+    }
+    if (lock->state() != client::Lock::State::held) {
+        return refuse(Errc::conflict, fmt::format("another run holds the lock {}; wait until it ends, or for {} s if "
+                                                  "it was killed",
+                                                  attached_lock, attached_lock_ttl.count()));
+    }
+    lock_ = std::move(*lock);
     return {};
 }
 
@@ -152,6 +163,8 @@ Result<void> Attachment::note_evidence(const Scenario& scenario) {
 Result<void> Attachment::begin(const Scenario& scenario, const std::atomic<bool>* stop) {
     TRY(note_evidence(scenario));
     if (!scenario.steps.empty() || scenario.cluster.geography) {
+        may_have_faults_ = true;
+        traitors_ = scenario.traitors();
         TRY(make_first_replica_primary(stop));
     }
     for (const health::ReportedStatus& status : statuses()) {
@@ -231,7 +244,9 @@ Result<void> Attachment::clear_faults() {
         }
         return left.empty();
     });
-    send(all, {fmt::format("unban {}", fmt::join(all, ","))});
+    if (!traitors_.empty()) {
+        send(all, {fmt::format("unban {}", fmt::join(traitors_, ","))});
+    }
     if (!is_clear) {
         return fail(Errc::unavailable, fmt::format("these replicas may still have a fault: {}; run `loyal fault clear`",
                                                    fmt::join(left, ", ")));
@@ -252,7 +267,7 @@ Result<void> Attachment::delete_keys() {
 }
 
 Result<void> Attachment::end() {
-    const Result<void> cleared = clear_faults(), deleted = delete_keys();
+    const Result<void> cleared = may_have_faults_ ? clear_faults() : Result<void>(), deleted = delete_keys();
     if (!cleared && !deleted) {
         return fail(Errc::unavailable, cleared.error().message + "; " + deleted.error().message);
     }

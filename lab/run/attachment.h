@@ -8,7 +8,7 @@
 #include <set>
 #include <string>
 
-#include "client/client.h"
+#include "client/recipes/lock.h"
 #include "health/reported_status.h"
 #include "lab/plan/scenario.h"
 #include "lab/verdict/record.h"
@@ -17,8 +17,8 @@ namespace loyal::lab {
 
 class Attachment {
  public:
-    // Changes nothing. Fails unless all replicas vote and have no injected fault, and the key may inject faults and
-    // write. Any fault that exists later is therefore the lab's.
+    // Fails unless all replicas vote and have no injected fault, no other run is attached, and the key may inject
+    // faults and write. Any fault that exists later is therefore the lab's.
     [[nodiscard]] static Result<std::unique_ptr<Attachment>> open(const client::ClientOptions& options);
 
     [[nodiscard]] const client::ClientOptions& client_options() const { return options_; }
@@ -35,7 +35,7 @@ class Attachment {
  private:
     Attachment(client::ClientOptions options, std::unique_ptr<client::Client> admin);
     [[nodiscard]] health::ReportedStatuses statuses() const;
-    [[nodiscard]] Result<void> check_is_ready() const;
+    [[nodiscard]] Result<void> check_is_ready();
     [[nodiscard]] Result<void> make_first_replica_primary(const std::atomic<bool>* stop);
     [[nodiscard]] Result<void> note_evidence(const Scenario& scenario);
     [[nodiscard]] Result<void> clear_faults();
@@ -43,6 +43,9 @@ class Attachment {
 
     client::ClientOptions options_;
     std::unique_ptr<client::Client> admin_;
+    std::optional<client::Lock> lock_;  // Keeps other runs out.
+    bool may_have_faults_ = false;
+    std::vector<std::uint16_t> traitors_;
     std::uint16_t replicas_;
     std::string prefix_;
     std::uint64_t first_view_ = 0;

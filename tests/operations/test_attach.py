@@ -109,3 +109,15 @@ def test_the_lab_refuses_a_cluster_that_is_not_ready_and_keeps_the_faults_of_oth
     assert "loyal fault clear" in run(cluster, text, 2)[0] and faults(cluster)[1] != "none"
     cluster.loyal("cluster down --only 1")
     assert "replica 1 does not respond" in run(cluster, text, 3)[0]
+
+
+def test_a_second_run_is_refused_and_a_run_without_steps_keeps_the_faults_of_others(cluster, at_end):
+    (cluster.folder.parent / "first.toml").write_text(scenario("", during=600))
+    first = rig.Running(f"{cluster.command} lab run first.toml --attach", cluster.folder.parent / "lab.log", at_end)
+    rig.soon(lambda: cluster.loyal("get --prefix loyal-lab/ --count") != "0\n", "the first run's keys")
+    assert "another run" in run(cluster, scenario(""), 2)[0]
+    cluster.loyal("clock 1 offset 1s")
+    first.stop()
+    assert faults(cluster)[1] != "none"
+    cluster.loyal("fault clear")
+    run(cluster, scenario("", during=0.5))
