@@ -228,9 +228,9 @@ def test_the_lab_sees_a_replica_exit_or_refuse_to_restart_on_its_host(hosts):
 
 def test_a_replica_that_may_have_voted_is_not_initialized_again_after_a_failed_start(hosts):
     hosts.loyal(f"cluster up remote {HOSTS} --only 0,1")
-    hosts["d"].listen(7403)
-    assert "host d" in hosts.loyal("cluster up remote", 1)
-    assert list(hosts["c"].home.glob("loyalkv-*/data")) and not list((hosts.laptop.home / "remote").glob("data/*/*"))
+    occupy_port(hosts)
+    assert "host c" in hosts.loyal("cluster up remote", 1)
+    assert list(hosts["d"].home.glob("loyalkv-*/data")) and not list((hosts.laptop.home / "remote").glob("data/*/*"))
 
 
 def test_no_cluster_is_created_beside_the_hosts_of_an_earlier_one(tmp_path):
