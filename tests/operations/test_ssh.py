@@ -202,7 +202,10 @@ def test_an_interrupted_command_leaves_nothing_on_the_hosts(hosts, number):
     interrupt(up)
     assert (hosts.laptop.home / "remote").exists() == (number == signal.SIGKILL)
     error = hosts.loyal(f"cluster up remote {HOSTS} --timeout 3s", 3)
-    assert "host d: its replica does not respond" in error and not hosts.leftovers()
+    assert "host d: its replica does not respond" in error and hosts.replica_counts() == [0] * 4
+    if number == signal.SIGKILL:
+        hosts.loyal("cluster wipe remote --yes")  # The cluster existed, so its replicas have kept their data.
+    assert not hosts.leftovers()
 
 
 def test_a_sweep_runs_clusters_of_several_sizes_and_steps_on_their_disks(hosts):
