@@ -69,7 +69,8 @@ class Hosts:
     """The hosts are known to the laptop only by the aliases in NAMES."""
 
     def __init__(self, directory: Path, at_end: contextlib.ExitStack) -> None:
-        self.at_end, self.sshd = at_end, {}
+        self.at_end = at_end
+        self.sshd: dict[str, rig.Running] = {}
         switch = network.Network(at_end)
         self.laptop = Machine(directory / "laptop", switch.add(), at_end)
         self.laptop.mounts.insert(0, f"mount --bind {rig.PROGRAMS} /mnt")
