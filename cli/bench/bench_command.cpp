@@ -192,6 +192,23 @@ Answer<bool> has_all_keys(const WorkloadShape& shape, client::Client& client) {
     return found == shape.keys;
 }
 
+// Loading writes every key, so a run that only reads must not do that over the values of an earlier one.
+Answer<void> check_may_load(const BenchPlan& plan, client::Client& client) {
+    if (plan.mix.cas || plan.mix.read_percent < 100) {
+        return {};
+    }
+    const Bytes prefix = bytes_of(padded_prefix(plan.shape));
+    const client::ReadResult first = client.read_sync(
+        kvstore::Range{.begin = prefix, .end = kvstore::end_of_prefix(prefix), .limit = 1, .keys_only = true});
+    TRY(check_result(first));
+    if (!first.range.items.empty()) {
+        return refuse_input(
+            "--prefix holds only some of the keys to read; give the --keys and --key-bytes of a run that has stored "
+            "them all, or an unused --prefix");
+    }
+    return {};
+}
+
 std::string progress_text(const BenchProgress& now, const BenchProgress& before) {
     const double seconds = now.seconds - before.seconds;
     const double rate = seconds > 0.0 ? static_cast<double>(now.answered - before.answered) / seconds : 0.0;
@@ -220,6 +237,7 @@ Answer<Outcome> run_plan(const BenchPlan& plan, const BenchArguments& arguments,
     const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
     const bool needs_keys = plan.mix.cas || plan.mix.read_percent > 0;
     if (needs_keys && (arguments.prefix.empty() || !TRY(has_all_keys(plan.shape, *clients.front())))) {
+        TRY(check_may_load(plan, *clients.front()));
         progress.show(fmt::format("preloading {} keys", plan.shape.keys));
         TRY(engine.load(interrupted));
     }
