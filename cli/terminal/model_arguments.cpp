@@ -87,7 +87,11 @@ Answer<consensus::Hlc> time_argument(const std::string& text) {
         return refuse_input(
             fmt::format("{} is before 1970; the earliest supported time is 1970-01-01T00:00:00Z", text));
     }
-    return consensus::Hlc(static_cast<std::uint64_t>(ms), UINT16_MAX);
+    // `history` prints the counter as five digits after the milliseconds.
+    const std::size_t point = text.find('.');
+    const bool has_counter = point != std::string::npos && text.size() == point + 10 && text.back() == 'Z';
+    const auto counter = has_counter ? parse_decimal<std::uint16_t>(text.substr(point + 4, 5)) : std::nullopt;
+    return consensus::Hlc(static_cast<std::uint64_t>(ms), counter.value_or(UINT16_MAX));
 }
 
 Answer<std::uint64_t> number_argument(const std::string& text, std::string_view what) {

@@ -41,6 +41,6 @@ def test_history_shows_distinct_ordered_times_while_the_clocks_stand_still(tmp_p
     times = [line.split("\t")[1] for line in cluster.loyal("history k").splitlines()]
     assert times == [f"{stamps[0]['rfc3339'][:-1]}{counter:05}Z" for counter in counters]
     assert times[0] > times[1] > times[2] and datetime.datetime.fromisoformat(times[0])
-    assert cluster.loyal(f"get k --at {times[0]}").strip() == "2"
+    assert [cluster.loyal(f"get k --at {time}").strip() for time in times] == ["2", "1", "0"]
     heading, *rows = [line.split() for line in cluster.loyal("history k -w table").splitlines()]
     assert [int(row[heading.index("COUNTER")]) for row in rows] == counters
