@@ -186,7 +186,8 @@ class GridPainter {
                                                 x + width * spread->q1 / panel.highest, y + grid_row - 3,
                                                 x + width * spread->q3 / panel.highest);
             }
-            text = fmt::format("{:.{}f}{}", value, value > 0 && value < 10 ? 1 : 0,
+            const bool is_bound = point.unanswered > 0 && is_latency(measure_names.at(*panel.measure));
+            text = fmt::format("{}{:.{}f}{}", is_bound ? "≥" : "", value, value > 0 && value < 10 ? 1 : 0,
                                is_thin(point, *panel.measure) ? "*" : "");
         }
         write(x + width - 4, y, "y small ink", text);

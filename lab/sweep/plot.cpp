@@ -203,8 +203,9 @@ std::vector<std::string> traitor_notes(const Sweep& sweep) {
         "behaviors "
         "share the runs without traitors. A replica is restarted once for the behaviors that need it.",
         fmt::format(
-            "{} Bars show the responses that clients accepted in the fault phase, right or wrong, under the workload "
-            "below; they do not show the cluster's capacity. A line below a bar spans the quartiles. * marks a "
+            "{} Bars count the responses that clients accepted in the fault phase, right or wrong, under the workload "
+            "below; they do not show the cluster's capacity. A latency with ≥ includes requests that never ended. "
+            "A line below a bar spans the quartiles. * marks a "
             "percentile of fewer than {} operations.",
             sweep.seeds == 1 ? fmt::format("Each cell is one run with seed {}.", sweep.first_seed)
                              : fmt::format("Each cell shows the worst result and the median figures of seeds {} to {}.",
