@@ -205,6 +205,7 @@ def check_runs_of(file, directory):
                               capture_output=True, text=True, timeout=600)
         if done.returncode != 2:
             break
+        assert re.search("last-write-wins|only on real|real processes", done.stderr), done.stderr
     assert done.returncode in (0, 1), done.stderr
     scenario, verdict = tomllib.loads(file.read_text()), json.loads((directory / "verdict.json").read_text())
     texts = re.split(rf"^(?={file.stem}\b)", done.stdout, flags=re.M)[1:]
@@ -214,7 +215,7 @@ def check_runs_of(file, directory):
         check_throughput_and_latency(run)
         if run.workload["clients"] > 0:  # The gap of a scripted client includes operations on locks.
             check_gap_and_recovery(run)
-        if run.events is not None:
+        if "--messages" in options:
             check_costs(run)
             check_commits_and_views(run)
     return runs
