@@ -13,7 +13,8 @@ namespace loyal::lab {
 namespace {
 
 constexpr double grid_row = 19, grid_letter = 7, grid_bar_width = 42, grid_block_gap = 8, grid_panel_gap = 14;
-constexpr double grid_width_max = 1'300, grid_key_width = 58;
+constexpr double grid_width_max = 1'420, grid_key_width = 58;
+constexpr double grid_bound_width = 58;  // A bar whose text can be a lower bound, such as "≥3000*".
 constexpr std::size_t grid_label_bytes_max = 60;
 
 double label_width(std::string_view text) {
@@ -90,6 +91,9 @@ class GridPainter {
         for (const SweepSeries& series : sweep_.series) {
             for (const SweepPoint& point : series.points) {
                 panel.highest = std::max(panel.highest, point.measures.at(index).value_or(Spread{}).q3);
+                if (point.unanswered > 0 && is_latency(name)) {
+                    panel.cell_width = std::max(panel.cell_width, grid_bound_width);
+                }
             }
         }
         panels_.push_back(panel);
