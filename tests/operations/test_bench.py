@@ -44,6 +44,5 @@ def test_bench_loads_the_keys_that_a_prefix_lacks_and_reuses_a_complete_set(clus
     stored = cluster.loyal("get --prefix run/")
     assert "only some of the keys" in cluster.loyal("bench --prefix run/ --mix read --keys 9", 2)
     assert cluster.loyal("get --prefix run/") == stored
-    for shape in ("--keys 5 --key-bytes 5", "--keys 9"):  # The shorter keys enclose the five longer ones.
-        reads = [each for each in operations(f"--mix cas {shape}") if each["op"] == "get"]
-        assert reads and all("out" in each for each in reads)
+    for keys, shape in ((5, "--key-bytes 5"), (9, "")):  # The shorter keys enclose the five longer ones.
+        assert [each["op"] for each in operations(f"--mix cas --keys {keys} {shape}")].count("put") == keys
