@@ -63,12 +63,15 @@ def lines_with_an_empty_value(text):
     def given(names):
         return [word for name in names for word in ([name, "1"] if name in has_value else [name])]
 
+    def needs_of(name):
+        return set(re.findall(r"--\S+", options[name].partition("Needs:")[2].partition("Excludes:")[0]))
+
     required = [name for name, rest in options.items() if "REQUIRED" in rest]
     needed = sum("REQUIRED" in rest for rest in positionals.values())
     for index, name in enumerate(positionals):
         yield name, ["1"] * index + [""] + ["1"] * (needed - index - 1) + given(required)
     for name in sorted(has_value):
-        needs = re.findall(r"--\S+", options[name].partition("Needs:")[2].partition("Excludes:")[0])
+        needs = needs_of(name).union(*map(needs_of, needs_of(name)))
         for empty in ([name, ""], [name + "="]):
             yield name, ["1"] * needed + given({*required, *needs} - {name}) + empty
 
