@@ -115,7 +115,7 @@ Answer<void> Starting::start(const DirectoryReplicas& wanted) {
     const std::filesystem::path loyald = TRY(config::find_program("loyald").map_error(failure_of));
     for (const config::DirectoryReplica& files : wanted) {
         if (std::optional<ProcessHandle> running = config::find_replica(cluster_, files)) {
-            replicas_.push_back({files, std::move(*running), false, false, ""});
+            replicas_.push_back({files, std::move(running), false, false, ""});
             continue;
         }
         ProcessHandle started = TRY(config::start_replica(loyald, cluster_, files).map_error(failure_of));
