@@ -25,8 +25,11 @@ Timeline planned_timeline(const Scenario& scenario, double interval_s) {
         }
     }
     const double total_s = whole_microseconds(scenario.times.total());
-    for (double from_s = 0; from_s < total_s; from_s = timeline.intervals.back().to_s) {
-        timeline.intervals.push_back({from_s, std::min(total_s, whole_microseconds(from_s + interval_s))});
+    double from_s = 0;
+    while (from_s < total_s) {
+        const double to_s = std::min(total_s, whole_microseconds(from_s + interval_s));
+        timeline.intervals.push_back({from_s, to_s});
+        from_s = to_s;
     }
     return timeline;
 }
