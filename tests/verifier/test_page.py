@@ -11,6 +11,7 @@ import signed_proofs as signed
 webdriver = pytest.importorskip("selenium.webdriver", reason="no Selenium; script/bootstrap installs it")
 waiting = pytest.importorskip("selenium.webdriver.support.wait")
 PROOFS = Path(__file__).parent / "proofs"
+ALTERED = signed.with_checksum(signed.state(value=b"100 EUR")[:-32].replace(b"100 EUR", b"900 EUR"))
 
 
 @pytest.fixture(scope="module")
@@ -29,7 +30,7 @@ def browser():
 
 
 def result(browser):
-    waiting.WebDriverWait(browser, 60, 0.05).until(lambda b: b.find_elements("css selector", ".valid, .invalid"))
+    waiting.WebDriverWait(browser, 60, 0.05).until(lambda _: texts(browser, "#verdict strong") != ["Verifying"])
     return browser.find_element("tag name", "main").text
 
 
@@ -37,9 +38,9 @@ def result(browser):
 def pick(browser, dist, tmp_path):
     def run(proof, cluster=signed.CLUSTER_TOML):
         browser.get((dist / "verify.html").as_uri())
-        for field, name, content in ("proof", "a.proof", proof), ("cluster", "cluster.toml", cluster.encode()):
+        for name, content in ("a.proof", proof), ("cluster.toml", cluster.encode()):
             (tmp_path / name).write_bytes(content)
-            browser.find_element("id", field).send_keys(str(tmp_path / name))
+            browser.find_element("id", "files").send_keys(str(tmp_path / name))
         return result(browser)
     yield run
     assert browser.get_log("browser") == []
@@ -99,7 +100,7 @@ def test_the_verifier_web_page_lists_erased_records_first_and_can_search_a_large
     text = pick(signed.many(contents | {b"k999": signed.content(b"", b"app\0\x09\0", 0)}, (b"a", b"z")))
     assert "60 keys and 1 erased record" in text and "50 of 61" in text and "k999" in texts(browser, "dl")[0]
     check_widths(browser, tmp_path)
-    browser.find_element("tag name", "button").click()
+    browser.find_element("css selector", "details button").click()
     assert len(texts(browser, "dl")) == 61
     browser.find_element("css selector", "[type=search]").send_keys("K059")
     assert texts(browser, "dd:first-of-type") == ['"k059"']
@@ -114,19 +115,87 @@ def test_the_verifier_web_page_states_what_a_proof_does_not_prove(pick):
 
 
 def test_the_verifier_web_page_rejects_invalid_cluster_files_and_malformed_or_tampered_proofs(pick):
-    assert "cluster file cannot be used" in pick(signed.state(), "[")
-    assert "not a LoyalKV proof" in pick(b"hello")
-    text = pick(signed.with_checksum(signed.state(value=b"100 EUR")[:-32].replace(b"100 EUR", b"900 EUR")))
+    assert "cluster file cannot be used" in pick(signed.state(), "[cluster]\n[")
+    assert "neither a LoyalKV proof nor a cluster file" in pick(b"hello")
+    text = pick(ALTERED)
     assert "The proof is not valid" in text and "EUR" not in text
 
 
-def test_the_verifier_web_page_accepts_dropped_files_and_its_inputs_are_reachable_by_keyboard(browser, dist):
-    browser.get((dist / "verify.html").as_uri())
-    for field in "proof", "cluster":
-        webdriver.ActionChains(browser).send_keys(webdriver.Keys.TAB).perform()
-        assert browser.switch_to.active_element.get_attribute("id") == field
+def drop(browser, files):
     browser.execute_script("""const dataTransfer = new DataTransfer();
         for (const [name, bytes] of arguments[0]) dataTransfer.items.add(new File([new Uint8Array(bytes)], name));
         document.body.dispatchEvent(new DragEvent('drop', {dataTransfer, bubbles: true}));""",
-                           [[n, list((PROOFS / "checkpoint" / n).read_bytes())] for n in ("cluster.toml", "range.bin")])
-    assert "held exactly 3 keys" in result(browser)
+                           [[name, list(content)] for name, content in files.items()])
+    return result(browser)
+
+
+def remove(browser, name):
+    browser.find_element("css selector", f"""[aria-label='Remove "{name}"']""").click()
+    return result(browser)
+
+
+def verdicts(browser):
+    names = [name.strip('"') for name in texts(browser, ".file header samp")]
+    return dict(zip(names, texts(browser, ".file .verdict strong"), strict=True))
+
+
+def is_green(browser):
+    return bool(browser.find_elements("css selector", "#verdict.valid"))
+
+
+@pytest.fixture
+def page(browser, dist):
+    browser.get((dist / "verify.html").as_uri())
+    yield browser
+    assert browser.get_log("browser") == []
+
+
+def test_the_verifier_web_page_accepts_dropped_files_and_its_input_is_reachable_by_keyboard(page):
+    webdriver.ActionChains(page).send_keys(webdriver.Keys.TAB).perform()
+    assert page.switch_to.active_element.get_attribute("id") == "files"
+    files = {name: (PROOFS / "checkpoint" / name).read_bytes() for name in ("cluster.toml", "range.bin")}
+    assert "held exactly 3 keys" in drop(page, files)
+
+
+@pytest.mark.parametrize("way", ["together", "reversed", "one_by_one", "chosen"])
+def test_the_verifier_web_page_gives_each_file_its_verdict_and_is_not_green_if_one_fails(page, tmp_path, way):
+    files = {"altered": ALTERED, "receipt": signed.receipt(signed.PUT), "state": signed.state(),
+             "cluster.toml": signed.CLUSTER_TOML.encode()}
+    if way == "chosen":
+        for name, content in files.items():
+            (tmp_path / name).write_bytes(content)
+        page.find_element("id", "files").send_keys("\n".join(str(tmp_path / name) for name in files))
+    elif way == "one_by_one":
+        for name, content in files.items():
+            drop(page, {name: content})
+    else:
+        drop(page, dict(reversed(files.items())) if way == "reversed" else files)
+    assert "1 of 4 files failed" in result(page) and not is_green(page)
+    assert verdicts(page) == {"altered": "The proof is not valid", "receipt": "The proof is valid",
+                              "state": "The proof is valid", "cluster.toml": "The cluster file"}
+    check_widths(page, tmp_path)
+    assert "All 2 proofs are valid" in remove(page, "altered") and is_green(page)
+    assert "Add cluster.toml" in remove(page, "cluster.toml") and not page.find_elements("css selector", ".valid")
+
+
+def test_the_verifier_web_page_recognizes_files_by_their_contents(page):
+    drop(page, {"download.txt": signed.CLUSTER_TOML.encode(), "cluster.toml": signed.state()})
+    assert verdicts(page) == {"download.txt": "The cluster file", "cluster.toml": "The proof is valid"}
+    assert is_green(page)
+    drop(page, {"notes.toml": b"a = 1", "empty": b""})
+    assert verdicts(page)["notes.toml"] == verdicts(page)["empty"] == "The file cannot be used" and not is_green(page)
+
+
+def test_a_cluster_file_among_the_proofs_does_not_replace_the_trusted_one_on_the_verifier_web_page(page):
+    trusted = (PROOFS / "bft/cluster.toml").read_bytes()
+    drop(page, {"cluster.toml": trusted, "copy": trusted, "get.bin": (PROOFS / "bft/get.bin").read_bytes()})
+    assert is_green(page)
+    drop(page, {"forged-1.proof": signed.state(), "forged-2.proof": signed.CLUSTER_TOML.encode()})
+    assert verdicts(page)["forged-2.proof"] == "The cluster files differ"
+    assert not page.find_elements("css selector", ".valid")
+    remove(page, "forged-2.proof")
+    assert verdicts(page)["forged-1.proof"] == "The proof is not valid for this cluster" and not is_green(page)
+    for name in "cluster.toml", "copy":
+        remove(page, name)
+    drop(page, {"other.toml": signed.CLUSTER_TOML.encode()})
+    assert verdicts(page)["get.bin"] == "The proof is not valid for this cluster"

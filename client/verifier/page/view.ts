@@ -1,9 +1,10 @@
-// Renders a description. Keys, values and names are untrusted: they reach the document only as text nodes, each inside
-// a box that the page's own words never have.
+// Renders verdicts and explanations. Keys, values and names are untrusted: they reach the document only as text nodes,
+// each inside a box that the page's own words never have.
 import type { Explanation } from '../src/describe.js';
 import type { Fields } from '../src/phrases.js';
 import { splitQuoted } from '../src/quote.js';
 import type { Timeline, TimelineEvent } from '../src/timeline.js';
+import type { Verdict } from './files.js';
 
 const ITEMS_PER_STEP = 50;
 const PREVIEW_LENGTH = 1000;
@@ -15,7 +16,7 @@ function element<Tag extends keyof HTMLElementTagNameMap>(tag: Tag, ...children:
   return node;
 }
 
-export function textElement(tag: keyof HTMLElementTagNameMap, text: string): HTMLElement {
+function textElement(tag: keyof HTMLElementTagNameMap, text: string): HTMLElement {
   return element(tag, ...splitQuoted(text).map((part, i) => (i % 2 === 0 ? part : element('samp', part))));
 }
 
@@ -80,7 +81,7 @@ function timeline({ title, summary, events }: Timeline): HTMLElement {
   );
 }
 
-export function render({ proven, records, timelines, signedBy, notProven }: Explanation): HTMLElement[] {
+function render({ proven, records, timelines, signedBy, notProven }: Explanation): HTMLElement[] {
   const section = (heading: string, lines: string[]) => element('section', element('h2', heading), bullets(lines));
   return [
     section('What is proven', proven),
@@ -90,4 +91,24 @@ export function render({ proven, records, timelines, signedBy, notProven }: Expl
     section('Who signed it', signedBy),
     section('What is not proven', notProven),
   ];
+}
+
+export function showVerdict(box: HTMLElement, { state, title, detail }: Verdict): void {
+  box.className = `verdict ${state}`;
+  box.replaceChildren(textElement('strong', title), textElement('p', detail));
+}
+
+/** Renders the verdict on one file, whose `name` is quoted. */
+export function fileSection(name: string, verdict: Verdict, isOpen: boolean, remove: () => void): HTMLElement {
+  const [box, button] = [element('div'), element('button', 'Remove')];
+  showVerdict(box, verdict);
+  button.ariaLabel = `Remove ${name}`;
+  button.onclick = remove;
+  box.prepend(element('header', textElement('span', name), button));
+  const section = Object.assign(element('section', box), { className: 'file' });
+  if (verdict.explanation) {
+    const details = element('details', element('summary', 'What this proof says'), ...render(verdict.explanation));
+    section.append(Object.assign(details, { open: isOpen }));
+  }
+  return section;
 }
