@@ -15,6 +15,8 @@ CPUS = len(os.sched_getaffinity(0))
     ("0::/", {"memory.max": "max", "cpu.max": "max 100000"}, (CPUS, 8192)),
     ("0::/", {"memory.max": 3 * GIB, "cpu.max": "50000 100000"}, (1, 3072)),
     ("0::/a/b", {"a/memory.max": 2 * GIB, "a/b/memory.max": 4 * GIB, "a/b/cpu.max": "100000 100000"}, (1, 2048)),
+    ("0::/a/b", {"a/memory.max": "max", "a/memory.high": 2 * GIB, "a/b/memory.high": "max"}, (CPUS, 2048)),
+    ("0::/", {"memory.max": 3 * GIB, "memory.high": 4 * GIB}, (CPUS, 3072)),
     ("4:memory:/host/path\n3:cpu,cpuacct:/host/path",
      {"memory/memory.limit_in_bytes": GIB, "cpu,cpuacct/cpu.cfs_quota_us": 70000,
       "cpu,cpuacct/cpu.cfs_period_us": 100000}, (1, 1024)),
@@ -28,6 +30,24 @@ def test_the_capacity_respects_the_limits_of_a_container(tmp_path, cgroup, files
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(f"{content}\n")
     assert tuple(map(int, subprocess.check_output([ROOT / "script/capacity", tmp_path]).split())) == expected
+
+
+@pytest.mark.parametrize("setting", ["OMP_NUM_THREADS=1", "OMP_NUM_THREADS=500", "OMP_THREAD_LIMIT=1"])
+def test_the_capacity_ignores_the_settings_of_openmp(tmp_path, setting):
+    (tmp_path / "proc").mkdir()
+    (tmp_path / "proc/meminfo").write_text("MemTotal: 8388608 kB\n")
+    assert int(subprocess.check_output(["env", setting, ROOT / "script/capacity", tmp_path]).split()[0]) == CPUS
+
+
+def test_a_checkout_with_the_default_of_git_for_windows_has_the_same_bytes(tmp_path):
+    files = {"script": b"#!/usr/bin/env bash\ntrue\n", "data": b"a\r\nb\r\n"}
+    shutil.copy(ROOT / ".gitattributes", tmp_path)
+    for name, content in files.items():
+        (tmp_path / name).write_bytes(content)
+    for command in "init --quiet", "add .", "checkout-index --all --prefix=copy/":
+        subprocess.run(["git", "-c", "core.autocrlf=true", *command.split()], cwd=tmp_path, check=True,
+                       env={"PATH": os.environ["PATH"]})
+    assert {name: (tmp_path / "copy" / name).read_bytes() for name in files} == files
 
 
 class System:
@@ -109,6 +129,20 @@ def test_an_old_tool_gets_advice_or_the_environment(system, tool, version, wante
     system.with_conda()
     assert "Node.js 26" in system.run("script/bootstrap", "release", code=1)[0]
     assert "micromamba env create" in system.run("script/bootstrap", "build")[1]
+
+
+def test_the_driver_of_firefox_comes_from_conda_forge_once_and_is_optional(system):
+    system.with_apt("2.36-9")
+    system.stub("node", "echo v26.0.0")
+    assert "firefox-esr" in system.run("script/bootstrap")[1]
+    system.stub("micromamba", "exit 1")
+    errors, calls = system.run("script/bootstrap")
+    assert "tests in Firefox are skipped" in errors and "--channel conda-forge" in calls and "apt-get" in calls
+    assert "micromamba" not in system.run("script/bootstrap", "test")[1]
+    assert "micromamba" not in system.run("script/bootstrap", LOYAL_PACKAGES="system")[1]
+    (system.directory / "build/geckodriver/bin").mkdir(parents=True)
+    (system.directory / "build/geckodriver/bin/geckodriver").touch(0o755)
+    assert "micromamba" not in system.run("script/bootstrap")[1]
 
 
 def test_installing_sshd_for_the_tests_does_not_open_the_machine_to_logins(system):
