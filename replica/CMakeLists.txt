@@ -1,7 +1,7 @@
 loyal_waits_more_than_it_computes()
 
 # loyal_node: the logic of one replica, without sockets, threads or disk access. The simulator links it too.
-loyal_library(loyal_node SOURCES node/client_requests.cpp node/clock_sync.cpp state/disk_watch.cpp node/node.cpp node/peer_sender.cpp node/peer_reports.cpp node/quorum_first.cpp node/signing_guard.cpp node/read_queue.cpp node/receipt_cache.cpp node/refused_frames.cpp node/return_routes.cpp node/replies.cpp node/serve_committed.cpp node/slewed_clock.cpp node/watch_hub.cpp node/watch_index.cpp node/epoch_entry.cpp node/reconfiguration.cpp node/message_summary.cpp
+loyal_library(loyal_node SOURCES node/client_requests.cpp node/clock_sync.cpp state/disk_watch.cpp node/node.cpp node/peer_sender.cpp node/peer_reports.cpp node/quorum_first.cpp node/signing_guard.cpp node/read_queue.cpp node/receipt_cache.cpp node/refused_frames.cpp node/return_routes.cpp node/replies.cpp node/serve_committed.cpp node/slewed_clock.cpp node/watch_hub.cpp node/watch_index.cpp node/epoch_entry.cpp node/reconfiguration.cpp node/message_summary.cpp node/execution_summary.cpp
         node/commit_samples.cpp state/open_state.cpp state/state_driver.cpp state/state_recovery.cpp state/state_upkeep.cpp
     PUBLIC loyal_consensus loyal_kvstore loyal_state_transfer loyal_wire)
 if(TARGET loyal_faults)

@@ -321,7 +321,7 @@ void Replica::on_executor_result(ExecutorResult&& result) {
     if (const auto* block = std::get_if<kvstore::ExecutedBlock>(&result)) {
         stage_times_.executed(block->height);
         if (experiments_) {
-            experiments_->trace().executed(block->height, monotonic_us());
+            experiments_->trace().executed(summarize_execution(*block), monotonic_us());
         }
         if (block->clients) {
             clients_.set_clients(block->clients);
@@ -560,6 +560,9 @@ void Replica::take_executed() {
 void Replica::flush() {
     while (executed_here_) {
         take_executed();
+    }
+    if (experiments_) {
+        experiments_->trace().reached(node_.executed_height(), monotonic_us());
     }
     peers_.flush();
     clients_.flush();

@@ -207,7 +207,8 @@ void Replica::execute(consensus::BlockPtr block) {
             charge_client(envelope.client, 0, envelope_byte_cost * static_cast<std::int64_t>(envelope.bytes.size()));
         }
     }
-    if (ExecutorTask task = ExecuteTask{std::move(block), node_.watches().wanted()}; !execute_here(task)) {
+    const kvstore::Changes changes = experiments_ ? kvstore::Changes::listed : node_.watches().wanted();
+    if (ExecutorTask task = ExecuteTask{std::move(block), changes}; !execute_here(task)) {
         workers_.executor->submit(std::move(task));
     }
 }

@@ -9,6 +9,8 @@ namespace loyal::sim {
 
 // A state change of one replica or client. Each kind of fact (`what`) has its own named text and number fields:
 // - wrote: a replica executed a block. Texts: `block`; `key` and `value` of its last change, if any. Numbers: `height`.
+// - reached: a replica's state is at a height whose block the run does not show it executing, for example after it
+//   loaded a state from its disk or its peers. Numbers: `height`.
 // - entered: a replica entered a view. Numbers: `view`, `leader`.
 // - gave-up: a replica started a view change. Texts: `why`. Numbers: `view` (the view that it requests).
 // - state: a replica's condition changed. Texts: `state` (well, recovering or halted) and `why`.

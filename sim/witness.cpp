@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "replica/node/message_summary.h"
+#include "replica/node/execution_summary.h"
 
 namespace loyal::sim {
 
@@ -33,8 +33,13 @@ void Witness::stepped(std::uint16_t who, SimReplica& replica, const consensus::C
     const Seen now{core_state.entered, core_state.promised,
                    core_state.halted ? "halted"
                    : recovers        ? "recovering"
-                                     : "well"};
+                                     : "well",
+                   replica.node().executed_height()};
     const Seen before = std::exchange(seen_[who], now);
+    if (std::uint64_t& reported = reported_heights_[who]; now.height < before.height || now.height.value > reported) {
+        reported = now.height.value;
+        observer_->noted(scheduler_.now(), {"reached", who, {}, {{"height", as_double(reported)}}});
+    }
     if (now.promised > before.promised && now.promised > now.entered) {
         report_if_new({"gave-up",
                        who,
@@ -52,16 +57,14 @@ void Witness::stepped(std::uint16_t who, SimReplica& replica, const consensus::C
     }
 }
 
-void Witness::executed(std::uint16_t who, const consensus::Block& block, const kvstore::ExecutedBlock& result) {
+void Witness::executed(std::uint16_t who, const kvstore::ExecutedBlock& result) {
     if (observer_ == nullptr) {
         return;
     }
-    Fact fact{"wrote", who, {{"block", replica::short_id(block.id)}}, {{"height", as_double(result.height.value)}}};
-    if (result.changes && !result.changes->empty()) {
-        fact.texts["key"] = replica::short_value(result.changes->back().key);
-        fact.texts["value"] = replica::short_value(result.changes->back().now.value);
-    }
-    observer_->noted(scheduler_.now(), fact);
+    replica::ExecutionSummary summary = replica::summarize_execution(result);
+    reported_heights_[who] = summary.height;
+    observer_->noted(scheduler_.now(),
+                     {"wrote", who, std::move(summary.texts), {{"height", as_double(summary.height)}}});
 }
 
 void Witness::sampled(SimReplica& replica) {

@@ -142,7 +142,7 @@ void World::on_ended_itself(Host& host) {
 // ---- Execution and state
 
 void World::on_executed(Host& host, const consensus::Block& block, const kvstore::ExecutedBlock& result) {
-    witness_.executed(host.party, block, result);
+    witness_.executed(host.party, result);
     if (!host.is_correct() || host.is_deceived()) {
         return;
     }

@@ -32,6 +32,7 @@ export interface Message extends Place {
 /** An event of the run other than a message. sim/fact.h and lab/verdict/record.h document the fields of each kind. */
 export type Fact = { t: number; who: Party } & (
   | { what: 'wrote'; height?: number; block?: string; key?: string; value?: string; stamp?: number }
+  | { what: 'reached'; height: number }
   | { what: 'dropped'; value: string; kept: string; stamp: number; kept_stamp: number }
   | { what: 'flipped'; key: string; value: string; before: string; after: string }
   | { what: 'entered'; view: number; leader: number }

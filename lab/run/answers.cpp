@@ -185,7 +185,14 @@ Trace trace_of_answer(std::uint16_t replica, const std::string& json,
         }
     }
     for (const Json& each : list_in(response, "executed")) {
-        trace.executed.emplace_back(number_in(each, "us"), number_in(each, "height"));
+        sim::Fact fact{each.contains("block") ? "wrote" : "reached", replica};
+        fact.numbers["height"] = static_cast<double>(number_in(each, "height"));
+        for (const char* name : {"block", "key", "value"}) {
+            if (each.contains(name)) {
+                fact.texts[name] = text_in(each, name);
+            }
+        }
+        trace.executed.emplace_back(number_in(each, "us"), std::move(fact));
         trace.last_us = std::max(trace.last_us, trace.executed.back().first);
     }
     trace.more = response.contains("more") && response["more"] == true;

@@ -45,8 +45,8 @@ struct Trace {
     // send event gets the time at which the replica received the request or sent the response. The receive event gets
     // the same time plus any injected delay.
     std::vector<TraceEntry> entries;
-    // The replica's execution progress, as pairs of a time in microseconds and the height executed by then.
-    std::vector<std::pair<std::uint64_t, std::uint64_t>> executed;
+    // The replica's facts "wrote" and "reached", each with its time in microseconds.
+    std::vector<std::pair<std::uint64_t, sim::Fact>> executed;
     std::uint64_t last_us = 0;
     bool more = false;
 };

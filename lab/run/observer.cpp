@@ -83,10 +83,10 @@ struct Observer::Shared {
                 trace.push_back(std::move(entry));
             }
         }
-        for (const auto& [us, height] : fetched.executed) {
+        for (auto& [us, fact] : fetched.executed) {
             if (const double at_s = clock.seconds_of(us * 1'000);
                 facts.size() < trace_entries_max && is_followed(at_s, 0)) {
-                facts.push_back({{"wrote", replica, {}, {{"height", static_cast<double>(height)}}}, at_s});
+                facts.push_back({std::move(fact), at_s});
             }
         }
         const double last_s = clock.seconds_of((fetched.last_us + 1) * 1'000);
@@ -311,6 +311,16 @@ void Observer::add_to(Record& record) const {
     record.digests = shared_->digests;
     record.facts.insert(record.facts.end(), shared_->facts.begin(), shared_->facts.end());
     for (const auto& [from_s, to_s] : shared_->followed) {
+        // The blocks that were executed before a traced interval are unknown, but the samples give their number.
+        std::map<std::uint16_t, double> heights;
+        for (const Sample& sample : record.samples) {
+            if (sample.up && sample.at_s < from_s) {
+                heights[sample.replica] = static_cast<double>(sample.executed);
+            }
+        }
+        for (const auto& [id, height] : heights) {
+            record.facts.push_back({{"reached", id, {}, {{"height", height}}}, from_s});
+        }
         if (to_s < record.end_s) {
             record.facts.push_back({{"skip"}, to_s});
         }

@@ -19,8 +19,9 @@ std::string MessageTrace::text_of(const Entry& entry) {
     constexpr std::array ways = {"sent", "received", "asked", "answered"};
     nlohmann::ordered_json json{{"us", entry.at_us}};
     if (entry.way == Way::executed) {
-        json["height"] = entry.summary.height;
-        return json.dump();
+        json["height"] = entry.execution.height;
+        json.update(nlohmann::ordered_json(entry.execution.texts));
+        return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
     }
     json["dir"] = ways.at(static_cast<std::size_t>(entry.way));
     if (entry.way <= Way::received) {

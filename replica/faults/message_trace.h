@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/limits.h"
+#include "replica/node/execution_summary.h"
 #include "replica/node/message_summary.h"
 
 namespace loyal::replica {
@@ -37,8 +38,16 @@ class MessageTrace {
     void answered(const consensus::ClientId& to, MessageSummary summary, std::uint64_t now_us, Delay delay) {
         add({now_us, Way::answered, std::move(summary), {}, to, delay});
     }
-    void executed(consensus::Height height, std::uint64_t now_us) {
-        add({now_us, Way::executed, {"", 0, height.value}});
+    void executed(ExecutionSummary execution, std::uint64_t now_us) {
+        height_ = execution.height;
+        add({now_us, Way::executed, {}, {}, {}, {}, std::move(execution)});
+    }
+    // Records the height of the replica's state, without a block, if the trace's last entry gave another one. That
+    // happens when the replica has loaded a state, from its disk or from its peers.
+    void reached(consensus::Height height, std::uint64_t now_us) {
+        if (height_ != height.value) {
+            executed({height.value}, now_us);
+        }
     }
 
     // Returns the entries since `since_us` as JSON, oldest first, in at most `bytes_max` bytes. "more" is true if newer
@@ -46,7 +55,7 @@ class MessageTrace {
     //   {"replica": 0, "more": false,
     //    "messages": [{"us", "dir": "sent"|"received", "peer", "kind", "view", "height", "detail", "says"}, ...],
     //    "clients":  [{"us", "dir": "asked"|"answered", "client", "delay_us", "kind", ... as above}, ...],
-    //    "executed": [{"us", "height"}, ...]}
+    //    "executed": [{"us", "height", and the texts of ExecutionSummary}, ...]}
     [[nodiscard]] std::string json(std::uint64_t since_us,
                                    std::size_t bytes_max = limits::control_text_bytes_max) const;
 
@@ -59,6 +68,7 @@ class MessageTrace {
         consensus::ReplicaIndex peer = {};
         consensus::ClientId client = {};
         Delay delay = {};
+        ExecutionSummary execution = {};
     };
     void add(Entry entry);
     [[nodiscard]] static std::string text_of(const Entry& entry);
@@ -66,7 +76,8 @@ class MessageTrace {
     consensus::ReplicaIndex self_;
     std::size_t entries_max_;
     std::vector<Entry> ring_;
-    std::size_t next_ = 0;  // Index of the oldest entry once the ring buffer is full.
+    std::size_t next_ = 0;                 // Index of the oldest entry once the ring buffer is full.
+    std::optional<std::uint64_t> height_;  // The height in the last entry of Way::executed.
 };
 
 }  // namespace loyal::replica

@@ -32,8 +32,9 @@ def soon(condition, what, seconds=60):
 
 
 def loyal(*words, code=0, timeout=300, **options):
+    """Runs the CLI. With `code=None`, it may exit with any code."""
     done = subprocess.run([LOYAL, *map(str, words)], capture_output=True, text=True, timeout=timeout, **options)
-    assert done.returncode == code, done.stdout + done.stderr
+    assert code in (None, done.returncode), done.stdout + done.stderr
     return done
 
 

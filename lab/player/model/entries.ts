@@ -66,6 +66,7 @@ export class Entries {
   /** Finds the committed blocks that changed nothing and hold only writes that an earlier block has executed. */
   private findRetries(run: Run): void {
     const executed = new Set<string>();
+    const effective = new Set<string>();
     const lastRequest = new Map(
       run.messages.flatMap(({ kind, block, says }) => (kind === 'PROPOSE' ? [[block, says]] : [])),
     );
@@ -73,10 +74,14 @@ export class Entries {
       if (fact.what !== 'wrote' || fact.block === undefined) continue;
       const { block, value } = fact;
       const requests = this.batches.get(block) ?? [lastRequest.get(block) ?? ''];
-      if (value !== undefined) for (const request of requests) executed.add(request);
-      else if (requests.every((request) => this.wishes.includes(request) && executed.has(request)))
+      if (value !== undefined) {
+        for (const request of requests) executed.add(request);
+        effective.add(block);
+      } else if (requests.every((request) => this.wishes.includes(request) && executed.has(request)))
         this.retries.add(block);
     }
+    // After a fork, a block can be a retry at one replica and take effect at another.
+    for (const block of effective) this.retries.delete(block);
   }
 
   private add({ block, height, view, says }: Run['messages'][number]): void {

@@ -64,6 +64,7 @@ function ofReplica(world: World, name: string, replica: Replica): string {
   const entry = bestStory(world, replica);
   const tally = entry ? world.tally(replica, entry) : undefined;
   if (!entry || !tally || entry.height <= replica.height || tally.size === 0) {
+    if (replica.value === undefined) return `${name} has committed entries that this run does not show.${silent}`;
     return replica.value
       ? `${name} has committed ${quoted(replica.value)}.${silent || ' **From its point of view, everything is fine.**'}`
       : `${name} has committed no write yet.${silent}`;

@@ -42,7 +42,7 @@ export type Moment = {
   delay?: number;
 } & ({ type: 'send' | 'arrive'; flight: Flight } | { type: 'fact'; fact: Fact } | { type: 'breach'; breach: Breach });
 
-const QUIET = new Set<string>(['wrote', 'entered', 'state', 'patience', 'batch', 'clock', 'misses', 'lock']);
+const QUIET = new Set<string>(['wrote', 'reached', 'entered', 'state', 'patience', 'batch', 'clock', 'misses', 'lock']);
 export const isQuiet = (fact: Fact): boolean => QUIET.has(fact.what);
 
 const ANIMATED_ROUNDS = 2;

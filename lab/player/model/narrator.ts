@@ -310,7 +310,7 @@ class Narrator {
     const name = nameOf(world.run, fact.who);
     if (fact.stamp !== undefined)
       return this.isNew('stamp', this.stretch)
-        ? [`${name} stamps ${quoted(replica.value)} with its own clock, and keeps it.`]
+        ? [`${name} stamps ${quoted(fact.value ?? '')} with its own clock, and keeps it.`]
         : null;
     // Skip the sentence if the replica's card has already moved on to the next entry.
     const entry = replica.wrote.get(fact.height ?? 0)?.entry;

@@ -59,11 +59,20 @@ export class Replica {
   told = new Map<string, Set<Party>>();
   accepted = new AcceptedEntries();
   height = 0;
-  wrote = new Map<number, { entry: Entry | undefined; view: number }>();
-  value = '';
+  /** The blocks that the replica has reported executing, by height, each with the replica's `value` after it. */
+  wrote = new Map<number, { entry: Entry | undefined; view: number; value: string | undefined }>();
+  /** The value of the replica's last change. Undefined if that change may be in a block that the run does not record. */
+  value: string | undefined = '';
   stamp: number | undefined;
 
   constructor(readonly id: Party) {}
+
+  /** Moves the replica's state to `height`, which may lie before or beyond the blocks that it has reported. */
+  reach(height: number): void {
+    if (height === this.height) return;
+    this.height = height;
+    this.value = height === 0 ? '' : this.wrote.get(height)?.value;
+  }
 }
 
 export class Person {
@@ -287,24 +296,22 @@ export class World {
 
   private write(replica: Replica, fact: FactOf<'wrote'>): void {
     const height = fact.height ?? replica.height + 1;
-    // A real process reports only the height, so assume that it committed the entry for which it has the most votes.
-    const likeliest = [...this.entries.at(height)].sort(
-      (a, b) => this.tally(replica, b).size - this.tally(replica, a).size,
-    )[0];
-    const entry = fact.block === undefined ? likeliest : this.entries.get(fact.block);
-    const value =
-      fact.value ?? (fact.block === undefined && entry && this.entries.shapeOf(entry.label) ? entry.label : undefined);
-    replica.wrote.set(height, { entry, view: replica.view });
-    replica.height = Math.max(replica.height, height);
-    replica.value = value ?? (this.run.callers > 0 ? (entry?.label ?? replica.value) : replica.value);
+    replica.reach(height - 1);
+    // Only the report of a known block can say that it changed nothing.
+    const value = fact.value ?? (fact.block === undefined ? undefined : replica.value);
+    replica.wrote.set(height, { entry: this.entries.get(fact.block ?? ''), view: replica.view, value });
+    replica.reach(height);
     replica.stamp = fact.stamp;
-    if (!this.isTraitor(replica.id)) Object.assign(this, { value: value ?? this.value, wroteAt: fact.t });
+    if (!this.isTraitor(replica.id)) Object.assign(this, { value: fact.value ?? this.value, wroteAt: fact.t });
   }
 
   private noteOf(replica: Replica, fact: Fact): void {
     switch (fact.what) {
       case 'wrote':
         this.write(replica, fact);
+        break;
+      case 'reached':
+        replica.reach(fact.height);
         break;
       case 'entered':
         this.enter(replica, fact.view, fact.leader);

@@ -113,13 +113,12 @@ export function replicaCard(show: Show, world: World, replica: Replica, eyes: Pa
   const [countdown, count] = drawsTimeouts(show.lesson) ? timer(show, replica) : [];
   const face = h('span', { class: 'face' });
   const written = replica.wrote.get(world.breach?.height ?? replica.height)?.entry;
+  const { value = '' } = replica;
   // If the block holds several writes and they fit, also show those that the current value overwrote.
-  const fits = written?.label.endsWith(` → ${replica.value}`) && written.label.length <= LABEL_MAX;
+  const fits = written?.label.endsWith(` → ${value}`) && written.label.length <= LABEL_MAX;
   const earlier = written && fits && !traitor ? written.requests.slice(0, -1) : [];
   const shape =
-    written?.requests[written.requests.length - 1] === replica.value
-      ? written.shape
-      : (show.entries.shapeOf(replica.value) ?? 'a');
+    written?.requests[written.requests.length - 1] === value ? written.shape : (show.entries.shapeOf(value) ?? 'a');
   const status = replica.dead
     ? [icon('crash', 14), 'dead']
     : replica.frozen
@@ -154,11 +153,11 @@ export function replicaCard(show: Show, world: World, replica: Replica, eyes: Pa
           {},
           replica.stamp !== undefined && run.n > 1 && h('small', {}, `${clockFace(replica.stamp)} `),
           earlier.length > 0 && h('small', {}, `${earlier.join(' → ')} → `),
-          replica.value === '' || (traitor && stories.length > 1)
-            ? traitor
-              ? '?'
-              : '–'
-            : tag(replica.value, shape, true),
+          replica.value === undefined || (traitor && (value === '' || stories.length > 1))
+            ? h('span', { title: 'This run does not show the value' }, '?')
+            : value === ''
+              ? '–'
+              : tag(value, shape, true),
         ),
       ),
       countdown,

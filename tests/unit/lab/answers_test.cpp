@@ -70,7 +70,8 @@ TEST(LabMessageTraceParser, pairs_the_send_and_receive_events_of_each_message) {
 }
 
 TEST(LabMessageTraceParser, a_parsed_message_trace_shows_delayed_client_requests_and_dropped_replies) {
-    const Trace trace = trace_of_answer(2, R"({"more":true,"executed":[{"us":2500,"height":7}],"clients":[
+    const Trace trace = trace_of_answer(2, R"({"more":true,"executed":[{"us":900,"height":6},
+        {"us":2500,"height":7,"block":"4fd0a81c","key":"meeting","value":"10:00"}],"clients":[
         {"us":1000,"dir":"asked","client":"aa","delay_us":500,"kind":"SUBMIT","says":"10:00"},
         {"us":1200,"dir":"asked","client":"stranger","delay_us":0,"kind":"SUBMIT"},
         {"us":3000,"dir":"answered","client":"aa","delay_us":null,"kind":"REPLY"}]})",
@@ -81,7 +82,10 @@ TEST(LabMessageTraceParser, a_parsed_message_trace_shows_delayed_client_requests
     EXPECT_DOUBLE_EQ(messages[0].received_s.value_or(0), 0.0015);
     EXPECT_EQ(std::tuple(messages[1].from, messages[1].to, messages[1].received_s.has_value()),
               std::tuple(2, 1003, false));
-    EXPECT_EQ(trace.executed.at(0).second, 7U);
+    EXPECT_EQ(trace.executed.at(0).second, (sim::Fact{"reached", 2, {}, {{"height", 6}}}));
+    EXPECT_EQ(
+        trace.executed.at(1).second,
+        (sim::Fact{"wrote", 2, {{"block", "4fd0a81c"}, {"key", "meeting"}, {"value", "10:00"}}, {{"height", 7}}}));
     EXPECT_EQ(trace.last_us, 3000U);
     EXPECT_TRUE(trace.more);
 }
