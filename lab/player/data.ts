@@ -59,7 +59,7 @@ export type Fact = { t: number; who: Party } & (
   | { what: 'disk'; fault?: string }
   | { what: 'link'; to: Party; fault: string; cut: number; drop: number; delay: number }
   | { what: 'split'; fault: string }
-  | { what: 'replaced' }
+  | { what: 'replaced'; height: number }
   | { what: 'healed'; part: 'links' | 'all' }
   | { what: 'proof'; culprit: number; kind: string }
   | { what: 'skip'; messages?: number }

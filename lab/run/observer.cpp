@@ -28,6 +28,21 @@ constexpr std::size_t differences_max = 10'000, recent_max = 4'096, samples_max 
 constexpr double arrives_within_s = 0.3;
 constexpr std::size_t trace_entries_max = 100'000, watched_evidence_max = 200;
 
+// The blocks of an untraced interval are unknown, but a replica's last sample in that interval gives their number.
+void add_heights_reached(Record& record, double from_s, double to_s) {
+    std::map<std::uint16_t, const Sample*> last;
+    for (const Sample& sample : record.samples) {
+        if (from_s < sample.at_s && sample.at_s < to_s) {
+            last[sample.replica] = &sample;
+        }
+    }
+    for (const auto& [id, sample] : last) {
+        if (sample->up) {
+            record.facts.push_back({{"reached", id, {}, {{"height", static_cast<double>(sample->executed)}}}, to_s});
+        }
+    }
+}
+
 }  // namespace
 
 std::uint64_t RunClock::now_ns() {
@@ -310,17 +325,9 @@ void Observer::add_to(Record& record) const {
     record.samples = shared_->samples;
     record.digests = shared_->digests;
     record.facts.insert(record.facts.end(), shared_->facts.begin(), shared_->facts.end());
+    double untraced_from_s = 0;
     for (const auto& [from_s, to_s] : shared_->followed) {
-        // The blocks that were executed before a traced interval are unknown, but the samples give their number.
-        std::map<std::uint16_t, double> heights;
-        for (const Sample& sample : record.samples) {
-            if (sample.up && sample.at_s < from_s) {
-                heights[sample.replica] = static_cast<double>(sample.executed);
-            }
-        }
-        for (const auto& [id, height] : heights) {
-            record.facts.push_back({{"reached", id, {}, {{"height", height}}}, from_s});
-        }
+        add_heights_reached(record, std::exchange(untraced_from_s, to_s), from_s);
         if (to_s < record.end_s) {
             record.facts.push_back({{"skip"}, to_s});
         }

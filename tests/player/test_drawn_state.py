@@ -89,11 +89,12 @@ def test_a_replica_that_loads_a_state_is_drawn_at_that_state(page, server):
         const world = lab.playback.show.worldAt(Infinity), replica = world.replicas.get(1);
         return [{what: 'wrote', height: 2, block: 'b', value: 'tea'}, {what: 'reached', height: 1},
                 {what: 'reached', height: 9}, {what: 'wrote', height: 10, block: 'c'},
-                {what: 'wrote', height: 11, block: 'd', value: 'milk'}, {what: 'wrote', height: 13, block: 'e'}
+                {what: 'wrote', height: 11, block: 'd', value: 'milk'}, {what: 'wrote', height: 13, block: 'e'},
+                {what: 'replaced', height: 13}, {what: 'reached', height: 11}
                ].map((fact) => {
           world.apply({type: 'fact', fact: {t: 0, who: 1, ...fact}});
           return [replica.height, replica.value ?? null];
-        });""") == [[2, "tea"], [1, "10:00"], [9, None], [10, None], [11, "milk"], [13, None]]
+        });""") == [[2, "tea"], [1, "10:00"], [9, None], [10, None], [11, "milk"], [13, None], [0, None], [11, None]]
 
 
 class RealRun:

@@ -351,6 +351,9 @@ export class World {
         break;
       case 'replaced':
         Object.assign(replica, { lies: '', fault: '', skew: '', disk: '', caught: false, dead: false, frozen: false });
+        // What the old machine reported says nothing about the new one, which may have reported later blocks already.
+        for (const height of replica.wrote.keys()) if (height <= fact.height) replica.wrote.delete(height);
+        if (replica.height <= fact.height) Object.assign(replica, emptyDisk(), { value: undefined });
         break;
       case 'misses':
         if (fact.silent) replica.misses.add(fact.peer);
