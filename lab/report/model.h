@@ -46,7 +46,7 @@ struct Marks {
 [[nodiscard]] nlohmann::ordered_json histories_model(const Record& record, const Verdict& verdict);
 
 // ---- Time helpers that both the report's charts and its text use
-// Returns the end of the time axis: the end of the run or, if that is unknown, the time of the last sample or event.
-[[nodiscard]] double end_of(const Record& record);
+// Returns the end of the time axis: the end of the measurements, which a simulated run may outlast by far.
+[[nodiscard]] double end_of(const Record& record, const Scenario& scenario);
 
 }  // namespace loyal::lab

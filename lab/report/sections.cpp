@@ -1,6 +1,7 @@
 #include "lab/report/sections.h"
 
 #include <algorithm>
+#include <array>
 #include <functional>
 #include <map>
 #include <set>
@@ -74,13 +75,6 @@ const char* sign_of(Event::Kind kind) {
 std::string message_text(const Message& message) {
     return fmt::format("to replica {}: {} in view {}, height {}, {}", message.to, message.kind, message.view,
                        message.height, message.detail);
-}
-
-std::string sentence(std::string text) {
-    if (!text.empty() && text.front() >= 'a' && text.front() <= 'z') {
-        text.front() = static_cast<char>(text.front() - 'a' + 'A');
-    }
-    return text.empty() || text.ends_with('.') ? text : text + ".";
 }
 
 // Returns the culprit's statements from the evidence or, if that has fewer than two, from the recorded messages.
@@ -197,11 +191,21 @@ std::string convicted_text(const Record& record) {
 }
 
 struct Finding {
-    Property property;
-    const Held* held;
-    const char* name;
-    const char* meaning;
+    Held Verdict::*held;
+    const char *name, *if_held, *if_violated;
 };
+constexpr std::array<Finding, 5> findings{{
+    {&Verdict::agreement, "Agreement", "correct replicas had equal states at equal heights",
+     "correct replicas had different states at the same height"},
+    {&Verdict::linearizable, "Linearizability", "one order of all operations explains every result",
+     "no order of the operations explains every result"},
+    {&Verdict::durable, "Durability", "every acknowledged write could be read at the end",
+     "an acknowledged write was missing at the end"},
+    {&Verdict::once, "Exactly once", "each acknowledged write was executed once",
+     "writes were executed more often, or less often, than they were acknowledged"},
+    {&Verdict::live, "Liveness", "operations kept completing, or resumed in time",
+     "operations stopped completing, or resumed too late"},
+}};
 
 // ---- Environment
 
@@ -228,7 +232,7 @@ std::string badge_html(Outcome outcome) {
 std::string figures_html(const Run& run) {
     const Verdict& verdict = run.verdict;
     std::string text = "<div class=\"figures\">\n";
-    text += figure(seconds_text(verdict.longest_gap_s), "longest time without a response");
+    text += figure(seconds_text(verdict.longest_gap_s), gap_name(run.scenario));
     text += figure(verdict.recovery_s ? seconds_text(*verdict.recovery_s) : "–", "to recover after the last step");
     text += figure(phase_rate_text(run, 0, " / s"), "operations before the faults");
     text += figure(phase_rate_text(run, 1, " / s"), "during the faults");
@@ -300,19 +304,12 @@ std::string evidence_html(const Record& record, const Verdict& verdict) {
 
 std::string findings_html(const Run& run, std::size_t number) {
     const Verdict& verdict = run.verdict;
-    const Finding findings[] = {
-        {Property::agreement, &verdict.agreement, "Agreement", "correct replicas have equal states at equal heights"},
-        {Property::linearizable, &verdict.linearizable, "Linearizability",
-         "there is one order of all operations in which every read sees the latest write"},
-        {Property::durable, &verdict.durable, "Durability", "every acknowledged write can be read at the end"},
-        {Property::once, &verdict.once, "Exactly once", "no request was executed twice"},
-        {Property::live, &verdict.live, "Liveness", "operations resume after the last step"},
-    };
     std::string text = "<ul class=\"findings\">\n";
     for (const Finding& finding : findings) {
-        const Named name = named(*finding.held);
-        text += fmt::format("<li>{}<span><b>{}</b> {} ({})</span></li>\n", mark_html(name), finding.name, name.word,
-                            finding.meaning);
+        const Held& held = verdict.*finding.held;
+        text += fmt::format("<li>{}<span><b>{}</b> {}: {}{}</span></li>\n", mark_html(named(held)), finding.name,
+                            named(held).word, held ? "" : "the run does not show whether ",
+                            held == false ? finding.if_violated : finding.if_held);
     }
     text += "</ul>\n";
     for (const auto& [label, note] :
@@ -387,19 +384,14 @@ std::string comparison_html(const std::vector<Run>& runs) {
         }
         text += "</tr>\n";
     };
-    const auto add_held = [&](const char* name, Held Verdict::*held) {
-        add(name, [held](const Run& run) {
-            const Named found = named(run.verdict.*held);
-            return mark_html(found) + " " + found.word;
-        });
-    };
     add("Verdict", [](const Run& run) { return badge_html(run.verdict.outcome); });
     add("Replicas", [](const Run& run) { return fmt::format("{}, {}", run.record.n, html(run.record.fault_model)); });
-    add_held("Agreement", &Verdict::agreement);
-    add_held("Linearizability", &Verdict::linearizable);
-    add_held("Durability", &Verdict::durable);
-    add_held("Exactly once", &Verdict::once);
-    add_held("Liveness", &Verdict::live);
+    for (const Finding& finding : findings) {
+        add(finding.name, [&finding](const Run& run) {
+            const Named found = named(run.verdict.*finding.held);
+            return mark_html(found) + " " + found.word;
+        });
+    }
     add("View changes", [](const Run& run) { return count_text(run.verdict.view_changes); });
     add("Longest gap", [](const Run& run) { return html(seconds_text(run.verdict.longest_gap_s)); });
     add("Operations per second before the faults", [](const Run& run) { return html(phase_rate_text(run, 0)); });

@@ -12,6 +12,7 @@
 #include "lab/report/fault_strips.h"
 #include "lab/report/model.h"
 #include "lab/report/text.h"
+#include "lab/verdict/measures.h"
 
 namespace loyal::lab {
 
@@ -23,13 +24,6 @@ void append_sentence(std::string& paragraph, const std::string& sentence) {
     if (!sentence.empty()) {
         paragraph += (paragraph.empty() ? "" : " ") + sentence;
     }
-}
-
-std::string capitalised(std::string text) {
-    if (!text.empty() && text.front() >= 'a' && text.front() <= 'z') {
-        text.front() = static_cast<char>(text.front() - 'a' + 'A');
-    }
-    return text;
 }
 
 bool lied(const Record& record, std::uint16_t id) {
@@ -54,10 +48,6 @@ std::string counted_first(std::uint64_t count, std::string_view singular) {
     return count < words.size() ? words[count] + text.substr(text.find(' ')) : text;
 }
 
-double length_of(const Record& record) {
-    return record.end_s > 0 ? record.end_s : end_of(record);
-}
-
 // ---- What was seen
 
 std::string who(const Record& record, const Scenario& scenario, const Verdict& verdict) {
@@ -65,7 +55,7 @@ std::string who(const Record& record, const Scenario& scenario, const Verdict& v
         return fmt::format("{} that order writes by their own wall clocks served {} and completed {} in {}.",
                            counted_first(record.n, "replica"),
                            counted(scenario.workload.clients + scenario.workload.people.size(), "client"),
-                           counted(verdict.ops, "operation"), seconds_text(length_of(record)));
+                           counted(verdict.ops, "operation"), seconds_text(end_of(record, scenario)));
     }
     const std::string protocol = scenario.protocol_text(record.simulated);
     return fmt::format(
@@ -73,7 +63,7 @@ std::string who(const Record& record, const Scenario& scenario, const Verdict& v
         counted_first(record.n, "replica"), readable(record.fault_model),
         record.fault_model == "crash" ? counted(record.f, "crash", "crashes") : counted(record.f, "Byzantine replica"),
         record.q, counted(scenario.workload.clients + scenario.workload.people.size(), "client"),
-        counted(verdict.ops, "operation"), seconds_text(length_of(record)),
+        counted(verdict.ops, "operation"), seconds_text(end_of(record, scenario)),
         record.simulated ? " of the simulator's virtual time" : "",
         protocol.empty() ? "" : fmt::format(" The protocol was changed: {}.", protocol));
 }
@@ -89,7 +79,7 @@ std::string traitors(const Record& record) {
         more = tolerated == 0 ? ", although this fault model tolerates no Byzantine replicas"
                               : fmt::format(", {} more than the model tolerates", record.traitors.size() - tolerated);
     }
-    return fmt::format("{} {} made Byzantine{}.", capitalised(replicas_text(record.traitors)), one ? "was" : "were",
+    return fmt::format("{} {} made Byzantine{}.", capitalized(replicas_text(record.traitors)), one ? "was" : "were",
                        more);
 }
 
@@ -134,17 +124,17 @@ std::string crashes(const Record& record) {
                                            : back >= count ? (count == 1 ? "was restarted" : "was restarted each time")
                                                            : "was restarted " + counted(back, "time")));
     }
-    return descriptions.empty() ? "" : capitalised(listed(descriptions)) + ".";
+    return sentence(listed(descriptions));
 }
 
-std::string gap(const Record& record, const Verdict& verdict) {
+std::string gap(const Record& record, const Scenario& scenario, const Verdict& verdict) {
     if (verdict.ops == 0) {
         return "No operation completed.";
     }
     const double to_s = verdict.gap_from_s + verdict.longest_gap_s;
     const bool in_force = verdict.gap_from_s < record.during_to_s && to_s > record.during_from_s;
-    return fmt::format("The longest time without a response was {}, from {} to {}, {}.",
-                       seconds_text(verdict.longest_gap_s), seconds_text(verdict.gap_from_s), seconds_text(to_s),
+    return fmt::format("The {} was {}, from {} to {}, {}.", gap_name(scenario), seconds_text(verdict.longest_gap_s),
+                       seconds_text(verdict.gap_from_s), seconds_text(to_s),
                        in_force                                   ? "during the faults"
                        : verdict.gap_from_s >= record.during_to_s ? "after the faults were cleared"
                                                                   : "before the faults");
@@ -243,7 +233,7 @@ std::string unanswered(const Verdict& verdict) {
         parts.push_back(counted(failed, "operation") + (failed == 1 ? " was" : " were") +
                         " rejected and definitely not applied");
     }
-    return parts.empty() ? "" : listed(parts) + ".";
+    return sentence(listed(parts));
 }
 
 // ---- Why
@@ -335,7 +325,7 @@ std::string safety(const Record& record, const Verdict& verdict) {
     if (verdict.once == true) {
         held.emplace_back("no request was executed twice");
     }
-    std::string text = held.empty() ? "" : capitalised(listed(held)) + ".";
+    std::string text = sentence(listed(held));
     std::map<Property, std::uint64_t> counts;
     for (const Violation& violation : verdict.violations) {
         ++counts[violation.property];
@@ -396,10 +386,7 @@ std::string recovery(const Record& record, const Scenario& scenario, const Verdi
 }
 
 std::string conclusion(const Verdict& verdict) {
-    std::string text = verdict.expected.empty() ? "" : fmt::format("Expected: {}", readable(verdict.expected));
-    if (!text.empty() && !text.ends_with('.')) {
-        text += ".";
-    }
+    std::string text = verdict.expected.empty() ? "" : sentence("Expected: " + readable(verdict.expected));
     switch (verdict.outcome) {
         case Outcome::as_expected: append_sentence(text, "The run met this expectation."); break;
         case Outcome::violated: append_sentence(text, "The run did NOT meet this expectation."); break;
@@ -409,7 +396,7 @@ std::string conclusion(const Verdict& verdict) {
             break;
     }
     for (const std::string& reason : verdict.reasons) {
-        append_sentence(text, capitalised(readable(reason)) + (reason.ends_with('.') ? "" : "."));
+        append_sentence(text, sentence(readable(reason)));
     }
     if (!verdict.waits_for.empty()) {
         append_sentence(text, fmt::format("The scenario depends on a feature that is not implemented yet: {}.",
@@ -434,7 +421,7 @@ Story story_of(const Record& record, const Scenario& scenario, const Verdict& ve
     append_sentence(story.seen, traitors(record));
     append_sentence(story.seen, injections(record));
     append_sentence(story.seen, crashes(record));
-    append_sentence(story.seen, gap(record, verdict));
+    append_sentence(story.seen, gap(record, scenario, verdict));
     if (scenario.cluster.store == Store::loyal) {
         append_sentence(story.seen, views(record, scenario));
     }

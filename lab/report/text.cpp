@@ -106,6 +106,18 @@ std::string counted(std::uint64_t count, std::string_view singular, std::string_
                        count != 1 && plural.empty() ? "s" : "");
 }
 
+std::string capitalized(std::string text) {
+    if (!text.empty() && text.front() >= 'a' && text.front() <= 'z') {
+        text.front() = static_cast<char>(text.front() - 'a' + 'A');
+    }
+    return text;
+}
+
+std::string sentence(std::string clause) {
+    clause += clause.empty() || clause.ends_with('.') ? "" : ".";
+    return capitalized(std::move(clause));
+}
+
 std::string listed(const std::vector<std::string>& words) {
     std::string text;
     for (std::size_t i = 0; i < words.size(); ++i) {

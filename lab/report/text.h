@@ -24,6 +24,10 @@ inline constexpr std::size_t shown_bytes_max = 300;
 [[nodiscard]] std::string ms_text(double ms);               // Formats a latency, for example "4.1 ms".
 // Formats a count with its noun: "1 fault", "3 faults".
 [[nodiscard]] std::string counted(std::uint64_t count, std::string_view singular, std::string_view plural = {});
+// Makes the first letter a capital.
+[[nodiscard]] std::string capitalized(std::string text);
+// Turns a clause into a sentence, with a capital and one full stop. An empty clause stays empty.
+[[nodiscard]] std::string sentence(std::string clause);
 // Joins words into an English list: "0", "0 and 2", "0, 1 and 2".
 [[nodiscard]] std::string listed(const std::vector<std::string>& words);
 // Formats a list of replica IDs, for example "replica 0" or "replicas 0 and 2".

@@ -10,6 +10,7 @@
 #include "lab/report/fault_strips.h"
 #include "lab/report/model.h"
 #include "lab/report/text.h"
+#include "lab/verdict/measures.h"
 
 namespace loyal::lab {
 
@@ -106,6 +107,7 @@ std::vector<Segment> segments_of(const Record& record, std::uint16_t replica, do
             points.push_back({event.at_s, 0, "starting", 0, 0});
         }
     }
+    std::erase_if(points, [end_s](const Segment& point) { return point.from_s > end_s; });
     std::stable_sort(points.begin(), points.end(),
                      [](const Segment& a, const Segment& b) { return a.from_s < b.from_s; });
     for (std::size_t i = 0; i < points.size(); ++i) {
@@ -160,12 +162,15 @@ std::size_t index_of(double at_s, double width_s, std::size_t count) {
     return static_cast<std::size_t>(std::clamp(at_s / width_s, 0.0, static_cast<double>(count - 1)));
 }
 
-std::vector<Bucket> buckets_of(const Record& record, double width_s, std::size_t count) {
+std::vector<Bucket> buckets_of(const Record& record, double end_s, double width_s, std::size_t count) {
     std::vector<Bucket> buckets(count);
     for (const Operation& operation : record.operations) {
         // As in the verdict, a success counts at the time of its response, and a failure when it was due.
         const bool ok = operation.status == Operation::Status::ok;
         const std::uint64_t when = ok ? operation.ret_ns : operation.due_ns.value_or(operation.call_ns);
+        if (record.seconds_at(when) > end_s) {
+            continue;
+        }
         Bucket& bucket = buckets[index_of(record.seconds_at(when), width_s, count)];
         if (ok) {
             ++bucket.ok;
@@ -183,7 +188,7 @@ Json series_json(const Record& record, const Scenario& scenario, double end_s) {
     Json rate = Json::array(), failed = Json::array(), unknown = Json::array();
     Json p50 = Json::array(), p99 = Json::array(), max = Json::array(), unanswered = Json::array();
     std::size_t number = 0;
-    for (const Bucket& bucket : buckets_of(record, width_s, count)) {
+    for (const Bucket& bucket : buckets_of(record, end_s, width_s, count)) {
         const double from_s = static_cast<double>(number) * width_s, to_s = static_cast<double>(++number) * width_s;
         // The last bucket may be cut short by the end of the run.
         const double seconds = std::min(width_s, end_s - from_s);
@@ -211,7 +216,7 @@ Json suspicion_json(const Record& record, double threshold, double end_s) {
     double highest = 0;
     for (const Sample& sample : record.samples) {
         for (const auto& [peer, phi] : sample.suspicion) {
-            if (!sample.up || peer >= record.n || !std::isfinite(phi)) {
+            if (!sample.up || sample.at_s > end_s || peer >= record.n || !std::isfinite(phi)) {
                 continue;
             }
             std::vector<Json>& values = by_replica.try_emplace(peer, std::vector<Json>(count)).first->second;
@@ -302,17 +307,8 @@ const char* name_of(Event::Kind kind) {
     return "note";
 }
 
-double end_of(const Record& record) {
-    double end_s = record.end_s;
-    if (end_s > 0 && std::isfinite(end_s)) {
-        return end_s;  // The chart omits the final read-back of the keys.
-    }
-    if (!record.samples.empty()) {
-        end_s = std::max(end_s, record.samples.back().at_s);
-    }
-    if (!record.events.empty()) {
-        end_s = std::max(end_s, record.events.back().at_s);
-    }
+double end_of(const Record& record, const Scenario& scenario) {
+    const double end_s = measured_until_s(scenario, record);
     return end_s > 0 && std::isfinite(end_s) ? end_s : 1.0;
 }
 
@@ -346,7 +342,7 @@ Marks marks_of(const Record& record) {
 }
 
 Json timeline_model(const Record& record, const Scenario& scenario, const Verdict& verdict) {
-    const double end_s = end_of(record);
+    const double end_s = end_of(record, scenario);
     Json lanes = Json::array();
     for (std::uint16_t id = 0; id < record.n; ++id) {
         lanes.push_back(lane_json(record, scenario, id, end_s));

@@ -112,7 +112,7 @@ std::optional<double> recovery_of(const Record& record, double last_s, double to
 }
 
 void evaluate_liveness(const Scenario& scenario, const Record& record, Verdict& verdict) {
-    const double total = std::max(scenario.times.total(), record.load_until_s);
+    const double total = measured_until_s(scenario, record);
     const Gap gap = longest_gap(record, 0, total);
     verdict.longest_gap_s = gap.length_s;
     verdict.gap_from_s = gap.from_s;
@@ -154,20 +154,30 @@ void evaluate_liveness(const Scenario& scenario, const Record& record, Verdict& 
 
 // Checks liveness in a scenario with only scripted clients: each of their operations must have got a response.
 void evaluate_scripted(const Scenario& scenario, const Record& record, Verdict& verdict) {
-    std::map<std::uint16_t, double> requested_s;
+    std::map<std::uint16_t, const Fact*> pending;
     std::optional<double> in_vain_s;
+    const auto count_wait = [&](const Fact& request, double until_s) {
+        const double wait_s = std::min(until_s, measured_until_s(scenario, record)) - request.at_s;
+        if (wait_s > verdict.longest_gap_s && text_in(request, "verb") != "sleep") {
+            verdict.longest_gap_s = wait_s;
+            verdict.gap_from_s = request.at_s;
+        }
+    };
     for (const Fact& fact : record.facts) {
         if (fact.what == "asks") {
-            requested_s[fact.who] = fact.at_s;
-        } else if (fact.what == "told") {
+            pending[fact.who] = &fact;
+        } else if (fact.what == "told" && pending.contains(fact.who)) {
             const std::string outcome = text_in(fact, "outcome");
             const bool answered = outcome != "unknown" && outcome != "failed" && fact.at_s <= scenario.times.total();
-            in_vain_s = answered || in_vain_s ? in_vain_s : requested_s[fact.who];
-            verdict.longest_gap_s = std::max(verdict.longest_gap_s, fact.at_s - requested_s[fact.who]);
-            requested_s.erase(fact.who);
+            in_vain_s = answered || in_vain_s ? in_vain_s : pending[fact.who]->at_s;
+            count_wait(*pending[fact.who], fact.at_s);
+            pending.erase(fact.who);
         }
     }
-    in_vain_s = in_vain_s || requested_s.empty() ? in_vain_s : requested_s.begin()->second;
+    for (const auto& [who, request] : pending) {
+        in_vain_s = in_vain_s.value_or(request->at_s);
+        count_wait(*request, HUGE_VAL);
+    }
     verdict.live = !in_vain_s;
     if (in_vain_s && scenario.expect.live) {
         verdict.violations.push_back({Property::live,

@@ -48,6 +48,14 @@ std::optional<double> measure(const Verdict& verdict, std::string_view name) {
     return per_commit(costs.cpu_us, 1'000);
 }
 
+double measured_until_s(const Scenario& scenario, const Record& record) {
+    return record.unfinished ? record.end_s : std::max(scenario.times.total(), record.load_until_s);
+}
+
+const char* gap_name(const Scenario& scenario) {
+    return scenario.workload.clients > 0 ? "longest time without a response" : "longest wait for a response";
+}
+
 std::array<std::optional<double>, 3> phase_rates(const Run& run) {
     const Record& record = run.record;
     const auto rate = [&record](const PhaseNumbers& phase, double from_s) {

@@ -37,5 +37,9 @@ using PerCommitByKind = std::map<std::string, PerCommit>;
 [[nodiscard]] std::string actions_text(const Record& record);
 // Says whether the simulator charges CPU time, and how much.
 [[nodiscard]] std::string cpu_text(const sim::CpuCosts& cpu);
+// Returns the time at which the measurements end. After it, the lab clears the faults and reads the keys back.
+[[nodiscard]] double measured_until_s(const Scenario& scenario, const Record& record);
+// Says what Verdict::longest_gap_s is in this scenario. Scripted clients are mostly idle, so only their waits count.
+[[nodiscard]] const char* gap_name(const Scenario& scenario);
 
 }  // namespace loyal::lab

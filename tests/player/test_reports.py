@@ -1,7 +1,9 @@
 """Reports, sweeps, and runs that end before their time."""
 import csv
+import itertools
 import json
 import os
+import re
 import select
 import signal
 import subprocess
@@ -76,6 +78,50 @@ def test_on_real_processes_only_a_repeated_request_to_the_same_replica_is_shown_
     open_report(page, tmp_path)
     assert page.js("return lab.playback.show.flights.filter((f) => f.from === 1000).map((f) => f.plain)") == [
         "read", "read", "again"]
+
+
+def test_each_finding_of_a_report_explains_its_own_result(page, tmp_path):
+    loyal("lab", "run", "one-traitor-too-many", "--sim", "--seed", 1, "--out", tmp_path)
+    page.open((tmp_path / "report.html").as_uri(), player=False)
+    findings = page.text(".findings")
+    assert "Agreement violated: correct replicas had different states at the same height" in findings
+    assert "Linearizability holds: one order of all operations explains every result" in findings
+    assert "Durability undecided: the run does not show whether every acknowledged write" in findings
+    assert "Liveness violated: operations stopped completing" in findings
+
+
+def timeline_in(page):
+    return page.js("return JSON.parse(document.getElementById('data').textContent)[0].timeline")
+
+
+@pytest.mark.parametrize("outage", ["one-traitor-too-many", "step = [{at = 1, kill = '0'}, {at = 1, kill = '1'}]"])
+def test_the_longest_time_without_a_response_is_that_of_the_chart_and_the_history(page, tmp_path, outage):
+    """Both outages last to the end. The lab then clears the faults, which repairs only the second cluster."""
+    (tmp_path / "s.toml").write_text(f"title = 't'\nparagraph = 'p'\nexpect.live = false\n{outage}")
+    loyal("lab", "run", tmp_path / "s.toml" if "=" in outage else outage, "--sim", "--seed", 1, "--out", tmp_path)
+    page.open((tmp_path / "report.html").as_uri(), player=False)
+    timeline = timeline_in(page)
+    printed = float(re.search(r"([\d.]+) s\s+longest time without a response", page.text(".figures"))[1])
+    history = map(json.loads, (tmp_path / "history.jsonl").read_text().splitlines())
+    responses = [each["ret"] / 1e9 for each in history if each["status"] == "ok"]
+    ends = sorted([0, *(at for at in responses if at < timeline["end"]), timeline["end"]])
+    assert printed == pytest.approx(max(b - a for a, b in itertools.pairwise(ends)), abs=0.006)
+    rates, width = timeline["series"]["rate"], timeline["series"]["bucket"]
+    assert rates[-1] == 0
+    assert printed == pytest.approx(width * max(len(list(run)) for rate, run in itertools.groupby(rates) if rate == 0),
+                                    abs=2 * width)
+
+
+def test_the_chart_marks_the_longest_wait_of_a_scripted_client_where_it_happened(page, tmp_path):
+    (tmp_path / "s.toml").write_text(
+        "title = 't'\nparagraph = 'p'\nworkload = {clients = 0, people = ['Ada']}\nexpect.live = false\n"
+        "step = [{at = 0.5, ask = 'ada put k v'}, {at = 1, kill = '0'}, {at = 1, kill = '1'}, "
+        "{at = 7, ask = 'ada put k w'}]")
+    loyal("lab", "run", tmp_path / "s.toml", "--sim", "--seed", 1, "--out", tmp_path)
+    page.open((tmp_path / "report.html").as_uri(), player=False)
+    timeline = timeline_in(page)
+    assert (timeline["gap"]["from"], timeline["gap"]["to"], timeline["end"]) == (7, 8, 8)
+    assert re.search(r"1.00 s\s+longest wait for a response", page.text(".figures"))
 
 
 def started(tmp_path, *words):

@@ -448,7 +448,7 @@ TEST(LabHtmlReport, an_empty_run_still_renders_a_page) {
 TEST(LabHtmlReport, the_html_report_of_a_huge_run_has_a_bounded_size_and_still_shows_latency_spikes) {
     lab::Run run = equivocating_primary();
     Record& record = run.record;
-    record.end_s = 3600;
+    record.end_s = record.load_until_s = 3600;
     for (int i = 0; i < 200'000; ++i) {
         const std::uint64_t at = record.start_ns + static_cast<std::uint64_t>(i) * 18'000'000;
         record.operations.push_back({1,
