@@ -1,7 +1,9 @@
 #include "lab/attack/attack_page.h"
 
 #include <algorithm>
+#include <array>
 #include <numeric>
+#include <ranges>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -15,6 +17,8 @@
 
 namespace loyal::lab {
 namespace {
+
+using Json = nlohmann::ordered_json;
 
 double in_seconds(sim::TimeUs time) {
     return in_ms(time) / 1000;
@@ -59,29 +63,47 @@ Run played_run(const Transcript& transcript) {
     return run;
 }
 
-// The player shows text between asterisks in bold.
-std::string without_markup(const std::string& text) {
-    std::string plain;
-    for (const char c : text) {
-        plain += c == '*' ? "*\u2060" : std::string(1, c);
-    }
-    return plain;
+// Returns the message of a `sent` or `received` event in the player's format.
+Json played_message_of(const Transcript& run, Transcript::Index index) {
+    const Transcript::Event& sent = run.events[run.sending_of(index)];
+    const auto arrival = run.first([&sent](const Transcript::Event& event) {
+        return event.kind == Transcript::Event::Kind::received && event.item == sent.item;
+    });
+    const Transcript::Message& message = run.messages[sent.item];
+    const replica::MessageSummary& summary = message.summary;
+    return played_message({in_seconds(sent.at),
+                           arrival.transform([&run](auto at) { return in_seconds(run.events[at].at); }), message.from,
+                           message.to, summary.kind, summary.view, summary.height, summary.detail, summary.excerpt});
 }
 
-Lesson narration(const std::string& title, const std::string& start, const std::string& end) {
-    Lesson lesson;
-    lesson.tab = title;
-    lesson.stage = "replicas";
-    lesson.book = "value";
-    lesson.show = {"log"};
-    lesson.narration = {"start: " + without_markup(start)};
-    lesson.end = without_markup(end);
-    return lesson;
+// Marks a message with the number of its first step. Adds the message if the player's selection lacks it.
+void assign_to_step(Json& messages, const Json& message, std::size_t number) {
+    const auto is_same = [&message](const Json& other) {
+        return std::ranges::all_of(
+            std::array{"t", "from", "to", "kind", "view", "height", "block", "sure"},
+            [&](const char* field) { return other.value(field, Json()) == message.value(field, Json()); });
+    };
+    auto found = std::find_if(messages.begin(), messages.end(), is_same);
+    if (found == messages.end()) {
+        const auto is_later = [&message](const Json& other) { return other["t"] > message["t"]; };
+        found = messages.insert(std::find_if(messages.begin(), messages.end(), is_later), message);
+    }
+    found->emplace("step", number);
+}
+
+// Returns the TypeScript type `Story`, without steps.
+Json story_json(const AttackStory& story, const std::string& opening, const std::string& end) {
+    Json blocks = Json::array();
+    for (const consensus::BlockRef& block : story.named) {
+        blocks.push_back(block.id.short_hex());
+    }
+    return {{"opening", opening}, {"steps", Json::array()}, {"end", end}, {"blocks", blocks}};
 }
 
 // The player draws a fork if the property is agreement. For any other property it shows only the story's text.
+// The violation follows the messages that are sent at the moment of the failure.
 Violation breach_of(const AttackStory& story, const Transcript& broken) {
-    Violation violation{Property::linearizable, story.broken, {}, {}, {}, {}, in_seconds(broken.end)};
+    Violation violation{Property::linearizable, story.broken, {}, {}, {}, {}, in_seconds(broken.end + 1)};
     if (story.fork) {
         violation.property = Property::agreement;
         violation.replicas = story.fork->replicas;
@@ -98,31 +120,43 @@ std::string attack_page(const Attack& attack, const AttackStory& story, const Tr
     const std::string title = "An attack " + change;
     std::vector<Run> runs = {played_run(broken)};
     runs[0].scenario.variant = change;
-    Lesson attack_lesson = narration(title, fmt::format("{}", fmt::join(story.opening, " ")), story.broken);
-    for (const AttackStory::Step& step : story.steps) {
-        attack_lesson.narration.push_back(fmt::format("at {}: {}", in_ms(step.at), without_markup(step.text)));
-    }
-    runs[0].scenario.lesson = attack_lesson;
     runs[0].verdict.violations = {breach_of(story, broken)};
+    std::vector<double> steps_s;
+    for (const AttackStory::Step& step : story.steps) {
+        steps_s.push_back(in_seconds(step.until));
+    }
     if (!attack.change.empty()) {
         runs.push_back(played_run(sound));
         runs[1].scenario.variant = "with all rules on";
-        runs[1].scenario.lesson = narration(title, story.instead, story.instead);
     }
     Scenario all = runs[0].scenario;
     all.title = title;
-    nlohmann::ordered_json plays = nlohmann::ordered_json::array();
+    Json plays = Json::array();
     for (Run& run : runs) {
-        keep_notable_moments(run.record, run.verdict);
+        Lesson& layout = run.scenario.lesson.emplace();
+        layout.tab = title;
+        layout.stage = "replicas";
+        layout.book = "value";
+        layout.show = {"log"};
+        keep_notable_moments(run.record, run.verdict, steps_s);
         all.variants.push_back(run.scenario);
         plays.push_back(play_of(run));
+        plays.back()["story"] = story_json(story, story.instead, story.instead);
+    }
+    plays[0]["story"] = story_json(story, fmt::format("{}", fmt::join(story.opening, " ")), story.broken);
+    for (const auto& [index, step] : std::views::enumerate(story.steps)) {
+        plays[0]["story"]["steps"].push_back(
+            {{"text", step.text}, {"t", in_ms(step.at)}, {"until", in_ms(step.until)}});
+        for (const Transcript::Index event : step.messages) {
+            assign_to_step(plays[0]["messages"], played_message_of(broken, event), static_cast<std::size_t>(index) + 1);
+        }
     }
     if (!story.fork) {
         plays[0]["breach"]["property"] = story.guarantee == "liveness" ? "live" : "checked";
     }
-    nlohmann::ordered_json chapter = chapter_of(all);
+    Json chapter = chapter_of(all);
     chapter["runs"] = std::move(plays);
-    return render_player(title, {{"mode", "shared"}, {"chapters", nlohmann::ordered_json::array({chapter})}});
+    return render_player(title, {{"mode", "shared"}, {"chapters", Json::array({chapter})}});
 }
 
 }  // namespace loyal::lab

@@ -1,7 +1,7 @@
 #include "lab/attack/attack_story.h"
 
 #include <algorithm>
-#include <cctype>
+#include <array>
 #include <map>
 
 #include <fmt/format.h>
@@ -21,11 +21,6 @@ using Deed = Transcript::Event;
 using Index = Transcript::Index;
 
 constexpr std::size_t named_blocks_max = 3, explained_rules_max = 2, finding_bytes_max = 300, step_bytes_max = 320;
-
-std::string sentence(std::string clause) {
-    clause.at(0) = static_cast<char>(std::toupper(static_cast<unsigned char>(clause.at(0))));
-    return clause + ".";
-}
 
 void add_wrapped(std::vector<std::string>& lines, std::string text) {
     const std::string indent(4, ' ');
@@ -150,6 +145,7 @@ class AttackNarrator {
 
     [[nodiscard]] AttackStory narrate() {
         story_.opening = opening_of(attack_, run_);
+        story_.named = named_;
         for (const BlockRef& block : named_) {
             add_proposal(block, Weight::essential);
             add_ignored_base(block);
@@ -179,19 +175,28 @@ class AttackNarrator {
     struct Draft {
         std::string text;
         Weight weight = Weight::context;
-        std::vector<Index> events;  // The events that the text describes.
+        std::vector<Index> events = {};    // The events that the text describes.
+        std::vector<Index> messages = {};  // See AttackStory::Step.
     };
 
     // Adds a step for the event at `index`. Its key in `drafts_` leaves space for another step just before the event.
-    void add(Index index, Weight weight, const std::string& text = {}, std::vector<Index> events = {}) {
-        if (events.empty()) {
-            events = run_.events[index].kind == Deed::Kind::sent ? run_.copies_of(index) : std::vector{index};
-        }
+    // `inputs` are the arrivals that the text names. By default, the step has the messages of the event itself.
+    void add(Index index, Weight weight, const std::string& text = {}, std::vector<Index> inputs = {}) {
+        std::vector<Index> events =
+            run_.events[index].kind == Deed::Kind::sent ? run_.copies_of(index) : std::vector{index};
         if (Draft* known = draft_of(index)) {
             known->weight = std::max(known->weight, weight);
         } else {
-            drafts_[2 * index + 1] = {text.empty() ? words_.deed(index) : text, weight, std::move(events)};
+            drafts_[2 * index + 1] = {text.empty() ? words_.deed(index) : text, weight, std::move(events),
+                                      inputs.empty() ? words_.messages_of(index) : std::move(inputs)};
         }
+    }
+    void add_with_cause(Index index, Weight weight) {
+        std::vector<Index> messages = words_.messages_of(index);
+        if (const auto input = words_.input_of(index)) {
+            messages.append_range(words_.messages_of(*input));
+        }
+        add(index, weight, words_.deed_with_cause(index), messages);
     }
     [[nodiscard]] Draft* draft_of(Index index) {
         const auto covers_event = [index](const auto& each) {
@@ -226,7 +231,13 @@ class AttackNarrator {
         }
     }
 
-    void add_commit(Index index, const BlockRef& block) { add(index, Weight::essential, words_.commit(index, block)); }
+    void add_commit(Index index, const BlockRef& block, Weight weight = Weight::essential) {
+        std::vector<Index> messages = words_.votes_for(index, block);
+        if (const auto input = words_.input_of(index)) {
+            messages.push_back(*input);
+        }
+        add(index, weight, words_.commit(index, block), messages);
+    }
 
     // Adds the reports and the NEW-VIEW with which a replica entered a view.
     void add_view_change(Index entered, Weight weight) {
@@ -239,7 +250,7 @@ class AttackNarrator {
         if (narrated_views_.emplace(run_.events[entered].view, base).second) {
             const bool drops =
                 harm_.kind != Harm::Kind::other && sent > harm_.first && !run_.extends(base, harm_.block);
-            drafts_[2 * sent] = {words_.reports(sent), weight, {}};
+            drafts_[2 * sent] = {words_.reports(sent), weight, {}, words_.reports_of(sent)};
             add(sent, weight, words_.deed(sent) + (drops ? ", which drops " + words_.block(harm_.block) : ""));
         }
     }
@@ -250,8 +261,7 @@ class AttackNarrator {
         const auto drops = [&](const Deed& event) {
             const bool is_later =
                 event.kind == Deed::Kind::entered && run_.is_correct_replica(event.who) && event.view > committed_in;
-            const auto start =
-                is_later ? new_view_of(run_, static_cast<Index>(&event - run_.events.data())) : std::nullopt;
+            const auto start = is_later ? new_view_of(run_, run_.index_of(event)) : std::nullopt;
             return start && !run_.extends(run_.message_of(run_.events[*start])->as<consensus::NewView>()->base.block,
                                           harm_.block);
         };
@@ -352,15 +362,15 @@ class AttackNarrator {
         if (!latest || run_.events[*latest].at != run_.events[end].at) {
             return;
         }
-        std::vector<Index> received, narrated;
-        for (Index index = 0; index <= *latest; ++index) {
-            const auto reply = reply_in(run_.events[index]);
-            if (reply && reply->nonce == reply_in(run_.events[*latest]).value().nonce) {
-                received.push_back(index);
-                narrated.insert(narrated.end(), {index, run_.sending_of(index)});
-            }
+        const std::vector<Index> received = run_.all([&](const Deed& event) {
+            const auto reply = reply_in(event);
+            return reply && run_.index_of(event) <= *latest &&
+                   reply->nonce == reply_in(run_.events[*latest]).value().nonce;
+        });
+        add(*latest, Weight::essential, words_.responses(received), received);
+        for (const Index index : received) {
+            draft_of(*latest)->events.append_range(std::array{index, run_.sending_of(index)});
         }
-        add(*latest, Weight::essential, words_.responses(received), narrated);
     }
 
     // Adds the messages that a replica's last one may contradict: its latest VIEW-CHANGE for a later view, and its
@@ -426,8 +436,7 @@ class AttackNarrator {
                                             "in all, and leases expire by that time; really, {} have",
                                             grant->height.value, seconds_text(since_grant.stated_ms / 1000),
                                             seconds_text(since_grant.actual_ms / 1000)),
-                                Weight::essential,
-                                {}};
+                                Weight::essential};
     }
 
     // If every replica has had a turn since the last commit, adds that commit and what became of later proposals.
@@ -463,7 +472,7 @@ class AttackNarrator {
                        run_.extends(event.block, block);
             });
             if (accepted && run_.violation.contains(block.id.short_hex())) {
-                add(*accepted, Weight::essential, words_.deed_with_cause(*accepted));
+                add_with_cause(*accepted, Weight::essential);
             }
         }
     }
@@ -482,11 +491,11 @@ class AttackNarrator {
         if (const auto stuck = is_unsafe ? std::nullopt : stuck_block(run_)) {
             const Deed& deed = run_.events[*stuck];
             const Index last = run_.last([&](const Deed& event) { return event.who == deed.who; }).value();
-            add(last, Weight::essential, words_.tally(last, deed.block), {last});
+            add(last, Weight::essential, words_.tally(last, deed.block), words_.votes_for(last, deed.block));
         }
         for (const BlockRef& block : named_) {
             if (const auto commit = first_commit(run_, block)) {
-                add(*commit, Weight::background, words_.commit(*commit, block));
+                add_commit(*commit, block, Weight::background);
             }
         }
         add_logged_acceptance();
@@ -503,7 +512,7 @@ class AttackNarrator {
             return event.kind == Deed::Kind::sent && !run_.messages[event.item].objection.empty();
         };
         const auto is_narrated = [&](const Deed& event) {
-            return is_objected(event) && draft_of(static_cast<Index>(&event - run_.events.data())) != nullptr;
+            return is_objected(event) && draft_of(run_.index_of(event)) != nullptr;
         };
         objected_ = run_.first(is_narrated);
         if (const auto first = run_.first(is_objected);
@@ -517,7 +526,7 @@ class AttackNarrator {
         } else if (const auto proposal = own_proposal_at_parting()) {
             add(*proposal, Weight::turning_point);
         } else if (parting_ && parting_->is_in_broken) {
-            add(parting_->event, Weight::turning_point, words_.deed_with_cause(parting_->event));
+            add_with_cause(parting_->event, Weight::turning_point);
         }
     }
     // A primary accepts its block just before it sends the proposal.
@@ -567,7 +576,13 @@ class AttackNarrator {
         story_.steps.clear();
         std::size_t turning = 0;
         for (const auto& [key, draft] : drafts_) {
-            story_.steps.push_back({run_.events[key / 2].at, sentence(readable(draft.text, step_bytes_max))});
+            const Deed& deed = run_.events[key / 2];
+            const auto executes = [&](const Deed& event) {
+                return deed.kind == Deed::Kind::committed && event.kind == Deed::Kind::executed &&
+                       event.who == deed.who && event.block == deed.block;
+            };
+            const sim::TimeUs until = run_.events[run_.first(executes, key / 2).value_or(key / 2)].at;
+            story_.steps.push_back({deed.at, until, sentence(readable(draft.text, step_bytes_max)), draft.messages});
             turning = draft.weight == Weight::turning_point ? story_.steps.size() : turning;
         }
         if (!attack_.change.empty()) {

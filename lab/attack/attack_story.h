@@ -20,11 +20,14 @@ struct AttackStory {
     static constexpr std::size_t lines_max = 15, columns = 120;
     struct Step {
         sim::TimeUs at = 0;
+        sim::TimeUs until = 0;  // Later than `at` if the step commits a block, which the replica then executes.
         std::string text;
+        std::vector<Transcript::Index> messages;  // The events that send or receive the messages of the step.
     };
 
     std::vector<std::string> opening;  // The change and the cluster.
     std::vector<Step> steps;
+    std::vector<consensus::BlockRef> named;  // The blocks that the text calls A, B, and so on.
     // "agreement", "durability" or "linearizability" if the steps show that harm. Otherwise "safety" or "liveness".
     std::string guarantee;
     std::optional<Fork> fork;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -28,6 +29,7 @@ std::uint16_t replica_of(std::uint16_t party) {
 struct HeldVotes {
     using ByView = std::map<View, Phrases::Parties>;
     ByView prepare, commit;
+    std::vector<Transcript::Index> arrivals;  // Of the votes that added a voter.
 
     [[nodiscard]] static Phrases::Parties most(const ByView& votes) {
         const auto count = [](const auto& each) { return each.second.size(); };
@@ -43,11 +45,12 @@ HeldVotes votes_held(const Transcript& run, Transcript::Index moment, const Bloc
             continue;
         }
         if (const auto* vote = run.content_of<consensus::Vote>(event, Deed::Kind::received)) {
-            if (run.extends(vote->prep, block)) {
-                held.prepare[vote->view].insert(vote->voter.value);
-            }
-            if (run.extends(vote->com, block)) {
-                held.commit[vote->view].insert(vote->voter.value);
+            const auto adds = [&](HeldVotes::ByView& votes, const BlockRef& head) {
+                return run.extends(head, block) && votes[vote->view].insert(vote->voter.value).second;
+            };
+            const bool prepares = adds(held.prepare, vote->prep), commits = adds(held.commit, vote->com);
+            if (prepares || commits) {
+                held.arrivals.push_back(run.index_of(event));
             }
         } else if (event.kind == Deed::Kind::accepted && run.extends(event.block, block)) {
             held.prepare[event.view].insert(who);
@@ -253,9 +256,8 @@ std::string Phrases::proposal(Index index) const {
     const Deed& event = run_.events[index];
     const consensus::Block& proposed = *run_.content_of<consensus::Propose>(event, Deed::Kind::sent)->block;
     Parties reached;
-    for (const Transcript::Message& each : run_.messages) {
-        const auto* copy = each.as<consensus::Propose>();
-        if (copy != nullptr && copy->block->id == proposed.id && each.is_delivered) {
+    for (const Index copy : messages_of(index)) {
+        if (const Transcript::Message& each = run_.messages[run_.events[copy].item]; each.is_delivered) {
             reached.insert(each.to);
         }
     }
@@ -377,7 +379,7 @@ std::string Phrases::omission(Index index) const {
     }
 }
 
-std::string Phrases::cause(Index index) const {
+std::optional<Phrases::Index> Phrases::input_of(Index index) const {
     const Deed& effect = run_.events[index];
     const auto input = run_.last(
         [&](const Deed& event) {
@@ -387,7 +389,60 @@ std::string Phrases::cause(Index index) const {
         },
         index);
     // A longer pause means that a timer acted.
-    return input && effect.at - run_.events[*input].at <= sim::ms ? deed(*input) : "";
+    return input && effect.at - run_.events[*input].at <= sim::ms ? input : std::nullopt;
+}
+
+std::string Phrases::cause(Index index) const {
+    const auto input = input_of(index);
+    return input ? deed(*input) : "";
+}
+
+std::vector<Phrases::Index> Phrases::messages_of(Index index) const {
+    const Deed& event = run_.events[index];
+    if (const auto* proposal = run_.content_of<consensus::Propose>(event, Deed::Kind::sent)) {
+        std::map<std::uint16_t, Index> copies;  // By receiver: the first one that arrives, or else the first one.
+        for (const Deed& each : run_.events) {
+            const auto* copy = run_.content_of<consensus::Propose>(each, Deed::Kind::sent);
+            if (copy != nullptr && copy->block->id == proposal->block->id) {
+                Index& kept = copies.try_emplace(run_.messages[each.item].to, run_.index_of(each)).first->second;
+                const bool is_better =
+                    run_.messages[each.item].is_delivered && !run_.messages[run_.events[kept].item].is_delivered;
+                kept = is_better ? run_.index_of(each) : kept;
+            }
+        }
+        return copies | std::views::values | std::ranges::to<std::vector>();
+    }
+    switch (event.kind) {
+        case Deed::Kind::sent: return run_.copies_of(index);
+        case Deed::Kind::received: return {index};
+        case Deed::Kind::committed: return votes_for(index, event.block);
+        case Deed::Kind::completed:
+            return run_.all([&](const Deed& each) {
+                return each.kind == Deed::Kind::received && each.who == event.who && each.at <= event.at &&
+                       each.at > run_.operations[event.item].call_us;
+            });
+        default: return {};
+    }
+}
+
+std::vector<Phrases::Index> Phrases::votes_for(Index index, const BlockRef& ref) const {
+    return votes_held(run_, index, ref).arrivals;
+}
+
+std::vector<Phrases::Index> Phrases::reports_of(Index index) const {
+    std::vector<Index> arrivals;
+    for (const consensus::ViewChange& change :
+         run_.content_of<consensus::NewView>(run_.events[index], Deed::Kind::sent)->view_changes) {
+        const auto is_it = [&](const Deed& event) {
+            const auto* each = run_.content_of<consensus::ViewChange>(event, Deed::Kind::received);
+            return each != nullptr && event.who == run_.events[index].who && each->voter == change.voter &&
+                   each->new_view == change.new_view && each->lock.block == change.lock.block;
+        };
+        if (const auto arrival = run_.last(is_it, index)) {
+            arrivals.push_back(*arrival);
+        }
+    }
+    return arrivals;
 }
 
 std::string Phrases::commit(Index index, const BlockRef& ref) const {

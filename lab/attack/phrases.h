@@ -40,6 +40,15 @@ class Phrases {
     // Describes the responses to a read that a client received in these events.
     [[nodiscard]] std::string responses(const std::vector<Index>& received) const;
 
+    // Returns the events that send or receive the messages which the description of an event is about.
+    [[nodiscard]] std::vector<Index> messages_of(Index index) const;
+    // Returns the arrivals of the votes that commit() and tally() count, without repetitions.
+    [[nodiscard]] std::vector<Index> votes_for(Index index, const consensus::BlockRef& ref) const;
+    // Returns the arrivals of the VIEW-CHANGE messages that reports() describes.
+    [[nodiscard]] std::vector<Index> reports_of(Index index) const;
+    // Returns the event that cause() describes.
+    [[nodiscard]] std::optional<Index> input_of(Index index) const;
+
  private:
     [[nodiscard]] std::string lock(const consensus::Lock& held) const;
     [[nodiscard]] std::string report(const consensus::ViewChange& change) const;

@@ -1,8 +1,8 @@
 #include "lab/attack/transcript.h"
 
 #include <algorithm>
+#include <ranges>
 #include <set>
-#include <span>
 
 #include "kvstore/tree/read_result.h"
 
@@ -158,6 +158,11 @@ std::optional<consensus::BlockRef> Transcript::ancestor_of(consensus::BlockRef b
     return block.height == height ? std::optional(block) : std::nullopt;
 }
 
+std::vector<Transcript::Index> Transcript::all(const Filter& filter) const {
+    return std::views::iota(Index{0}, events.size()) |
+           std::views::filter([&](Index index) { return filter(events[index]); }) | std::ranges::to<std::vector>();
+}
+
 std::optional<Transcript::Index> Transcript::first(const Filter& filter, Index from) const {
     for (Index index = from; index < events.size(); ++index) {
         if (filter(events[index])) {
@@ -182,14 +187,9 @@ std::vector<Transcript::Index> Transcript::copies_of(Index index) const {
         return std::tuple(event.who, std::string_view(summary.kind), summary.view, summary.height, summary.detail);
     };
     const Event& sent = events[index];
-    std::vector<Index> copies;
-    const auto first = std::ranges::lower_bound(events, sent.at, {}, &Event::at);
-    for (const Event& event : std::span(first, std::ranges::upper_bound(events, sent.at, {}, &Event::at))) {
-        if (event.kind == Event::Kind::sent && content(event) == content(sent)) {
-            copies.push_back(static_cast<Index>(&event - events.data()));
-        }
-    }
-    return copies;
+    return all([&](const Event& event) {
+        return event.at == sent.at && event.kind == Event::Kind::sent && content(event) == content(sent);
+    });
 }
 
 Transcript::Index Transcript::sending_of(Index index) const {

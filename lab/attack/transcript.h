@@ -79,6 +79,8 @@ struct Transcript {
     [[nodiscard]] bool extends(const consensus::BlockRef& block, const consensus::BlockRef& ancestor) const {
         return ancestor_of(block, ancestor.height) == ancestor;
     }
+    [[nodiscard]] Index index_of(const Event& event) const { return static_cast<Index>(&event - events.data()); }
+    [[nodiscard]] std::vector<Index> all(const Filter& filter) const;
     [[nodiscard]] std::optional<Index> first(const Filter& filter, Index from = 0) const;
     [[nodiscard]] std::optional<Index> last(const Filter& filter, Index before = SIZE_MAX) const;
     // Returns the `sent` events that belong to the same broadcast as the one at `index`.

@@ -27,6 +27,8 @@ export interface Message extends Place {
   /** Set if a vote includes a commit vote: the block that the voter has seen a quorum of prepare votes for. */
   sure?: Place;
   refused?: boolean;
+  /** In an attack: the number of the story's step that is about this message. */
+  step?: number;
 }
 
 /** An event of the run other than a message. sim/fact.h and lab/verdict/record.h document the fields of each kind. */
@@ -82,6 +84,16 @@ export interface Breach {
 /** The protocol rules that a run can switch off (sim/rules/protocol_change.h). */
 export type Rule = 'quorum' | 'second-round' | 'sync' | 'deduplication' | 'fencing' | 'availability';
 
+/** The story of `loyal lab attack`, as printed (lab/attack/attack_story.h). */
+export interface Story {
+  opening: string;
+  /** A step happens at `t`, and has taken effect at `until`. */
+  steps: { text: string; t: number; until: number }[];
+  end: string;
+  /** The blocks that the story calls A, B and C. */
+  blocks: string[];
+}
+
 export interface Run {
   /** The fault model: "byzantine", "crash", or "none" for a last-write-wins store without consensus. */
   model: string;
@@ -108,6 +120,7 @@ export interface Run {
   breach: Breach | null;
   /** In an exercise: a violation that appeared only after the visible run (model/exercise.ts). */
   latent?: Breach;
+  story?: Story;
   messages: Message[];
   /** The primary's heartbeats, if the lesson draws timeouts. */
   heartbeats: Pick<Message, 't' | 'r' | 'from' | 'to'>[];

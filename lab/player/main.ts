@@ -4,6 +4,7 @@ import { onKey } from './keys';
 import { ALL_VARIANTS, Lab } from './lab';
 import { SideBySide } from './model/side_by_side';
 import { Server } from './server';
+import { drawSteps } from './view/attack';
 import { Bar } from './view/bar';
 import { byId, refresh } from './view/dom';
 import { drawExercise } from './view/exercise';
@@ -47,6 +48,7 @@ function draw(): void {
     lab.results.set(lab.variant, playback.show);
   drawStory(lab, playback);
   drawExercise(lab, playback);
+  drawSteps(lab, playback);
   drawPanels(lab, playback);
   const at = lab.asking ? BEFORE_ALL : playback.at;
   pictures.draw(playback.show, at, lab.eyes);

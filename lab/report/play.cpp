@@ -12,6 +12,7 @@
 #include "lab/plan/edit.h"
 #include "lab/report/model.h"
 #include "lab/report/text.h"
+#include "lab/verdict/measures.h"
 #include "lab/verdict/moments.h"
 
 namespace loyal::lab {
@@ -30,7 +31,7 @@ double played_ms(double seconds) {
 
 // Returns the time at which playback ends. Anything later is the lab's cleanup.
 double played_until_s(const Run& run) {
-    return run.record.unfinished ? run.record.end_s : std::max(run.scenario.times.total(), run.record.load_until_s);
+    return measured_until_s(run.scenario, run.record);
 }
 
 Json played_messages(const Run& run) {
@@ -42,23 +43,7 @@ Json played_messages(const Run& run) {
         if (is_background(message.kind)) {
             continue;  // Only records of release 0.1 contain such messages.
         }
-        const Claim claim = claim_of(message);
-        Json one = {{"t", played_ms(message.sent_s)},
-                    {"r", message.received_s ? Json(played_ms(*message.received_s)) : Json()},
-                    {"from", message.from},
-                    {"to", message.to},
-                    {"kind", readable(message.kind, word_bytes_max)},
-                    {"view", message.view},
-                    {"height", message.height},
-                    {"block", claim.block},
-                    {"says", readable(message.kind == "REFUSAL" ? message.detail : message.excerpt, word_bytes_max)}};
-        if (!claim.commit_block.empty()) {
-            one["sure"] = {{"height", claim.commit_height}, {"block", readable(claim.commit_block, word_bytes_max)}};
-        }
-        if (message.refused) {
-            one["refused"] = true;
-        }
-        list.push_back(std::move(one));
+        list.push_back(played_message(message));
     }
     return list;
 }
@@ -216,6 +201,26 @@ Json played_change(const sim::ProtocolChange& change) {
 }
 
 }  // namespace
+
+Json played_message(const Message& message) {
+    const Claim claim = claim_of(message);
+    Json one = {{"t", played_ms(message.sent_s)},
+                {"r", message.received_s ? Json(played_ms(*message.received_s)) : Json()},
+                {"from", message.from},
+                {"to", message.to},
+                {"kind", readable(message.kind, word_bytes_max)},
+                {"view", message.view},
+                {"height", message.height},
+                {"block", claim.block},
+                {"says", readable(message.kind == "REFUSAL" ? message.detail : message.excerpt, word_bytes_max)}};
+    if (!claim.commit_block.empty()) {
+        one["sure"] = {{"height", claim.commit_height}, {"block", readable(claim.commit_block, word_bytes_max)}};
+    }
+    if (message.refused) {
+        one["refused"] = true;
+    }
+    return one;
+}
 
 Json play_of(const Run& run) {
     const Record& record = run.record;

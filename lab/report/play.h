@@ -8,6 +8,8 @@
 
 namespace loyal::lab {
 
+// Converts a message to the TypeScript type `Message`.
+[[nodiscard]] nlohmann::ordered_json played_message(const Message& message);
 // Converts a run to JSON for the web player that replays it. The JSON matches the TypeScript type `Run`.
 [[nodiscard]] nlohmann::ordered_json play_of(const Run& run);
 // Converts a scenario and its variants to JSON for the web player, without any run results. The JSON matches the

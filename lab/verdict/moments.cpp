@@ -80,7 +80,7 @@ struct Moment {
 };
 
 // Returns the noteworthy moments of the run, most important first.
-std::vector<Moment> moments_of(const Record& record, const Verdict& verdict) {
+std::vector<Moment> moments_of(const Record& record, const Verdict& verdict, const std::vector<double>& notable_s) {
     const std::vector<Message>& messages = record.messages;
     const auto index_at = [&messages](double at_s) {
         const auto before = [at_s](const Message& message) { return message.sent_s < at_s; };
@@ -90,6 +90,9 @@ std::vector<Moment> moments_of(const Record& record, const Verdict& verdict) {
     std::vector<Moment> moments, later;
     if (const Violation* breach = first_breach(verdict); breach != nullptr && breach->at_s) {
         moments.push_back({index_at(*breach->at_s), true});
+    }
+    for (const double at_s : notable_s) {
+        moments.push_back({index_at(at_s), true});
     }
     for (const Contradiction& contradiction : contradictions_of(messages)) {
         moments.push_back({contradiction.first});
@@ -124,13 +127,13 @@ std::vector<Moment> moments_of(const Record& record, const Verdict& verdict) {
     return moments;
 }
 
-std::vector<bool> windows_of(const Record& record, const Verdict& verdict) {
+std::vector<bool> windows_of(const Record& record, const Verdict& verdict, const std::vector<double>& notable_s) {
     const std::size_t count = record.messages.size();
     // About the messages of one or two blocks.
     const std::size_t window = std::min<std::size_t>(window_max, 24 + 3U * record.n * record.n);
     std::vector<bool> kept(count);
     std::size_t capacity_left = moments_max * window;
-    for (const Moment& moment : moments_of(record, verdict)) {
+    for (const Moment& moment : moments_of(record, verdict, notable_s)) {
         const std::size_t first = moment.at - std::min(moment.at, moment.looks_back ? window / 2 : lead_in);
         for (std::size_t i = first;
              i < std::min(count, moment.at + (moment.looks_back ? lead_in : window)) && capacity_left > 0; ++i) {
@@ -210,13 +213,13 @@ std::vector<Contradiction> contradictions_of(const std::vector<Message>& message
     return found;
 }
 
-void keep_notable_moments(Record& record, const Verdict& verdict) {
+void keep_notable_moments(Record& record, const Verdict& verdict, const std::vector<double>& notable_s) {
     name_values(record.messages);
     drop_repeats(record);
     if (record.messages.size() <= unthinned_max(record) && record.operations.size() <= followable_max / 10) {
         return;
     }
-    const std::vector<bool> kept = windows_of(record, verdict);
+    const std::vector<bool> kept = windows_of(record, verdict, notable_s);
     std::vector<Message> messages;
     std::vector<std::pair<double, double>> gaps;
     std::vector<Fact> skips;

@@ -35,7 +35,7 @@ struct Contradiction {
 
 // Thins out the messages in the record of a run, so that a reader can follow them. Repeated messages are removed first.
 // If too many remain, only those near a notable event are kept: a scenario step, a violation, an equivocation, a lost
-// message or a view change. Each omitted stretch is marked in the record with a "skip" entry.
-void keep_notable_moments(Record& record, const Verdict& verdict);
+// message, a view change or a time in `notable_s`. Each omitted stretch is marked in the record with a "skip" entry.
+void keep_notable_moments(Record& record, const Verdict& verdict, const std::vector<double>& notable_s = {});
 
 }  // namespace loyal::lab

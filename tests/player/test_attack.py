@@ -5,7 +5,8 @@ import re
 import subprocess
 
 import pytest
-from conftest import LOYAL, ROOT, loyal
+from conftest import LOYAL, PHONE, ROOT, loyal
+from test_lessons import INSPECTION
 
 GUARANTEES = {"quorum": "agreement", "second-round": "agreement", "V4-fast": "agreement", "R2-vote": "linearizability"}
 FIRST_CLIENT = 1000
@@ -249,6 +250,78 @@ def test_the_player_narrates_the_story_and_then_plays_the_run_with_the_rule(atta
     page.until("lab.variant === 1")
     page.js("lab.move((playback) => playback.go(Infinity))")
     assert page.text("#say").startswith("Safe") and attack.json["with_rule"]["text"] in page.text("#say")
+
+
+# Plays the page in steps of 100 ms. Returns each sentence with its duration, the messages on the stage below it, and
+# the committed log entries just before it ends.
+WATCH = """
+const seen = [];
+for (let at = 0; at < lab.playback.show.length; at += 100) {
+  lab.move((playback) => playback.go(at));
+  const say = document.getElementById('say').textContent;
+  if (seen.at(-1)?.say !== say) seen.push({say, ms: 0, messages: []});
+  const all = (selector) => [...document.querySelectorAll(selector)];
+  seen.at(-1).ms += 100;
+  seen.at(-1).messages.push(...all('#air .message').map((each) => each.textContent));
+  seen.at(-1).listed = all('#steps [aria-current]').map((each) => each.textContent);
+  seen.at(-1).committed = all('#log td .committed').map((each) => each.closest('tr').dataset.replica + each.textContent);
+}
+return seen;"""
+
+
+def printed_steps(attack):
+    return [" ".join(step.split()) for step in re.findall(r"^ ?\d+\. .*(?:\n    .*)*", attack.story, re.M)]
+
+
+def check_drawn_messages(step, drawn):
+    """Compares the messages on the stage, as (label, kind, sender, receiver), with those that the step names."""
+    def numbers(text):
+        return set(re.findall(r"\d+", text))
+
+    kinds, senders, receivers = ({each[field] for each in drawn} for field in (1, 2, 3))
+    if match := re.search(r"(\d+) proposes block (\w) .* it reaches (.*)", step):
+        assert {each[:3] for each in drawn} == {(f"“{match[2]}”", "PROPOSE", match[1])}
+        assert receivers >= numbers(match[3])
+    elif match := re.search(r"(\d+) commits \w .*with \w+ votes from (.*)", step):
+        assert (kinds, receivers) == ({"VOTE"}, {match[1]})
+        assert len(senders | receivers) == int(match[2].split()[1]) if match[2].startswith("all") else \
+            senders | receivers >= numbers(match[2])
+    elif match := re.search(r"(\d+) receives from \w+ (\d+) a vote", step):
+        assert (kinds, senders, receivers) == ({"VOTE"}, {match[2]}, {match[1]})
+    elif "VIEW-CHANGE messages" in step:
+        reporters = numbers(" ".join(re.findall(r"([^;]+?) reports? ", step.split(", ", 1)[1])))
+        assert kinds == {"VIEW-CHANGE"} and len(receivers) == 1 and senders - receivers == reporters - receivers
+    elif match := re.search(r"(\d+) sends .* a NEW-VIEW", step):
+        assert (kinds, senders) == ({"NEW-VIEW"}, {match[1]})
+    else:
+        assert kinds == {"REPLY" if "learns that its write" in step else "READ_REPLY"} and len(senders) >= 2
+
+
+@pytest.mark.parametrize("rule", [*GUARANTEES, "H2"])
+def test_the_page_follows_the_printed_story_step_by_step(attacks, page, rule):
+    attack = attacks(rule)
+    page.open((attack.directory / "player.html").as_uri(), (1366, 768))
+    opening, *shown = page.js(WATCH)
+    assert [each["say"] for each in shown] == printed_steps(attack)
+    assert " ".join(attack.story.split()).startswith(opening["say"]) and opening["messages"] == []
+    for before, each in zip([opening, *shown], shown):
+        step = each["say"]
+        assert each["ms"] >= 250 * len(step.split()) and each["listed"] == [step]
+        if match := re.search(r"Replica (\d+) commits ([ABC]) ", step):
+            entry = f"{match[1]}{match[2]} committed"
+            assert entry in each["committed"] and entry not in before["committed"]
+        if rule in GUARANTEES:
+            pattern = r"(.*?)([A-Z][A-Z_-]{3,}) from (?:Replica )?(\d+|A client)′? to (?:Replica )?(\d+|A client)"
+            check_drawn_messages(step, {re.match(pattern, text).groups() for text in each["messages"]})
+
+
+def test_the_steps_of_an_attack_stay_on_the_page_at_its_end_and_a_click_plays_one(attacks, page):
+    attack = attacks("second-round")
+    page.open((attack.directory / "player.html").as_uri(), PHONE)
+    assert page.js(INSPECTION, 5, True) == []
+    assert " ".join(printed_steps(attack)) in " ".join(page.text("#steps").split())
+    page.press("step-3")
+    assert page.js("return lab.playback.playing") and page.text("#say") == printed_steps(attack)[2]
 
 
 def test_a_traitor_file_fails_against_all_rules_and_succeeds_without_one(tmp_path):

@@ -17,8 +17,8 @@ function matches(run: Run, moment: Moment, what: string, who: string | undefined
 }
 
 /**
- * Parses lines of the form "CUE [WHO] [#MARK]: sentence" or "at MS: sentence". Returns null if a cue never occurs,
- * which means that the script does not describe this run.
+ * Parses lines of the form "CUE [WHO] [#MARK]: sentence". Returns null if a cue never occurs, which means that the
+ * script does not describe this run.
  */
 export function beatsByCues(
   run: Run,
@@ -32,15 +32,8 @@ export function beatsByCues(
     const words = line.slice(0, colon).split(' ');
     const [what = '', who] = words.filter((word) => !word.startsWith('#'));
     const from = (beats[beats.length - 1]?.index ?? first - 1) + 1;
-    const isCued = (moment: Moment): boolean =>
-      what === 'at' ? moment.type !== 'arrive' && moment.t >= Number(who) : matches(run, moment, what, who);
+    const isCued = (moment: Moment): boolean => matches(run, moment, what, who);
     const index = what === 'start' ? first : moments.findIndex((moment, i) => i >= from && isCued(moment));
-    const previous = beats[beats.length - 1];
-    // The last steps of an attack may share one moment, so append a sentence with no moment left to the previous one.
-    if (index < 0 && what === 'at' && previous) {
-      previous.say += line.slice(colon + 1);
-      continue;
-    }
     if (index < 0) return null;
     beats.push({
       index,

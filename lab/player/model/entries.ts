@@ -25,9 +25,12 @@ export class Entries {
   private readonly retries = new Set<string>();
   private readonly wishes: string[];
   private readonly isBusy: boolean;
+  /** The blocks that an attack's story calls A, B and C. */
+  private readonly named: string[];
 
   constructor(run: Run) {
     this.isBusy = run.callers > 0;
+    this.named = run.story?.blocks ?? [];
     this.wishes = [
       ...new Set(run.facts.flatMap((fact) => (fact.what === 'asks' && fact.verb === 'put' ? [fact.value] : []))),
     ];
@@ -97,6 +100,8 @@ export class Entries {
       (shape) => !this.at(height).some((other) => other.shape === shape && other.label !== label),
     );
     const entry = { block, height, view, label, requests, shape: free.includes(wanted) ? wanted : (free[0] ?? 'c') };
+    const named = this.named.indexOf(block);
+    if (named >= 0) Object.assign(entry, { label: SHAPES[named]?.toUpperCase(), shape: SHAPES[named] });
     this.byBlock.set(block, entry);
     this.byHeight.set(height, [...this.at(height), entry]);
   }

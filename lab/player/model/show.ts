@@ -1,5 +1,6 @@
 // A Show is a run prepared for playback: its moments with their playback positions, its narration and its verdict.
 import type { Lesson, Run } from '../data';
+import { paceStory } from './attack';
 import { beatsByCues } from './cues';
 import { endingOf } from './ending';
 import type { Ending } from './ending';
@@ -11,6 +12,7 @@ import { beatsByRule } from './narrator';
 import { pace } from './pace';
 import type { Beat } from './pace';
 import { Timeouts } from './timeouts';
+import { literal } from './words';
 import { World } from './world';
 
 /** Returns how many of the sorted `items` have a time at or before `limit`. */
@@ -68,9 +70,14 @@ export class Show {
     const first = found < 0 ? this.moments.length : found;
     const own = !changed && lesson?.say.length ? beatsByCues(run, this.moments, first, lesson.say) : null;
     this.scripted = own !== null;
-    this.beats = own ?? beatsByRule(new World(run, this.entries), this.moments, first);
-    this.length = pace(this.moments, first, this.beats, !lesson?.ask);
-    this.flights = this.moments.flatMap((moment) => (moment.type === 'send' && moment.at >= 0 ? [moment.flight] : []));
+    if (run.story) [this.beats, this.length] = paceStory(this.moments, run.story);
+    else {
+      this.beats = own ?? beatsByRule(new World(run, this.entries), this.moments, first);
+      this.length = pace(this.moments, first, this.beats, !lesson?.ask);
+    }
+    this.flights = this.moments.flatMap((moment) =>
+      moment.type === 'send' && moment.flight.leaves >= 0 ? [moment.flight] : [],
+    );
     // Give a landing time to messages that are still in flight at the end, or they would freeze on the screen.
     for (const flight of this.flights) if (flight.lands < 0) flight.lands = Math.min(flight.leaves + 1150, this.length);
     for (const moment of this.moments)
@@ -80,6 +87,7 @@ export class Show {
     const head = ['safe', 'stalled'].includes(ending.kind) && lesson?.ask ? `${ending.head}. Why?` : ending.head;
     this.ending =
       own && lesson?.end ? { ...ending, head, say: lesson.end, result: lesson.result || ending.result } : ending;
+    if (run.story) this.ending = { ...ending, say: literal(run.story.end) };
     // A lesson on logical clocks stops while requests are still open, and is not about the run's outcome.
     if (own && logicalClockOf(lesson)) this.ending = { ...this.ending, kind: 'safe', head: 'What this clock can tell' };
   }

@@ -43,8 +43,9 @@ export function duration(ms: number): string {
   return size < 999.5 ? `${String(Math.round(size))} ms` : `${String(Math.round(size / 100) / 10)} s`;
 }
 
-/** Quotes text from a run. A word joiner after each asterisk keeps `**` from being rendered as bold. */
-export const quoted = (text: string): string => `“${text.replaceAll('*', '*\u2060')}”`;
+/** Prepares text from a run for a sentence. A word joiner after each asterisk keeps `**` from being rendered as bold. */
+export const literal = (text: string): string => text.replaceAll('*', '*\u2060');
+export const quoted = (text: string): string => `“${literal(text)}”`;
 
 export const brief = (text: string, most = 8): string => {
   const letters = Array.from(text);
