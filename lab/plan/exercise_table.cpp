@@ -1,12 +1,15 @@
 #include "lab/plan/exercise_table.h"
 
 #include <algorithm>
+#include <array>
+#include <iterator>
 
 namespace loyal::lab {
 
 namespace {
 
 constexpr std::size_t solution_steps_max = 50;
+constexpr std::array safety_properties{Property::agreement, Property::linearizable, Property::durable, Property::once};
 
 // Returns the scenario's own steps followed by those of the solution.
 toml::array solved_steps(const toml::table& root) {
@@ -32,8 +35,19 @@ toml::table narration(const toml::table& root, std::string_view narration_key, s
 
 Exercise read_exercise(TomlFields& fields, const Scenario& scenario, std::optional<Error>& error) {
     TomlFields own(fields.table("exercise"), "[exercise]", error,
-                   {"goal", "hints", "solution", "say", "end", "say_with_rule", "end_with_rule"});
-    Exercise exercise{own.needed_text("goal"), own.texts("hints")};
+                   {"goal", "violates", "traitors_max", "writes_need_lock", "hints", "solution", "say", "end",
+                    "say_with_rule", "end_with_rule"});
+    Exercise exercise;
+    exercise.goal = own.needed_text("goal");
+    exercise.hints = own.texts("hints");
+    if (own.has("violates")) {
+        TomlFields::Names names;
+        std::ranges::transform(safety_properties, std::back_inserter(names),
+                               [](Property each) { return name_of(each); });
+        exercise.violates = names.at(own.choice("violates", names, 0));
+    }
+    exercise.traitors_max = own.number("traitors_max", 0, scenario.cluster.replicas, scenario.cluster.replicas);
+    exercise.writes_need_lock = own.flag("writes_need_lock", false);
     for (const char* key : {"say", "say_with_rule"}) {
         (void)own.texts(key);
     }
@@ -59,8 +73,10 @@ Exercise read_exercise(TomlFields& fields, const Scenario& scenario, std::option
 }
 
 toml::array exercise_variants(const toml::table& root) {
-    const toml::array safety{name_of(Property::agreement), name_of(Property::linearizable), name_of(Property::durable),
-                             name_of(Property::once)};
+    toml::array safety;
+    for (const Property property : safety_properties) {
+        safety.push_back(name_of(property));
+    }
     return toml::array{
         toml::table{{"name", "exercise"}, {"lesson", toml::table{{"summary", toml::array()}}}},
         toml::table{{"name", "solution"},

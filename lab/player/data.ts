@@ -169,6 +169,10 @@ export interface Recording {
 export interface Exercise {
   rule: Rule;
   goal: string;
+  /** The conditions of the goal. lab/plan/exercise.h documents them. */
+  violates: Breach['property'] | '';
+  traitorsMax: number;
+  writesNeedLock: boolean;
   hints: string[];
 }
 

@@ -265,6 +265,9 @@ Json chapter_of(const Scenario& scenario) {
     return {{"name", readable(scenario.name)},
             {"exercise", exercise ? Json{{"rule", played_change(scenario.cluster.change)},
                                          {"goal", exercise->goal},
+                                         {"violates", exercise->violates},
+                                         {"traitorsMax", exercise->traitors_max},
+                                         {"writesNeedLock", exercise->writes_need_lock},
                                          {"hints", exercise->hints}}
                                   : Json()},
             {"title", readable(scenario.title, prose_bytes_max)},

@@ -2,7 +2,7 @@
 import json
 
 import pytest
-from conftest import DESKTOP, PHONE, ROOT, loyal, numbered
+from conftest import DESKTOP, PHONE, ROOT, loyal, numbered, serving
 from test_lessons import INSPECTION, at_sentence, card
 
 EXERCISES = numbered("exercise")
@@ -113,6 +113,36 @@ def test_an_exercise_is_not_solved_by_faults_that_also_break_the_correct_protoco
     page.until("!lab.isChanged")
 
 
+def add_a_traitor(page):
+    act(page, 3, "Turn traitor")
+    crash_the_only_replica_that_committed(page)
+
+
+def write_without_taking_the_lock(page):
+    page.js("lab.move((p) => p.go(p.show.placeOf(1205) + 1))")  # between Ada's read and her write
+    act(page, BEN, "Write with the token")
+
+
+@pytest.mark.parametrize("number, schedule, objection", [
+    (2, add_a_traitor, "You used 1 Byzantine replica, but the goal allows none"),
+    (5, write_without_taking_the_lock, "bypasses the lock")])
+def test_a_violation_that_misses_a_condition_of_the_goal_is_not_a_solution(page, server, number, schedule, objection):
+    begin(page, server, number)
+    schedule(page)
+    assert judgement(page)[::2] == ["Not a solution", "safe"]
+    assert objection in page.text(".judgement")
+
+
+def test_a_violation_of_another_property_than_the_goal_names_is_not_a_solution(page, tmp_path):
+    file = tmp_path / f"{EXERCISES[4]}.toml"
+    file.write_text((ROOT / "lab/scenarios" / file.name).read_text().replace('"once"', '"agreement"'))
+    with serving(file) as server:
+        begin(page, server, 4)
+        lose_the_replies(page)
+        assert judgement(page) == ["Not a solution", "exactly-once violated", "safe"]
+        assert "the goal is to violate agreement" in page.text(".judgement")
+
+
 def watch_the_solution(page, number):
     page.press("solution")
     for variant, kinds in ((1, ["broken"]), (2, ["safe", "stalled"])):
@@ -156,6 +186,7 @@ EXERCISE = 'exercise = {goal = "g", solution = [{at = 1, kill = 0}]}\n'
     (SIMULATED + 'cluster = {without = "sync", store = "last-write-wins"}', "no rules to switch off"),
     (SIMULATED + EXERCISE + 'lesson.tab = "t"', "set without in [cluster]"),
     (SIMULATED + EXERCISE + 'cluster.without = "sync"', "needs a [lesson] table"),
+    (SIMULATED + 'exercise = {goal = "g", violates = "live"}', "linearizable"),
     (SIMULATED + 'exercise.goal = "g"', "list the steps that cause the violation"),
 ])
 def test_the_lab_server_refuses_an_invalid_exercise_file_and_gives_the_reason(server, text, words):

@@ -73,8 +73,7 @@ function conclusion(lab: Lab): Child {
 }
 
 /** Compares the student's run, which violates safety, with its replay with the rule on. */
-function judgement(lab: Lab, playback: Playback, future: Future, replay: Show): Child {
-  const objection = objectionTo(future.show.run, replay.run);
+function judgement(lab: Lab, playback: Playback, future: Future, replay: Show, objection: string | null): Child {
   const play = (show: Show) => (): void => {
     playback.show = show;
     playback.go(show.placeOf(future.clicks[0]?.at ?? 0), true);
@@ -136,9 +135,10 @@ function help(lab: Lab, exercise: Exercise): Child {
 function attempt(lab: Lab, playback: Playback, exercise: Exercise, future: Future): Child {
   const replay = replays.get(future);
   const isJudged = replay instanceof Show && (playback.over || playback.show === replay);
-  const isSolved = isJudged && objectionTo(future.show.run, replay.run) === null;
+  const objection = isJudged ? objectionTo(exercise, future.show.run, replay.run) : null;
+  const isSolved = isJudged && objection === null;
   return [
-    isJudged && judgement(lab, playback, future, replay),
+    isJudged && judgement(lab, playback, future, replay, objection),
     replay instanceof Error && [
       h('p', { role: 'alert' }, `There is no verdict, because the replay with the rule on failed. ${replay.message}`),
       choice('retry', 'Replay again', false, () => void replayWithRuleOn(lab, future)),
