@@ -5,8 +5,8 @@ import type { World } from './world';
 import { capital, counted, duration, listed, nameOf, quoted, replicas } from './words';
 
 export interface Ending {
-  /** `stalled`: safety held, but a client got no reply, or got it late. */
-  kind: 'safe' | 'stalled' | 'broken' | 'open';
+  /** `stalled`: safety held, but a client got no reply, or got it late. `lucky`: it held beyond the fault limit. */
+  kind: 'safe' | 'stalled' | 'lucky' | 'broken' | 'open';
   head: string;
   say: string;
   /** A short form of the verdict, for the lists that compare runs. */
@@ -18,6 +18,28 @@ function beyondTheModel(run: Run): string {
   return run.model === 'crash'
     ? ' This cluster tolerates only crashes, so it trusts every message.'
     : ` ${String(run.n)} replicas can tolerate ${counted(run.bears, 'Byzantine replica')}. Tolerating ${String(run.traitors.length)} takes 3f + 1 = ${String(3 * run.traitors.length + 1)} replicas.`;
+}
+
+/** Returns a warning if the run has more Byzantine replicas than the cluster tolerates, or else ''. */
+function luckOf(run: Run): string {
+  const beyond = beyondTheModel(run);
+  return beyond && ` **The fault limit is exceeded, so this run was lucky.**${beyond}`;
+}
+
+/** Describes the latest state of a run that has not finished. */
+export function presentOf(world: World): string {
+  const { run } = world;
+  const dead = [...world.replicas.values()].filter((replica) => replica.dead).map(({ id }) => id);
+  const waiting = [...world.people].filter(([, person]) => person.waits && !person.frozen);
+  const left = run.n - dead.length;
+  const sentences = [
+    dead.length === 0 ? 'No replica is down.' : `${capital(replicas(dead))} ${dead.length > 1 ? 'are' : 'is'} down.`,
+    left < run.need &&
+      `That leaves ${String(left)} of ${String(run.n)} and a quorum is ${String(run.need)}, so **no write can commit.**`,
+    waiting.length > 0 &&
+      `${listed(waiting.map(([id]) => nameOf(run, id)))} ${waiting.length > 1 ? 'are' : 'is'} waiting for a reply.`,
+  ];
+  return sentences.filter(Boolean).join(' ');
 }
 
 function whyBroken(world: World, breach: Breach): string {
@@ -63,18 +85,27 @@ export function endingOf(world: World, timed: boolean): Ending {
       result: 'not visible yet',
     };
   const reasons = run.reasons.map((reason) => ` ${capital(reason.replaceAll('*', '*\u2060'))}.`).join('');
+  // An unfinished run has reasons only if it was interrupted. Otherwise it was still going when it was captured.
+  if (run.unfinished && reasons === '')
+    return {
+      kind: 'open',
+      head: 'No violation so far',
+      say: `This recording ends after ${duration(run.end)}, while the run was still going, so **the final checks were not made.** ${presentOf(world)}${luckOf(run)}`,
+      result: 'no violation so far',
+    };
   if (run.outcome === 'inconclusive')
     return { kind: 'open', head: 'This run is inconclusive', say: reasons.trim(), result: 'inconclusive' };
   const left = [...world.people].filter(
     ([, person]) => person.waits || ['unknown', 'failed'].includes(person.told?.outcome ?? ''),
   );
-  const safe = 'No two honest replicas committed different entries, and no client accepted a false reply.';
+  const luck = luckOf(run);
+  const safe = `No two honest replicas committed different entries, and no client accepted a false reply.${luck}`;
   if (left.length > 0) {
     const who = listed(left.map(([id]) => nameOf(run, id)));
     return {
       kind: 'stalled',
       head: 'Safe, but not live',
-      say: `${who} got no reply. **A fault may cost liveness, but never safety.** ${safe}`,
+      say: `${who} got no reply. ${luck ? '' : '**A fault may cost liveness, but never safety.** '}${safe}`,
       result: 'no reply',
     };
   }
@@ -83,11 +114,7 @@ export function endingOf(world: World, timed: boolean): Ending {
     const wait = duration(costs.wait?.ms ?? 0);
     return { kind: 'stalled', head: 'Safe, but slow', say: `A client waited **${wait}.** ${safe}`, result: wait };
   }
-  const result = world.value !== '' && run.callers === 0 ? world.value : 'safe';
-  return {
-    kind: 'safe',
-    head: 'Safe',
-    say: safe + (run.outcome === 'violated' ? ` **But the scenario expected a different result.**${reasons}` : ''),
-    result,
-  };
+  const say = safe + (run.outcome === 'violated' ? ` **But the scenario expected a different result.**${reasons}` : '');
+  if (luck) return { kind: 'lucky', head: 'Safe only by luck', say, result: 'safe by luck' };
+  return { kind: 'safe', head: 'Safe', say, result: world.value !== '' && run.callers === 0 ? world.value : 'safe' };
 }

@@ -121,7 +121,9 @@ export function troubleSentence(world: World, facts: readonly Fact[]): Sentence 
       ];
     case 'skip':
       return [
-        `The run continues as before${fact.messages === undefined ? '' : ` (${counted(fact.messages, 'message')} not shown)`}.`,
+        fact.messages === undefined
+          ? 'The recording of messages stops here.'
+          : `The player skips ${counted(fact.messages, 'message')}.`,
       ];
     default:
       return null;

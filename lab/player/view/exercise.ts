@@ -8,7 +8,7 @@ import { capital } from '../model/words';
 import type { Playback } from '../playback';
 import { byId, classes, h, refresh, rich } from './dom';
 import type { Child } from './dom';
-import { icon } from './icons';
+import { verdictIcon } from './icons';
 import { choice, summaryOf } from './story';
 
 /** The variants of every exercise (lab/plan/exercise_table.h). */
@@ -58,7 +58,7 @@ function verdictRow(name: 'off' | 'on', show: Show, isCurrent: boolean, click: (
     'button',
     { name: `rule-${name}`, class: 'future', 'aria-current': isCurrent && 'true', title: 'Play this run', click },
     h('span', {}, `Rule ${name}`),
-    h('b', { class: kind }, icon(kind === 'safe' ? 'good' : kind, 14), text),
+    h('b', { class: kind }, verdictIcon(kind, 14), text),
   );
 }
 

@@ -36,6 +36,10 @@ const PATHS: Record<string, string[]> = {
   ask: ['M3 4h14v9H9l-4 4v-4H3z'],
 };
 
+/** The verdicts (model/ending.ts) that have no icon of their own. */
+const VERDICTS: Record<string, string> = { safe: 'good', lucky: 'alert' };
+export const verdictIcon = (kind: string, size: number): SVGSVGElement => icon(VERDICTS[kind] ?? kind, size);
+
 export function icon(name: string, size = 18): SVGSVGElement {
   const paths = (PATHS[name] ?? PATHS.ask ?? []).map((d) =>
     d.startsWith('F') ? svg('path', { d: d.slice(1), fill: 'currentColor' }) : svg('path', { d }),

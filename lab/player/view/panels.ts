@@ -8,7 +8,7 @@ import type { Playback } from '../playback';
 import { slots, tag } from './cards';
 import { byId, classes, h, refresh } from './dom';
 import type { Child } from './dom';
-import { icon } from './icons';
+import { verdictIcon } from './icons';
 
 const section = (name: string, ...content: Child[]): HTMLElement => h('section', {}, h('h3', {}, name), content);
 
@@ -58,7 +58,7 @@ function futureRow(name: string, show: Show | undefined, current: boolean, click
     'button',
     { name: `future ${name}`, class: 'future', 'aria-current': current && 'true', click },
     h('span', {}, name),
-    ending && h('b', { class: ending.kind }, icon(ending.kind === 'safe' ? 'good' : ending.kind, 14), ending.result),
+    ending && h('b', { class: ending.kind }, verdictIcon(ending.kind, 14), ending.result),
   );
 }
 

@@ -3,13 +3,14 @@ import type { Lesson } from '../data';
 import { ALL_VARIANTS } from '../lab';
 import type { Lab } from '../lab';
 import { titleOf } from '../model/chapters';
+import { presentOf } from '../model/ending';
 import { knowledgeOf } from '../model/knowledge';
 import { nameOf } from '../model/words';
 import type { Playback } from '../playback';
 import { actionsFor } from './actions';
 import { byId, classes, h, refresh, rich } from './dom';
 import type { Child } from './dom';
-import { icon } from './icons';
+import { icon, verdictIcon } from './icons';
 
 export const choice = (name: string, text: string, first: boolean, click: () => void): HTMLElement =>
   h('button', { name, class: classes('choice', first && 'first'), click }, text);
@@ -185,7 +186,7 @@ function saying(lab: Lab, playback: Playback): [string, string] {
   if (lab.asking) return [lab.lesson?.scene ?? '', 'scene'];
   if (lab.eyes !== null) return [knowledgeOf(show.worldAt(at), lab.eyes), 'eyes'];
   if (playback.over && lab.real && !show.run.breach)
-    return ['The cluster is running and idle. **Click a replica or a person to make something happen.**', ''];
+    return [`${presentOf(show.worldAt(at))} Click a replica or a person to make something happen.`, ''];
   if (playback.over && lab.hidesAnswer) return [lab.lesson?.ask ?? '', 'end'];
   return playback.over ? [show.ending.say, 'end'] : [show.beatAt(at)?.say ?? 'Nothing has happened yet.', ''];
 }
@@ -199,13 +200,7 @@ export function drawStory(lab: Lab, playback: Playback): void {
   byId('story').classList.toggle('doing', doing);
   byId('say').className = style;
   refresh(byId('say'), [text, style], () => [
-    style === 'end' &&
-      h(
-        'h2',
-        { class: show.ending.kind },
-        icon(show.ending.kind === 'safe' ? 'good' : show.ending.kind, 22),
-        show.ending.head,
-      ),
+    style === 'end' && h('h2', { class: show.ending.kind }, verdictIcon(show.ending.kind, 22), show.ending.head),
     h('p', {}, rich(text)),
   ]);
   // Rebuild the controls only when a state that affects them changes, because the user may be using them.
