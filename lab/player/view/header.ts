@@ -11,7 +11,7 @@ import { icon } from './icons';
 const pristine = document.documentElement.cloneNode(true) as HTMLElement;
 
 async function share(lab: Lab, chapter: Chapter): Promise<void> {
-  const before = lab.earlier[lab.earlier.length - 1];
+  const { before } = lab;
   let shared: Chapter = { name: chapter.name, title: chapter.title, variants: chapter.variants };
   if (lab.future && (lab.isChanged || !lab.future.show.run.simulated)) {
     // The lesson's script does not describe these runs, so drop it and keep only the lesson's layout.
