@@ -35,6 +35,8 @@ const MOVES: Record<string, (playback: Playback) => void> = {
  */
 function belongsToControl(key: string, target: Element | null): boolean {
   if (key === ' ') return target?.matches('select, input:not([type=range]), .option button, [name=skip]') === true;
+  // A count of hands has no letters, so the teacher's keys still work in it.
+  if (/^[a-z]$/.test(key) && target?.matches('input[type=number]')) return false;
   return key !== 'escape' && target?.matches('select, input:not(#track)') === true;
 }
 

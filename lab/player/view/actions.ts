@@ -265,14 +265,26 @@ class Actions {
       size: 6,
       value: unusedValue(run),
     });
-    const write = (text: string, verb: string): HTMLElement =>
-      this.button(text, id, () => [{ key: 'ask', value: `${name} ${verb} ${key} ${value.value}` }]);
+    const write = (text: string, verb: string): HTMLElement => {
+      const click = (): void => {
+        if (value.value.trim() === '') {
+          this.lab.update({ notice: 'Type the value that you want to write.' });
+          value.focus();
+        } else
+          void this.lab.act(this.label(text, id), [{ key: 'ask', value: `${name} ${verb} ${key} ${value.value}` }]);
+      };
+      return h('button', { class: 'act', name: text, click }, text);
+    };
+    const plainWrite = write('Write', 'put');
+    value.addEventListener('keydown', (event) => {
+      if (event.key === 'Enter' && !event.isComposing) plainWrite.click();
+    });
     const simple = run.model === 'none';
     return [
       group(
         `As ${nameOf(run, id)}`,
         value,
-        write('Write', 'put'),
+        plainWrite,
         this.step('Read', id, 'ask', `${name} get ${key}`),
         !simple && this.step(`Freeze for ${freeze} s`, id, 'pause', `${name} ${freeze}s`),
         locks && [

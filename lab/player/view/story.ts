@@ -168,16 +168,17 @@ function tabs(lab: Lab): Child {
 }
 
 /** The notes usually give the answer away, so the projector shows them only on request. */
-function notes(lab: Lab): Child {
+function notesButton(lab: Lab): Child {
   const text = lab.lesson?.notes ?? '';
   if (!lab.teacher || text === '') return null;
   const click = (): void => {
     lab.update({ showsNotes: !lab.showsNotes });
   };
-  return [
-    lab.showsNotes && h('p', { class: 'notes' }, rich(text)),
-    h('button', { name: 'notes', class: 'quiet', click }, `${lab.showsNotes ? 'Hide' : 'Show'} teaching notes (N)`),
-  ];
+  return h(
+    'button',
+    { name: 'notes', class: 'quiet', click },
+    `${lab.showsNotes ? 'Hide' : 'Show'} teaching notes (N)`,
+  );
 }
 
 /** Returns the text to show beside the stage, and its CSS class. */
@@ -250,7 +251,9 @@ export function drawStory(lab: Lab, playback: Playback): void {
       ];
     },
   );
-  refresh(byId('notes'), [lab.teacher, lab.showsNotes, lesson?.notes], () => notes(lab));
+  refresh(byId('notes'), [lab.teacher, lab.showsNotes, lesson?.notes], () => notesButton(lab));
+  const notes = lab.teacher && lab.showsNotes ? (lesson?.notes ?? '') : '';
+  refresh(byId('teaching'), notes, () => notes !== '' && h('p', { class: 'notes' }, rich(notes)));
   refresh(byId('notice'), lab.notice, () => lab.notice);
   const verb = matchMedia('(hover: none)').matches ? 'Tap' : 'Click';
   refresh(byId('eyes'), [lab.eyes, lab.asking, lab.chapter], () =>
