@@ -18,8 +18,10 @@ using Json = nlohmann::ordered_json;
 
 namespace {
 
-constexpr std::size_t live_text_bytes_max = 64 * 1024, live_replicas_max = 7, live_changes_max = 200;
+constexpr std::size_t live_text_bytes_max = 64 * 1024, live_replicas_max = 7, live_changes_max = 200, viewers_max = 100;
 constexpr double simulated_s_max = 30, real_lasts_s = 300;
+constexpr double unwatched_max_s = 90;  // A browser lets a hidden page poll only once a minute.
+constexpr double reload_max_s = 10;
 // Without a background workload, simulated time is cheap. This limit covers an action at the very end of a real run.
 constexpr double simulated_idle_s_max = real_lasts_s + 10;
 constexpr std::clock_t work_max = 5 * CLOCKS_PER_SEC;  // CPU time, so that a busy machine does not cut runs short
@@ -169,8 +171,7 @@ Result<Json> Live::answer(const std::string& path, const Json& request) {
         return simulated(what, options_.limits_time);
     }
     if (options_.real && path == "/real") {
-        return run_request_of(request).and_then(
-            [this](RunRequest run_request) { return start_real(std::move(run_request)); });
+        return join_real(request);
     }
     if (real_ && path == "/real/now") {
         return look_at_real();
@@ -179,7 +180,7 @@ Result<Json> Live::answer(const std::string& path, const Json& request) {
         return added_step_of(request).and_then([this](AddedStep step) { return step_real(std::move(step)); });
     }
     if (options_.real && path == "/real/stop") {
-        real_.reset();
+        leave_real(request);
         return Json::object();
     }
     return fail(Errc::not_found,
@@ -235,18 +236,51 @@ Result<Live::RunRequest> Live::run_request_of(const Json& request) const {
     return run_request;
 }
 
-Result<Json> Live::start_real(RunRequest run_request) {
+// Adds a page to the viewers of the running cluster if it asks to join, and otherwise starts a new cluster.
+Result<Json> Live::join_real(const Json& request) {
+    const auto viewer = request.value("viewer", std::uint64_t{0});
+    const bool is_running = real_ && real_->takes_steps();
+    if (!is_running) {
+        viewers_.clear();
+    }
+    if (viewers_.size() >= viewers_max && !viewers_.contains(viewer)) {
+        return refuse_wish(fmt::format("{} pages already show the real cluster; close one of them", viewers_max));
+    }
+    if (!is_running || !request.value("join", false)) {
+        RunRequest run_request = TRY(run_request_of(request));
+        TRY(start_real(std::move(run_request)));
+    }
+    viewers_.insert(viewer);
+    real_->keep_for(unwatched_max_s);
+    return Json::object();
+}
+
+// The cluster stops with its last viewer. A page that unloads may be reloading, so the cluster waits for its return.
+void Live::leave_real(const Json& request) {
+    viewers_.erase(request.value("viewer", std::uint64_t{0}));
+    if (real_ && viewers_.empty() && request.value("unloads", false)) {
+        real_->keep_for(reload_max_s);
+    } else if (viewers_.empty()) {
+        real_.reset();
+    }
+}
+
+Result<void> Live::start_real(RunRequest run_request) {
     run_request.edit.total_s = real_lasts_s;
     run_request.edit.open_ended = true;
     Prepared what = TRY(prepared(run_request.name, run_request.text, run_request.edit, Runner::processes));
     real_.reset();
     real_ = std::make_unique<RealCluster>(std::move(what.scenario), *run_request.edit.seed);
     real_run_ = std::move(run_request);
-    return Json::object();
+    ++real_number_;
+    return {};
 }
 
 // Validates the step together with all earlier ones (for example, only a running replica can be killed), then runs it.
 Result<Json> Live::step_real(AddedStep step) {
+    if (!real_->takes_steps()) {
+        return refuse_wish("the real run is ending and accepts no more actions; start a new run");
+    }
     Edit edit = real_run_.edit;
     step.at_s = real_->now_s();
     edit.steps.push_back(step);
@@ -258,6 +292,9 @@ Result<Json> Live::step_real(AddedStep step) {
 }
 
 Result<Json> Live::look_at_real() {
+    if (!viewers_.empty()) {
+        real_->keep_for(unwatched_max_s);
+    }
     const RealCluster::Sight sight = TRY(real_->look());
     Json play = sight.run ? play_of(*sight.run) : Json();
     if (sight.run) {
@@ -265,7 +302,14 @@ Result<Json> Live::look_at_real() {
         so_far.total_s.reset();
         play["text"] = TRY(edited(real_run_.text, so_far));
     }
-    return Json{{"run", play}, {"over", sight.over}};
+    Json settings = Json::object(), clicks = Json::array();
+    for (const Setting& setting : real_run_.edit.settings) {
+        settings[setting.path] = setting.value;
+    }
+    for (const AddedStep& step : real_run_.edit.steps) {
+        clicks.push_back({{"key", step.key}, {"value", step.value}, {"at", step.at_s * 1'000}});
+    }
+    return Json{{"run", play}, {"over", sight.over}, {"cluster", real_number_}, {"set", settings}, {"clicks", clicks}};
 }
 
 }  // namespace loyal::lab

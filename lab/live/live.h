@@ -1,10 +1,11 @@
 // Live: handles the requests of the web page that `loyal lab live` serves (docs/experiments/lessons.md). A simulated
 // run depends only on its scenario and seed, so no state is kept between simulated runs. At most one cluster of real
-// processes runs at a time.
+// processes runs at a time, and all open pages show it.
 #pragma once
 
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include <nlohmann/json_fwd.hpp>
@@ -46,7 +47,9 @@ class Live {
 
     [[nodiscard]] Result<Json> catalogue() const;
     [[nodiscard]] Result<RunRequest> run_request_of(const Json& request) const;
-    [[nodiscard]] Result<Json> start_real(RunRequest run_request);
+    [[nodiscard]] Result<Json> join_real(const Json& request);
+    [[nodiscard]] Result<void> start_real(RunRequest run_request);
+    void leave_real(const Json& request);
     [[nodiscard]] Result<Json> step_real(AddedStep step);
     [[nodiscard]] Result<Json> look_at_real();
 
@@ -54,6 +57,8 @@ class Live {
     bool opens_start_page_ = false;
     std::unique_ptr<RealCluster> real_;
     RunRequest real_run_;
+    std::uint64_t real_number_ = 0;    // Counts the clusters that were started, so that a page notices a new one.
+    std::set<std::uint64_t> viewers_;  // The IDs of the pages that show the real cluster.
 };
 
 }  // namespace loyal::lab

@@ -6,7 +6,9 @@
 namespace loyal::lab {
 
 RealCluster::RealCluster(Scenario scenario, std::uint64_t seed)
-    : scenario_(scenario), thread_([this, scenario = std::move(scenario), seed] { work(scenario, seed); }) {}
+    : total_s_(scenario.times.total()),
+      scenario_(scenario),
+      thread_([this, scenario = std::move(scenario), seed] { work(scenario, seed); }) {}
 
 RealCluster::~RealCluster() {
     stop_ = true;
@@ -14,13 +16,12 @@ RealCluster::~RealCluster() {
 }
 
 void RealCluster::work(const Scenario& scenario, std::uint64_t seed) {
-    constexpr double unwatched_max_s = 90;  // A browser lets a hidden page poll only once a minute.
     RunOptions options;
     options.seed = seed;
     options.stop = &stop_;
     options.progress = [this](const Progress& progress) {
         now_s_ = progress.at_s;
-        stop_ = stop_ || now_s_ > looked_s_ + unwatched_max_s;
+        stop_ = stop_ || now_s_ > kept_until_s_;
     };
     options.further_steps = [this] {
         const std::lock_guard lock(mutex_);
@@ -47,7 +48,6 @@ void RealCluster::perform(Step step) {
 }
 
 Result<RealCluster::Sight> RealCluster::look() {
-    looked_s_ = now_s_.load();
     std::unique_lock lock(mutex_);
     if (error_) {
         return tl::unexpected(*error_);

@@ -1,6 +1,6 @@
 // RealCluster: runs a scenario on real replica processes in a background thread, for the web page of `loyal lab live`.
-// The run stops when the scenario is over, when this object is destroyed, or when the page has not polled it for 90
-// seconds.
+// The run stops when the scenario is over, when this object is destroyed, or when the time given to keep_for() has
+// passed.
 #pragma once
 
 #include <atomic>
@@ -20,6 +20,10 @@ class RealCluster {
     RealCluster& operator=(const RealCluster&) = delete;
 
     void perform(Step step);
+    // Lets the run continue for `seconds` from now, unless a later call sets another time.
+    void keep_for(double seconds) { kept_until_s_ = now_s_ + seconds; }
+    // Returns true until the run begins to stop.
+    [[nodiscard]] bool takes_steps() const { return !stop_ && !over_ && now_s_ < total_s_; }
     struct Sight {
         std::optional<Run> run;  // The results of the run so far. Absent while the cluster is starting.
         bool over = false;
@@ -31,15 +35,15 @@ class RealCluster {
  private:
     void work(const Scenario& scenario, std::uint64_t seed);
 
-    std::atomic<bool> stop_{false};
-    // The current time, and the time at which the web page last polled the run. Both are seconds since the run started.
-    std::atomic<double> now_s_{0}, looked_s_{0};
+    std::atomic<bool> stop_{false}, over_{false};
+    // These times are seconds since the run started.
+    const double total_s_;
+    std::atomic<double> now_s_{0}, kept_until_s_{total_s_};
     std::mutex mutex_;
     std::vector<Step> steps_;
     Scenario scenario_;
     std::optional<Record> record_;
     std::optional<Error> error_;
-    bool over_ = false;
     std::thread thread_;
 };
 

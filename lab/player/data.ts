@@ -220,3 +220,14 @@ export interface Step {
 }
 export type Click = Step & { at: number };
 export type Settings = Record<string, string>;
+
+/** The run on real processes so far. Every open page gets the same one, and any of them can change it. */
+export interface RealRun {
+  /** Null while the processes start. */
+  run: Run | null;
+  over: boolean;
+  /** Increases when a new cluster replaces the previous one. */
+  cluster: number;
+  set: Settings;
+  clicks: Click[];
+}

@@ -3,6 +3,7 @@ import type { Behaviour, Chapter, Click, Exercise, Lesson, PageData, Party, Run,
 import { withLatentBreach } from './model/exercise';
 import { Show } from './model/show';
 import { SideBySide } from './model/side_by_side';
+import { counted } from './model/words';
 import { Playback } from './playback';
 import type { Server } from './server';
 import type { Choice } from './view/stage';
@@ -18,6 +19,31 @@ export interface Future {
   without?: Future | undefined;
 }
 
+/** A future without its run, which the simulator can compute again. */
+interface Recipe extends Pick<Future, 'set' | 'clicks' | 'label'> {
+  without?: Recipe | undefined;
+}
+
+/** The user's changes to a run, as plain data that outlasts the page. */
+export interface Changes {
+  /** The futures that Undo returns to, followed by the current one. */
+  futures: Recipe[];
+  /** The playback position, or null while it plays. */
+  at: number | null;
+}
+
+const recipeOf = ({ set, clicks, label, without }: Future): Recipe => ({
+  set,
+  clicks,
+  label,
+  without: without && recipeOf({ ...without, without: undefined }),
+});
+/** Returns the time of the step that the user injected last. */
+export const lastChangeOf = (future: Future | undefined): number => future?.clicks[future.clicks.length - 1]?.at ?? 0;
+const differs = ({ set, clicks }: Recipe): boolean => clicks.length + Object.keys(set).length > 0;
+
+/** The number of changes that can be undone after a reload, which has to simulate each of them. */
+const UNDOS_KEPT = 5;
 const LOOK_EVERY_MS = 300;
 /** A client that has just received a reply cannot start its next request at the same moment. */
 const REST_MS = 50;
@@ -84,7 +110,16 @@ export class Lab {
     return this.chosen && !this.doing && !beforeAll && this.chosen.to === undefined ? this.chosen.who : null;
   }
   get isChanged(): boolean {
-    return this.future !== undefined && this.future.clicks.length + Object.keys(this.future.set).length > 0;
+    return this.future !== undefined && differs(this.future);
+  }
+  /** Null if the run is unchanged, or on real processes, whose run the server keeps. */
+  get changes(): Changes | null {
+    const { future, playback } = this;
+    if (!future?.show.run.simulated || !playback || !this.isChanged) return null;
+    return {
+      futures: [...this.earlier.slice(-UNDOS_KEPT), future].map(recipeOf),
+      at: playback.playing || playback.show !== future.show ? null : playback.at,
+    };
   }
   /** The future to compare with, which lacks only the last change. */
   get before(): Future | undefined {
@@ -106,7 +141,7 @@ export class Lab {
   async start(chapter: number): Promise<void> {
     const { page, recordings, overview } = this.data.chapters[chapter] ?? {};
     if (page !== undefined && !recordings) location.assign(this.linkTo(page));
-    else if (chapter === this.realChapter) await this.startReal();
+    else if (chapter === this.realChapter) await this.startReal({}, !this.real || this.atStart);
     else await this.open(chapter, overview ? ALL_VARIANTS : 0, true);
   }
 
@@ -150,6 +185,25 @@ export class Lab {
           future: { show, set, clicks: [], label: '' },
         });
         this.watch(show, 0, !asking);
+      },
+    );
+  }
+
+  /** Opens a variant with the changes that the user had made to it. */
+  async restore(chapter: number, variant: number, { futures, at }: Changes): Promise<void> {
+    const futureOf = async (recipe: Recipe): Promise<Future> => {
+      const run = await this.runOf(chapter, variant, recipe.set, recipe.clicks);
+      const show = new Show(run, this.lessonOf(chapter, variant), differs(recipe));
+      return { ...recipe, show, without: recipe.without && (await futureOf(recipe.without)) };
+    };
+    await this.attempt(
+      () => Promise.all(futures.map(futureOf)),
+      (earlier) => {
+        const future = earlier.pop();
+        if (!future) return;
+        Object.assign(this, { chapter, variant, earlier, future });
+        this.doing = this.server !== null && this.exercise !== null;
+        this.watch(future.show, at ?? future.show.placeOf(lastChangeOf(future)), at === null);
       },
     );
   }
@@ -217,7 +271,7 @@ export class Lab {
   undo(): void {
     const before = this.earlier.pop();
     if (!before) return;
-    const at = this.future?.clicks[this.future.clicks.length - 1]?.at ?? 0;
+    const at = lastChangeOf(this.future);
     this.watch(before.show, before.show.placeOf(at) - 1, false);
     this.update({ future: before, notice: '' });
   }
@@ -233,7 +287,7 @@ export class Lab {
   /** Changes a cluster or timer setting, and starts a new run from the beginning. */
   async setAnew(path: string, value: string): Promise<void> {
     const set = { ...this.future?.set, [path]: value };
-    await (this.real ? this.startReal(set) : this.open(this.chapter, this.variant, false, set));
+    await (this.real ? this.startReal(set, false) : this.open(this.chapter, this.variant, false, set));
     this.update({ notice: this.notice || 'The setting changed, so a new run has started from the beginning.' });
   }
 
@@ -266,13 +320,14 @@ export class Lab {
 
   // ---- Real processes
 
-  async startReal(set: Settings = {}): Promise<void> {
+  /** Shows the real cluster. With `join`, that is the one that is already running, if there is one. */
+  async startReal(set: Settings, join: boolean): Promise<void> {
     const { server } = this;
     const chapter = this.data.chapters[this.realChapter ?? -1];
     if (!server || !chapter) return;
     this.update({ notice: 'The replica processes are starting.' });
     await this.attempt(
-      () => server.startReal(chapter, 0, set),
+      () => server.startReal(chapter, set, join),
       () => {
         Object.assign(this, {
           real: true,
@@ -285,7 +340,7 @@ export class Lab {
           future: undefined,
           notice: 'The replica processes are starting.',
         });
-        void this.follow(server, set, this.ticket);
+        void this.follow(server, this.ticket);
       },
     );
   }
@@ -314,28 +369,35 @@ export class Lab {
     }
   }
 
-  private async follow(server: Server, set: Settings, ticket: number): Promise<void> {
+  private async follow(server: Server, ticket: number): Promise<void> {
+    let shownCluster: number | undefined;
     for (let over = false, seen = ''; !over; await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS))) {
       const sight = await server.lookAtReal().catch((error: unknown) => error as Error);
       if (ticket !== this.ticket) return;
-      over = sight instanceof Error || sight.over;
-      const run = sight instanceof Error ? null : sight.run;
-      const news = JSON.stringify([run?.messages.length, run?.facts.length, run?.breach, over]);
+      if (sight instanceof Error) {
+        this.update({ real: false, notice: sight.message });
+        return;
+      }
+      const { run, cluster, set, clicks } = sight;
+      over = sight.over;
+      const news = JSON.stringify([cluster, clicks.length, run?.messages.length, run?.facts.length, run?.breach, over]);
       if (run && news !== seen) {
         seen = news;
         const show = new Show(run, this.lesson, true);
-        const before = this.future ? this.playback : undefined;
+        const before = cluster === shownCluster ? this.playback : undefined;
+        const greeting = shownCluster === undefined ? '' : 'Another page has started a new run.';
+        shownCluster = cluster;
         this.watch(show, before?.at ?? 0, before?.playing ?? true);
         this.update({
-          future: { show, set, clicks: this.future?.clicks ?? [], label: '' },
-          notice: before ? this.notice : '',
+          future: { show, set, clicks, label: '' },
+          notice: before ? this.notice : greeting,
         });
       }
-      if (over)
-        this.update({
-          real: false,
-          notice: sight instanceof Error ? sight.message : 'The replica processes have exited.',
-        });
+      if (over) {
+        const minutes = run && !run.unfinished ? Math.round(run.end / 60_000) : 0;
+        const limit = minutes > 0 ? `The run has reached its time limit of ${counted(minutes, 'minute')}. ` : '';
+        this.update({ real: false, notice: `${limit}The replica processes have exited.` });
+      }
     }
   }
 
@@ -346,8 +408,8 @@ export class Lab {
   }
 
   /**
-   * Runs `ask` and passes its result to `take`. An error is shown as a notice and changes nothing else. On success, any
-   * real processes are stopped, unless `take` has started new ones.
+   * Runs `ask` and passes its result to `take`. An error is shown as a notice and changes nothing else. On success, the
+   * page leaves the real cluster, unless `take` has started a new one.
    */
   private async attempt<T>(ask: () => Promise<T>, take: (answer: T) => void): Promise<void> {
     const wasReal = this.real;
@@ -358,7 +420,7 @@ export class Lab {
       this.ticket += 1;
       Object.assign(this, { real: false, notice: '' });
       take(answer);
-      if (wasReal && !this.real) void this.server?.stopReal();
+      if (wasReal && !this.real) void this.server?.leaveReal();
       this.update();
     } catch (error) {
       this.update({ notice: (error as Error).message });

@@ -2,6 +2,7 @@
 import type { PageData } from './data';
 import { onKey } from './keys';
 import { ALL_VARIANTS, Lab } from './lab';
+import type { Changes } from './lab';
 import { SideBySide } from './model/side_by_side';
 import { Server } from './server';
 import { drawSteps } from './view/attack';
@@ -31,12 +32,27 @@ const BEFORE_ALL = -0.5;
 let last: number | null = null;
 /** The chapter that the URL currently names, or '' for the start page. */
 let addressed: string | undefined;
+/** The value of `lab.version` when the history entry was last updated. */
+let noted = 0;
+/** True once the user has moved to another history entry, which this page must not overwrite. */
+let leaving = false;
+let shownPart = '';
+
+/** Scrolls to the top when another lesson, variant or question appears. Which element scrolls depends on the width. */
+function scrollToNewPart(): void {
+  const part = JSON.stringify([lab.atStart, lab.chapter, lab.variant, lab.asking]);
+  if (part === shownPart) return;
+  shownPart = part;
+  for (const element of document.querySelectorAll('html, main, #story')) element.scrollTo(0, 0);
+}
 
 function draw(): void {
   const { playback } = lab;
   document.body.classList.toggle('teacher', lab.teacher);
   document.body.classList.toggle('at-start', lab.atStart);
   document.body.classList.toggle('side-by-side', playback?.show instanceof SideBySide);
+  if (noted !== lab.version) noteAddress();
+  scrollToNewPart();
   drawHeader(lab);
   drawStart(lab);
   if (lab.atStart) return;
@@ -70,17 +86,23 @@ function frame(now: number): void {
   else last = null;
 }
 
-/** Updates the URL to link to what is on the screen. With a server, each chapter gets a browser history entry. */
+/**
+ * Updates the URL to link to what is on the screen. With a server, each chapter gets a browser history entry. The
+ * entry's state holds the user's changes, so that a reload or the back button restores them.
+ */
 function noteAddress(): void {
   const { playback, current, atStart } = lab;
-  if (data.mode === 'report' || !current || (!atStart && !playback)) return;
+  noted = lab.version;
+  if (leaving || data.mode === 'report' || !current || (!atStart && !playback)) return;
   const name = atStart ? '' : encodeURIComponent(current.name);
   const variant = lab.variant === ALL_VARIANTS ? 'all' : lab.variant;
   const isStill = playback && !lab.asking && !playback.playing && !lab.isChanged;
   const place = atStart ? [] : [name, variant, ...(isStill ? [(playback.at / playback.show.length).toFixed(4)] : [])];
   const hash = `#${[...(key === null ? [] : [key]), ...place].join('/')}`;
-  if (key !== null && addressed !== undefined && addressed !== name) history.pushState(null, '', hash);
-  else if (hash !== (location.hash || '#')) history.replaceState(null, '', hash);
+  const changes = atStart ? null : lab.changes;
+  if (key !== null && addressed !== undefined && addressed !== name) history.pushState(changes, '', hash);
+  else if (hash !== (location.hash || '#') || JSON.stringify(changes) !== JSON.stringify(history.state))
+    history.replaceState(changes, '', hash);
   addressed = name;
 }
 
@@ -124,12 +146,13 @@ async function begin(): Promise<void> {
     lab.update({ atStart: true });
     return;
   }
-  if (index === lab.realChapter) {
-    await lab.startReal();
-    return;
-  }
   const usual = chapter.overview && data.mode !== 'report' ? ALL_VARIANTS : 0;
   const variant = chapter.variants[parseInt(variantName)] ? parseInt(variantName) : usual;
+  const changes = history.state as Changes | null;
+  if (changes || index === lab.realChapter) {
+    await (changes ? lab.restore(index, variant, changes) : lab.startReal({}, true));
+    return;
+  }
   await lab.open(index, variant, share === undefined && data.mode !== 'report');
   if (data.mode === 'report') showFirstPicture();
   else if (share !== undefined)
@@ -144,9 +167,13 @@ addEventListener('keydown', (event) => {
   onKey(lab, event);
 });
 addEventListener('pagehide', () => {
-  if (lab.real) void lab.server?.stopReal();
+  if (lab.real) void lab.server?.leaveReal(true);
 });
-addEventListener('hashchange', () => {
+addEventListener('pageshow', ({ persisted }) => {
+  if (persisted && lab.real) location.reload();
+});
+addEventListener('popstate', () => {
+  leaving = true;
   location.reload();
 });
 const sizes = new ResizeObserver(() => {

@@ -1,8 +1,11 @@
 // The client for the HTTP API of `loyal lab live` (lab/live/live.cpp).
-import type { Catalogue, Chapter, Click, Run, Settings, Step } from './data';
+import type { Catalogue, Chapter, Click, RealRun, Run, Settings, Step } from './data';
 import { post } from './http';
 
 export class Server {
+  /** Identifies this page among those that show the real cluster. */
+  private readonly viewer = Math.floor(Math.random() * Number.MAX_SAFE_INTEGER);
+
   constructor(private readonly key: string) {}
 
   catalogue(): Promise<Catalogue> {
@@ -13,12 +16,12 @@ export class Server {
     return this.post('/run', { name: chapter.name, scenario: chapter.text, variant, set, clicks });
   }
 
-  startReal(chapter: Chapter, variant: number, set: Settings): Promise<unknown> {
-    return this.post('/real', { name: chapter.name, scenario: chapter.text, variant, set });
+  /** Starts a new cluster, unless `join` is true and one is running. */
+  startReal(chapter: Chapter, set: Settings, join: boolean): Promise<unknown> {
+    return this.post('/real', { name: chapter.name, scenario: chapter.text, set, join, viewer: this.viewer });
   }
 
-  /** `run` is null while the processes start. */
-  lookAtReal(): Promise<{ run: Run | null; over: boolean }> {
+  lookAtReal(): Promise<RealRun> {
     return this.post('/real/now', {});
   }
 
@@ -26,8 +29,9 @@ export class Server {
     return this.post('/real/step', step);
   }
 
-  stopReal(): Promise<unknown> {
-    return this.post('/real/stop', {});
+  /** The cluster stops when its last page leaves. If that page `unloads`, the cluster outlasts a reload. */
+  leaveReal(unloads = false): Promise<unknown> {
+    return this.post('/real/stop', { viewer: this.viewer, unloads });
   }
 
   private post<Answer>(path: string, request: object): Promise<Answer> {

@@ -1,4 +1,5 @@
 // The time bar and its buttons.
+import { lastChangeOf } from '../lab';
 import type { Lab } from '../lab';
 import type { Beat } from '../model/pace';
 import { duration } from '../model/words';
@@ -107,7 +108,7 @@ export class Bar {
     const own = row(withEnd(show), (beat) => beat.start, false);
     const other = lab.other?.show;
     if (!other) return own;
-    const since = lab.future?.clicks[lab.future.clicks.length - 1]?.at ?? 0;
+    const since = lastChangeOf(lab.future);
     const timeOf = (beat: Beat): number => other.moments[beat.index]?.t ?? 0;
     return [
       ...own,

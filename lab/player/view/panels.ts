@@ -110,8 +110,8 @@ function futures(lab: Lab, playback: Playback): Child {
 function settings(lab: Lab, show: Show): Child {
   const slider = lab.lesson?.slider;
   if (!lab.server && lab.data.mode !== 'site') return null;
-  if (slider && lab.results.size > 0) {
-    const now = lab.future?.set[slider.path];
+  const now = slider ? lab.future?.set[slider.path] : undefined;
+  if (slider && (lab.results.size > 0 || now !== undefined)) {
     const shown = h('output', {}, now ?? 'try it');
     const input = h('input', {
       name: 'slider',
