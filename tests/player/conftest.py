@@ -14,7 +14,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 LOYAL = Path(os.environ.get("LOYAL_BIN", ROOT / "build/release/bin")) / "loyal"
-DESKTOP, PHONE = (1280, 900), (390, 800)
+DESKTOP, LAPTOP, PHONE = (1280, 900), (1366, 768), (390, 800)
 
 
 def numbered(kind):

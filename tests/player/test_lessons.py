@@ -2,7 +2,7 @@
 from pathlib import Path
 
 import pytest
-from conftest import DESKTOP, PHONE, numbered
+from conftest import DESKTOP, LAPTOP, PHONE, numbered
 
 LESSONS = numbered("lesson")
 SIDE_BY_SIDE = 2
@@ -85,7 +85,7 @@ def test_moving_a_lesson_slider_reruns_the_simulation_with_the_new_value(page, s
 
 def test_teach_mode_hides_the_answer_and_the_notes_until_they_are_revealed(page, server):
     def shown():
-        text = page.text("main")
+        text = page.text("body")
         return [part.replace("**", "") in text for part in (ending, notes, summary[0])]
 
     page.open(f"{server.url}/{lesson(SIDE_BY_SIDE)}")
@@ -108,6 +108,32 @@ def test_teach_mode_hides_the_answer_and_the_notes_until_they_are_revealed(page,
     assert page.text(".notes") == "" and page.js("return lab.hidesAnswer"), "the next lesson starts hidden again"
     page.keys("b")
     assert page.text("main") == ""
+
+
+def is_on_screen(page, selector):
+    """True if the element is inside the window, and nothing covers or clips its first and last lines."""
+    return page.js("""const element = document.querySelector(arguments[0]), box = element.getBoundingClientRect();
+        return [box.top + 2, box.bottom - 2].every((y) => element.contains(document.elementFromPoint(box.left + 9, y)))
+        """, selector)
+
+
+def test_the_next_lesson_opens_at_its_top_on_a_phone(page, server):
+    page.open(f"{server.url}/{lesson(7)}/0/1", PHONE)
+    page.press("next")
+    page.until(f"lab.current.name === '{lesson(8)}' && lab.asking")
+    assert page.js("return scrollY") == 0 and is_on_screen(page, "#choices h2")
+
+
+def test_the_teaching_notes_are_on_the_screen_of_a_laptop_even_while_hands_are_counted(page, server):
+    page.open(f"{server.url}/{lesson(7)}", LAPTOP)
+    page.keys("t", "n")
+    assert is_on_screen(page, ".notes")
+    page.find("input[name=hands-0]").send_keys("12n")
+    assert page.text(".notes") == "" and page.js("return lab.hands") == [12]
+    page.press("skip")
+    page.js("lab.move((p) => p.go(Infinity))")
+    page.keys("r")
+    assert is_on_screen(page, ".notes") and is_on_screen(page, "#say h2")
 
 
 def test_the_space_key_pauses_playback_even_when_a_navigation_button_has_the_focus(page, server):

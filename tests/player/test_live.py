@@ -5,7 +5,7 @@ import random
 import signal
 
 import pytest
-from conftest import DESKTOP, PHONE, loyal, serving, soon
+from conftest import DESKTOP, LAPTOP, PHONE, loyal, serving, soon
 from test_lessons import INSPECTION, card
 
 STEPS = [("kill", "0"), ("pause", "1 1s"), ("clock", "2 offset=-5s"), ("disk", "1 full"), ("lose-disk", "3"),
@@ -194,14 +194,71 @@ def test_the_playground_with_seven_replicas_stays_safe_with_two_traitors(page, s
     assert page.text("#say h2") == "Safe"
 
 
-def test_the_playground_rejects_a_write_without_a_value_and_shows_the_correct_syntax(browser, server):
-    browser.open(server.url + "/playground/0/1")
-    browser.click('.card[data-id="1000"]')
-    browser.press("do")
-    browser.find("input[name=value]").clear()
-    browser.press("Write")
-    soon(lambda: "put KEY VALUE" in browser.text("#notice"), "the remedy")
-    assert browser.js("return lab.future.clicks") == []
+def test_a_safe_run_with_more_traitors_than_the_cluster_tolerates_is_called_lucky(page, server):
+    page.open(server.url + "/playground/0/0")
+    for replica in (2, 3):
+        page.js("lab.move((p) => p.go(0))")
+        do(page, replica, "Turn traitor", behaviour="equivocate")
+    page.js("lab.move((p) => p.go(Infinity))")
+    assert page.text("#say h2.lucky") == "Safe only by luck"
+    assert "The fault limit is exceeded, so this run was lucky. 4 replicas can tolerate 1" in page.text("#say")
+
+
+def test_enter_writes_the_value_in_the_field_and_an_empty_field_asks_for_one(page, server):
+    from selenium.webdriver import Keys
+    page.open(server.url + "/playground/0/1", LAPTOP)
+    page.keys("t")
+    page.click('.card[data-id="1000"]')
+    page.press("do")
+    page.find("input[name=value]").clear()
+    page.press("Write")
+    assert page.until("notice.innerText") == "Type the value that you want to write."
+    page.keys("tea", Keys.ENTER)
+    assert page.until("lab.future.clicks[0]")["value"] == "ada put meeting tea" and page.text("#notice") == ""
+
+
+def change_the_past(page, server):
+    """Makes a run whose second future differs from the run that Undo returns to."""
+    page.open(server.url + "/playground/0/1")
+    do(page, 2, "Crash")
+    page.js("lab.move((p) => p.go(0))")
+    do(page, 1, "Cut")  # It adds two steps, and drops the later crash.
+    assert page.js("return lab.before.show.run.hash !== lab.earlier.at(-1).show.run.hash")
+
+
+def test_a_shared_page_has_the_two_futures_that_were_on_the_screen(page, server, tmp_path):
+    change_the_past(page, server)
+    futures = page.js("return [lab.future, lab.before].map((future) => future.show.run.hash)")
+    page.open(page.download("share").rename(tmp_path / "shared.html").as_uri())
+    assert page.js("return lab.current.runs.map((run) => run.hash)") == futures
+
+
+def test_a_changed_run_survives_a_reload_and_the_back_button(page, server):
+    state = "window.lab?.future && [lab.future, lab.before, ...lab.earlier].map((future) => future?.show.run.hash)"
+    change_the_past(page, server)
+    changed = page.until(state)
+    page.driver.refresh()
+    assert page.until(state) == changed
+
+    page.js("lab.move((p) => p.go(1234))")
+    page.until("history.state.at === 1234")
+    page.press("next-chapter")
+    page.until("!location.hash.includes('playground')")
+    page.driver.back()
+    page.until("window.lab?.future && lab.current.name === 'playground'")
+    assert page.until(state) == changed and page.js("return lab.playback.at") == 1234
+
+    page.press("playground")
+    page.until("!lab.isChanged")
+    page.driver.refresh()
+    assert page.until("window.lab?.future && [lab.isChanged]") == [False]
+
+
+def test_the_narration_makes_no_claim_about_messages_that_it_skips(page):
+    with serving("crash-primary") as server:
+        page.open(server.url)
+        sentences = page.js("return lab.playback.show.beats.map((beat) => beat.say)")
+    assert any(sentence.startswith("The player skips") for sentence in sentences), sentences
 
 
 def test_the_lab_server_refuses_requests_with_a_wrong_access_token_host_or_origin(server, catalogue):
@@ -235,6 +292,11 @@ def test_lab_live_refuses_to_start_with_an_unknown_scenario_an_unsupported_mode_
     assert "omit --real" in loyal("lab", "live", "twins", "--real", code=2).stderr
     assert "equivocating-primary" in loyal("lab", "live", "equivocating-primari", code=2).stderr
     assert "choose another" in loyal("lab", "live", "--port", server.root.split(":")[2].strip("/"), code=2).stderr
+
+
+def errors_but_for_polls(page):
+    """A poll of the real cluster fails if it crosses the cluster's end."""
+    return [error for error in page.errors() if "/real/now" not in error]
 
 
 def replicas_in(folder):
@@ -271,4 +333,60 @@ def test_the_playground_runs_real_replica_processes_and_stops_them_on_a_switch_t
         page.driver.get("about:blank")
         soon(lambda: not list(tmp_path.iterdir()), "their end with the page")
         server.process.send_signal(signal.SIGINT)
-    assert [error for error in page.errors() if "/real/now" not in error] == [], "a question may cross their end"
+    assert errors_but_for_polls(page) == []
+
+
+def says_at_the_end(page, words):
+    soon(lambda: page.js("lab.move((p) => p.go(Infinity))") or words in page.text("#say"), words)
+
+
+def test_all_tabs_show_one_real_cluster_which_survives_a_reload_and_the_closing_of_a_tab(page, tmp_path):
+    with serving("--real", env={**os.environ, "TMPDIR": str(tmp_path)}) as server:
+        page.open(server.url)
+        page.until("lab.playback.show.run.facts.some((fact) => fact.what === 'told' && fact.outcome === 'read')")
+        do(page, 3, "Crash")
+        directories, first = list(tmp_path.iterdir()), page.driver.current_window_handle
+        page.driver.refresh()
+        assert page.until("window.lab?.future && [lab.future.clicks.length]") == [1]
+
+        page.driver.switch_to.new_window("tab")
+        try:
+            page.open(server.url)
+            assert list(tmp_path.iterdir()) == directories
+            do(page, 2, "Crash")
+            page.press("simulate")  # Leaving like this stops a cluster at once, unless another page shows it.
+            page.until("lab.playback.show.run.simulated")
+        finally:
+            page.driver.close()
+            page.driver.switch_to.window(first)
+        page.until("lab.future.clicks.length === 2")
+        says_at_the_end(page, "Replicas 2 and 3 are down.")
+        do(page, 2, "Restart")
+        assert list(tmp_path.iterdir()) == directories and page.js("return lab.real")
+        page.driver.get("about:blank")
+    assert errors_but_for_polls(page) == []
+
+
+def test_the_page_says_what_state_a_real_run_is_in_and_why_it_has_no_verdict(page, tmp_path):
+    with serving("--real") as server:
+        page.open(server.url)
+        page.until("lab.playback.show.run.facts.some((fact) => fact.what === 'told' && fact.outcome === 'read')")
+        for replica in (0, 1):
+            do(page, replica, "Crash")
+        page.until("lab.playback.show.run.facts.filter((fact) => fact.what === 'crash').length === 2")
+        page.js("lab.move((p) => p.go(Infinity))")
+        down = "Replicas 0 and 1 are down. That leaves 2 of 4 and a quorum is 3, so no write can commit."
+        assert down in page.text("#say")
+        shared = page.download("share").rename(tmp_path / "shared.html")
+
+        # The time limit is five minutes, so its response is made from the current one.
+        page.js("""const look = lab.server.lookAtReal.bind(lab.server);
+            lab.server.lookAtReal = async () => {
+              const sight = await look();
+              return {...sight, over: true, run: {...sight.run, unfinished: false, end: 300280}};
+            }""")
+        assert page.until("notice.innerText").startswith("The run has reached its time limit of 5 minutes.")
+    page.open(shared.as_uri())
+    page.js("lab.move((p) => p.go(Infinity))")
+    assert page.text("#say h2") == "No violation so far"
+    assert "while the run was still going" in page.text("#say") and down in page.text("#say")
