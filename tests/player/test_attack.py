@@ -263,6 +263,7 @@ for (let at = 0; at < lab.playback.show.length; at += 100) {
   const all = (selector) => [...document.querySelectorAll(selector)];
   seen.at(-1).ms += 100;
   seen.at(-1).messages.push(...all('#air .message').map((each) => each.textContent));
+  seen.at(-1).together = Math.max(seen.at(-1).together ?? 0, all('#air .message').length);
   seen.at(-1).listed = all('#steps [aria-current]').map((each) => each.textContent);
   seen.at(-1).committed = all('#log td .committed').map((each) => each.closest('tr').dataset.replica + each.textContent);
 }
@@ -310,6 +311,8 @@ def test_the_page_follows_the_printed_story_step_by_step(attacks, page, rule):
         if match := re.search(r"Replica (\d+) commits ([ABC]) ", step):
             entry = f"{match[1]}{match[2]} committed"
             assert entry in each["committed"] and entry not in before["committed"]
+        if "sends its peers" in step:
+            assert each["together"] == attack.broken["n"] - 1, "the copies of a broadcast leave together"
         if rule in GUARANTEES:
             pattern = r"(.*?)([A-Z][A-Z_-]{3,}) from (?:Replica )?(\d+|A client)′? to (?:Replica )?(\d+|A client)"
             check_drawn_messages(step, {re.match(pattern, text).groups() for text in each["messages"]})

@@ -9,6 +9,8 @@ import { literal } from './words';
 const AFTER_A_STEP = 1200;
 
 const stepOf = (moment: Moment): number | undefined => ('flight' in moment ? moment.flight.step : undefined);
+/** Among simultaneous moments, a message without delay arrives last, so that all copies of a broadcast leave together. */
+const rank = (moment: Moment): number => Number(moment.type === 'arrive' && moment.flight.t === moment.t);
 
 /**
  * Returns the moments that have happened by the end of step `number`: its messages, all facts up to its time, and their
@@ -51,7 +53,7 @@ export function paceStory(moments: Moment[], story: Story): [Beat[], number] {
   if (story.steps.length === 0) return [beats, pace(moments, 0, beats, false)];
   const animated: Moment[] = [];
   for (const [number, beat] of beats.entries()) {
-    const own = moments.filter((moment) => stepOf(moment) === number);
+    const own = moments.filter((moment) => stepOf(moment) === number).sort((a, b) => a.t - b.t || rank(a) - rank(b));
     const t = own[0]?.t ?? 0;
     beat.index = animated.length;
     animated.push({ t, at: -1, delay: AFTER_A_STEP, type: 'fact', fact: { t, who: 0, what: 'skip' } }, ...own);

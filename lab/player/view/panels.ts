@@ -182,7 +182,9 @@ export function drawPanels(lab: Lab, playback: Playback): void {
     run.simulated
       ? `${run.model === 'none' ? 'A store without votes, for comparison' : 'The real protocol in the simulator'}, seed ${run.seed}.`
       : 'Real processes on one machine. Client messages are observed only at the replicas.',
-    run.leftOut > 0 && ` Not shown: ${run.leftOut.toLocaleString('en')} heartbeats and other messages.`,
+    run.leftOut > 0 &&
+      !run.story?.steps.length &&
+      ` Not shown: ${run.leftOut.toLocaleString('en')} heartbeats and other messages.`,
     lab.data.mode === 'site' &&
       !lab.exercise && [
         ' This is a recording. To inject faults yourself, install LoyalKV and run ',
