@@ -265,7 +265,7 @@ for (let at = 0; at < lab.playback.show.length; at += 100) {
   seen.at(-1).messages.push(...all('#air .message').map((each) => each.textContent));
   seen.at(-1).together = Math.max(seen.at(-1).together ?? 0, all('#air .message').length);
   seen.at(-1).listed = all('#steps [aria-current]').map((each) => each.textContent);
-  seen.at(-1).committed = all('#log td .committed').map((each) => each.closest('tr').dataset.replica + each.textContent);
+  seen.at(-1).committed = all('#log td .committed').map((it) => it.closest('tr').dataset.replica + it.textContent);
 }
 return seen;"""
 

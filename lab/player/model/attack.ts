@@ -9,7 +9,7 @@ import { literal } from './words';
 const AFTER_A_STEP = 1200;
 
 const stepOf = (moment: Moment): number | undefined => ('flight' in moment ? moment.flight.step : undefined);
-/** Among simultaneous moments, a message without delay arrives last, so that all copies of a broadcast leave together. */
+/** Among simultaneous moments, a message without delay arrives last, so that the copies of a broadcast leave at once. */
 const rank = (moment: Moment): number => Number(moment.type === 'arrive' && moment.flight.t === moment.t);
 
 /**
