@@ -9,7 +9,7 @@ import { literal } from './words';
 const AFTER_A_STEP = 1200;
 
 const stepOf = (moment: Moment): number | undefined => ('flight' in moment ? moment.flight.step : undefined);
-/** Among simultaneous moments, a message without delay arrives last, so that the copies of a broadcast leave at once. */
+/** A message without delay arrives after all simultaneous sends, so that the copies of a broadcast leave together. */
 const rank = (moment: Moment): number => Number(moment.type === 'arrive' && moment.flight.t === moment.t);
 
 /**
