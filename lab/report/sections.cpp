@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "lab/report/story.h"
 #include "lab/report/text.h"
 #include "lab/verdict/measures.h"
 #include "lab/verdict/moments.h"
@@ -351,7 +352,7 @@ std::string environment_html(const Run& run) {
     const Record& record = run.record;
     std::string text = "<table class=\"environment\"><tbody>\n";
     text += row("Scenario", run.scenario.name + (run.scenario.variant.empty() ? "" : ", " + run.scenario.variant));
-    text += row("Fault model", record.fault_model);
+    text += row("Fault model", fault_model_text(record, run.scenario));
     text += row("Replicas", fmt::format("n = {}, tolerates f = {}, quorum q = {}", record.n, record.f, record.q));
     const std::string protocol = run.scenario.protocol_text(record.simulated);
     text += row("Protocol", protocol.empty() ? "unchanged" : protocol);
@@ -385,7 +386,9 @@ std::string comparison_html(const std::vector<Run>& runs) {
         text += "</tr>\n";
     };
     add("Verdict", [](const Run& run) { return badge_html(run.verdict.outcome); });
-    add("Replicas", [](const Run& run) { return fmt::format("{}, {}", run.record.n, html(run.record.fault_model)); });
+    add("Replicas", [](const Run& run) {
+        return fmt::format("{}, {}", run.record.n, html(fault_model_text(run.record, run.scenario)));
+    });
     for (const Finding& finding : findings) {
         add(finding.name, [&finding](const Run& run) {
             const Named found = named(run.verdict.*finding.held);

@@ -60,7 +60,7 @@ std::string who(const Record& record, const Scenario& scenario, const Verdict& v
     const std::string protocol = scenario.protocol_text(record.simulated);
     return fmt::format(
         "{} in the {} fault model (tolerating {}, with a quorum of {}) served {} and completed {} in {}{}.{}",
-        counted_first(record.n, "replica"), readable(record.fault_model),
+        counted_first(record.n, "replica"), fault_model_text(record, scenario),
         record.fault_model == "crash" ? counted(record.f, "crash", "crashes") : counted(record.f, "Byzantine replica"),
         record.q, counted(scenario.workload.clients + scenario.workload.people.size(), "client"),
         counted(verdict.ops, "operation"), seconds_text(end_of(record, scenario)),
@@ -414,6 +414,13 @@ std::string failures(const Record& record) {
 }
 
 }  // namespace
+
+std::string fault_model_text(const Record& record, const Scenario& scenario) {
+    if (record.fault_model != "crash") {
+        return readable(record.fault_model);
+    }
+    return scenario.cluster.crash_mode == config::CrashMode::stop ? "crash-stop" : "crash-recovery";
+}
 
 Story story_of(const Record& record, const Scenario& scenario, const Verdict& verdict) {
     Story story;

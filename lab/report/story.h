@@ -18,6 +18,8 @@ struct Story {
     std::string because;
 };
 [[nodiscard]] Story story_of(const Record& record, const Scenario& scenario, const Verdict& verdict);
+// Returns the name of the run's fault model. Unlike the record, it tells crash-stop from crash-recovery.
+[[nodiscard]] std::string fault_model_text(const Record& record, const Scenario& scenario);
 
 // A view change that replaced a primary, and its likely cause as far as the record shows.
 struct Deposition {
