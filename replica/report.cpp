@@ -403,6 +403,11 @@ Report visible_to(Report report, const kvstore::ClientRecord* reader, const std:
     std::erase_if(report.quotas, [&](const kvstore::QuotaUse& use) {
         return reader == nullptr || !policy || !may_see(*reader, use, *policy);
     });
+    if (reader != nullptr && !kvstore::may_anything(*reader, kvstore::right_auditor)) {
+        const auto reads = [](const kvstore::Grant& grant) { return (grant.rights & kvstore::right_read) != 0; };
+        const auto first = std::ranges::find_if(reader->grants, reads);
+        report.read_prefix = first == reader->grants.end() ? Bytes() : first->prefix;
+    }
     return report;
 }
 
@@ -429,6 +434,9 @@ std::string status_json(const Report& report) {
     json["takes_writes"] = !report.refuses_writes;
     add_versions(json, report);
     json["recent_digests"] = recent_digests_json(report);
+    if (!report.read_prefix.empty()) {
+        json["read_prefix"] = to_hex(report.read_prefix);
+    }
     json["commit_certificates"] = commit_certificates_json(report);
     json["detector"] = detector_json(report);
     json["costs"] = costs_json(report);

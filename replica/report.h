@@ -112,6 +112,7 @@ struct Report {
     std::array<std::uint64_t, 3> charged_ns{};
     std::array<std::size_t, 3> queued_bytes{};
     std::vector<kvstore::QuotaUse> quotas;  // Empty unless the cluster is governed.
+    Bytes read_prefix;  // The first prefix that the requesting client may read. Empty if it may list all keys or none.
     kvstore::QuotaUse state_quota;  // The size of this replica's state, and its maximum. It names no organization.
     std::uint64_t log_bytes = 0, db_bytes = 0, db_used_bytes = 0, disk_free_bytes = 0, disk_held_bytes = 0;
     std::uint64_t log_transactions = 0, log_persists = 0;
@@ -169,8 +170,8 @@ struct Report {
 [[nodiscard]] bool is_sustained(const Throttled& throttled);
 // Returns up to kvstore::quotas_listed_max of the quotas, the fullest first.
 [[nodiscard]] std::vector<kvstore::QuotaUse> fullest_quotas(const Report& report);
-// Removes the quotas and throttled parties that a client may not learn about. `reader` is null for an unknown client,
-// and `policy` is that of the current epoch.
+// Removes the quotas and throttled parties that a client may not learn about, and sets `read_prefix`. `reader` is null
+// for an unknown client, and `policy` is that of the current epoch.
 [[nodiscard]] Report visible_to(Report report, const kvstore::ClientRecord* reader,
                                 const std::optional<consensus::Policy>& policy);
 
