@@ -76,8 +76,12 @@ Answer<void> assemble_proposals(Client& client, const ProposalScope& scope, cons
 }
 
 // Returns the scope as the client may read it: with values, without them as an auditor, or not at all.
-Answer<std::optional<ProposalScope>> readable_scope(Client& client, ProposalScope scope) {
+Answer<std::optional<ProposalScope>> readable_scope(Client& client, ProposalScope scope,
+                                                    DeniedReads* denied = nullptr) {
     for (const bool has_values : {true, false}) {
+        if (denied != nullptr && denied->contains({scope.prefix, has_values})) {
+            continue;
+        }
         // The scope's prefix is not the key of a proposal, so this read tests only the permission.
         const Answer<void> read = answer_to(
             client.read_sync(kvstore::Range{.begin = scope.prefix, .keys_only = !has_values}, {.raw_values = true}));
@@ -87,6 +91,9 @@ Answer<std::optional<ProposalScope>> readable_scope(Client& client, ProposalScop
         }
         if (read.error().status != kvstore::Status::denied) {
             return tl::unexpected(read.error());
+        }
+        if (denied != nullptr) {
+            denied->emplace(scope.prefix, has_values);
         }
     }
     return std::optional<ProposalScope>();
@@ -567,6 +574,11 @@ Answer<kvstore::Revision> read_revision_of(Client& client, const Bytes& key) {
 }
 
 Answer<ProposalList> list_proposals(Client& client, const ProposalFilter& filter) {
+    DeniedReads denied;
+    return list_proposals(client, filter, denied);
+}
+
+Answer<ProposalList> list_proposals(Client& client, const ProposalFilter& filter, DeniedReads& denied) {
     ProposalList list;
     if (!has_tree_state(client)) {
         return list;
@@ -574,7 +586,7 @@ Answer<ProposalList> list_proposals(Client& client, const ProposalFilter& filter
     list.rules = TRY(read_prefix_rules(client));
     ProposalSearch search(client, filter);
     for (const ProposalScope& each : proposal_scopes(list.rules, filter.only_key_changes)) {
-        const std::optional<ProposalScope> scope = TRY(readable_scope(client, each));
+        const std::optional<ProposalScope> scope = TRY(readable_scope(client, each, &denied));
         if (scope) {
             TRY(search.add(*scope));
             list.reads_changes = list.reads_changes || kvstore::is_change_key(scope->prefix);

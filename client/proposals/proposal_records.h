@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <map>
+#include <set>
 
 #include "client/recipes/answer.h"
 #include "kvstore/operation/proposal.h"
@@ -99,6 +100,11 @@ struct ProposalFilter {
 [[nodiscard]] Answer<kvstore::Revision> read_revision_of(Client& client, const Bytes& key);
 
 [[nodiscard]] Answer<ProposalList> list_proposals(Client& client, const ProposalFilter& filter = {});
+// The reads that the replicas have denied: a key prefix, and whether the read included the values.
+using DeniedReads = std::set<std::pair<Bytes, bool>>;
+// For a caller that polls. It skips the reads in `denied` and adds the new denials, because the replicas write each
+// denial to their audit logs.
+[[nodiscard]] Answer<ProposalList> list_proposals(Client& client, const ProposalFilter& filter, DeniedReads& denied);
 // Lists the key changes under `rule`, or the cluster's proposals if it is null. Fails if the client may not read them.
 [[nodiscard]] Answer<std::vector<ProposalRecord>> list_proposals_under(Client& client, const kvstore::RuleBook& rules,
                                                                        const kvstore::PrefixRule* rule,
