@@ -4,6 +4,7 @@
 #include <future>
 #include <memory>
 
+#include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "base/nesting.h"
@@ -48,8 +49,10 @@ void take_answer(const consensus::Membership& members, MemberNumber replica, con
     }
 }
 
-// Queries all replicas concurrently. Fails only if none of them responds.
-Answer<CollectedEvidence> collect(client::Client& client, const config::Cluster& cluster) {
+// Queries all replicas concurrently.
+Answer<CollectedEvidence> collect(client::Client& client, const config::Cluster& cluster,
+                                  std::optional<std::chrono::milliseconds> wait) {
+    const auto begun = std::chrono::steady_clock::now();
     const consensus::Membership members = cluster.membership();
     const std::size_t n = cluster.replicas.size();
     std::vector<std::future<Result<std::string>>> answers;
@@ -61,34 +64,81 @@ Answer<CollectedEvidence> collect(client::Client& client, const config::Cluster&
     }
     CollectedEvidence all;
     all.epoch = members.epoch();
-    std::optional<Failure> last;
-    std::size_t failed = 0;
+    all.model = members.fault_model;
+    all.quorum = members.quorum();
+    std::vector<Failure> denials, errors;
     for (std::size_t i = 0; i < n; ++i) {
         const MemberNumber replica = cluster.replicas[i].number();
-        const Result<std::string> answer = answers[i].get();
+        const bool is_late = wait && answers[i].wait_until(begun + *wait) != std::future_status::ready;
+        const Result<std::string> answer = is_late ? fail(Errc::timed_out, "no response in time") : answers[i].get();
         if (answer) {
             take_answer(members, replica, *answer, all);
         } else {
-            last = all.reported[replica].failure = failure_of(answer.error());
-            ++failed;
+            const Failure& failure = all.reported[replica].failure.emplace(failure_of(answer.error()));
+            (failure.exit == Exit::not_allowed ? denials : errors).push_back(failure);
         }
     }
-    if (failed == n) {
-        return tl::unexpected<Failure>(*last);
+    // Fewer denials could all come from Byzantine replicas.
+    if (denials.size() >= all.quorum.w && all.proofs.empty()) {
+        return tl::unexpected<Failure>(denials.back());
+    }
+    if (denials.size() + errors.size() == n) {
+        return tl::unexpected<Failure>(errors.back());
     }
     return all;
 }
 
 }  // namespace
 
-Answer<CollectedEvidence> collect_evidence(client::Client& client) {
+Answer<CollectedEvidence> collect_evidence(client::Client& client, std::optional<std::chrono::milliseconds> wait) {
     while (true) {
         const config::Cluster cluster = client.cluster();
-        Answer<CollectedEvidence> found = collect(client, cluster);
+        Answer<CollectedEvidence> found = collect(client, cluster, wait);
         if (client.cluster().membership().epoch() == cluster.membership().epoch()) {
             return found;
         }
     }
+}
+
+EvidenceVerdict evidence_verdict(const CollectedEvidence& found) {
+    const consensus::Quorum& quorum = found.quorum;
+    if (!found.proofs.empty()) {
+        return {"found", ""};
+    }
+    if (found.model == consensus::FaultModel::crash) {
+        return {"impossible", "no evidence can exist in a crash fault model, because replicas do not sign their votes"};
+    }
+    const auto holds_none = [](const auto& each) {
+        const EvidenceResponse& response = each.second;
+        return !response.failure && response.held == 0 && response.omitted == 0 && response.unproven.empty();
+    };
+    const auto count = static_cast<std::size_t>(std::ranges::count_if(found.reported, holds_none));
+    if (count < quorum.q) {
+        return {"unknown", fmt::format("unknown whether evidence exists: only {} of {} replicas reported none, and an "
+                                       "all-clear needs {}",
+                                       count, quorum.n, quorum.q)};
+    }
+    return {"none", count == quorum.n ? "no evidence against any replica"
+                                      : fmt::format("no evidence on {} of {} replicas", count, quorum.n)};
+}
+
+std::vector<std::string> evidence_gaps(const CollectedEvidence& found) {
+    std::vector<std::string> gaps;
+    for (const auto& [replica, reported] : found.reported) {
+        if (reported.failure) {
+            gaps.push_back(
+                fmt::format("could not get evidence from replica {}: {}", replica, reported.failure->message));
+        }
+        if (!reported.unproven.empty()) {
+            gaps.push_back(fmt::format("replica {} returned {} invalid proof(s), which are not shown; first error: {}",
+                                       replica, reported.unproven.size(), reported.unproven.front()));
+        }
+        if (reported.omitted > 0) {
+            gaps.push_back(fmt::format("replica {} claims to hold {} more proof(s) than fit in one response", replica,
+                                       reported.omitted));
+        }
+    }
+    return gaps;
 }
 
 std::vector<const HeldEvidence*> sorted_evidence(const CollectedEvidence& found) {

@@ -64,24 +64,6 @@ Json replicas_json(const CollectedEvidence& found) {
     return list;
 }
 
-void warn(const CollectedEvidence& found) {
-    for (const auto& [replica, reported] : found.reported) {
-        if (reported.failure) {
-            print_error(fmt::format("warning: could not get evidence from replica {}: {}\n", replica,
-                                    reported.failure->message));
-        }
-        if (!reported.unproven.empty()) {
-            print_error(
-                fmt::format("warning: replica {} returned {} invalid proof(s), which are not shown; first error: {}\n",
-                            replica, reported.unproven.size(), reported.unproven.front()));
-        }
-        if (reported.omitted > 0) {
-            print_error(fmt::format("warning: replica {} holds {} more proof(s) than fit in one response\n", replica,
-                                    reported.omitted));
-        }
-    }
-}
-
 Answer<Exit> list_evidence(const Globals& globals) {
     const CollectedEvidence found = TRY(inquire(globals));
     Json list = Json::array();
@@ -102,17 +84,16 @@ Answer<Exit> list_evidence(const Globals& globals) {
         each["held_by"] = held->holders;
         list.push_back(std::move(each));
     }
+    const EvidenceVerdict verdict = evidence_verdict(found);
     if (globals.format == OutputFormat::json) {
-        print_json(Json{{"evidence", list}, {"replicas", replicas_json(found)}});
-        return Exit::done;
+        print_json(Json{{"evidence", list}, {"replicas", replicas_json(found)}, {"verdict", verdict.name}});
+    } else {
+        for (const std::string& gap : evidence_gaps(found)) {
+            print_error("warning: " + gap + "\n");
+        }
+        print(list.empty() ? verdict.text + "\n" : table(rows));
     }
-    warn(found);
-    const bool is_partial =
-        std::ranges::any_of(found.reported, [](const auto& each) { return each.second.failure.has_value(); });
-    const char* none =
-        is_partial ? "no evidence on the replicas that responded\n" : "no evidence against any replica\n";
-    print(list.empty() ? std::string(none) : table(rows));
-    return Exit::done;
+    return verdict.name == "unknown" ? Exit::not_applied : Exit::done;
 }
 
 // ---- show, save
