@@ -231,6 +231,17 @@ std::string folded_lines(const std::string& text, std::size_t columns) {
 
 }  // namespace
 
+std::string crash_stop_remedy(const ClusterStatus& status, MemberNumber id) {
+    if (status.failure_model != "crash-stop" || status.health.taking_part.contains(id)) {
+        return "";
+    }
+    return "if it has crashed, the crash-stop fault model forbids its restart; " +
+           (status.health.writes == health::Writes::commit
+                ? fmt::format("replace it with `loyal members replace {}`", id)
+                : "a replacement needs a quorum, so set `crash_mode = \"recovery\"` in cluster.toml, and then start "
+                  "it");
+}
+
 std::string status_table(const ClusterStatus& status, std::size_t columns) {
     std::vector<std::vector<std::string>> rows = {{"ID", "ROLE", "VIEW", "EXECUTED", "STABLE", "LAG", "CLOCK",
                                                    "SUSPICION", "FAULT", "UPTIME", "DB", "ALARMS", "VER"}};
@@ -243,6 +254,9 @@ std::string status_table(const ClusterStatus& status, std::size_t columns) {
             below +=
                 name + cell(replica.why) +
                 (status.health.taking_part.contains(replica.id) ? "; its peers report that it takes part\n" : "\n");
+            if (const std::string remedy = crash_stop_remedy(status, replica.id); !remedy.empty()) {
+                below += name + remedy + "\n";
+            }
             continue;
         }
         const std::string fault = cell(replica.fault);
