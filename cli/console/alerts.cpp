@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "cli/cluster/status_report.h"
 #include "cli/console/untrusted.h"
 #include "health/verdict.h"
 
@@ -22,8 +23,10 @@ struct Alert {
     const char* basis = "agreed";  // The type Basis of lab/player/console/data.ts.
     std::string title;
     std::string text = {};
-    std::string remedy;  // A page of the manual, relative to its directory "operate".
+    std::string remedy;       // A page of the manual, relative to its directory "operate".
+    std::string advice = {};  // The console's own text, in which backticks enclose code.
     std::string command = {};
+    const char* command_label = "Restart";
     std::string tab = {};                             // The tab of the console that has the details.
     std::map<MemberNumber, std::string> quotes = {};  // By replica ID.
 };
@@ -161,6 +164,22 @@ void add_conviction_alerts(const ClusterStatus& status, const consensus::Quorum&
     }
 }
 
+Alert down_alert(const ClusterStatus& status, const ReportedStatus& replica, bool is_local,
+                 const CommandLines& commands) {
+    Alert alert{.basis = "observed",
+                .title = fmt::format("Replica {} is unreachable", replica.id),
+                .text = display_text(replica.why),
+                .remedy = "runbooks/replica-down.md",
+                .advice = crash_stop_remedy(status, replica.id)};
+    if (is_local && alert.advice.empty()) {
+        alert.command = commands.without_key(fmt::format("cluster up --only {}", replica.id));
+    } else if (is_local && status.health.writes == health::Writes::commit) {
+        alert.command = commands.without_key(fmt::format("members replace {}", replica.id));
+        alert.command_label = "Replace";
+    }
+    return alert;
+}
+
 void add_absence_alerts(const ClusterStatus& status, const AlertContext& context, const CommandLines& commands,
                         std::vector<Alert>& alerts) {
     for (const ReportedStatus& replica : status.replicas) {
@@ -174,13 +193,7 @@ void add_absence_alerts(const ClusterStatus& status, const AlertContext& context
                          display_text(replica.why),
                  .remedy = verdict_remedies});
         } else if (!replica.reachable) {
-            alerts.push_back({.basis = "observed",
-                              .title = fmt::format("Replica {} is unreachable", id),
-                              .text = display_text(replica.why),
-                              .remedy = "runbooks/replica-down.md",
-                              .command = context.local.contains(id)
-                                             ? commands.without_key(fmt::format("cluster up --only {}", id))
-                                             : ""});
+            alerts.push_back(down_alert(status, replica, context.local.contains(id), commands));
         } else if (status.health.writes == health::Writes::commit && !takes_part) {
             alerts.push_back({.basis = "observed",
                               .title = fmt::format("Replica {} does not participate in consensus", id),
@@ -271,7 +284,9 @@ Json alert_json(const Alert& alert) {
             {"title", alert.title},
             {"text", alert.text},
             {"remedy", "operate/" + alert.remedy},
+            {"advice", alert.advice},
             {"command", alert.command},
+            {"command_label", alert.command_label},
             {"tab", alert.tab},
             {"quotes", std::move(quotes)}};
 }

@@ -8,8 +8,6 @@
 #include "cli/console/assets.h"
 #include "cli/console/evidence_view.h"
 #include "cli/console/key_browser.h"
-#include "cli/console/members_view.h"
-#include "cli/console/proposals_view.h"
 #include "cli/console/untrusted.h"
 #include "cli/experiment/fault_report.h"
 #include "cli/members/change_text.h"
@@ -19,6 +17,10 @@
 
 namespace loyal::cli {
 namespace {
+
+// The page drops a fact after 8 s (lab/player/console/resource.ts). A replica that delays its response must not be able
+// to hide the evidence that the others hold.
+constexpr std::chrono::milliseconds evidence_wait{3'000};
 
 // Decodes a key or prefix from a field of the request. A missing field is an empty prefix.
 Answer<Bytes> hex_field(const Json& request, const char* name) {
@@ -119,12 +121,16 @@ lab::WebAnswer Console::post(const std::string& path, const std::string& body) {
         if (!response) {
             return response.error().exit == Exit::usage
                        ? web_answer(400, {{"error", display_text(response.error().message)}})
-                       : web_answer(200, {{"failure", failure_json(response.error())}});
+                       : failed(response.error());
         }
         return response->is_null() ? web_answer(404, {{"error", "unknown request path"}}) : web_answer(200, *response);
     } catch (const std::exception& error) {
         return web_answer(500, {{"error", "internal error: " + display_text(error.what())}});
     }
+}
+
+lab::WebAnswer Console::failed(const Failure& failure) {
+    return web_answer(200, {{"failure", failure_json(failure)}});
 }
 
 Answer<Json> Console::respond(const std::string& path, const Json& request) {
@@ -137,21 +143,13 @@ Answer<Json> Console::respond(const std::string& path, const Json& request) {
     }
     if (path == "/members") {
         const std::lock_guard lock(members_mutex_);
-        Json members = members_view(approver_, commands_);
-        members.update(Json{{"proposals", Json::array()}, {"more_proposals", false}});
-        if (members["changes_failure"].is_null() && !proposals_denied_) {
-            const Answer<Json> proposals = proposals_view(approver_, commands_);
-            proposals_denied_ = !proposals && proposals.error().exit == Exit::not_allowed;
-            if (proposals) {
-                members.update(*proposals);
-            } else if (!proposals_denied_) {
-                members["changes_failure"] = failure_json(proposals.error());
-            }
+        if (json_field(request, "retry") == true) {
+            denials_ = {};
         }
-        return members;
+        return members_view(globals_, approver_, commands_, denials_);
     }
     if (path == "/evidence") {
-        const CollectedEvidence found = TRY(collect_evidence(client));
+        const CollectedEvidence found = TRY(collect_evidence(client, evidence_wait));
         const bool is_approver = client.cluster().membership().configuration().approver(approver_.key()) != nullptr;
         return evidence_view(found, commands_, is_approver);
     }
@@ -163,7 +161,7 @@ Answer<Json> Console::respond(const std::string& path, const Json& request) {
     if (path == "/keys") {
         const Bytes prefix = TRY(hex_field(request, "prefix"));
         const Bytes from = TRY(hex_field(request, "from"));
-        return list_keys(client, prefix, from);
+        return list_keys(client, prefix, from, json_field(request, "backward") == true);
     }
     if (path == "/history") {
         HistoryRequest history;
@@ -190,9 +188,10 @@ Json Console::about() {
     for (const ManualPage& each : manual_pages()) {
         manual.push_back(std::string(each.path));
     }
+    const Bytes prefix = prefix_.empty() ? managed_prefix_of(cluster, approver_.key()) : prefix_;
     return {{"cluster_id", cluster.cluster_id.hex()},
             {"client", display_text(client_name_of(cluster, approver_.key(), globals_.as))},
-            {"prefix", to_hex(prefix_.empty() ? managed_prefix_of(cluster, approver_.key()) : prefix_)},
+            {"prefix", to_hex(prefix.empty() ? monitor_.read_prefix() : prefix)},
             {"experiments", cluster.experiments},
             {"manual", std::move(manual)}};
 }

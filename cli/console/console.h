@@ -8,6 +8,7 @@
 
 #include "cli/console/command_lines.h"
 #include "cli/console/key_watches.h"
+#include "cli/console/members_view.h"
 #include "cli/console/monitor.h"
 #include "cli/members/approver_client.h"
 #include "crypto/keyring.h"
@@ -18,7 +19,7 @@ namespace loyal::cli {
 class Console {
  public:
     // Connects like `loyal members`. A cluster that is down is not an error. The key browser opens at `prefix`, or, if
-    // that is empty and the key is an organization's admin, at the organization's first prefix.
+    // that is empty, at a prefix that the key may read.
     [[nodiscard]] static Answer<std::unique_ptr<Console>> open(Globals globals, Bytes prefix);
     // Returns the HTML page, which holds nothing about the cluster.
     [[nodiscard]] static std::string page();
@@ -26,6 +27,8 @@ class Console {
     // Handles one request. Thread-safe. If the cluster denies a request or is unavailable, the response has status 200
     // and is {"failure": ...}. Other statuses mean that the request itself is wrong.
     [[nodiscard]] lab::WebAnswer post(const std::string& path, const std::string& body);
+    // Returns the response that reports `failure`.
+    [[nodiscard]] static lab::WebAnswer failed(const Failure& failure);
     // Makes all pending and future requests to the cluster fail immediately.
     void close() { approver_.client().close(); }
 
@@ -37,8 +40,8 @@ class Console {
     [[nodiscard]] Json about();
 
     ApproverClient approver_;
-    std::mutex members_mutex_;       // Serializes members_view(), and guards `proposals_denied_`.
-    bool proposals_denied_ = false;  // A denied read is not repeated, because it would fill the audit logs.
+    std::mutex members_mutex_;  // Serializes members_view(), and guards `denials_`.
+    MembersDenials denials_;
     const Globals globals_;
     const crypto::Keyring keyring_;  // As loaded at the start. It is used while the file cannot be read.
     const CommandLines commands_;

@@ -9,7 +9,7 @@ namespace {
 
 // A request blocks its worker until it times out if the cluster has no quorum. A browser sends at most six at a time.
 constexpr std::size_t console_workers = 8;
-constexpr std::chrono::milliseconds reset_check_interval{250};
+constexpr std::chrono::milliseconds reset_check_interval{250}, reopen_interval{2'000};
 
 }  // namespace
 
@@ -18,20 +18,21 @@ Answer<std::unique_ptr<ConsoleServer>> ConsoleServer::start(const Globals& globa
     const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
     std::unique_ptr<ConsoleServer> started(new ConsoleServer(globals, prefix));
     ConsoleServer* self = started.get();
-    self->console_ = TRY(Console::open(globals, prefix));
+    self->console_ = std::shared_ptr<Console>(TRY(Console::open(globals, prefix)));
+    self->shown_ = cluster;
     const auto post = [self](const std::string& path, const std::string& body) {
-        return self->current()->post(path, body);
+        const Answer<std::shared_ptr<Console>> console = self->current();
+        return console ? (*console)->post(path, body) : Console::failed(console.error());
     };
     const lab::WebOptions web{
         .command = "loyal console", .page = Console::page(), .port = port, .workers = console_workers};
     self->server_ = TRY(lab::WebServer::listen(web, post).map_error(input_failure_of));
     if (cluster.experiments) {
-        self->resettable_id_ = cluster.cluster_id;
         // Check for a cluster reset even while no page is open, so that the old cluster's client stops connecting to
         // the new replicas.
         self->following_ = std::jthread([self] {
             for (; !self->stop_; std::this_thread::sleep_for(reset_check_interval)) {
-                self->current();
+                (void)self->current();
             }
         });
     }
@@ -41,27 +42,39 @@ Answer<std::unique_ptr<ConsoleServer>> ConsoleServer::start(const Globals& globa
 
 ConsoleServer::~ConsoleServer() {
     stop_ = true;
-    if (const std::shared_ptr<Console> console = current()) {
-        console->close();
+    if (const Answer<std::shared_ptr<Console>> console = current()) {
+        (*console)->close();
     }
 }
 
-std::shared_ptr<Console> ConsoleServer::current() {
+Answer<std::shared_ptr<Console>> ConsoleServer::current() {
     const std::lock_guard lock(mutex_);
-    if (stop_ || !resettable_id_) {
+    if (stop_ || (!shown_.experiments && shown_.fault_model != consensus::FaultModel::crash)) {
         return console_;
     }
     const Answer<config::Cluster> cluster = load_cluster_of(globals_.cluster);
-    if (!cluster || !cluster->experiments || cluster->cluster_id == *resettable_id_) {
+    if (!cluster) {
         return console_;
     }
-    resettable_id_ = cluster->cluster_id;
-    console_->close();
+    const bool must_reopen = cluster->cluster_id != shown_.cluster_id ? shown_.experiments && cluster->experiments
+                             : console_                               ? cluster->crash_mode != shown_.crash_mode
+                                                                      : std::chrono::steady_clock::now() >= retry_at_;
+    if (!must_reopen) {
+        return console_;
+    }
+    shown_ = *cluster;
+    if (console_) {
+        (*console_)->close();
+    }
     if (auto reopened = Console::open(globals_, prefix_)) {
-        console_ = std::move(*reopened);
+        console_ = std::shared_ptr<Console>(std::move(*reopened));
     } else {
-        print_error("warning: the cluster was replaced, and the console cannot open the new one: " +
-                    reopened.error().message + "\n");
+        const std::string why = "cluster.toml has changed, and the console cannot open it: " + reopened.error().message;
+        if (console_) {
+            print_error("warning: " + why + "\n");
+        }
+        console_ = refuse(Exit::not_applied, "unavailable", why);
+        retry_at_ = std::chrono::steady_clock::now() + reopen_interval;
     }
     return console_;
 }

@@ -3,9 +3,9 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <memory>
 #include <mutex>
-#include <optional>
 #include <string>
 #include <thread>
 
@@ -29,14 +29,16 @@ class ConsoleServer {
  private:
     ConsoleServer(Globals globals, Bytes prefix) : globals_(std::move(globals)), prefix_(std::move(prefix)) {}
 
-    // Returns the console, after reopening it if the cluster was reset.
-    std::shared_ptr<Console> current();
+    // Returns the console, after reopening it if the cluster was reset or its crash mode was edited. If that fails,
+    // later calls try again.
+    Answer<std::shared_ptr<Console>> current();
 
     const Globals globals_;
     const Bytes prefix_;
-    std::mutex mutex_;  // Guards the next two members.
-    std::shared_ptr<Console> console_;
-    std::optional<crypto::Digest> resettable_id_;  // The cluster's ID, if it allows experiments.
+    std::mutex mutex_;  // Guards the next three members.
+    Answer<std::shared_ptr<Console>> console_;
+    config::Cluster shown_;  // The cluster file that the console was last opened with.
+    std::chrono::steady_clock::time_point retry_at_;
     std::atomic<bool> stop_ = false;
     std::unique_ptr<lab::WebServer> server_;
     std::jthread serving_, following_;

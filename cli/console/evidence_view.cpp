@@ -38,26 +38,6 @@ Json proof_json(const HeldEvidence& held, const CommandLines& commands) {
     return proof;
 }
 
-// Returns one sentence for each way in which the collected evidence may be incomplete.
-Json gaps_json(const CollectedEvidence& found) {
-    Json gaps = Json::array();
-    for (const auto& [replica, response] : found.reported) {
-        if (response.failure) {
-            gaps.push_back(fmt::format("Replica {} sent no list of evidence: {}", replica,
-                                       display_text(response.failure->message)));
-        }
-        if (!response.unproven.empty()) {
-            gaps.push_back(fmt::format("Replica {} sent {} invalid proof(s), which are not shown.", replica,
-                                       response.unproven.size()));
-        }
-        if (response.omitted > 0) {
-            gaps.push_back(fmt::format("Replica {} claims to hold {} more proof(s) than fit in one response.", replica,
-                                       response.omitted));
-        }
-    }
-    return gaps;
-}
-
 }  // namespace
 
 Json evidence_view(const CollectedEvidence& found, const CommandLines& commands, bool is_approver) {
@@ -79,8 +59,12 @@ Json evidence_view(const CollectedEvidence& found, const CommandLines& commands,
              {"replace", commands.as_approver(fmt::format("members replace {}", culprit.second), is_approver)},
              {"proofs", std::move(proofs)}});
     }
-    return {
-        {"culprits", std::move(culprits)}, {"gaps", gaps_json(found)}, {"list", commands.as_console("evidence list")}};
+    const EvidenceVerdict verdict = evidence_verdict(found);
+    return {{"verdict", verdict.name},
+            {"summary", verdict.text},
+            {"culprits", std::move(culprits)},
+            {"gaps", display_lines(evidence_gaps(found))},
+            {"list", commands.as_console("evidence list")}};
 }
 
 }  // namespace loyal::cli

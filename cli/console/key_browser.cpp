@@ -1,14 +1,17 @@
 #include "cli/console/key_browser.h"
 
 #include <algorithm>
+#include <cctype>
 #include <chrono>
 
+#include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "cli/console/untrusted.h"
 #include "client/encryption/system_values.h"
 #include "client/proof/collect.h"
 #include "client/recipes/range_reader.h"
+#include "crypto/digest.h"
 #include "crypto/encrypted_value.h"
 #include "crypto/identity.h"
 
@@ -114,14 +117,27 @@ CommandLines::Values values_of(const kvstore::Range& range, const crypto::Keyrin
     return std::ranges::any_of(versions, is_encrypted) ? Values::other_keyring : Values::plain;
 }
 
+// The name needs no quoting in a shell. Its hash tells apart the keys whose readable parts are equal.
+std::string proof_file_name(ByteView key, kvstore::Revision revision) {
+    constexpr std::size_t readable_bytes_max = 32, hash_digits = 12;
+    std::string readable(text_of(key).substr(0, readable_bytes_max));
+    std::ranges::replace_if(
+        readable, [](unsigned char each) { return each > 0x7FU || std::isalnum(each) == 0; }, '_');
+    return fmt::format("key-{}-{}-at-{}.proof", readable,
+                       crypto::digest_of("proof-file-name", key).hex().substr(0, hash_digits), revision.value);
+}
+
 }  // namespace
 
-Answer<Json> list_keys(client::Client& client, const Bytes& prefix, const Bytes& from) {
-    if (!from.empty() && !text_of(from).starts_with(text_of(prefix))) {
+Answer<Json> list_keys(client::Client& client, const Bytes& prefix, const Bytes& from, bool backward) {
+    if (from.empty() ? backward : !text_of(from).starts_with(text_of(prefix))) {
         return refuse_input("the first key of the page does not start with the prefix");
     }
     const auto deadline = std::chrono::steady_clock::now() + listing_time_max;
-    kvstore::Range range{.begin = from.empty() ? prefix : from, .end = kvstore::end_of_prefix(prefix)};
+    kvstore::Range range{.begin = from.empty() || backward ? prefix : from,
+                         .end = backward ? from : kvstore::end_of_prefix(prefix),
+                         .reverse = backward};
+    Bytes& cursor = backward ? *range.end : range.begin;  // The bound that moves past each listed entry.
     range.keys_only = true;
     range.limit = entries_per_page;
     Json entries = Json::array();
@@ -139,7 +155,7 @@ Answer<Json> list_keys(client::Client& client, const Bytes& prefix, const Bytes&
             if (!text_of(item.key).starts_with(text_of(prefix))) {
                 return refuse_malformed_answer();
             }
-            if (text_of(item.key) < text_of(range.begin)) {
+            if (backward ? text_of(item.key) >= text_of(cursor) : text_of(item.key) < text_of(cursor)) {
                 continue;  // The key is in the directory of the previous entry.
             }
             if (entries.size() == entries_per_page) {
@@ -150,14 +166,21 @@ Answer<Json> list_keys(client::Client& client, const Bytes& prefix, const Bytes&
             entries.push_back(entry_json(directory.value_or(item.key), prefix));
             entries.back()["at_ms"] = directory ? Json() : Json(item.timestamp.wall_ms());
             entries.back()["directory"] = directory.has_value();
-            range.begin = directory ? kvstore::end_of_prefix(*directory) : kvstore::key_after(item.key);
+            cursor = backward    ? bytes_of(text_of(directory.value_or(item.key)))
+                     : directory ? kvstore::end_of_prefix(*directory)
+                                 : kvstore::key_after(item.key);
         }
-        more = more && !range.begin.empty() && text_of(range.begin).starts_with(text_of(prefix));
+        more = more && cursor.size() > prefix.size() && text_of(cursor).starts_with(text_of(prefix));
+    }
+    const Json start = from.empty() ? Json() : Json(to_hex(from)), rest = more ? Json(to_hex(cursor)) : Json();
+    if (backward) {
+        std::reverse(entries.begin(), entries.end());
     }
     return Json{{"prefix", key_json(prefix)},
                 {"breadcrumbs", breadcrumbs_of(prefix)},
                 {"entries", std::move(entries)},
-                {"next", more ? Json(to_hex(range.begin)) : Json()}};
+                {"previous", backward ? rest : start},
+                {"next", backward ? start : rest}};
 }
 
 Answer<Json> key_history(client::Client& client, const crypto::Keyring& keyring, const CommandLines& commands,
@@ -197,7 +220,7 @@ Answer<Json> key_proof(client::Client& client, const CommandLines& commands, con
     const auto proven =
         TRY(collected.and_then([&](const proof::Proof& each) { return verifier.check(each); }).map_error(failure_of));
     const kvstore::StateFacts& facts = std::get<proof::ProvenRecord>(proven.what).facts;
-    const std::string name = "key-at-" + std::to_string(facts.revision.value) + ".proof";
+    const std::string name = proof_file_name(key, facts.revision);
     return Json{{"revision", facts.revision.value},
                 {"file_name", name},
                 {"base64", crypto::to_base64(proof::encode_proof(*collected))},

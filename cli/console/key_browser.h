@@ -12,8 +12,8 @@ namespace loyal::cli {
 
 // Returns one page of the keys that start with `prefix`, as the type Listing of lab/player/console/data.ts. Keys with
 // another "/" after the prefix are grouped into one entry, like a directory. The page starts at the key `from`, or at
-// the prefix if `from` is empty.
-[[nodiscard]] Answer<Json> list_keys(client::Client& client, const Bytes& prefix, const Bytes& from);
+// the prefix if `from` is empty. With `backward`, the page ends just before `from` instead.
+[[nodiscard]] Answer<Json> list_keys(client::Client& client, const Bytes& prefix, const Bytes& from, bool backward);
 
 struct HistoryRequest {
     Bytes key;

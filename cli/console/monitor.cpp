@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <array>
 
+#include "base/untrusted_json.h"
 #include "cli/console/activity.h"
 #include "cli/console/alerts.h"
 #include "cli/console/overview.h"
+#include "cli/terminal/bytes_argument.h"
 
 namespace loyal::cli {
 namespace {
@@ -32,6 +34,19 @@ AlertContext alert_context_of(const config::Cluster& cluster, const std::vector<
     return context;
 }
 
+std::optional<Bytes> agreed_read_prefix(const std::vector<client::ReplicaStatus>& responses, std::size_t needed) {
+    std::map<std::string, std::size_t> reports;
+    for (const client::ReplicaStatus& response : responses) {
+        const Json status = parse_untrusted_json(response.json);
+        const Json& field = json_field(status, "read_prefix");
+        const std::string hex = field.is_string() ? field.get<std::string>() : "";
+        if (response.reachable && ++reports[hex] == needed) {
+            return decode_text(hex, TextForm::hex, "read_prefix").value_or(Bytes());
+        }
+    }
+    return std::nullopt;
+}
+
 }  // namespace
 
 Answer<void> ClusterMonitor::start(std::function<void()> after_poll) {
@@ -45,7 +60,14 @@ Answer<void> ClusterMonitor::start(std::function<void()> after_poll) {
 
 Answer<Json> ClusterMonitor::snapshot() const {
     const std::lock_guard lock(mutex_);
-    return snapshot_;
+    Json snapshot = TRY(Answer<Json>(snapshot_));
+    snapshot["age_ms"] = std::chrono::duration<double, std::milli>(Clock::now() - polled_at_).count();
+    return snapshot;
+}
+
+Bytes ClusterMonitor::read_prefix() const {
+    const std::lock_guard lock(mutex_);
+    return read_prefix_;
 }
 
 void ClusterMonitor::run(const std::stop_token& stop, const std::function<void()>& after_poll) {
@@ -95,8 +117,11 @@ bool ClusterMonitor::poll() {
                      {"alerts", alerts_of(round.status, context, commands_)},
                      {"samples", samples_}};
     previous_ = std::move(round);
+    const std::optional<Bytes> prefix = agreed_read_prefix(responses, context.quorum.w);
     const std::lock_guard lock(mutex_);
     snapshot_ = std::move(snapshot);
+    polled_at_ = at;
+    read_prefix_ = prefix.value_or(read_prefix_);
     return !context.key_unknown;
 }
 

@@ -29,6 +29,8 @@ class ClusterMonitor {
     [[nodiscard]] Answer<void> start(std::function<void()> after_poll);
     // Returns the latest result as the type Snapshot of lab/player/console/data.ts. Thread-safe.
     [[nodiscard]] Answer<Json> snapshot() const;
+    // Returns a prefix that the client may read, or an empty one if it may read all keys or none. Thread-safe.
+    [[nodiscard]] Bytes read_prefix() const;
 
  private:
     using Clock = std::chrono::steady_clock;
@@ -51,6 +53,8 @@ class ClusterMonitor {
 
     mutable std::mutex mutex_;
     Answer<Json> snapshot_;
+    Clock::time_point polled_at_;  // When the poll for `snapshot_` began.
+    Bytes read_prefix_;
     std::condition_variable_any pause_;
     std::jthread thread_;  // Declared last, so that it is joined before the other members are destroyed.
 };

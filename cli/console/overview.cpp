@@ -77,9 +77,7 @@ Json replica_json(const config::ReplicaEntry& entry, const ReportedStatus& repli
             {"uptime_s", duration_or_null(replica.uptime_s)},
             {"version", text_or_null(replica.version, word_bytes_max)},
             {"fault", replica.fault == "none" ? Json() : text_or_null(replica.fault, fault_text_bytes_max)},
-            {"throttling", throttling_text(replica)},
-            // The page collects the evidence again when one of these two numbers changes.
-            {"accusations", Json::array({replica.convicted.size(), count_or_null(replica.accusations)})}};
+            {"throttling", throttling_text(replica)}};
 }
 
 }  // namespace
@@ -90,9 +88,10 @@ Json overview_of(const config::Cluster& cluster, const ClusterStatus& status) {
     const std::optional<std::uint64_t> height = agreed_height(status, quorum.w);
     Json fields = health::health_fields(status.health);
     fields["epoch"] = status.epoch;
+    fields["failure_model"] = status.failure_model;
     fields["round_trips_ms"] = round_trips_json(status.peers);
     Json overview = Json::object();
-    for (const char* field : {"healthy", "condition", "writes", "epoch", "n", "f", "quorum", "fault_model",
+    for (const char* field : {"healthy", "condition", "writes", "epoch", "n", "f", "quorum", "failure_model",
                               "taking_part", "tolerates", "convicted", "round_trips_ms"}) {
         overview[field] = fields[field];
     }

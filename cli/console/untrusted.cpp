@@ -35,6 +35,14 @@ std::string display_text(std::string_view text, std::size_t bytes_max) {
     return shown_start(text, bytes_max, [](std::string_view start) { return terminal_safe(start, Lines::escaped); });
 }
 
+Json display_lines(const std::vector<std::string>& lines, std::size_t bytes_max) {
+    Json shown = Json::array();
+    for (const std::string& line : lines) {
+        shown.push_back(display_text(line, bytes_max));
+    }
+    return shown;
+}
+
 std::string display_key(ByteView key, std::size_t bytes_max) {
     return key.empty() ? "" : shown_start(text_of(key), bytes_max, shown_key);
 }

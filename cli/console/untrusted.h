@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/safe_text.h"
 #include "cli/terminal/output.h"
@@ -25,6 +26,8 @@ inline constexpr std::size_t message_bytes_max = 400;
 // Truncates text to about `bytes_max` bytes plus an ellipsis, and escapes invalid UTF-8, control characters and
 // characters that change the text direction as \xNN.
 [[nodiscard]] std::string display_text(std::string_view text, std::size_t bytes_max = message_bytes_max);
+// Returns display_text() of each line, as a JSON array.
+[[nodiscard]] Json display_lines(const std::vector<std::string>& lines, std::size_t bytes_max = message_bytes_max);
 // These two functions truncate likewise, and escape with shown_key() and shown_block().
 [[nodiscard]] std::string display_key(ByteView key, std::size_t bytes_max = message_bytes_max);
 [[nodiscard]] std::string display_value(ByteView value, std::size_t bytes_max);

@@ -95,6 +95,11 @@ std::string rule_text(const kvstore::PrefixRule& rule) {
                 : "");
 }
 
+bool is_outstanding(const ProposalRecord& record) {
+    return record.state == ProposalState::proposed || record.state == ProposalState::stale ||
+           (record.state == ProposalState::rejected && record.ended.value == 0);
+}
+
 std::vector<std::string> ProposalFormatter::differences(const ProposalRecord& record, Audience audience) const {
     if (!record.content) {
         return {fmt::format("a key that begins with {} changes; the details need the read permission on that prefix",

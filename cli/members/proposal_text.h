@@ -15,6 +15,9 @@ using client::ProposalState;
 // Describes a rule without its prefix, such as "write-once, approved by 2 of org-a, org-b, org-c".
 [[nodiscard]] std::string rule_text(const kvstore::PrefixRule& rule);
 
+// Returns true if `loyal proposals` lists the proposal without --past.
+[[nodiscard]] bool is_outstanding(const ProposalRecord& record);
+
 struct ProposalFormatter {
     consensus::Configuration configuration;
     kvstore::RuleBook rules;

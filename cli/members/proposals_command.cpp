@@ -58,10 +58,7 @@ Answer<Exit> show_proposals(const Globals& globals, const ProposalsOptions& opti
                       "listing the changes of keys needs the auditor role, or the read permission on the whole prefix "
                       "of an `approved` rule (see `loyal rule list`)");
     }
-    std::erase_if(list.records, [&](const ProposalRecord& each) {
-        return !options.past && each.state != ProposalState::proposed && each.state != ProposalState::stale &&
-               (each.state != ProposalState::rejected || each.ended.value != 0);
-    });
+    std::erase_if(list.records, [&](const ProposalRecord& each) { return !options.past && !is_outstanding(each); });
     TRY(print_proposals(globals, options, approver.client(), list));
     if (!options.watch) {
         return Exit::done;

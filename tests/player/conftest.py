@@ -157,7 +157,7 @@ class Page:
         self.press(button)
 
         def is_complete(file):  # Chromium reserves the name with an empty file, which the download then replaces.
-            return file.suffix in (".toml", ".html", ".json") and file.stat().st_size > 0
+            return file.suffix in (".toml", ".html", ".json", ".proof") and file.stat().st_size > 0
         return soon(lambda: list(filter(is_complete, self.downloads.iterdir())), button)[0]
 
     def errors(self):

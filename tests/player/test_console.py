@@ -150,6 +150,26 @@ def test_an_open_console_page_shows_the_new_cluster_after_a_cluster_reset(page, 
         own.run("cluster", "down")
 
 
+def test_the_page_says_why_the_consoles_keyring_does_not_fit_a_reset_cluster(page, tmp_path):
+    own, keyring = Cluster(tmp_path / "cluster"), tmp_path / "app.keyring"
+    own.directory.mkdir()
+    try:
+        own.run("cluster", "up", "--base-port", 0, "--experiments")
+        own.run("keyring", "new", "secret/", "--keyring", keyring)
+        with own.console("--keyring", keyring) as server:
+            visit(page, server)
+            shows(page, "#summary", "All 4 replicas")
+            new_id = own.json("cluster", "reset", "--yes")["cluster_id"]
+            shows(page, "#summary", "Status unknown", "the keyring belongs to cluster", new_id[:8])
+            look(page, "wrong-keyring")
+            keyring.unlink()
+            own.run("keyring", "new", "secret/", "--keyring", keyring)
+            shows(page, "body", new_id[:8], "All 4 replicas")
+            page.driver.get("about:blank")
+    finally:
+        own.run("cluster", "down")
+
+
 def test_the_console_refuses_requests_with_a_wrong_access_token_host_or_origin(page, cluster, console):
     cluster.run("put", "guarded", "a private value")
     request = {"key": b"guarded".hex()}
@@ -263,9 +283,47 @@ def test_long_key_listings_and_key_histories_are_paginated(page, cluster, consol
     soon(lambda: texts(page, "#listing li .literal") == names[:100], "the first page")
     page.click("#next")
     soon(lambda: texts(page, "#listing li .literal") == names[100:], "the second page")
+    page.click("#previous")
+    soon(lambda: texts(page, "#listing li .literal") == names[:100], "the first page again")
+    assert texts(page, "#previous") == []
+    page.click("#next")
     page.click('#listing a[title="129"]')
     page.click("#older")
     soon(lambda: texts(page, "#history pre") == ["v0", "v"], "the oldest versions")
+
+
+def test_a_client_with_one_prefix_opens_on_it_and_pages_both_ways(page, cluster, tmp_path):
+    names = [f"{number:03}/" if number % 7 == 2 else f"{number:03}" for number in range(230)]
+    keys = [name + leaf for name in names for leaf in (["a", "b"] if name.endswith("/") else [""])]
+    (tmp_path / "keys.json").write_text(json.dumps({f"team/{key}": "v" for key in keys}))
+    cluster.run("import", tmp_path / "keys.json")
+    cluster.run("auth", "add-client", "alice", "--rights", "rw", "--prefix", "team/")
+    with cluster.console("--as", "alice") as server:
+        visit(page, server)
+        page.click("#tab-keys")
+        for link, start in (None, 0), ("#next", 100), ("#next", 200), ("#previous", 100), ("#previous", 0):
+            if link:
+                page.click(link)
+            soon(lambda: texts(page, "#listing li .literal") == names[start:start + 100], f"the page at {start}")
+            assert (bool(texts(page, "#previous")), bool(texts(page, "#next"))) == (start > 0, start < 200)
+            if start == 200:
+                look(page, "last-page")
+        page.click("#listing .crumbs a")
+        shows(page, "#listing", "No permission", "Try team/")
+        page.driver.get("about:blank")
+
+
+def test_the_printed_command_verifies_the_downloaded_proof_of_its_own_key(page, cluster, console, tmp_path):
+    values, commands = {"proven/a.b": "first value", "proven/a b": "second value"}, {}
+    for key, value in values.items():
+        cluster.run("put", key, value)
+    for key, value in values.items():
+        visit(page, console, keys_route(b"proven/", key.encode()))
+        shows(page, "#history", value)
+        shutil.copy(page.download("prove"), tmp_path)
+        commands[key] = command(page, "Verify")
+    for key, value in values.items():
+        assert value in paste(commands[key], tmp_path)
 
 
 def test_markup_and_control_characters_in_keys_and_values_are_escaped(page, cluster, console, tmp_path):
@@ -477,6 +535,7 @@ def test_a_non_admin_client_sees_cluster_health_and_only_the_keys_it_may_read(pa
         page.click("#tab-evidence")
         shows(page, "main", "may not read evidence")
         page.click("#tab-keys")
+        page.click("#listing .crumbs a")
         shows(page, "#listing", "No permission", "permissions within")
         look(page, "no-permission")
         page.click("#listing .prefixes a")

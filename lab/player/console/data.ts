@@ -62,7 +62,6 @@ export interface Replica {
   fault: string | null;
   /** The parties that the replica claims to be throttling, or an empty string. */
   throttling: string;
-  accusations: (number | null)[];
 }
 
 export interface Overview {
@@ -73,7 +72,7 @@ export interface Overview {
   n: number;
   f: number;
   quorum: number;
-  fault_model: string;
+  failure_model: 'byzantine' | 'crash-recovery' | 'crash-stop';
   taking_part: number;
   tolerates: number;
   convicted: number[];
@@ -92,7 +91,10 @@ export interface Alert {
   text: string;
   /** The path of a page of the manual. */
   remedy: string;
+  /** The console's own text, in which backticks enclose code. */
+  advice: string;
   command: string;
+  command_label: string;
   tab: '' | 'members' | 'evidence';
   quotes: { replica: number; text: string }[];
 }
@@ -130,15 +132,19 @@ export interface Change {
   commands: Command[];
 }
 
-/** A pending proposal that, unlike a `Change`, does not start a new epoch. */
+/** A proposal that, unlike a `Change`, does not start a new epoch. */
 export interface Proposal {
   id: string;
+  state: string;
   proposer: string;
   organization: string;
-  expires_ms: number;
+  /** Null if the console's key may not read the details. */
+  expires_ms: number | null;
   actions: string[];
   approvals_needed: number;
   approved_by: string[];
+  /** The last line that `loyal proposals` prints about it. */
+  progress: string;
   commands: Command[];
 }
 
@@ -178,6 +184,8 @@ export interface Members {
   proposals: Proposal[];
   /** True if `proposals` is incomplete. */
   more_proposals: boolean;
+  /** True if the console's key may read only some kinds of proposals. */
+  hidden_proposals: boolean;
   changes_failure: Failure | null;
 }
 
@@ -212,6 +220,9 @@ export interface Culprit {
 }
 
 export interface Evidence {
+  /** As in `loyal evidence list -w json`. */
+  verdict: 'found' | 'none' | 'unknown' | 'impossible';
+  summary: string;
   culprits: Culprit[];
   gaps: string[];
   list: string;
@@ -228,6 +239,8 @@ export interface Listing {
   prefix: Key;
   breadcrumbs: Key[];
   entries: (Key & { directory: boolean; at_ms: number | null })[];
+  /** In hexadecimal, the key before which the previous page ends. */
+  previous: string | null;
   /** In hexadecimal, the key at which the next page starts. */
   next: string | null;
 }

@@ -74,14 +74,30 @@ function culpritPanel(state: State, evidence: Evidence, culprit: Culprit): HTMLE
   );
 }
 
+const VERDICTS = {
+  none: [
+    'good',
+    'A replica that signs conflicting messages leaves proof here. A crash, silence or slowness leaves none.',
+  ],
+  unknown: ['ask', 'The replicas that responded could be the faulty ones.'],
+  impossible: ['info', 'Only the Byzantine fault model can prove that a replica has misbehaved.'],
+} as const;
+
+function verdictPanel(verdict: keyof typeof VERDICTS, summary: string): HTMLElement {
+  const [symbol, explanation] = VERDICTS[verdict];
+  return h(
+    'section',
+    { id: `verdict-${verdict}`, class: 'panel' },
+    emptyState(symbol, capitalized(summary), explanation),
+  );
+}
+
 export function evidenceTab(state: State): Child {
   const needs = 'The console’s key may not read evidence. Restart the console with the key of an admin or an auditor.';
-  const explanation =
-    'A replica that signs conflicting messages leaves proof here. A crash, silence or slowness leaves none.';
   return loaded(state.evidence, needs, (evidence) => [
-    evidence.culprits.length === 0
-      ? h('section', { class: 'panel' }, emptyState('good', 'No evidence against any replica', explanation))
-      : evidence.culprits.map((culprit) => culpritPanel(state, evidence, culprit)),
-    evidence.gaps.map((gap) => h('p', { class: 'note warning' }, gap)),
+    evidence.verdict === 'found'
+      ? evidence.culprits.map((culprit) => culpritPanel(state, evidence, culprit))
+      : verdictPanel(evidence.verdict, evidence.summary),
+    evidence.gaps.map((gap) => h('p', { class: 'note warning' }, h('bdi', {}, capitalized(gap)))),
   ]);
 }

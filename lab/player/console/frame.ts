@@ -41,8 +41,10 @@ function header(state: State): HTMLElement {
       h(
         'p',
         { id: 'identity', class: 'soft' },
-        ['Cluster ', h('code', { title: about.cluster_id }, about.cluster_id.slice(0, 8))],
-        [' · read-only as ', literal(about.client)],
+        !state.about.failure && [
+          ['Cluster ', h('code', { title: about.cluster_id }, about.cluster_id.slice(0, 8))],
+          [' · read-only as ', literal(about.client)],
+        ],
       ),
       h('a', { id: 'health', href: tabLink('overview') }, pill(tone, title)),
     ],

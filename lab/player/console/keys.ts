@@ -1,7 +1,7 @@
 // The Keys tab: a listing of one prefix, and beside it either a key's history or the prefix's latest changes.
 import { classes, h, type Child } from '../view/dom';
 import { icon } from '../view/icons';
-import type { Content, History, Listing, Value, Version } from './data';
+import type { Content, Feed, History, Listing, Value, Version } from './data';
 import { ago, bytes, capitalized, dateTime, number, typedOfHex } from './format';
 import {
   basisTag,
@@ -15,7 +15,7 @@ import {
   prefixLinks,
   withCode,
 } from './parts';
-import { keysLink, manualLink, type KeysRoute } from './route';
+import { keysLink, manualLink, pageBefore, type KeysRoute } from './route';
 import type { ProofDownload, State } from './state';
 
 const time = (atMs: number): HTMLElement => h('time', { class: 'soft', title: dateTime(atMs) }, ago(atMs));
@@ -54,6 +54,8 @@ function entries(listing: Listing, route: KeysRoute): Child {
         'p',
         { class: 'links' },
         route.from && h('a', { href: keysLink({ ...route, from: '' }) }, 'First page'),
+        listing.previous &&
+          h('a', { id: 'previous', href: keysLink({ ...route, from: pageBefore(listing.previous) }) }, 'Previous page'),
         listing.next && h('a', { id: 'next', href: keysLink({ ...route, from: listing.next }) }, 'Next page'),
       ),
   ];
@@ -142,9 +144,8 @@ function history(state: State, { key, keys_only, versions, older, commands }: Hi
   ];
 }
 
-function changes(state: State, route: KeysRoute): Child {
-  const feed = state.feed.outdated ? undefined : state.feed.data;
-  if (!feed?.changes.length) {
+function changes(feed: Feed, route: KeysRoute): Child {
+  if (feed.changes.length === 0) {
     const text = 'Changes under this prefix appear here as they commit. Select a key to see its value and history.';
     return emptyState('eye', 'No changes yet', text);
   }
@@ -167,7 +168,7 @@ function changes(state: State, route: KeysRoute): Child {
 
 function watchState({ feed, listing, status }: State): Child {
   if (listing.failure?.denied) return null;
-  const live = feed.data?.started && !feed.outdated && !feed.failure && status.data?.overview.healthy;
+  const live = feed.data?.started && !feed.outdated && listing.data && status.data?.overview.healthy;
   return h(
     'span',
     { id: 'watch', title: feed.failure?.message },
@@ -180,8 +181,15 @@ export function keysTab(state: State, route: KeysRoute): Child {
   const permitted = members?.governance?.organizations.filter(({ name }) =>
     members.usage.some((each) => each.name === name),
   );
+  const own = state.about.data?.prefix;
   const needs = [
     `The console’s key may not read ${route.prefix ? 'this prefix' : 'all keys'}. Enter a prefix that it may read.`,
+    !!own &&
+      own !== route.prefix && [
+        ' Try ',
+        h('a', { id: 'own', href: keysLink({ prefix: own }) }, literal(typedOfHex(own))),
+        '.',
+      ],
     !!permitted?.length && [' It has permissions within ', prefixLinks(permitted.flatMap(({ prefixes }) => prefixes))],
   ];
   const close = h('a', { id: 'close', href: keysLink({ ...route, key: '', revision: null }) }, 'Close');
@@ -191,17 +199,23 @@ export function keysTab(state: State, route: KeysRoute): Child {
     panel(
       'listing',
       ['Keys ', watchState(state)],
-      !state.listing.failure && basisTag('agreed'),
+      state.listing.data && basisTag('agreed'),
       prefixForm(route),
       loaded(state.listing, needs, (listing) => entries(listing, route)),
     ),
     route.key
       ? panel(
           'history',
-          ['History ', basisTag('agreed')],
+          ['History ', state.history.data && basisTag('agreed')],
           close,
           loaded(state.history, 'The console’s key may not read this key.', (data) => history(state, data, route)),
         )
-      : !state.listing.failure && panel('feed', 'Latest changes', basisTag('agreed'), changes(state, route)),
+      : state.listing.data &&
+          panel(
+            'feed',
+            'Latest changes',
+            state.feed.data && basisTag('agreed'),
+            loaded(state.feed, needs, (feed) => changes(feed, route)),
+          ),
   );
 }

@@ -18,6 +18,7 @@ const firstToken = token();
 let mustScroll = true;
 
 function render(): void {
+  state.expire();
   patchChildren(byId('app'), page(state));
   document.title = `${verdictOf(state).title} · LoyalKV console`;
   const { route, manual } = state;
@@ -103,8 +104,10 @@ addEventListener('pointermove', ({ target, clientX }) => {
   render();
 });
 
-// A hidden page stops polling, which also ends its watch.
+// A hidden page stops polling, which also ends its watch. Its facts still expire, because the title stays visible.
+document.addEventListener('visibilitychange', update);
 setInterval(() => {
   if (!document.hidden) state.refresh();
+  if (state.expire()) render();
 }, TICK_MS);
 update();

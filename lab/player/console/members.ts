@@ -15,6 +15,7 @@ import {
   panel,
   pill,
   prefixLinks,
+  retryButton,
   table,
 } from './parts';
 import { manualLink } from './route';
@@ -24,15 +25,17 @@ const STATES: Record<string, string> = {
   proposed: 'Waiting for approvals',
   approved: 'Waiting for replicas',
   decided: 'Taking effect',
+  stale: 'Stale',
+  rejected: 'Rejected',
 };
 
 const shortKey = (hex: string): HTMLElement => h('code', { title: hex }, hex.slice(0, 16));
 
 const item = (...content: Child[]): HTMLElement => h('li', {}, content);
 
-function approvals(members: Members, change: Partial<Change> & (Change | Proposal)): HTMLElement {
+function approvals(approvers: Members['approvers'], change: Partial<Change> & (Change | Proposal)): HTMLElement {
   const { approved_by, approvals_needed, withdrawals = 0, ready = [], waits_for = [] } = change;
-  const others = members.approvers
+  const others = approvers
     .map(({ name }) => name)
     .filter((name) => !approved_by.includes(name))
     .sort();
@@ -84,13 +87,13 @@ function changeCard(state: State, members: Members, change: Change): HTMLElement
         ),
         change.warnings.map((warning) => h('p', { class: 'note warning' }, capitalized(warning))),
       ),
-      approvals(members, change),
+      approvals(members.approvers, change),
     ),
     change.commands.map((command) => commandRow(state, command)),
   );
 }
 
-function proposalCard(state: State, members: Members, proposal: Proposal): HTMLElement {
+function proposalCard(state: State, proposal: Proposal): HTMLElement {
   const { id, proposer, organization, expires_ms } = proposal;
   const actions = proposal.actions.map((line) => item(h('bdi', {}, line)));
   return h(
@@ -100,22 +103,24 @@ function proposalCard(state: State, members: Members, proposal: Proposal): HTMLE
       'div',
       { class: 'heading' },
       h('h3', {}, 'Proposal ', h('code', {}, id)),
-      pill('notice', 'Waiting for approvals'),
-      h('span', { class: 'soft', title: dateTime(expires_ms) }, `Expires ${ago(expires_ms)}`),
+      pill('notice', STATES[proposal.state]),
+      expires_ms !== null && h('span', { class: 'soft', title: dateTime(expires_ms) }, `Expires ${ago(expires_ms)}`),
     ),
     h('p', {}, 'Proposed ', byAuthor(proposer, organization)),
     h(
       'div',
       { class: 'columns' },
       h('div', {}, h('h4', {}, 'Actions'), h('ul', { class: 'differences' }, actions)),
-      approvals(members, proposal),
+      approvals([], proposal),
     ),
+    h('p', { class: 'note' }, h('bdi', {}, capitalized(proposal.progress))),
     proposal.commands.map((command) => commandRow(state, command)),
   );
 }
 
 function changesPanel(state: State, members: Members): HTMLElement {
-  const failure = members.changes_failure;
+  const { changes_failure: failure, more_proposals: more, hidden_proposals: hidden } = members;
+  const none = members.changes.length + members.proposals.length === 0 && !more;
   const guide = h('a', { href: manualLink('operate/membership.md') }, 'How to change members and settings');
   return panel(
     'changes',
@@ -126,18 +131,23 @@ function changesPanel(state: State, members: Members): HTMLElement {
           failure,
           'The console’s key may not read proposals. Restart the console with the key of an admin or an auditor.',
         )
-      : members.changes.length + members.proposals.length === 0
-        ? emptyState('good', 'No proposal is pending', guide)
-        : [
-            members.changes.map((change) => changeCard(state, members, change)),
-            members.proposals.map((proposal) => proposalCard(state, members, proposal)),
-          ],
-    members.more_proposals && h('p', { class: 'note' }, 'There are more proposals than the console lists.'),
+      : [
+          members.changes.map((change) => changeCard(state, members, change)),
+          members.proposals.map((proposal) => proposalCard(state, proposal)),
+          none &&
+            emptyState(
+              hidden ? 'info' : 'good',
+              `No proposal ${hidden ? 'that this key may read ' : ''}is pending`,
+              guide,
+            ),
+        ],
+    more && h('p', { class: 'note' }, 'This list is incomplete. ', h('code', {}, 'loyal proposals'), ' lists all.'),
+    hidden && h('p', { class: 'note' }, 'The console’s key may not read every kind of proposal. ', retryButton()),
   );
 }
 
 function membersPanel(state: State, members: Members): HTMLElement {
-  const overview = state.status.failure ? undefined : state.status.data?.overview;
+  const overview = state.status.data?.overview;
   const rows = members.members.map(({ id, name, advertise, peer_port, public_key, approver }) => {
     const replica = overview?.replicas.find((each) => each.id === id);
     const cells = [

@@ -26,8 +26,8 @@ const HEADLINES: Record<Overview['condition'], Omit<Verdict, 'text'>> = {
 
 export function verdictOf(state: State): Verdict {
   const { data, failure } = state.status;
-  if (failure) return { tone: 'neutral', title: 'Status unknown', text: failure.message };
-  if (!data) return { tone: 'neutral', title: 'Connecting', text: '' };
+  if (failure) return { tone: 'neutral', title: 'Status unknown', text: capitalized(failure.message) };
+  if (!data) return { tone: 'neutral', title: 'Status unknown', text: 'Waiting for the console.' };
   if (data.key_unknown) return { tone: 'neutral', title: 'Status unknown', text: 'The console’s key is not accepted.' };
   const { condition, writes, taking_part, n, quorum, replicas } = data.overview;
   const reachable = replicas.filter((replica) => replica.reachable).length;
@@ -57,7 +57,7 @@ export function replicaState(overview: Overview, replica: Replica): HTMLElement 
 function summary(verdict: Verdict, overview: Overview | undefined): HTMLElement {
   const fact = (id: string, label: string, value: string, detail: string) =>
     h('div', { id, class: 'fact' }, h('dt', {}, label), h('dd', {}, value), h('dd', { class: 'soft' }, detail));
-  const facts = ({ tolerates, f, fault_model, primary, height, epoch, replicas, writes }: Overview) => {
+  const facts = ({ tolerates, f, failure_model, primary, height, epoch, replicas, writes }: Overview) => {
     const [missing, why] =
       writes === 'no_quorum'
         ? ['None', 'no working quorum']
@@ -66,7 +66,7 @@ function summary(verdict: Verdict, overview: Overview | undefined): HTMLElement 
     return h(
       'dl',
       { class: 'facts' },
-      fact('tolerates', 'Further faults tolerated', number(tolerates), `of ${f}, ${fault_model} model`),
+      fact('tolerates', 'Further faults tolerated', number(tolerates), `of ${f}, ${failure_model} model`),
       primary === null
         ? fact('primary', 'Primary', missing, why)
         : fact('primary', 'Primary', `Replica ${primary}`, name || address),
@@ -111,9 +111,10 @@ function alertRow(state: State, alert: Alert): HTMLElement {
       { class: 'body' },
       h('h3', {}, alert.title, ' ', basisTag(alert.basis)),
       alert.text && h('p', {}, capitalized(alert.text)),
+      alert.advice && h('p', {}, withCode(capitalized(alert.advice)), '.'),
       quotes.slice(0, 2),
       more.length > 0 && h('details', {}, h('summary', {}, counted(more.length, 'more report')), more),
-      alert.command && commandRow(state, { label: 'Restart', line: alert.command }),
+      alert.command && commandRow(state, { label: alert.command_label, line: alert.command }),
     ),
     h(
       'div',
@@ -198,7 +199,7 @@ function charts({ overview, samples }: Snapshot, hover: number | null): HTMLElem
 }
 
 export function overviewTab(state: State): Child {
-  const snapshot = state.status.failure ? undefined : state.status.data;
+  const snapshot = state.status.data;
   const known = snapshot?.key_unknown ? undefined : snapshot;
   const alerts = snapshot?.alerts.map((alert) => alertRow(state, alert));
   return [

@@ -69,9 +69,18 @@ export function commandRow(state: State, { label, line }: Command): HTMLElement 
   );
 }
 
+export const retryButton = (): HTMLElement => h('button', { class: 'link', 'data-retry': '' }, 'Try again');
+
 /** Explains a failed request. `needs` says which permission is missing if the request was denied. */
 export function failureNote(failure: Failure, needs: Child): HTMLElement {
-  if (!failure.denied) return h('p', { class: 'note warning', role: 'status' }, withCode(capitalized(failure.message)));
+  if (!failure.denied) {
+    return h(
+      'p',
+      { class: 'note warning', role: 'status' },
+      h('b', {}, 'Unknown. '),
+      withCode(capitalized(failure.message)),
+    );
+  }
   return h(
     'div',
     { class: 'empty denied' },
@@ -82,20 +91,18 @@ export function failureNote(failure: Failure, needs: Child): HTMLElement {
       'p',
       { class: 'links' },
       h('a', { href: manualLink('operate/console.md#permissions') }, 'About permissions'),
-      h('button', { class: 'link', 'data-retry': '' }, 'Try again'),
+      retryButton(),
     ),
   );
 }
 
-/** Renders the data of a resource, its failure, or both if the data is older than the failure. */
+/** Renders the data of a resource, or its failure. */
 export function loaded<T>(resource: Resource<T>, needs: Child, render: (data: T) => Child): HTMLElement {
   const { data, failure, outdated } = resource;
   return h(
     'div',
     { class: 'loaded', 'aria-busy': outdated ? 'true' : undefined },
-    h('div', {}, failure && failureNote(failure, needs), failure && data && h('p', { class: 'note' }, STALE)),
+    h('div', {}, failure && failureNote(failure, needs)),
     data ? render(data) : !failure && h('p', { class: 'note' }, 'Loading…'),
   );
 }
-
-const STALE = 'What follows is the last known state, and may be out of date.';

@@ -8,12 +8,16 @@ export type Route =
 export interface KeysRoute {
   tab: 'keys';
   prefix: string;
-  /** The first key of the listing's page. */
+  /** The first key of the listing's page, or the result of pageBefore(). */
   from: string;
   key: string;
   /** The revision at which the key's history starts, or null for the latest. */
   revision: number | null;
 }
+
+export const pageBefore = (key: string): string => `-${key}`;
+
+export const pageRequest = (from: string) => ({ from: from.replace(/^-/, ''), backward: from.startsWith('-') });
 
 export const token = (): string => location.hash.slice(1).split('/')[0] ?? '';
 

@@ -12,7 +12,7 @@ import type {
   TraitorReport,
 } from './data';
 import { Resource } from './resource';
-import { currentRoute, token, type KeysRoute } from './route';
+import { currentRoute, pageRequest, token, type KeysRoute } from './route';
 
 export interface ProofDownload {
   key: string;
@@ -40,13 +40,20 @@ export class State {
   readonly feed: Resource<Feed>;
   readonly manual: Resource<{ markdown: string }>;
 
+  private readonly resources: Resource<unknown>[] = [];
   private clusterId = '';
+  /** The key whose values the console may not read. */
+  private hiddenKey = '';
   private seenFeed: Feed | undefined;
   private keyChanges = 0;
 
   constructor(onLoad: () => void) {
-    const resource = <T>(path: string) => new Resource<T>(path, token(), onLoad);
-    this.about = resource('/about');
+    const resource = <T>(path: string, lasting = false) => {
+      const created = new Resource<T>(path, token(), onLoad, lasting);
+      this.resources.push(created);
+      return created;
+    };
+    this.about = resource('/about', true);
     this.status = resource('/status');
     this.members = resource('/members');
     this.evidence = resource('/evidence');
@@ -54,49 +61,48 @@ export class State {
     this.listing = resource('/keys');
     this.history = resource('/history');
     this.feed = resource('/watch');
-    this.manual = resource('/manual');
+    this.manual = resource('/manual', true);
   }
 
   /** Starts the requests that are due. */
   refresh(): void {
-    this.about.keepFresh({}, 2000);
+    this.about.keepFresh({});
     if (!this.about.data) return;
     // After `loyal cluster reset`, everything that the page has loaded describes the old cluster.
     const shown = this.clusterId;
     this.clusterId = this.about.data.cluster_id;
     if (shown && shown !== this.clusterId) return location.reload();
-    this.status.keepFresh({}, 500);
+    this.status.keepFresh({}, '', 500);
     const { route } = this;
     if (route.tab === 'keys') this.refreshKeys(route);
-    if (route.tab === 'traitors') this.traitors.keepFresh({}, 2000);
-    if (route.tab === 'manual') this.manual.keepFresh({ path: route.path });
+    if (route.tab === 'traitors') this.traitors.keepFresh({});
+    if (route.tab === 'manual') this.manual.keepFresh({ path: route.path }, '', Infinity);
     const overview = this.status.data?.overview;
-    if (!overview) return;
     // Load the members on every tab, because the navigation bar always shows the number of proposals.
-    const pollMs = this.members.data?.changes_failure?.denied ? Infinity : route.tab === 'members' ? 2000 : 15_000;
-    this.members.keepFresh({}, pollMs, JSON.stringify([overview.epoch, overview.change]));
-    if (route.tab === 'evidence') {
-      const accusations = overview.replicas.map((replica) => replica.accusations);
-      this.evidence.keepFresh({}, 30_000, JSON.stringify([overview.epoch, overview.convicted, accusations]));
-    }
+    this.members.keepFresh({}, JSON.stringify([overview?.epoch, overview?.change]));
+    if (route.tab === 'evidence') this.evidence.keepFresh({});
+  }
+
+  /** Drops the facts that are too old. Returns true if that changes what the page shows. */
+  expire(): boolean {
+    return this.resources.filter((resource) => resource.expire()).length > 0;
   }
 
   retry(): void {
-    for (const resource of [this.members, this.evidence, this.traitors, this.listing, this.history, this.feed])
-      resource.retry();
+    for (const resource of this.resources) resource.retry();
   }
 
   private refreshKeys({ prefix, from, key, revision }: KeysRoute): void {
-    this.feed.keepFresh({ prefix }, 400);
+    this.feed.keepFresh({ prefix }, '', 400);
     const feed = this.feed.data;
     if (feed && feed !== this.seenFeed) {
       if (mayHaveChanged(key, this.seenFeed, feed)) this.keyChanges++;
       this.seenFeed = feed;
     }
-    this.listing.keepFresh({ prefix, from }, Infinity, JSON.stringify([feed?.watch, feed?.started, feed?.count]));
+    this.listing.keepFresh({ prefix, ...pageRequest(from) }, JSON.stringify([feed?.watch, feed?.started, feed?.count]));
     // Requesting denied values again would fill the replicas' audit logs.
-    const keys_only = this.history.data?.key.hex === key && this.history.data.keys_only;
-    if (key) this.history.keepFresh({ key, revision, keys_only }, Infinity, String(this.keyChanges));
+    if (this.history.data?.keys_only) this.hiddenKey = this.history.data.key.hex;
+    if (key) this.history.keepFresh({ key, revision, keys_only: key === this.hiddenKey }, String(this.keyChanges));
   }
 }
 
