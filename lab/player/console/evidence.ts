@@ -79,7 +79,7 @@ const VERDICTS = {
     'good',
     'A replica that signs conflicting messages leaves proof here. A crash, silence or slowness leaves none.',
   ],
-  unknown: ['ask', 'The replicas that responded could be the faulty ones.'],
+  unknown: ['open', 'The replicas that responded could be the faulty ones.'],
   impossible: ['info', 'Only the Byzantine fault model can prove that a replica has misbehaved.'],
 } as const;
 

@@ -8,7 +8,7 @@ const LIFETIME_MS = 8000;
 const RENEW_MS = 2000;
 const EXPIRED: Failure = {
   denied: false,
-  message: `Nothing was confirmed in the last ${LIFETIME_MS / 1000} s. The console or the cluster is not responding.`,
+  message: `Nothing was confirmed in the last ${LIFETIME_MS / 1000} seconds. The console or the cluster is not responding.`,
 };
 const RELOAD_GAP_MS = 500;
 
