@@ -16,13 +16,14 @@ constexpr std::chrono::milliseconds reset_check_interval{250}, reopen_interval{2
 Answer<std::unique_ptr<ConsoleServer>> ConsoleServer::start(const Globals& globals, const Bytes& prefix,
                                                             std::uint16_t port) {
     const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
+    std::shared_ptr<Console> console = TRY(Console::open(globals, prefix));
     std::unique_ptr<ConsoleServer> started(new ConsoleServer(globals, prefix));
     ConsoleServer* self = started.get();
-    self->console_ = std::shared_ptr<Console>(TRY(Console::open(globals, prefix)));
+    self->console_ = std::move(console);
     self->shown_ = cluster;
     const auto post = [self](const std::string& path, const std::string& body) {
-        const Answer<std::shared_ptr<Console>> console = self->current();
-        return console ? (*console)->post(path, body) : Console::failed(console.error());
+        const Answer<std::shared_ptr<Console>> opened = self->current();
+        return opened ? (*opened)->post(path, body) : Console::failed(opened.error());
     };
     const lab::WebOptions web{
         .command = "loyal console", .page = Console::page(), .port = port, .workers = console_workers};

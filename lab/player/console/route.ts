@@ -17,7 +17,7 @@ export interface KeysRoute {
 
 export const pageBefore = (key: string): string => `-${key}`;
 
-export const pageRequest = (from: string) => ({ from: from.replace(/^-/, ''), backward: from.startsWith('-') });
+export const pageRequest = (from: string): object => ({ from: from.replace(/^-/, ''), backward: from.startsWith('-') });
 
 export const token = (): string => location.hash.slice(1).split('/')[0] ?? '';
 
