@@ -24,15 +24,16 @@ function votes(world: World, over: boolean): Child {
   const table = contested
     ? world.entries.at(contested.height).filter((entry) => entry.view === contested.view)
     : (seen.sort((a, b) => b.length - a.length || (b[0]?.height ?? 0) - (a[0]?.height ?? 0))[0] ?? []);
+  const view = contested?.view ?? world.view;
   const rows = [...table]
     .sort((a, b) => a.shape.localeCompare(b.shape))
     .slice(0, 3)
-    .map((entry) => ({ entry, tally: world.cast(contested?.view ?? world.view, entry) }))
+    .map((entry) => ({ entry, tally: world.cast(view, entry) }))
     .filter(({ tally }) => tally.size > 0);
   if (rows.length === 0 || run.n > 10) return null;
   const twice = [...Array(run.n).keys()].filter((voter) => rows.filter(({ tally }) => tally.has(voter)).length > 1);
   return section(
-    'Who voted for what',
+    `Who voted for what${view > 0 ? ` in view ${String(view)}` : ''}`,
     rows.map(({ entry, tally }) =>
       h(
         'div',
