@@ -21,7 +21,9 @@ void RealCluster::work(const Scenario& scenario, std::uint64_t seed) {
     options.stop = &stop_;
     options.progress = [this](const Progress& progress) {
         now_s_ = progress.at_s;
-        stop_ = stop_ || now_s_ > kept_until_s_;
+        if (now_s_ > kept_until_s_) {
+            stop_ = true;
+        }
     };
     options.further_steps = [this] {
         const std::lock_guard lock(mutex_);
