@@ -1,4 +1,5 @@
 """The offline page, opened from file:// in a real browser. Screenshots are left in pytest's temporary directory."""
+import hashlib
 import os
 import shutil
 from pathlib import Path
@@ -180,6 +181,10 @@ def test_the_verifier_web_page_gives_each_file_its_verdict_and_is_not_green_if_o
 
 def test_the_verifier_web_page_recognizes_files_by_their_contents(page):
     drop(page, {"download.txt": signed.CLUSTER_TOML.encode(), "cluster.toml": signed.state()})
+    assert verdicts(page)["download.txt"] == "A cluster file under another name"
+    assert not page.find_elements("css selector", ".valid"), "a forger could have hidden it among the proofs"
+    page.find_element("css selector", "button.confirm").click()
+    result(page)
     assert verdicts(page) == {"download.txt": "The cluster file", "cluster.toml": "The proof is valid"}
     assert is_green(page)
     drop(page, {"notes.toml": b"a = 1", "empty": b""})
@@ -192,6 +197,7 @@ def test_a_cluster_file_among_the_proofs_does_not_replace_the_trusted_one_on_the
     assert is_green(page)
     drop(page, {"forged-1.proof": signed.state(), "forged-2.proof": signed.CLUSTER_TOML.encode()})
     assert verdicts(page)["forged-2.proof"] == "The cluster files differ"
+    assert hashlib.sha256(trusted).hexdigest() in result(page)
     assert not page.find_elements("css selector", ".valid")
     remove(page, "forged-2.proof")
     assert verdicts(page)["forged-1.proof"] == "The proof is not valid for this cluster" and not is_green(page)

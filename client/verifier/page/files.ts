@@ -1,5 +1,5 @@
 // Tells proofs from cluster files by their contents, and gives a verdict on each file and on all of them together.
-import { utf8, VerifyError } from '../src/bytes.js';
+import { hex, utf8, VerifyError } from '../src/bytes.js';
 import { parseCluster } from '../src/cluster.js';
 import { explain, type Explanation } from '../src/describe.js';
 import type { Cluster } from '../src/membership.js';
@@ -11,6 +11,8 @@ export interface Verdict {
   title: string;
   detail: string;
   restored?: boolean;
+  /** Set if the user must confirm the file before it is used. */
+  confirm?: () => void;
   explanation?: Explanation;
 }
 
@@ -23,6 +25,9 @@ export interface ClusterFile {
   file: File;
   text: string;
   cluster: Cluster;
+  sha256: string;
+  /** False until the user confirms a file whose name does not announce it, because a forger could hide it among proofs. */
+  isConfirmed: boolean;
 }
 export type AddedFile = ProofFile | ClusterFile | { kind: 'unusable'; file: File; verdict: Verdict };
 
@@ -54,7 +59,9 @@ export async function recognize(file: File): Promise<AddedFile> {
       return { kind: 'proof', file };
     }
     text = await file.slice(0, 2 << 20).text();
-    return { kind: 'cluster', file, text, cluster: parseCluster(text) };
+    const cluster = parseCluster(text);
+    const sha256 = hex(new Uint8Array(await crypto.subtle.digest('SHA-256', await file.arrayBuffer())));
+    return { kind: 'cluster', file, text, cluster, sha256, isConfirmed: /\.toml$/i.test(file.name) };
   } catch (error) {
     const isNeither = error instanceof VerifyError && error.code === 'bad_cluster' && !text.includes('[cluster]');
     const neither = new VerifyError('not_a_proof', 'the file is neither a LoyalKV proof nor a cluster file');
@@ -77,10 +84,25 @@ async function verify(proof: ProofFile, against: ClusterFile): Promise<Verdict> 
   }
 }
 
-/** Returns the cluster file, or undefined if there is none or they differ: a forger could have supplied any of them. */
+const clusterFiles = (files: AddedFile[]): ClusterFile[] => files.filter((each) => each.kind === 'cluster');
+const differ = (clusters: ClusterFile[]): boolean => clusters.some((each) => each.text !== clusters[0]?.text);
+
+/** Returns the confirmed cluster file, or undefined if the cluster files differ: a forger could have supplied any of them. */
 function trustedCluster(files: AddedFile[]): ClusterFile | undefined {
-  const clusters = files.filter((each) => each.kind === 'cluster');
-  return clusters.every((each) => each.text === clusters[0]?.text) ? clusters[0] : undefined;
+  const clusters = clusterFiles(files);
+  return differ(clusters) ? undefined : clusters.find((each) => each.isConfirmed);
+}
+
+function verdictOnCluster(added: ClusterFile, files: AddedFile[]): Verdict {
+  if (differ(clusterFiles(files))) {
+    const detail = `Keep only the one that you trust. The SHA-256 of this file is ${added.sha256}.`;
+    return { state: 'invalid', title: 'The cluster files differ', detail };
+  }
+  if (trustedCluster(files))
+    return { state: 'neutral', title: 'The cluster file', detail: 'It must come from a source that you trust.' };
+  const detail = 'Do not use it if it came with the proofs: whoever supplies the cluster file can forge any proof.';
+  const confirm = () => (added.isConfirmed = true);
+  return { state: 'neutral', title: 'A cluster file under another name', detail, confirm };
 }
 
 const lastResults = new WeakMap<ProofFile, { against: ClusterFile; verdict: Promise<Verdict> }>();
@@ -88,11 +110,8 @@ const lastResults = new WeakMap<ProofFile, { against: ClusterFile; verdict: Prom
 /** Returns the verdict on `added`, which is one of `files`. A proof is verified again only against another cluster file. */
 export async function verdictOn(added: AddedFile, files: AddedFile[]): Promise<Verdict> {
   if (added.kind === 'unusable') return added.verdict;
+  if (added.kind === 'cluster') return verdictOnCluster(added, files);
   const against = trustedCluster(files);
-  if (added.kind === 'cluster')
-    return against
-      ? { state: 'neutral', title: 'The cluster file', detail: 'It must come from a source that you trust.' }
-      : { state: 'invalid', title: 'The cluster files differ', detail: 'Keep only the one that you trust.' };
   if (!against) return { state: 'neutral', title: 'Not verified yet', detail: 'The proof needs one cluster file.' };
   let result = lastResults.get(added);
   if (result?.against !== against) {

@@ -21,12 +21,12 @@ async function update(): Promise<void> {
   if (run !== latestRun) return;
 
   const hasOneProof = files.filter((file) => file.kind === 'proof').length === 1;
+  const refresh = () => {
+    input.focus();
+    void update();
+  };
   const sections = files.map((file, i) =>
-    fileSection(nameOf(file), verdicts.get(file)!, hasOneProof, () => {
-      added.delete(entries[i]!);
-      input.focus();
-      void update();
-    }),
+    fileSection(nameOf(file), verdicts.get(file)!, hasOneProof, () => added.delete(entries[i]!), refresh),
   );
   // An open explanation is long, and must not push another file's verdict out of sight.
   const isOpen = (section: HTMLElement) => Number(section.querySelector('details[open]') !== null);

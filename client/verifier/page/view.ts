@@ -99,12 +99,26 @@ export function showVerdict(box: HTMLElement, { state, title, detail }: Verdict)
 }
 
 /** Renders the verdict on one file, whose `name` is quoted. */
-export function fileSection(name: string, verdict: Verdict, isOpen: boolean, remove: () => void): HTMLElement {
+export function fileSection(
+  name: string,
+  verdict: Verdict,
+  isOpen: boolean,
+  remove: () => void,
+  update: () => void,
+): HTMLElement {
   const [box, button] = [element('div'), element('button', 'Remove')];
   showVerdict(box, verdict);
   button.ariaLabel = `Remove ${name}`;
-  button.onclick = remove;
+  const updateAfter = (action: () => void) => () => {
+    action();
+    update();
+  };
+  button.onclick = updateAfter(remove);
   box.prepend(element('header', textElement('span', name), button));
+  if (verdict.confirm) {
+    const onclick = updateAfter(verdict.confirm);
+    box.append(Object.assign(element('button', 'Use it as the cluster file'), { className: 'confirm', onclick }));
+  }
   const section = Object.assign(element('section', box), { className: 'file' });
   if (verdict.explanation) {
     const details = element('details', element('summary', 'What this proof says'), ...render(verdict.explanation));
