@@ -236,7 +236,7 @@ std::string crash_stop_remedy(const ClusterStatus& status, MemberNumber id) {
         return "";
     }
     return "if it has crashed, the crash-stop fault model forbids its restart; " +
-           (status.health.writes == health::Writes::commit
+           (status.health.writes != health::Writes::no_quorum
                 ? fmt::format("replace it with `loyal members replace {}`", id)
                 : "a replacement needs a quorum, so set `crash_mode = \"recovery\"` in cluster.toml, and then start "
                   "it");
