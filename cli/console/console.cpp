@@ -19,8 +19,8 @@ namespace loyal::cli {
 namespace {
 
 // The page drops a fact after 8 s (lab/player/console/resource.ts). A replica that delays its response must not be able
-// to hide the evidence that the others hold.
-constexpr std::chrono::milliseconds evidence_wait{3'000};
+// to hide what the others report.
+constexpr std::chrono::milliseconds replica_wait{3'000};
 
 // Decodes a key or prefix from a field of the request. A missing field is an empty prefix.
 Answer<Bytes> hex_field(const Json& request, const char* name) {
@@ -149,12 +149,12 @@ Answer<Json> Console::respond(const std::string& path, const Json& request) {
         return members_view(globals_, approver_, commands_, denials_);
     }
     if (path == "/evidence") {
-        const CollectedEvidence found = TRY(collect_evidence(client, evidence_wait));
+        const CollectedEvidence found = TRY(collect_evidence(client, replica_wait));
         const bool is_approver = client.cluster().membership().configuration().approver(approver_.key()) != nullptr;
         return evidence_view(found, commands_, is_approver);
     }
     if (path == "/traitors") {
-        Json report = TRY(collect_traitor_report(client));
+        Json report = TRY(collect_traitor_report(client, replica_wait));
         report["start"] = commands_.as_console("traitor primary equivocate");
         return report;
     }

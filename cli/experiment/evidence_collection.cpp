@@ -1,13 +1,12 @@
 #include "cli/experiment/evidence_collection.h"
 
 #include <algorithm>
-#include <future>
-#include <memory>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "base/nesting.h"
+#include "cli/experiment/operator.h"
 #include "crypto/identity.h"
 
 namespace loyal::cli {
@@ -52,25 +51,13 @@ void take_answer(const consensus::Membership& members, MemberNumber replica, con
 // Queries all replicas concurrently.
 Answer<CollectedEvidence> collect(client::Client& client, const config::Cluster& cluster,
                                   std::optional<std::chrono::milliseconds> wait) {
-    const auto begun = std::chrono::steady_clock::now();
     const consensus::Membership members = cluster.membership();
-    const std::size_t n = cluster.replicas.size();
-    std::vector<std::future<Result<std::string>>> answers;
-    for (std::size_t i = 0; i < n; ++i) {
-        auto promise = std::make_shared<std::promise<Result<std::string>>>();
-        answers.push_back(promise->get_future());
-        client.control(consensus::ReplicaId(cluster.replicas[i].id), "evidence",
-                       [promise](const Result<std::string>& answer) { promise->set_value(answer); });
-    }
     CollectedEvidence all;
     all.epoch = members.epoch();
     all.model = members.fault_model;
     all.quorum = members.quorum();
     std::vector<Failure> denials, errors;
-    for (std::size_t i = 0; i < n; ++i) {
-        const MemberNumber replica = cluster.replicas[i].number();
-        const bool is_late = wait && answers[i].wait_until(begun + *wait) != std::future_status::ready;
-        const Result<std::string> answer = is_late ? fail(Errc::timed_out, "no response in time") : answers[i].get();
+    for (const auto& [replica, answer] : query_replicas(client, cluster, "evidence", wait)) {
         if (answer) {
             take_answer(members, replica, *answer, all);
         } else {
@@ -82,7 +69,7 @@ Answer<CollectedEvidence> collect(client::Client& client, const config::Cluster&
     if (denials.size() >= all.quorum.w && all.proofs.empty()) {
         return tl::unexpected<Failure>(denials.back());
     }
-    if (denials.size() + errors.size() == n) {
+    if (denials.size() + errors.size() == cluster.replicas.size()) {
         return tl::unexpected<Failure>(errors.back());
     }
     return all;

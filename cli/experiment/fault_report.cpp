@@ -1,8 +1,6 @@
 #include "cli/experiment/fault_report.h"
 
-#include <future>
-#include <memory>
-
+#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -80,22 +78,14 @@ Answer<Exit> report_traitors(const Globals& globals, bool has_details) {
 
 }  // namespace
 
-Answer<Json> collect_traitor_report(client::Client& client) {
+Answer<Json> collect_traitor_report(client::Client& client, std::optional<std::chrono::milliseconds> wait) {
     constexpr std::size_t reason_bytes_max = 200;
     const config::Cluster cluster = client.cluster();
-    ReplicaSet members;
-    std::map<MemberNumber, std::future<Result<std::string>>> responses;
-    for (const MemberNumber id : numbers_of(cluster)) {
-        members.insert(id);
-        auto promise = std::make_shared<std::promise<Result<std::string>>>();
-        responses[id] = promise->get_future();
-        client.control(to_public_id(id), "activity",
-                       [promise](const Result<std::string>& response) { promise->set_value(response); });
-    }
+    const std::vector<MemberNumber> ids = numbers_of(cluster);
+    const ReplicaSet members(ids.begin(), ids.end());
     ClusterActivity all{cluster.membership().quorum(), {}, {}};
     std::optional<Failure> worst;
-    for (auto& [id, pending] : responses) {
-        const Result<std::string> response = pending.get();
+    for (const auto& [id, response] : query_replicas(client, cluster, "activity", wait)) {
         if (auto activity = response ? parse_activity(*response, members) : std::nullopt) {
             all.replicas[id] = std::move(*activity);
             continue;

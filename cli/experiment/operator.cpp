@@ -123,6 +123,22 @@ Answer<std::vector<MemberNumber>> parse_replicas(const std::string& text, const 
     return ids;
 }
 
+std::map<MemberNumber, Result<std::string>> query_replicas(client::Client& client, const config::Cluster& cluster,
+                                                           const std::string& line,
+                                                           std::optional<std::chrono::milliseconds> wait) {
+    const auto begun = std::chrono::steady_clock::now();
+    std::map<MemberNumber, std::future<Result<std::string>>> pending;
+    for (const MemberNumber id : numbers_of(cluster)) {
+        pending[id] = send_admin_command(client, {id, line});
+    }
+    std::map<MemberNumber, Result<std::string>> responses;
+    for (auto& [id, response] : pending) {
+        const bool is_late = wait && response.wait_until(begun + *wait) != std::future_status::ready;
+        responses.emplace(id, is_late ? fail(Errc::timed_out, "no response in time") : response.get());
+    }
+    return responses;
+}
+
 Answer<Exit> done_except(const Operator& admin) {
     if (admin.unreachable().empty()) {
         return Exit::done;

@@ -3,6 +3,7 @@
 // and that the target replicas exist and are reachable.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -77,6 +78,13 @@ class Operator {
     std::map<MemberNumber, std::string> unreachable_;
     ReplicaNumbers responding_;
 };
+
+// Sends the admin command `line` to all replicas of `cluster` concurrently, and returns the responses by replica ID.
+// `wait` limits the time for all of them to less than the client's timeout.
+[[nodiscard]] std::map<MemberNumber, Result<std::string>> query_replicas(client::Client& client,
+                                                                         const config::Cluster& cluster,
+                                                                         const std::string& line,
+                                                                         std::optional<std::chrono::milliseconds> wait);
 
 // The help text of an argument that is passed to Operator::ids_of().
 inline constexpr const char* replicas_help = "Replica ID, comma-separated IDs such as 0,2, primary, or all";
