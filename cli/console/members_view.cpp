@@ -93,12 +93,12 @@ Answer<void> add_proposals(const Globals& globals, ApproverClient& approver, con
 }
 
 // Returns the storage usage by organization. The replicas omit an organization if the client has no permission on its
-// prefixes.
+// prefixes. Returns null if the read fails for another reason than a denial.
 Json usage_json(client::Client& client) {
     Json usage = Json::array();
     const client::ReadResult read = client.read_sync(kvstore::UsageQuery{}, {.timeout_ms = usage_timeout_ms});
-    if (!check_result(read)) {
-        return usage;
+    if (const auto checked = check_result(read); !checked) {
+        return checked.error().exit == Exit::not_allowed ? usage : Json();
     }
     const kvstore::UsageReport report = kvstore::decode_usage_report(read.result).value_or(kvstore::UsageReport());
     for (const kvstore::StorageUsage& each : report.organizations) {
@@ -131,7 +131,7 @@ Json members_view(const Globals& globals, ApproverClient& approver, const Comman
     }
     document["changes_failure"] = queried ? Json() : failure_json(queried.error());
     const bool has_quorum = queried || queried.error().exit == Exit::not_allowed;
-    document["usage"] = outlook.configuration.policy && has_quorum ? usage_json(approver.client()) : Json::array();
+    document["usage"] = outlook.configuration.policy && has_quorum ? usage_json(approver.client()) : Json();
     return document;
 }
 

@@ -165,6 +165,23 @@ def test_a_current_value_expires_when_the_replicas_hang(page, start):
     shows(page, "#history", "Current", "tea")
 
 
+def test_the_configuration_is_unknown_without_a_quorum(page, start):
+    cluster, server = start()
+    pids = cluster.pids()
+    visit(page, server, "members")
+    shows(page, "main", "A change needs")
+    with suspended(pids[2]), suspended(pids[3]):
+        shows(page, "main", "The current approvers and settings are unknown")
+        assert "Agreed" not in page.text("main") and "A change needs" not in page.text("main")
+    shows(page, "main", "A change needs")
+
+
+def test_a_hanging_replica_does_not_hide_the_report_on_the_traitors(start):
+    cluster, _ = start()
+    with cluster.console("--timeout", "5m") as server, suspended(cluster.pids()[3]):
+        assert len(server.post("traitors", {})["missing"]) == 1
+
+
 def test_a_culprit_can_neither_hide_the_evidence_by_hanging_nor_clear_itself(page, start):
     cluster, _ = start()
     pids = cluster.pids()

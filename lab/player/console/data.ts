@@ -175,7 +175,8 @@ export interface Members {
   /** Null if the cluster is not governed. */
   governance: Governance | null;
   /** Only the organizations on whose prefixes the console's key has a permission. */
-  usage: Usage[];
+  /** Null if the usage could not be read. */
+  usage: Usage[] | null;
   settings: Record<string, number>;
   timers: Record<string, number | string>;
   approvals: number;

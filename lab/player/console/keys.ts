@@ -123,7 +123,8 @@ function proofBlock(state: State, key: string): Child {
 }
 
 function history(state: State, { key, keys_only, versions, older, commands }: History, route: KeysRoute): Child {
-  const rows = versions.map((version, i) => versionRow(version, i === 0 && route.revision === null));
+  const isNewest = route.revision === null && !state.history.outdated;
+  const rows = versions.map((version, i) => versionRow(version, i === 0 && isNewest));
   const lines = commands.map((command) => commandRow(state, command));
   return [
     h('h3', { class: 'key' }, literal(key.text)),
@@ -179,7 +180,7 @@ function watchState({ feed, listing, status }: State): Child {
 export function keysTab(state: State, route: KeysRoute): Child {
   const members = state.members.data;
   const permitted = members?.governance?.organizations.filter(({ name }) =>
-    members.usage.some((each) => each.name === name),
+    members.usage?.some((each) => each.name === name),
   );
   const own = state.about.data?.prefix;
   const needs = [

@@ -176,15 +176,15 @@ function usageCell(usage: Usage | undefined, quota: number): Child {
   ];
 }
 
-function organizationsPanel({ organizations, retention_ms }: Governance, usage: Usage[]): HTMLElement {
+function organizationsPanel({ organizations, retention_ms }: Governance, usage: Usage[] | null): HTMLElement {
   const rows = organizations.map(({ name, admin, prefixes, quota_bytes }) => {
-    const own = usage.find((each) => each.name === name);
+    const own = usage?.find((each) => each.name === name);
     const cells = [
       h('b', {}, literal(name)),
       admin === null ? 'None (shared)' : literal(admin),
       prefixLinks(prefixes),
       bytes(quota_bytes),
-      usageCell(own, quota_bytes),
+      usage ? usageCell(own, quota_bytes) : 'Unknown',
     ];
     return { id: `organization-${name}`, cells };
   });
@@ -217,6 +217,15 @@ export function membersTab(state: State): Child {
   return loaded(state.members, '', (members) => [
     changesPanel(state, members),
     membersPanel(state, members),
+    // Without a quorum, nothing confirms that the last known configuration is still in force.
+    members.changes_failure?.denied === false
+      ? h('p', { class: 'note', id: 'unconfirmed' }, 'The current approvers and settings are unknown.')
+      : configurationPanels(members),
+  ]);
+}
+
+function configurationPanels(members: Members): Child {
+  return [
     members.governance && organizationsPanel(members.governance, members.usage),
     h(
       'div',
@@ -239,5 +248,5 @@ export function membersTab(state: State): Child {
         h('details', {}, h('summary', {}, 'Timers'), settingPairs(members.timers)),
       ),
     ),
-  ]);
+  ];
 }

@@ -21,6 +21,9 @@ export interface ProofDownload {
   failure?: Failure;
 }
 
+/** How long a denial is shown before its request is repeated. The replicas write each denial to their audit logs. */
+const DENIAL_LIFETIME_MS = 60_000;
+
 export class State {
   route = currentRoute();
   /** The command that was just copied. */
@@ -44,8 +47,10 @@ export class State {
   private clusterId = '';
   /** The key whose values the console may not read. */
   private hiddenKey = '';
+  private seenHistory: History | undefined;
   private seenFeed: Feed | undefined;
   private keyChanges = 0;
+  private retriedAt = performance.now();
 
   constructor(onLoad: () => void) {
     const resource = <T>(path: string, lasting = false) => {
@@ -66,6 +71,7 @@ export class State {
 
   /** Starts the requests that are due. */
   refresh(): void {
+    if (performance.now() - this.retriedAt > DENIAL_LIFETIME_MS) this.retry();
     this.about.keepFresh({});
     if (!this.about.data) return;
     // After `loyal cluster reset`, everything that the page has loaded describes the old cluster.
@@ -89,6 +95,8 @@ export class State {
   }
 
   retry(): void {
+    this.retriedAt = performance.now();
+    this.hiddenKey = '';
     for (const resource of this.resources) resource.retry();
   }
 
@@ -101,7 +109,9 @@ export class State {
     }
     this.listing.keepFresh({ prefix, ...pageRequest(from) }, JSON.stringify([feed?.watch, feed?.started, feed?.count]));
     // Requesting denied values again would fill the replicas' audit logs.
-    if (this.history.data?.keys_only) this.hiddenKey = this.history.data.key.hex;
+    const history = this.history.data;
+    if (history !== this.seenHistory && history?.keys_only) this.hiddenKey = history.key.hex;
+    this.seenHistory = history;
     if (key) this.history.keepFresh({ key, revision, keys_only: key === this.hiddenKey }, String(this.keyChanges));
   }
 }
