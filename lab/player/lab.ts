@@ -386,6 +386,9 @@ export class Lab {
         const show = new Show(run, this.lesson, true);
         const before = cluster === shownCluster ? this.playback : undefined;
         const greeting = shownCluster === undefined ? '' : 'Another page has started a new run.';
+        // The server may have forgotten this page when the previous cluster stopped.
+        if (shownCluster !== undefined && cluster !== shownCluster && !over && this.current)
+          void server.startReal(this.current, set, true).catch(() => undefined);
         shownCluster = cluster;
         this.watch(show, before?.at ?? 0, before?.playing ?? true);
         this.update({
@@ -409,7 +412,8 @@ export class Lab {
 
   /**
    * Runs `ask` and passes its result to `take`. An error is shown as a notice and changes nothing else. On success, the
-   * page leaves the real cluster, unless `take` has started a new one.
+   * page stops showing the real cluster, unless `take` has started a new one. If `take` opens another chapter, the
+   * cluster keeps running for a while, so that the user can go back to it.
    */
   private async attempt<T>(ask: () => Promise<T>, take: (answer: T) => void): Promise<void> {
     const wasReal = this.real;
@@ -420,7 +424,7 @@ export class Lab {
       this.ticket += 1;
       Object.assign(this, { real: false, notice: '' });
       take(answer);
-      if (wasReal && !this.real) void this.server?.leaveReal();
+      if (wasReal && !this.real && this.chapter === this.realChapter) void this.server?.leaveReal();
       this.update();
     } catch (error) {
       this.update({ notice: (error as Error).message });

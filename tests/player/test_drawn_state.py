@@ -149,8 +149,8 @@ def test_the_player_draws_what_real_replicas_executed_under_an_equivocating_prim
         proposals = re.findall(r"at height (\d+) in view \d+, sent (.*?\) to .*?\))", text)
         blocks = {(height, letter): block for height, sent in proposals
                   for letter, block in re.findall(r"block (\w) \((\w{8})", sent)}
-        commits = [(height, blocks[height, letter])
-                   for height, letter in re.findall(r"at height (\d+) in view \d+, \w got .*? committed ([A-Z])\b", text)]
+        winners = re.findall(r"at height (\d+) in view \d+, \w got .*? committed ([A-Z])\b", text)
+        commits = [(height, blocks[height, letter]) for height, letter in winners]
         commits += [pair[::-1] for pair in re.findall(r"commit block (\w{8}) at height (\d+)", text)]
         assert commits, text
         for height, block in commits:

@@ -367,6 +367,21 @@ def test_all_tabs_show_one_real_cluster_which_survives_a_reload_and_the_closing_
     assert errors_but_for_polls(page) == []
 
 
+def test_going_back_from_a_lesson_shows_the_same_real_run_and_its_excess_of_traitors(page):
+    with serving("--real") as server:
+        page.open(server.url)
+        for replica in (2, 3):
+            do(page, replica, "Turn traitor", behaviour="equivocate")
+        page.until("location.hash.includes('playground')")
+        page.js("lab.start(lab.chapter + 1)")
+        page.until("location.hash.includes('lesson')")
+        page.driver.back()
+        page.until("window.lab?.real && lab.future?.clicks.length === 2")
+        soon(lambda: page.js("lab.move((p) => p.go(Infinity))") or "limit is exceeded" in page.text("#say"), "a warning")
+        page.driver.get("about:blank")
+    assert [error for error in page.errors() if "/real/now" not in error] == [], "a poll may cross the end of the run"
+
+
 def test_the_page_says_what_state_a_real_run_is_in_and_why_it_has_no_verdict(page, tmp_path):
     with serving("--real") as server:
         page.open(server.url)

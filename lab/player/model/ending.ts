@@ -36,6 +36,7 @@ export function presentOf(world: World): string {
     dead.length === 0 ? 'No replica is down.' : `${capital(replicas(dead))} ${dead.length > 1 ? 'are' : 'is'} down.`,
     left < run.need &&
       `That leaves ${String(left)} of ${String(run.n)} and a quorum is ${String(run.need)}, so **no write can commit.**`,
+    beyondTheModel(run) && `**The fault limit is exceeded.**${beyondTheModel(run)}`,
     waiting.length > 0 &&
       `${listed(waiting.map(([id]) => nameOf(run, id)))} ${waiting.length > 1 ? 'are' : 'is'} waiting for a reply.`,
   ];
