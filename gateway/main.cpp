@@ -54,7 +54,7 @@ struct Arguments {
     bool allows_snapshots = false;
     std::string timeout = "60s";
     std::string progress = "10m";
-    std::string etcd_version = "3.5.24";
+    std::string etcd_version = "3.6.0";  // docs/reference/etcd-compatibility.md says what it promises.
     std::string log_level = "info";
 };
 
@@ -65,7 +65,7 @@ std::string version_problem(const std::string& version) {
     const bool is_valid =
         dots == 2 && std::count_if(version.begin(), version.end(), is_digit) + dots == std::ssize(version) &&
         is_digit(version.front()) && is_digit(version.back()) && version.find("..") == std::string::npos;
-    return is_valid ? "" : "the version must be three numbers, such as 3.5.24";
+    return is_valid ? "" : "the version must be three numbers, such as 3.6.0";
 }
 
 // An unset shell variable must not turn off encryption or client authentication.

@@ -160,6 +160,7 @@ void parse_health(Value json, ReportedStatus& status) {
     status.uptime_s = json["uptime_s"].count();
     status.db_bytes = json["db_bytes"].count();
     status.db_used_bytes = json["db_used_bytes"].count();
+    status.db_quota_bytes = json["db_quota_bytes"].count();
     status.disk_free_bytes = json["disk_free_bytes"].count();
     const Value clock = json["clock"];
     status.clock = {clock["offset_ms"].number(), clock["uncertainty_ms"].number(),

@@ -96,7 +96,7 @@ struct ReportedStatus {
     std::vector<Reason> reasons;       // One per alarm, in the same order.
     std::optional<std::string> fault;  // The injected faults, or "none".
     bool refuses_writes = false;
-    Count uptime_s, db_bytes, db_used_bytes, disk_free_bytes;
+    Count uptime_s, db_bytes, db_used_bytes, db_quota_bytes, disk_free_bytes;
     Clock clock;
     std::vector<Throttling> throttled;
     std::vector<kvstore::QuotaUse> quotas;  // Only those with a limit. Their names are safe to print.

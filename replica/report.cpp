@@ -448,6 +448,7 @@ std::string status_json(const Report& report) {
     json["transfer"] = transfer_json(report);
     json["repairs"] = {{"state", report.repairs.states}, {"log_records", report.repairs.log_records}};
     json["db_used_bytes"] = report.db_used_bytes;
+    json["db_quota_bytes"] = report.state_quota.limit_bytes;
     json["erasure"] = {{"revision", report.state.erased.revision.value},
                        {"height", report.state.erased.height.value},
                        {"in_progress", report.state.erasing.has_value()}};

@@ -214,6 +214,7 @@ class Backend {
     const std::optional<EtcdUser> user;  // Absent for the gateway's own key.
     // The last database sizes that the replicas reported. They are never 0, because etcdctl divides by the first.
     std::int64_t db_bytes = 4096, db_used_bytes = 4096;
+    std::int64_t db_quota_bytes = 0;  // 0 until a replica has reported it.
     std::size_t pending_proofs = 0, proposal_calls = 0, record_calls = 0, pending_snapshots = 0;
     // The client's keyring, for the values inside proposals. It is null if the client passes raw values.
     std::shared_ptr<const crypto::Keyring> keyring;

@@ -127,6 +127,7 @@ Reply<void> serve_status(Backend& backend, const CallPtr& call, const etcd::Empt
             backend.db_bytes = bytes;
             backend.db_used_bytes =
                 std::clamp<std::int64_t>(median_size(statuses, &ReportedStatus::db_used_bytes), 1, bytes);
+            backend.db_quota_bytes = median_size(statuses, &ReportedStatus::db_quota_bytes);
         }
         backend.check_quorum([&backend, call](const auto& read) {
             if (!read && read.error().status == kvstore::Status::denied) {
@@ -136,6 +137,8 @@ Reply<void> serve_status(Backend& backend, const CallPtr& call, const etcd::Empt
             response.set_version(backend.shared.etcd_version);
             response.set_dbsize(backend.db_bytes);
             response.set_dbsizeinuse(backend.db_used_bytes);
+            response.set_dbsizequota(backend.db_quota_bytes);
+            response.mutable_downgradeinfo();
             response.set_raftterm(only_term);
             response.set_raftindex(backend.newest().next().value);
             response.set_raftappliedindex(response.raftindex());

@@ -50,10 +50,11 @@ Reply<void> serve_hash(Backend& backend, const CallPtr& call, const etcd::HashRe
         }
         auto response = backend.response_at<etcd::HashResponse>(read.revision);
         response.set_compact_revision(answer ? -1 : outer(answer.error().revision));
+        response.set_hash_revision(wanted > 0 ? wanted : outer(read.revision));
         etcd::RangeRequest everything;
         everything.set_key(std::string(1, 0));
         everything.set_range_end(everything.key());
-        everything.set_revision(wanted > 0 ? wanted : outer(read.revision));
+        everything.set_revision(response.hash_revision());
         client::CallOptions options = Backend::options_of(*call);
         options.raw_values = true;  // The hash must not depend on the gateway's keyring.
         auto reader = std::make_shared<client::RangeReader>(backend.client(), *translate(everything), options);

@@ -238,7 +238,7 @@ Reply<const Method*> EtcdRoutes::method(std::string_view path) const {
     });
     return refuse(Code::unimplemented,
                   fmt::format("LoyalKV's gateway does not support {}: {}", path.substr(0, 100),
-                              known != std::end(elsewhere) ? known->advice : "it serves the v3 API of etcd 3.5"));
+                              known != std::end(elsewhere) ? known->advice : "it serves the v3 API of etcd 3.6"));
 }
 
 // Polls the clients of all users together. The requests that arrive meanwhile share the next page.
