@@ -34,7 +34,8 @@ constexpr std::chrono::milliseconds kill_interval(10);
     ::_exit(127);
 }
 
-// Replaces the name and the command line of the process, so that `pkill -9 -f loyal` and pidof(1) spare the helper.
+// Replaces the name and the command line of the process, so that `pkill -9 -f loyal` spares the helper. A tool that
+// matches the executable, as the pidof(1) of procps-ng does, still finds it.
 void become_helper(const char* name) {
     (void)::prctl(PR_SET_NAME, name);
     std::ifstream command_line("/proc/self/cmdline");
