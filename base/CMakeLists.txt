@@ -1,6 +1,7 @@
 # loyal_base: result types, byte strings, limits, assertions and file helpers. It is the lowest layer.
 loyal_library(loyal_base SOURCES assert.cpp bytes.cpp duration.cpp fast_paths.cpp fatal.cpp files.cpp rename.cpp result.cpp
-    connection_estimate.cpp signals.cpp descriptor_limit.cpp last_line.cpp safe_text.cpp quoted_text.cpp PUBLIC tl::expected)
+    connection_estimate.cpp signals.cpp descriptor_limit.cpp last_line.cpp safe_text.cpp quoted_text.cpp
+    daemon/usable_cores.cpp PUBLIC tl::expected)
 
 if(LOYAL_PROGRAMS)
     loyal_library(loyal_help COLD
@@ -8,7 +9,6 @@ if(LOYAL_PROGRAMS)
         PRIVATE loyal_base CLI11::CLI11)
     # loyal_daemon: the process setup, log and connection limits that loyald and loyal-gateway share.
     loyal_library(loyal_daemon SOURCES connection_slots.cpp daemon.cpp log_queue.cpp
-        daemon/usable_cores.cpp
         PUBLIC loyal_base Threads::Threads PRIVATE spdlog::spdlog ${CMAKE_DL_LIBS})
     if(LOYAL_SANITIZE)
         target_compile_definitions(loyal_daemon PRIVATE LOYAL_SANITIZE)

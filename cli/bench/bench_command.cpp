@@ -10,6 +10,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/daemon/usable_cores.h"
 #include "base/descriptor_limit.h"
 #include "base/limits.h"
 #include "base/safe_text.h"
@@ -33,7 +34,7 @@ constexpr std::size_t callers_max = 50'000;
 struct BenchArguments {
     BenchPlan plan;
     std::size_t identities = 1;
-    std::size_t threads = std::max(1U, std::thread::hardware_concurrency() / 2);
+    std::size_t threads = std::max(1UZ, usable_cores() / 2);
     std::string mix = "write";
     std::string prefix;  // if empty, the run creates its keys under a new prefix
     std::string history;

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
-#include <thread>
 #include <tuple>
 
+#include "base/daemon/usable_cores.h"
 #include "lab/attack/harm.h"
 #include "sim/generator.h"
 #include "sim/rules/rule_search.h"
@@ -129,7 +129,7 @@ class Searcher {
     bool find(const sim::Mix& mix, std::uint64_t first, std::uint64_t end) {
         sim::SwarmOptions swarm;
         swarm.mix = mix;
-        swarm.jobs = options_.jobs != 0 ? options_.jobs : std::thread::hardware_concurrency();
+        swarm.jobs = options_.jobs != 0 ? options_.jobs : usable_cores();
         swarm.failures_max = 1;
         swarm.finds_lowest = true;
         swarm.only_unsafe = !plan_.counts_stalls;

@@ -6,8 +6,8 @@
 #include <array>
 #include <chrono>
 #include <nlohmann/json.hpp>
-#include <thread>
 
+#include "base/daemon/usable_cores.h"
 #include "base/stats/percentile.h"
 #include "crypto/identity.h"
 #include "sim/generator.h"
@@ -45,7 +45,7 @@ MatrixCell measure_cell(sim::Timing timing, Failures failures, const MatrixOptio
     sim::SwarmOptions swarm;
     swarm.first = options.seed;
     swarm.seeds = options.runs;
-    swarm.jobs = options.jobs != 0 ? options.jobs : std::max(1U, std::thread::hardware_concurrency());
+    swarm.jobs = options.jobs != 0 ? options.jobs : usable_cores();
     swarm.mix.timing = timing;
     swarm.mix.failures = failures;
     swarm.mix.uniform = true;

@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/daemon/usable_cores.h"
 #include "lab/plan/traitors.h"
 #include "lab/report/sections.h"
 #include "lab/run/experiment.h"
@@ -174,7 +175,7 @@ std::vector<std::optional<SweepRun>> measure_all(const std::vector<Scenario>& ca
         options.progress(0, all.size());
     }
     // Real clusters that ran at the same time would distort each other's measurements.
-    const std::size_t jobs = options.real ? 1 : options.jobs != 0 ? options.jobs : std::thread::hardware_concurrency();
+    const std::size_t jobs = options.real ? 1 : options.jobs != 0 ? options.jobs : usable_cores();
     std::vector<std::jthread> helpers;
     for (std::size_t i = 1; i < jobs; ++i) {
         helpers.emplace_back(work);

@@ -9,11 +9,11 @@
 #include <csignal>
 #include <cstdio>
 #include <random>
-#include <thread>
 
 #include "base/arguments/decimal.h"
 #include "base/arguments/empty_arguments.h"
 #include "base/arguments/help_format.h"
+#include "base/daemon/usable_cores.h"
 #include "base/limits.h"
 #include "base/signals.h"
 #include "consensus/rules.h"
@@ -454,7 +454,7 @@ void complete_arguments(Arguments& arguments) {
 
 int main_of(int argc, char** argv) {
     Arguments arguments;
-    arguments.swarm.jobs = std::max(1U, std::thread::hardware_concurrency());
+    arguments.swarm.jobs = usable_cores();
     CLI::App app(
         "Deterministic simulator of a LoyalKV cluster. It runs the production code on a simulated network, disk and "
         "clock, injects faults and Byzantine behavior, and checks invariants after every step.\n"

@@ -5,7 +5,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from rig import PROGRAMS, Cluster, Running, run, soon
+from rig import PROGRAMS, ROOT, Cluster, Running, run, soon
 
 MIB = 1 << 20
 LIMITED = f"prlimit --as={16_000_000 * 1024}"  # as `ulimit -v 16000000`
@@ -73,6 +73,17 @@ def test_the_verifier_pool_follows_the_usable_cores_unless_the_local_file_sets_i
 
     (cluster.folder / "replica-1.local.toml").write_text("[cpu]\nverifier_threads = 0\n")
     assert "verifier_threads" in run(f"loyald --config {cluster.folder} --id 1 --check", None)
+
+
+def test_the_simulator_starts_one_process_per_usable_core():
+    said = run(f"taskset -c {min(os.sched_getaffinity(0))} loyal-sim swarm --seeds 2")
+    assert re.search(r"(\d+) process", said)[1] == "1"
+
+
+def test_no_program_counts_the_cores_of_the_whole_machine():
+    directories = [each for each in ROOT.iterdir() if (each / "CMakeLists.txt").exists() and each.name != "tests"]
+    sources = [file for each in directories for pattern in ("*.cpp", "*.h") for file in each.rglob(pattern)]
+    assert [file.name for file in sources if "hardware_concurrency" in file.read_text()] == ["usable_cores.cpp"]
 
 
 def test_an_lmdb_library_that_bypasses_a_hook_raises_an_alarm_and_completes_no_erasure(cluster, tmp_path, at_end):
