@@ -377,7 +377,7 @@ def test_going_back_from_a_lesson_shows_the_same_real_run_and_its_excess_of_trai
         page.until("location.hash.includes('lesson')")
         page.driver.back()
         page.until("window.lab?.real && lab.future?.clicks.length === 2")
-        soon(lambda: page.js("lab.move((p) => p.go(Infinity))") or "limit is exceeded" in page.text("#say"), "a warning")
+        soon(lambda: page.js("lab.move((p) => p.go(Infinity))") or "limit is exceeded" in page.text("#say"), "a note")
         page.driver.get("about:blank")
     assert [error for error in page.errors() if "/real/now" not in error] == [], "a poll may cross the end of the run"
 
