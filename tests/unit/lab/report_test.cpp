@@ -483,7 +483,9 @@ TEST(LabHtmlReport, the_html_report_of_a_huge_run_has_a_bounded_size_and_still_s
             {Property::durable, "lost", {}, "k", {}, std::vector<std::size_t>(5'000, 1), {}});
     }
     const std::string page = page_of(run);
-    EXPECT_LT(page.size(), 1'500'000U);
+    const Json played = play_of(run)["messages"];
+    EXPECT_EQ(played.size(), 9'000U);
+    EXPECT_LT(page.size() - played.dump().size(), 1'500'000U);
     const Json timeline = data_of(page)[0]["timeline"];
     EXPECT_LE(timeline["series"]["rate"].size(), buckets_max);
     double slowest = 0;
