@@ -235,11 +235,16 @@ std::string crash_stop_remedy(const ClusterStatus& status, MemberNumber id) {
     if (status.failure_model != "crash-stop" || status.health.taking_part.contains(id)) {
         return "";
     }
-    return "if it has crashed, the crash-stop fault model forbids its restart; " +
-           (status.health.writes != health::Writes::no_quorum
-                ? fmt::format("replace it with `loyal members replace {}`", id)
-                : "a replacement needs a quorum, so set `crash_mode = \"recovery\"` in cluster.toml, and then start "
-                  "it");
+    const std::string reason = "if it has crashed, the crash-stop fault model forbids its restart; ";
+    const std::string replace = fmt::format("replace it with `loyal members replace {}`", id);
+    const std::string restart = "set `crash_mode = \"recovery\"` in cluster.toml, and then start it";
+    if (status.health.writes == health::Writes::no_quorum) {
+        return reason + "a replacement needs a quorum, so " + restart;
+    }
+    if (status.health.writes == health::Writes::unknown) {
+        return reason + replace + " if a quorum is still running, and otherwise " + restart;
+    }
+    return reason + replace;
 }
 
 std::string status_table(const ClusterStatus& status, std::size_t columns) {
