@@ -1,7 +1,7 @@
 #include "cli/experiment/fault_report.h"
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
+#include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
 #include "cli/experiment/operator.h"
