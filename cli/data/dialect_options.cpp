@@ -49,7 +49,7 @@ void add_dialect_options(CLI::App* command, Dialect& dialect) {
     command
         ->add_option("--encoding", dialect.encoding,
                      "Character encoding of the input, such as windows-1252; `iconv --list` shows all names (default: "
-                     "detect UTF-8, UTF-16 or UTF-32)")
+                     "UTF-8; a byte order mark overrides it)")
         ->type_name("NAME");
     command->add_option("--skip", dialect.skip, "Skip the first N lines of the input (default: 0)")->type_name("N");
     const auto take_delimiter = [&dialect](const std::string& word) { dialect.delimiter = delimiter_in(word); };

@@ -66,24 +66,6 @@ std::string code_page_for(const std::string& encoding) {
     return found == code_pages.end() ? encoding : found->name;
 }
 
-// Returns true if `head`, read as UTF-16, starts with an ASCII character, is mostly ASCII and has no control
-// characters. `low` is the position (0 or 1) of the low byte in each code unit.
-bool looks_like_utf16(std::string_view head, std::size_t low) {
-    std::size_t ascii = 0;
-    for (std::size_t at = 0; at + 1 < head.size(); at += 2) {
-        const auto byte = static_cast<unsigned char>(head[at + low]);
-        if (head[at + 1 - low] == '\0') {
-            if (byte < ' ' && byte != '\t' && byte != '\r' && byte != '\n') {
-                return false;
-            }
-            ++ascii;
-        } else if (at == 0) {
-            return false;
-        }
-    }
-    return ascii > 2 && 4 * ascii > head.size();
-}
-
 class Decoder {
  public:
     [[nodiscard]] static Answer<Decoder> open(const std::string& encoding) {
@@ -121,119 +103,13 @@ class Decoder {
     std::string rest_;  // an incomplete character left over from the previous chunk
 };
 
-std::size_t valid_utf8_bytes(std::string_view text) {
-    std::size_t at = 0;
-    for (std::size_t length = 1; at < text.size() && length > 0; at += length) {
-        length = utf8_length(text.substr(at));
-    }
-    return at;
+// Returns the length of the longest prefix of `bytes` that is valid UTF-8 and has no zero byte.
+std::size_t text_bytes_in(std::string_view bytes) {
+    return valid_utf8_bytes(bytes.substr(0, bytes.find('\0')));
 }
 
-// Collects signs that an input was decoded with the wrong table.
-class EncodingDoubts {
- public:
-    EncodingDoubts(const std::string& named, const std::string& used) : named_(named), used_(used) {
-        if (Answer<Decoder> strict = Decoder::open(named); strict && named != used) {
-            strict_.emplace(std::move(*strict));
-        }
-        std::string ascii;
-        if (Answer<Decoder> probe = Decoder::open(used); probe && probe->decode("abc\\~", ascii)) {
-            extends_ascii_ = ascii.starts_with("abc");
-            changes_ascii_ = extends_ascii_ && ascii != "abc\\~";
-        }
-        std::string marked;
-        Answer<Decoder> probe = Decoder::open(used);
-        is_utf8_ = probe && probe->decode(utf8_mark, marked) && marked == utf8_mark;
-    }
-
-    // Examines the next chunk of the input and the text that it was decoded to.
-    void take(std::string_view chunk, std::string_view decoded) {
-        if (std::string other; strict_ && !differs_) {
-            differs_ = !strict_->decode(chunk, other) || other != decoded;
-        }
-        has_changed_ascii_ =
-            has_changed_ascii_ || (changes_ascii_ && chunk.find_first_of("\\~") != std::string_view::npos);
-        if (!extends_ascii_ || is_utf8_) {
-            return;
-        }
-        if (!was_utf8_ && std::any_of(chunk.begin(), chunk.end(), [](unsigned char c) { return c >= 0x80; })) {
-            was_utf8_ =
-                is_valid_utf8(chunk.substr(0, chunk.size() < Chunks::bytes_max ? chunk.size() : chunk.rfind('\n')));
-        }
-        has_controls_ = has_controls_ || std::adjacent_find(decoded.begin(), decoded.end(),
-                                                            [](unsigned char first, unsigned char second) {
-                                                                return first == 0xC2 && second < 0xA0;
-                                                            }) != decoded.end();
-    }
-
-    // Fails if the input is probably garbled, unless the user insists with a name that ends in //.
-    [[nodiscard]] Answer<void> report(std::vector<std::string>& warnings) const {
-        if (named_.ends_with("//")) {
-            return {};
-        }
-        if (was_utf8_.value_or(false)) {
-            return refuse_input(
-                fmt::format("the input looks like UTF-8, which {0} would garble; omit --encoding, or give --encoding "
-                            "{0}// if it is {0}",
-                            used_));
-        }
-        if (has_changed_ascii_) {
-            return refuse_input(
-                fmt::format(R"(the encoding {0} turns \ or ~ into another character, such as a currency sign; give )"
-                            "--encoding cp932 (Japanese) or cp949 (Korean) to keep them, or {0}// to change them",
-                            used_));
-        }
-        if (has_controls_) {
-            return refuse_input(
-                fmt::format("read as {0}, the text contains control characters; give --encoding with its Windows code "
-                            "page, such as windows-1250 or windows-1252, or {0}// if it is {0}",
-                            used_));
-        }
-        if (differs_) {
-            warnings.push_back(
-                fmt::format("{0} is read as {1}, which is what programs save under that name; give "
-                            "--encoding {0}// for the strict standard",
-                            named_, used_));
-        }
-        return {};
-    }
-
- private:
-    std::string named_, used_;
-    std::optional<Decoder> strict_;  // decodes `named_`, if that is not the encoding in use
-    bool extends_ascii_ = false, changes_ascii_ = false, is_utf8_ = false;
-    bool differs_ = false, has_changed_ascii_ = false, has_controls_ = false;
-    std::optional<bool> was_utf8_;  // decided by the first chunk that is not ASCII
-};
-
-// Decodes with the table `used`. `encoding` is the name that the user gave.
-Answer<FileHandle> copy_decoded_as(const TextFile& text, const std::string& encoding, const std::string& used,
-                                   Reading& reading) {
-    Decoder decoder = TRY(Decoder::open(used));
-    EncodingDoubts doubts(encoding, used);
-    ScratchFile copy = TRY(ScratchFile::create());
-    Chunks chunks(text);
-    std::uint64_t line = 1;
-    for (bool first = true, more = true; more; first = false) {
-        const std::string_view chunk = TRY(chunks.next());
-        more = !chunk.empty();
-        std::string decoded;
-        const bool sound = decoder.decode(chunk, decoded);
-        line += static_cast<std::uint64_t>(std::count(decoded.begin(), decoded.end(), '\n'));
-        if (!sound) {
-            // A code page lacks some bytes that its standard has, such as 0x81 in windows-1252.
-            const std::string strict = used == encoding ? "" : fmt::format(" ({}// is the strict standard)", encoding);
-            return refuse_in_line(line, fmt::format("the text is not valid {} or is truncated; give the correct "
-                                                    "--encoding{}, or --exact if `loyal export` wrote the file",
-                                                    used, strict));
-        }
-        doubts.take(chunk, decoded);
-        TRY(copy.append(
-            std::string_view(decoded).substr(first && decoded.starts_with(utf8_mark) ? utf8_mark.size() : 0)));
-    }
-    TRY(doubts.report(reading.warnings));
-    reading.as.push_back("encoded as " + used);
-    return copy.finish();
+std::uint64_t newlines_in(std::string_view text) {
+    return static_cast<std::uint64_t>(std::ranges::count(text, '\n'));
 }
 
 }  // namespace
@@ -255,35 +131,63 @@ Answer<std::string> encoding_of(std::string_view head) {
             return mark.meaning;
         }
     }
-    if (looks_like_utf16(head, 0)) {
-        return "UTF-16LE";
-    }
-    return looks_like_utf16(head, 1) ? "UTF-16BE" : "";
+    return "";
 }
 
 Answer<FileHandle> decoded_copy(const TextFile& text, const std::string& encoding, Reading& reading) {
-    return copy_decoded_as(text, encoding, code_page_for(encoding), reading);
-}
-
-bool is_valid_utf8(std::string_view text) {
-    return valid_utf8_bytes(text) == text.size();
-}
-
-std::string encoding_error_text(std::string_view text) {
-    constexpr std::size_t around = 20;
-    const std::string_view excerpt = text.substr(std::max(valid_utf8_bytes(text), around) - around, 2 * around);
-    constexpr std::string_view asian = "cp932 (Japanese), gb18030 or cp950 (Chinese), or cp949 (Korean)";
-    std::string western;
-    if (auto decoder = Decoder::open("WINDOWS-1252"); decoder && decoder->decode(excerpt, western)) {
-        return fmt::format(
-            "the text is not UTF-8; if it should read \"{}\", give --encoding windows-1252; otherwise give the "
-            "encoding that the file was saved in, such as windows-1251 (Cyrillic), {}",
-            terminal_safe(western, Lines::escaped), asian);
+    const std::string used = code_page_for(encoding);
+    Decoder decoder = TRY(Decoder::open(used));
+    ScratchFile copy = TRY(ScratchFile::create());
+    Chunks chunks(text);
+    std::uint64_t line = 1;
+    for (bool first = true, more = true; more; first = false) {
+        const std::string_view chunk = TRY(chunks.next());
+        more = !chunk.empty();
+        std::string decoded;
+        const bool sound = decoder.decode(chunk, decoded);
+        line += newlines_in(decoded);
+        if (!sound) {
+            // A code page lacks some bytes that its standard has, such as 0x81 in windows-1252.
+            const std::string strict = used == encoding ? "" : fmt::format(" ({}// is the strict standard)", encoding);
+            return refuse_in_line(line, fmt::format("the text is not valid {} or is truncated; give the correct "
+                                                    "--encoding{}, or --exact if `loyal export` wrote the file",
+                                                    used, strict));
+        }
+        TRY(copy.append(
+            std::string_view(decoded).substr(first && decoded.starts_with(utf8_mark) ? utf8_mark.size() : 0)));
     }
-    return fmt::format(
-        "the text is not UTF-8; use --encoding to give the encoding that the file was saved in, such as "
-        "macintosh, cp850, {}",
-        asian);
+    reading.as.push_back("encoded as " + used);
+    return copy.finish();
+}
+
+Answer<void> check_text(std::string_view lines, std::uint64_t first_line) {
+    const std::size_t end = text_bytes_in(lines);
+    if (end == lines.size()) {
+        return {};
+    }
+    return refuse_in_line(
+        first_line + newlines_in(lines.substr(0, end)),
+        fmt::format("{}, or --exact if `loyal export` or `loyal get` wrote it as TSV",
+                    lines[end] == '\0'
+                        ? "the text contains a zero byte; give --encoding utf-16le or utf-16be if it is UTF-16"
+                        : "the text is not UTF-8; give --encoding with the encoding that it was saved in, such as "
+                          "windows-1252, cp932 (Japanese), gb18030 (Chinese) or utf-16le"));
+}
+
+Answer<void> check_text(const TextFile& text) {
+    constexpr std::size_t character_bytes_max = 4;
+    Chunks chunks(text);
+    std::string rest;  // A character can span two chunks.
+    std::uint64_t line = 1;
+    for (bool more = true; more && rest.size() < character_bytes_max;) {
+        const std::string_view chunk = TRY(chunks.next());
+        more = !chunk.empty();
+        rest += chunk;
+        const std::size_t end = text_bytes_in(rest);
+        line += newlines_in(std::string_view(rest).substr(0, end));
+        rest.erase(0, end);
+    }
+    return check_text(rest, line);
 }
 
 Answer<std::string_view> script_line(std::string_view line, std::uint64_t number) {

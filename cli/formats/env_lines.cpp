@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "cli/formats/encoding.h"
 #include "cli/formats/record_format.h"
 #include "cli/formats/tsv_survey.h"
 
@@ -72,9 +71,6 @@ class EnvReader {
         if (line->find('\r') != std::string_view::npos) {
             return refuse_in_line(lines_.number(),
                                   "the line contains a carriage return; save the file with LF or CRLF line endings");
-        }
-        if (!is_valid_utf8(*line)) {
-            return refuse_in_line(lines_.number(), encoding_error_text(*line));
         }
         return line;
     }

@@ -72,10 +72,6 @@ class CountedLines : public std::streambuf {
 
 // Returns the parser's error message without its line number and without the quoted input, which may be long.
 std::string syntax_error_text(std::string_view what) {
-    if (what.find("ill-formed UTF-8") != std::string_view::npos) {
-        return "the text is not UTF-8; use --encoding to give the encoding that the file was saved in, such as "
-               "windows-1252";
-    }
     const std::size_t dash = what.find(" - ");
     what.remove_prefix(dash != std::string_view::npos ? dash + 3 : what.find("] ") + 2);
     what = what.substr(0, std::min<std::size_t>(what.find("; last read"), 200));

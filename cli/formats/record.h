@@ -39,7 +39,7 @@ struct Dialect {
     // If true, the file is read as TSV exactly as `loyal export` writes it, and its format is not auto-detected.
     bool exact = false;
     std::optional<FileFormat> format;
-    // The file's character encoding, under the name that iconv uses. If empty, the encoding is auto-detected.
+    // The file's character encoding, under the name that iconv uses. Empty means UTF-8. A byte order mark overrides it.
     std::string encoding;
     std::uint64_t skip = 0;  // number of lines to skip at the start of the file
     // If true, etcdctl output in which no key has a value is imported rather than taken for a list of keys.

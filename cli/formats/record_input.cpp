@@ -40,14 +40,14 @@ Answer<TsvVerdict> survey_all(LineReader lines, const Dialect& specified) {
     }
 }
 
-// Returns the record format of a pipe that can be streamed, judging by `head`, or nullopt if it must be converted.
-std::optional<RecordFormat> streamed_format(const std::string& head, const std::string& name,
+// Returns the record format of a pipe that can be streamed, judging by its first lines, or nullopt if it must be
+// converted.
+std::optional<RecordFormat> streamed_format(const std::string& first_lines, const std::string& name,
                                             const Dialect& specified) {
-    const LineReader lines(-1, head.substr(0, head.rfind('\n') + 1));
+    const LineReader lines(-1, first_lines);
     const std::string first = first_line_in(lines);
     const std::optional<FileFormat> format = format_by(name, first, specified);
-    if (first.empty() || !format || specified.skip > 0 || !specified.encoding.empty() ||
-        !encoding_of(head).value_or("no text").empty()) {
+    if (first.empty() || !format || specified.skip > 0) {
         return std::nullopt;
     }
     if (*format == FileFormat::tsv) {
@@ -68,7 +68,7 @@ Answer<void> decode_input(RecordInput& input, Dialect& dialect) {
         FileHandle decoded = TRY(decoded_copy(input.text, dialect.encoding, input.reading));
         go_on_with(input, std::move(decoded));
     }
-    return {};
+    return check_text(input.text);
 }
 
 Answer<void> skip_lines(TextFile& text, std::uint64_t count) {
@@ -202,9 +202,13 @@ Answer<RecordInput> open_records(int descriptor, const std::string& name, const 
             input.head += TRY(head_of_pipe(descriptor));
         }
         TRY(check_head_of_pipe(input.head));
-        if (const std::optional<RecordFormat> format = streamed_format(input.head, name, specified)) {
-            take_as_it_is(input, *format);
-            return input;
+        if (specified.encoding.empty() && encoding_of(input.head).value_or("no text").empty()) {
+            const std::string first_lines = input.head.substr(0, input.head.rfind('\n') + 1);
+            TRY(check_text(first_lines, 1));
+            if (const std::optional<RecordFormat> format = streamed_format(first_lines, name, specified)) {
+                take_as_it_is(input, *format);
+                return input;
+            }
         }
         FileHandle copy = TRY(copy_of_pipe(descriptor, std::exchange(input.head, {})));
         go_on_with(input, std::move(copy));
@@ -229,6 +233,9 @@ Answer<std::optional<Record>> RecordReader::next() {
     } while (line && is_blank_line(*line));
     if (!line) {
         return std::nullopt;
+    }
+    if (head_bytes_ > 0) {  // Any other input has been checked as a whole, or is read with --exact.
+        TRY(check_text(*line, lines_.number()));
     }
     Answer<Record> record = read_record(*line, format_);
     // A JSON object that was cut short does not parse; a TSV line does, with a shorter value.

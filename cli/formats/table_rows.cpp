@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "cli/formats/encoding.h"
 #include "cli/formats/field_splitter.h"
 #include "cli/formats/record_format.h"
 
@@ -132,10 +131,6 @@ class RowParser {
 
     [[nodiscard]] Answer<void> check_row() {
         const std::size_t width = row_.fields.size();
-        if (const auto bad = std::find_if_not(row_.fields.begin(), row_.fields.end(), is_valid_utf8);
-            bad != row_.fields.end()) {
-            return refuse_input(encoding_error_text(*bad));
-        }
         if (width == 1) {
             return refuse_input(fmt::format(
                 "no {} between key and value{}", delimiter_name(syntax_.delimiter),

@@ -19,7 +19,7 @@ std::string hex_escape_of(char byte) {
     return fmt::format("\\x{{{:02x}}}", static_cast<unsigned char>(byte));
 }
 
-// Control characters could be line endings or UTF-16, and invalid UTF-8 could be a legacy encoding.
+// Control characters could be line endings, and the importer refuses zero bytes and invalid UTF-8.
 std::string exported_field(std::string_view text, bool escape_start) {
     std::string field;
     for (bool forced = escape_start || could_be_quoted(text); !text.empty(); forced = false) {

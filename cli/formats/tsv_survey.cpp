@@ -5,9 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "cli/formats/encoding.h"
 #include "cli/formats/record_format.h"
-#include "cli/terminal/terminal_text.h"
 
 namespace loyal::cli {
 
@@ -18,17 +16,6 @@ constexpr std::size_t nowhere = std::string_view::npos;
 // Returns the byte at `at`, or 0 if `at` is out of range, including an index that wrapped below zero.
 unsigned char byte_at(std::string_view text, std::size_t at) {
     return at < text.size() ? static_cast<unsigned char>(text[at]) : 0;
-}
-
-// Returns true if the invalid UTF-8 byte at `at` looks like a letter in a legacy encoding: it is next to ASCII text, or
-// starts a run of similar bytes.
-bool stands_as_letter(std::string_view field, std::size_t at) {
-    const auto is_text = [&](std::size_t i) {
-        return std::isalnum(byte_at(field, i)) != 0 || byte_at(field, i) == ' ';
-    };
-    const auto is_high = [&](std::size_t i) { return byte_at(field, i) >= 0x80 && byte_at(field, i) < 0xFE; };
-    return is_high(at) &&
-           (is_text(at - 1) || is_text(at + 1) || (is_high(at + 1) && is_high(at + 2) && is_high(at + 3)));
 }
 
 std::size_t closing_quote_in(std::string_view field, std::size_t from) {
@@ -97,31 +84,14 @@ void TsvSurvey::take(std::string_view line, std::uint64_t number, bool terminate
     if (is_header_row(key, value)) {
         see(header_);
     }
+    if (std::ranges::any_of(line, [](unsigned char byte) { return byte < ' ' && byte != '\t'; })) {
+        see(control_);
+    }
     for (std::size_t begin = 0; begin < line.size();) {
         const std::string_view field = line.substr(begin, line.find('\t', begin) - begin);
-        look_at_bytes(field);
         look_at_quotes(field, begin == 0);
         look_at_backslashes(field);
         begin += field.size() + 1;
-    }
-}
-
-void TsvSurvey::look_at_bytes(std::string_view field) {
-    for (std::size_t at = 0; at < field.size(); ++at) {
-        const unsigned char byte = byte_at(field, at);
-        if (byte < ' ') {
-            see(control_);
-        } else if (byte < 0x80) {
-            continue;
-        } else if (const std::size_t length = utf8_length(field.substr(at)); length > 0) {
-            see(utf8_);
-            at += length - 1;
-        } else if (stands_as_letter(field, at)) {
-            if (!legacy_) {
-                legacy_field_ = field;
-            }
-            see(legacy_);
-        }
     }
 }
 
@@ -176,16 +146,7 @@ Answer<void> TsvSurvey::doubt(TsvVerdict& verdict, const Sign& sign, const std::
     return {};
 }
 
-Answer<void> TsvSurvey::assess_bytes(TsvVerdict& verdict) const {
-    if (legacy_.count > utf8_.count) {
-        return refuse_in_line(legacy_.first_line,
-                              encoding_error_text(legacy_field_) + "; to import the bytes unchanged, give --exact");
-    }
-    if (legacy_) {
-        TRY(doubt(
-            verdict, legacy_,
-            "only some of the text is UTF-8; save all of it as UTF-8, or give --exact to import the bytes unchanged"));
-    }
+Answer<void> TsvSurvey::assess_line_endings(TsvVerdict& verdict) const {
     if (crlf_ && (unsorted_ || crlf_.count >= lf_.count)) {
         return refuse_in_line(crlf_.first_line,
                               fmt::format("this line ends with CRLF, but line {} ends with LF; make the line endings "
@@ -267,7 +228,7 @@ Answer<TsvVerdict> TsvSurvey::verdict(const Dialect& specified) const {
                   "this line could be a comment; give --comments to skip such lines, or --no-comments to import them"));
     }
     if (is_text) {
-        TRY(assess_bytes(verdict));
+        TRY(assess_line_endings(verdict));
     }
     if (!specified.header &&
         (in_first_row(header_) || header_signs_.may_be_header(descending_ ? KeyOrder::any : KeyOrder::ascending))) {

@@ -1,8 +1,7 @@
 // Decides whether a TSV file was written by `loyal export` or by a spreadsheet, because the two must be read
 // differently:
-// - In an export, a backslash starts an escape. Carriage returns, quotes and invalid UTF-8 are ordinary data.
-// - In a spreadsheet's file, a backslash is ordinary data. Carriage returns end lines, quotes enclose fields, and
-//   invalid UTF-8 indicates a legacy encoding.
+// - In an export, a backslash starts an escape. Carriage returns and quotes are ordinary data.
+// - In a spreadsheet's file, a backslash is ordinary data. Carriage returns end lines, and quotes enclose fields.
 // The whole file is usually enough to tell them apart. If it is not, the user must choose with an option. This code
 // does no I/O.
 #pragma once
@@ -43,14 +42,13 @@ class TsvSurvey {
  private:
     using Sign = LineTally;
     void see(Sign& sign) const;
-    void look_at_bytes(std::string_view field);
     void look_at_quotes(std::string_view field, bool is_key);
     void look_at_backslashes(std::string_view field);
 
     // Handles a sign of another program. A file in key order is taken for an export and gets a warning; any other file
     // is refused. `what` names the sign and the options that settle it.
     [[nodiscard]] Answer<void> doubt(TsvVerdict& verdict, const Sign& sign, const std::string& what) const;
-    [[nodiscard]] Answer<void> assess_bytes(TsvVerdict& verdict) const;
+    [[nodiscard]] Answer<void> assess_line_endings(TsvVerdict& verdict) const;
     // These two functions decide whether quotes and backslashes are syntax or data. `saved` is true if there are signs
     // that an editor or a spreadsheet saved the file.
     [[nodiscard]] Answer<void> assess_quotes(TsvVerdict& verdict, bool saved) const;
@@ -58,7 +56,6 @@ class TsvSurvey {
 
     std::uint64_t number_ = 0;
     std::string last_key_;
-    std::string legacy_field_;  // The first field that appears to be in a legacy (non-UTF-8) encoding.
     bool in_quotes_ = false;
     HeaderSigns header_signs_;
     Sign rows_, header_;
@@ -70,7 +67,7 @@ class TsvSurvey {
     // Counters for the lines that start with #: those without a tab (`comment_`) and the others (`hash_key_`).
     Sign comment_, hash_key_;
     Sign lf_, crlf_, cr_;
-    Sign control_, utf8_, legacy_;
+    Sign control_;
     Sign quoted_, quoted_key_, doubled_quote_, needless_quotes_, bare_quote_;
     Sign long_quote_;  // Counts the quoted fields that contain a tab or a line break.
     Sign escape_, bad_escape_, windows_path_;

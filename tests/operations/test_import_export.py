@@ -41,9 +41,9 @@ def replace_all(cluster, store):
     loyal(cluster, "import", "-", stdin=json.dumps(records).encode())
 
 
-def dry_run(directory, name, text, options="", code=0):
+def dry_run(directory, name, text, options="", code=0, encoding="utf-8"):
     """Returns the records as a dictionary, or the error message."""
-    (directory / name).write_bytes(text.encode())
+    (directory / name).write_bytes(text.encode(encoding))
     output = run(f"loyal import {name} --dry-run {options} {'' if code else '-w json'}", code, directory)
     return output if code else {item["key"]: item["value"] for item in json.loads(output)["items"]}
 
@@ -123,6 +123,14 @@ def test_an_import_fails_at_a_leased_key_until_an_option_skips_or_keeps_it(share
 def test_an_ambiguous_file_is_refused_with_the_option_that_imports_it(tmp_path, name, text, option, records):
     assert option in dry_run(tmp_path, name, text, code=2)
     assert dry_run(tmp_path, name, text, option) == records
+
+
+@pytest.mark.parametrize("encoding", ["utf-16le", "utf-16be", "latin1"])
+@pytest.mark.parametrize("name, text", [("in.tsv", "u/1\tJürgen\n"), ("in.csv", "u/1,Jürgen\n"),
+                                        ("in.json", '{"u/1":"Jürgen"}')])
+def test_text_without_a_byte_order_mark_needs_its_encoding_unless_it_is_utf8(tmp_path, name, text, encoding):
+    assert "--encoding" in dry_run(tmp_path, name, text, code=2, encoding=encoding)
+    assert dry_run(tmp_path, name, text, f"--encoding {encoding}", encoding=encoding) == {"u/1": "Jürgen"}
 
 
 @pytest.mark.parametrize("options", ["", "--format env", "--delimiter ="])

@@ -134,7 +134,7 @@ TEST(CliEndToEnd, export_reproduces_imported_data_byte_for_byte) {
     cluster.up();
     const std::string tsv = many_records(3'000);
     write_text(cluster.path("in.tsv"), tsv);
-    const Ran imported = cluster.loyal({"import", cluster.path("in.tsv")});
+    const Ran imported = cluster.loyal({"import", "--exact", cluster.path("in.tsv")});
     ASSERT_EQ(imported.exit, 0) << imported.error;
     EXPECT_THAT(imported.out, HasSubstr("3000 records imported"));
     EXPECT_EQ(cluster.loyal({"get", "--prefix", ""}).out, tsv);

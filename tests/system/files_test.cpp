@@ -42,7 +42,11 @@ TEST_F(CliImportExportTest, import_accepts_the_json_and_range_output_of_get) {
          {cluster_.loyal({"get", "k", "-w", "json"}), cluster_.loyal({"get", "--prefix", "k", "-w", "json"}),
           cluster_.loyal({"get", "--prefix", "k"})}) {
         ASSERT_EQ(cluster_.loyal({"del", "k"}).exit, 0);
-        EXPECT_THAT(cluster_.loyal({"import", "-"}, got.out).out, ::testing::StartsWith("1 records"));
+        std::vector<std::string> words = {"import", "-"};
+        if (!got.out.starts_with('{')) {
+            words.emplace_back("--exact");  // The TSV of `get` has the byte 0xFF unescaped.
+        }
+        EXPECT_THAT(cluster_.loyal(words, got.out).out, ::testing::StartsWith("1 records"));
         EXPECT_EQ(cluster_.get("k"), value) << got.out;
     }
 }

@@ -132,18 +132,15 @@ TEST(CliImportThirdPartyFiles, encodings_such_as_latin1_are_decoded_as_their_win
         return read("k," + value + "\n", with(&Dialect::encoding, encoding));
     };
     EXPECT_THAT(read("k,\x81\xA0\n"), HasSubstr("cp932"));
-    EXPECT_THAT(as("Shift_JIS", "C:\\dir~\x81\xA0"), warns("<k|C:\\dir~□>", "cp932"));
-    EXPECT_THAT(as("latin1", "5 \x80"), warns("<k|5 €>", "windows-1252"));
-    EXPECT_THAT(as("gb2312", "\x81\x40"), warns("<k|丂>", "gb18030"));
-    EXPECT_THAT(as("euc-kr", "\x81\x41"), warns("<k|갂>", "cp949"));
+    EXPECT_EQ(as("Shift_JIS", "C:\\dir~\x81\xA0"), "<k|C:\\dir~□>");
+    EXPECT_EQ(as("latin1", "5 \x80"), "<k|5 €>");
+    EXPECT_EQ(as("gb2312", "\x81\x40"), "<k|丂>");
+    EXPECT_EQ(as("euc-kr", "\x81\x41"), "<k|갂>");
     EXPECT_EQ(as("latin1", "\xFC"), "<k|ü>");
     EXPECT_EQ(as("big5", "\\~\xB3\x5C"), "<k|\\~許>");
     EXPECT_EQ(as("utf8", "ü"), "<k|ü>");
     EXPECT_EQ(as("shift_jis//", "\\"), "<k|¥>");
-    EXPECT_THAT(as("shift_jisx0213", "\\"), AllOf(StartsWith("the encoding"), HasSubstr("cp932")));
-    EXPECT_THAT(as("iso-8859-2", "\x80"), AllOf(StartsWith("read as"), HasSubstr("iso-8859-2//")));
-    EXPECT_THAT(as("latin1", "ü"), AllOf(StartsWith("the input looks like UTF-8"), HasSubstr("windows-1252//")));
-    EXPECT_EQ(as("windows-1252//", "ü"), "<k|Ã¼>");
+    EXPECT_EQ(as("latin1", "ü"), "<k|Ã¼>") << "the option is not second-guessed";
 }
 
 TEST(CliImportThirdPartyFiles, bytes_undefined_in_the_windows_code_page_need_the_strict_iso_encoding) {

@@ -31,8 +31,6 @@ TEST(CliImportParser, every_format_and_encoding_yields_the_same_records) {
              "u/1\tJürgen\t\t\nu/2\t007\t\t\n",
              utf16(u"\uFEFFu/1\tJürgen\r\nu/2\t007\r\n"),
              utf16(u"\uFEFFu/1\tJürgen\nu/2\t007\n", true),
-             utf16(u"u/1,Jürgen\nu/2,007\n"),
-             utf16(u"u/1,Jürgen\nu/2,007\n", true),
              "u/1,Jürgen\nu/2,007",
              "Key;Value\r\nu/1;Jürgen\r\n;\r\nu/2;\"007\"\r\n",
              ",value,key\n,Jürgen,u/1\n,007,u/2\n",
@@ -60,11 +58,47 @@ TEST(CliImportParser, a_legacy_encoding_requires_the_encoding_option) {
         EXPECT_THAT(read(text), asks(2, "--encoding")) << text;
         EXPECT_EQ(read(text, with(&Dialect::encoding, "windows-1252")), "<a/1|1><München|2>");
     }
-    EXPECT_THAT(read("k\tM\xFCnchen\n"), HasSubstr("if it should read \"München\""));
     EXPECT_EQ(read("k\t\x95\x5C\n", with(&Dialect::encoding, "cp932")), "<k|表>") << "its second byte is no backslash";
     EXPECT_THAT(read("k\tv\n", with(&Dialect::encoding, "klingon")), HasSubstr("unknown encoding klingon"));
     EXPECT_THAT(read(utf16(u"\uFEFFa\t1\nb\t2") + "\n"), asks(2, "truncated"));
     EXPECT_THAT(read("PK\x03\x04..."), HasSubstr("save the sheet as CSV"));
+}
+
+TEST(CliImportParser, utf16_without_a_byte_order_mark_requires_the_encoding_option) {
+    for (const char16_t* text : {u"u/1,Jo\n", u"u/1\tJo\r\n", u"u/1\nJo\n", u"{\"u/1\":\"Jo\"}"}) {
+        for (const bool big_endian : {false, true}) {
+            const std::string bytes = utf16(text, big_endian);
+            EXPECT_THAT(read(bytes), asks(1, "--encoding utf-16le or utf-16be"));
+            EXPECT_THAT(read(bytes, with(&Dialect::encoding, "latin1")), asks(1, "--encoding utf-16le or utf-16be"));
+            EXPECT_EQ(read(bytes, with(&Dialect::encoding, big_endian ? "utf-16be" : "utf-16le")), "<u/1|Jo>");
+        }
+    }
+}
+
+TEST(CliImportParser, tsv_with_binary_data_requires_the_exact_option) {
+    for (const std::string& value : {std::string("\xFF"), std::string("\x01\xA3"), std::string(1, '\0')}) {
+        const std::string text = "a/1\tüö\na/2\t" + value + "\n";
+        EXPECT_THAT(read(text), AllOf(asks(2, "--encoding"), HasSubstr("--exact")));
+        EXPECT_EQ(read(text, with(&Dialect::exact, true)), "<a/1|üö>" + shown("a/2", value));
+    }
+}
+
+TEST(CliImportParser, invalid_utf8_is_refused_wherever_it_is) {
+    EXPECT_THAT(read("u/1\nJ\xFCrgen\n"), asks(2, "--encoding"));
+    EXPECT_THAT(read("A=1\nB=\xFC\n"), asks(2, "--encoding"));
+    EXPECT_THAT(read("a,1\nb,\xE2\x82"), asks(2, "--encoding"));
+    std::string rows;
+    for (int row = 0; row < 30'000; ++row) {
+        rows += "k/1,€€\n";
+    }
+    EXPECT_THAT(from_file(rows + "k/2,\xFC\n"), asks(30'001, "--encoding"));
+
+    Pipe pipe("a/1\t1\n");
+    Answer<RecordInput> input = open_records(pipe.out.get(), "-", {});
+    ASSERT_TRUE(input);
+    ASSERT_EQ(write_all(pipe.in.get(), view_of("a/2\t\xFC\n")), 0);
+    pipe.in = FileHandle();
+    EXPECT_THAT(read_to_end(*input).error().message, asks(2, "--encoding"));
 }
 
 TEST(CliImportParser, characters_and_rows_that_span_read_buffers_are_parsed_intact) {
