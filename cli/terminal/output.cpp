@@ -21,19 +21,6 @@ namespace loyal::cli {
 
 namespace {
 
-// The JSON library decides what is valid UTF-8: dumping a string that is not throws type_error 316.
-bool is_utf8(std::string_view text) {
-    if (std::all_of(text.begin(), text.end(), [](char byte) { return static_cast<unsigned char>(byte) < 0x80; })) {
-        return true;
-    }
-    try {
-        (void)Json(text).dump();
-        return true;
-    } catch (const Json::exception&) {
-        return false;
-    }
-}
-
 // A column of numbers is padded on the left, so a very long run of digits counts as text.
 bool is_number(const std::string& cell) {
     return !cell.empty() && cell.size() <= cell_columns_max && std::all_of(cell.begin(), cell.end(), [](char c) {
@@ -45,7 +32,7 @@ bool is_number(const std::string& cell) {
 
 Json json_of(ByteView bytes) {
     const std::string_view text = text_of(bytes);
-    if (is_utf8(text)) {
+    if (valid_utf8_bytes(text) == text.size()) {
         return Json(text);
     }
     return Json{{"base64", crypto::to_base64(bytes)}};
