@@ -307,9 +307,7 @@ Answer<Exit> export_records(const Globals& globals, ExportOptions options) {
     kvstore::Range range;
     range.begin = prefix;
     range.end = kvstore::end_of_prefix(prefix);
-    if (!options.revision.empty()) {
-        range.revision = kvstore::Revision(TRY(number_argument(options.revision, "--rev: a revision")));
-    }
+    range.revision = TRY(optional_revision(options.revision));
     // Check the cluster file, the client key and the revision first, so that an error leaves no output file behind.
     Connection connection =
         TRY(connect(globals, {.fallback_key = "default", .timeout_ms = page_timeout_ms, .fail_fast = true}));

@@ -148,10 +148,7 @@ Answer<void> take_past(kvstore::Range& range, const GetOptions& options) {
     if (!options.revision.empty() && !options.at.empty()) {
         return refuse_input("--rev and --at cannot be combined; give either a revision or a time");
     }
-    if (!options.revision.empty()) {
-        const std::uint64_t revision = TRY(number_argument(options.revision, "--rev: a revision"));
-        range.revision = kvstore::Revision(revision);
-    }
+    range.revision = TRY(optional_revision(options.revision));
     if (!options.at.empty()) {
         range.at = TRY(time_argument(options.at));
     }

@@ -313,10 +313,7 @@ Answer<Exit> history(const Globals& globals, const HistoryOptions& options) {
     kvstore::Range range{.begin = key, .limit = client::page_limit(options.limit), .keys_only = options.keys_only};
     range.history = true;
     range.authors = range.seals = options.authors;
-    if (!options.revision.empty()) {
-        const std::uint64_t revision = TRY(number_argument(options.revision, "--rev: a revision"));
-        range.revision = kvstore::Revision(revision);
-    }
+    range.revision = TRY(optional_revision(options.revision));
     TRY(check_proof_file(options.proof.empty() ? options.proof_state : options.proof));
     const Connection connection = TRY(connect(globals, {.shared = true}));
     client::ReadResult page =

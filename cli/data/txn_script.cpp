@@ -268,10 +268,7 @@ Answer<kvstore::TxnOperation> range_or_delete_of(const Request& request, bool de
     range.keys_only = request.keys_only;
     range.count_only = request.count;
     range.reverse = request.reverse;
-    if (!request.revision.empty()) {
-        const std::uint64_t revision = TRY(number_argument(request.revision, "--rev: a revision"));
-        range.revision = kvstore::Revision(revision);
-    }
+    range.revision = TRY(optional_revision(request.revision));
     return kvstore::TxnOperation(std::move(range));
 }
 

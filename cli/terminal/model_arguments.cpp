@@ -102,6 +102,13 @@ Answer<std::uint64_t> number_argument(const std::string& text, std::string_view 
     return *number;
 }
 
+Answer<std::optional<kvstore::Revision>> optional_revision(const std::string& text) {
+    if (text.empty()) {
+        return std::nullopt;
+    }
+    return kvstore::Revision(TRY(number_argument(text, "--rev: a revision")));
+}
+
 Answer<void> refuse_etcdctl_lease(const std::string& text) {
     constexpr std::size_t etcdctl_digits = 16;
     std::uint64_t id = 0;

@@ -23,6 +23,8 @@ namespace loyal::cli {
 [[nodiscard]] Answer<consensus::Hlc> time_argument(const std::string& text);
 // Parses a positive integer. `what` names the argument in error messages, for example "a revision".
 [[nodiscard]] Answer<std::uint64_t> number_argument(const std::string& text, std::string_view what);
+// Parses the value of --rev. Returns nullopt if `text` is empty, which means that the option was not given.
+[[nodiscard]] Answer<std::optional<kvstore::Revision>> optional_revision(const std::string& text);
 // Fails if `text` is a lease ID as etcdctl prints it, in hexadecimal. Its digits could name another lease in decimal.
 [[nodiscard]] Answer<void> refuse_etcdctl_lease(const std::string& text);
 [[nodiscard]] Answer<kvstore::LeaseId> lease_argument(const std::string& text);
