@@ -1,12 +1,10 @@
 #include "cli/data/import_state.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <cstdlib>
 #include <cstring>
 #include <vector>
 
@@ -112,27 +110,10 @@ Answer<std::optional<ImportState>> read_import_state(const std::filesystem::path
 }
 
 Answer<void> write_import_state(const std::filesystem::path& path, const ImportState& state) {
-    const auto failed = [&](int error) {
-        return refuse(Exit::internal, error == ENOSPC ? "disk_full" : "io",
-                      fmt::format("cannot write the state file {}: {}", path.string(), std::strerror(error)));
-    };
-    std::string fresh = path.string() + ".new-XXXXXX";
-    const FileHandle file(::mkostemp(fresh.data(), O_CLOEXEC));
-    if (!file.valid()) {
-        return failed(errno);
-    }
-    const auto publish = [&]() -> Answer<void> {
-        if (const int error = write_all(file.get(), view_of(encode(state))); error != 0) {
-            return failed(error);
-        }
-        TRY(sync_file(file.get(), fresh).map_error(failure_of));
-        return ::rename(fresh.c_str(), path.c_str()) == 0 ? Answer<void>() : failed(errno);
-    };
-    if (Answer<void> published = publish(); !published) {
-        (void)::unlink(fresh.c_str());
-        return published;
-    }
-    return sync_directory_of(path).map_error(failure_of);
+    return replace_file(path, view_of(encode(state)), 0600).map_error([&path](const Error& error) {
+        return Failure{Exit::internal, error.code == Errc::disk_full ? "disk_full" : "io",
+                       fmt::format("cannot write the state file {}: {}", path.string(), error.message)};
+    });
 }
 
 InputDigest::InputDigest(int descriptor) : descriptor_(descriptor), hasher_("import-input") {}
