@@ -15,6 +15,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/arguments/path_arguments.h"
+#include "base/files.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/data/txn_script.h"
@@ -88,13 +89,11 @@ Answer<kvstore::Txn> read_txn(const TxnOptions& options) {
         }
         return read_script(STDIN_FILENO, input_is_terminal(), options.form);
     }
-    const int descriptor = ::open(options.file.c_str(), O_RDONLY | O_CLOEXEC);
-    if (descriptor < 0) {
+    const FileHandle file(::open(options.file.c_str(), O_RDONLY | O_CLOEXEC));
+    if (!file.valid()) {
         return refuse_input(fmt::format("cannot open {}: {}", options.file, std::strerror(errno)));
     }
-    Answer<kvstore::Txn> txn = read_script(descriptor, false, options.form);
-    ::close(descriptor);
-    return txn;
+    return read_script(file.get(), false, options.form);
 }
 
 Json part_json(const kvstore::TxnPart& part) {

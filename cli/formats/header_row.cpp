@@ -31,13 +31,11 @@ bool is_words(std::string_view field) {
 }
 
 bool is_usual_name(std::string_view field) {
-    return std::any_of(usual_column_names.begin(), usual_column_names.end(),
-                       [&](const char* name) { return is_named(field, name); });
+    return std::ranges::any_of(usual_column_names, [&](const char* name) { return is_named(field, name); });
 }
 
 bool is_frequent_name(std::string_view field) {
-    return std::any_of(frequent_column_names.begin(), frequent_column_names.end(),
-                       [&](const char* name) { return is_named(field, name); });
+    return std::ranges::any_of(frequent_column_names, [&](const char* name) { return is_named(field, name); });
 }
 
 bool has_letter(std::string_view field) {

@@ -166,9 +166,7 @@ void add_options(Completion& completion, const Place& place) {
 
 void keep_those_beginning(Completion& completion, const std::string& typed) {
     auto& candidates = completion.candidates;
-    candidates.erase(std::remove_if(candidates.begin(), candidates.end(),
-                                    [&](const std::string& word) { return !word.starts_with(typed); }),
-                     candidates.end());
+    std::erase_if(candidates, [&](const std::string& word) { return !word.starts_with(typed); });
     std::sort(candidates.begin(), candidates.end());
     candidates.erase(std::unique(candidates.begin(), candidates.end()), candidates.end());
 }

@@ -101,10 +101,7 @@ std::string value_for(Audience audience, ByteView value) {
 }
 
 std::string table(const std::vector<std::vector<std::string>>& rows) {
-    if (output_is_terminal()) {
-        return table(rows, cell_columns_max);
-    }
-    return table(rows, SIZE_MAX);
+    return table(rows, output_is_terminal() ? cell_columns_max : SIZE_MAX);
 }
 
 std::string table(std::vector<std::vector<std::string>> rows, std::size_t cell_columns) {

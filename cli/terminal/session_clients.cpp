@@ -1,7 +1,5 @@
 #include "cli/terminal/session_clients.h"
 
-#include <algorithm>
-
 #include "client/client.h"
 
 namespace loyal::cli {
@@ -32,9 +30,7 @@ void SessionClients::keep(const std::string& name, std::shared_ptr<client::Clien
 void SessionClients::watch(const std::shared_ptr<client::Client>& client) {
     {
         const std::lock_guard lock(mutex_);
-        watched_.erase(
-            std::remove_if(watched_.begin(), watched_.end(), [](const auto& entry) { return entry.expired(); }),
-            watched_.end());
+        std::erase_if(watched_, [](const auto& entry) { return entry.expired(); });
         watched_.push_back(client);
     }
     if (interrupted_) {  // the interrupt arrived before this client was created
