@@ -6,7 +6,7 @@
 #include <cctype>
 #include <optional>
 
-#include "base/arguments/decimal.h"
+#include "base/text/numbers.h"
 #include "config/validate.h"
 #include "net/ports.h"
 
@@ -24,7 +24,7 @@ Result<HostPort> parse_host_port(std::string_view text) {
     const std::size_t colon = text.rfind(':');
     if (colon != std::string_view::npos && colon > 0 && (colon == text.find(':') || text[colon - 1] == ']')) {
         host = text.substr(0, colon);
-        port = parse_decimal<std::uint16_t>(text.substr(colon + 1)).value_or(0);
+        port = parse_number<std::uint16_t>(text.substr(colon + 1)).value_or(0);
         if (port == 0) {
             return invalid("a port must be a number from 1 to 65535");
         }
@@ -40,7 +40,7 @@ Result<HostPort> parse_host_port(std::string_view text) {
 
 Result<AddressOverride> parse_override(std::string_view text) {
     const std::size_t at = text.find('@'), equals = text.find('=');
-    const auto replica = parse_decimal<std::uint16_t>(text.substr(0, at));
+    const auto replica = parse_number<std::uint16_t>(text.substr(0, at));
     if (!replica || equals == std::string_view::npos || at > equals) {
         return invalid(
             "expected ID@ADVERTISED_HOST[:PORT]=HOST[:PORT], for example 2@10.0.0.3=10.0.1.3; `loyal members` lists "

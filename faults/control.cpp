@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
-#include "base/arguments/decimal.h"
 #include "base/limits.h"
+#include "base/text/numbers.h"
 
 namespace loyal::faults {
 namespace {
@@ -16,7 +16,7 @@ tl::unexpected<Error> refuse_line(std::string message) {
 Result<ControlCommand> parse_trace(const Words& words) {
     constexpr std::string_view since = "since=";
     const std::string_view text = words.size() == 1 && words[0].starts_with(since) ? words[0].substr(since.size()) : "";
-    const auto us = parse_decimal<std::uint64_t>(text);
+    const auto us = parse_number<std::uint64_t>(text);
     if (!us) {
         return refuse_line(
             "\"trace\" takes one argument, since=US, where US is a CLOCK_MONOTONIC time in microseconds");
@@ -26,7 +26,7 @@ Result<ControlCommand> parse_trace(const Words& words) {
 
 Result<ControlCommand> parse_defragment(const Words& words) {
     const std::string_view text = words.size() == 1 ? words[0] : "";
-    const auto id = parse_decimal<std::uint64_t>(text);
+    const auto id = parse_number<std::uint64_t>(text);
     if (!id) {
         return refuse_line("\"defragment\" takes one argument, a number that identifies the request");
     }

@@ -3,9 +3,9 @@
 #include <array>
 #include <optional>
 
-#include "base/arguments/decimal.h"
 #include "base/duration.h"
 #include "base/edit_distance.h"
+#include "base/text/numbers.h"
 #include "faults/fault.h"
 #include "faults/notation.h"
 #include "faults/traitors/behaviours.h"
@@ -252,7 +252,7 @@ Result<std::int64_t> parse_drift(std::string_view text) {
     if (digits.starts_with('+')) {
         digits.remove_prefix(1);
     }
-    const auto ppm = parse_decimal<std::int64_t>(digits);
+    const auto ppm = parse_number<std::int64_t>(digits);
     if (!ppm || *ppm < -drift_ppm_max || *ppm > drift_ppm_max) {
         return refuse(quoted(text) +
                       " is not a valid drift; give microseconds per second, such as 200ppm or -200ppm, up to " +
@@ -318,8 +318,7 @@ Result<Fault> parse_disk(const Words& words) {
                                              " has no effect; to clear a disk fault, use `disk mend`"));
     }
     if (setting.name == "rot") {
-        const auto bits =
-            setting.value ? parse_decimal<std::uint64_t>(*setting.value) : std::optional<std::uint64_t>(1);
+        const auto bits = setting.value ? parse_number<std::uint64_t>(*setting.value) : std::optional<std::uint64_t>(1);
         if (!bits || *bits == 0 || *bits > rot_bits_max) {
             return refuse(quoted(words.front()) + ": the number of bits must be from 1 to " +
                           std::to_string(rot_bits_max));
@@ -371,7 +370,7 @@ Result<std::vector<std::uint16_t>> parse_ids(std::string_view text, std::size_t 
     while (true) {
         const std::size_t comma = std::min(text.find(','), text.size());
         const std::string_view word = text.substr(0, comma);
-        const auto id = parse_decimal<std::uint16_t>(word);
+        const auto id = parse_number<std::uint16_t>(word);
         if (!id) {
             return refuse(quoted(word) + " is not a replica ID; " + std::string(expected));
         }

@@ -1,5 +1,5 @@
 #include "base/arguments/empty_arguments.h"
-#include "base/arguments/decimal.h"
+#include "base/text/numbers.h"
 
 #include <algorithm>
 #include <cstdint>
@@ -57,7 +57,7 @@ void refuse_empty_and_ignored_arguments(const CLI::App& app) {
 
 // CLI11 would read 010 as 8, 0x10 as 16 and -1 as the largest number, so it gets only numbers that it cannot misread.
 std::string rewrite_integer(std::string& text) {
-    if (const auto number = parse_decimal<std::uint64_t>(text)) {
+    if (const auto number = parse_number<std::uint64_t>(text)) {
         text = std::to_string(*number);
     } else if (!text.empty()) {
         return "expected a decimal integer from 0 to 2^64 - 1, not \"" + text + "\"";
@@ -66,7 +66,7 @@ std::string rewrite_integer(std::string& text) {
 }
 
 std::string check_fraction(const std::string& text) {
-    const bool is_valid = text.empty() || (parse_decimal<double>(text) && !text.starts_with('-'));
+    const bool is_valid = text.empty() || (parse_number<double>(text) && !text.starts_with('-'));
     return is_valid ? "" : "expected a decimal number that is not negative, not \"" + text + "\"";
 }
 

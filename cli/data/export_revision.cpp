@@ -8,8 +8,8 @@
 
 #include <fmt/format.h>
 
-#include "base/arguments/decimal.h"
 #include "base/files.h"
+#include "base/text/numbers.h"
 
 namespace loyal::cli {
 
@@ -37,7 +37,7 @@ Answer<std::optional<kvstore::Revision>> ExportRevision::to_resume(std::optional
     const std::string_view line = text_of(ByteView(buffer).first(*size));
     const auto revision =
         line.starts_with(cluster_id_ + " ") && line.ends_with('\n')
-            ? parse_decimal<std::uint64_t>(std::string(line.substr(0, *size - 1).substr(cluster_id_.size() + 1)))
+            ? parse_number<std::uint64_t>(std::string(line.substr(0, *size - 1).substr(cluster_id_.size() + 1)))
             : std::nullopt;
     if (!revision) {
         return cannot_resume(path_ + " names no revision of this cluster");

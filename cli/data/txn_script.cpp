@@ -10,9 +10,9 @@
 #include <CLI/CLI.hpp>
 #include <boost/locale/utf.hpp>
 
-#include "base/arguments/decimal.h"
 #include "base/arguments/empty_arguments.h"
 #include "base/limits.h"
+#include "base/text/numbers.h"
 #include "cli/data/key_range.h"
 #include "cli/formats/encoding.h"
 #include "cli/terminal/bytes_argument.h"
@@ -153,7 +153,7 @@ std::optional<ValueArgument> operand_of(RequestWords words, bool is_value) {
 }
 
 Answer<std::uint64_t> compared_number(const std::string& text, kvstore::CompareTarget target) {
-    const std::optional<std::uint64_t> number = parse_decimal<std::uint64_t>(text);
+    const std::optional<std::uint64_t> number = parse_number<std::uint64_t>(text);
     if (target == kvstore::CompareTarget::lease && number != std::uint64_t{0}) {
         TRY(refuse_etcdctl_lease(text));
     }

@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/arguments/decimal.h"
+#include "base/text/numbers.h"
 #include "cli/terminal/shell_quote.h"
 #include "consensus/membership.h"
 #include "faults/control.h"
@@ -101,7 +101,7 @@ Answer<std::vector<MemberNumber>> parse_replicas(const std::string& text, const 
     for (std::size_t begin = 0; begin <= text.size();) {
         const std::size_t end = std::min(text.find(',', begin), text.size());
         const std::string word = text.substr(begin, end - begin);
-        const auto id = parse_decimal<std::uint16_t>(word);
+        const auto id = parse_number<std::uint16_t>(word);
         if (!id) {
             return refuse_input(fmt::format("\"{}\" is not a replica ID; give IDs such as 0 or 0,2, or all", word));
         }

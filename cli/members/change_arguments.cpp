@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "base/arguments/decimal.h"
+#include "base/text/numbers.h"
 #include "cli/cluster/policy_settings.h"
 #include "cli/members/conversion_request.h"
 #include "cli/terminal/replica_numbers.h"
@@ -27,7 +27,7 @@ WordHalves halves_of(const std::string& word, char between) {
 
 template <class Number>
 Answer<Number> typed_number(const std::string& word, const std::string& what) {
-    if (const auto number = parse_decimal<Number>(word)) {
+    if (const auto number = parse_number<Number>(word)) {
         return *number;
     }
     return refuse_input(fmt::format("\"{}\" is not a valid {}", word, what));

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "base/arguments/decimal.h"
+#include "base/text/numbers.h"
 
 namespace loyal::cli {
 namespace {
@@ -42,11 +42,11 @@ bool is_timer_setting(const std::string& name) {
 
 std::optional<std::uint64_t> timer_value_of(const consensus::TimerSetting& setting, const std::string& text) {
     if (setting.kind == consensus::TimerSetting::Kind::integer) {
-        return parse_decimal<std::uint64_t>(text);
+        return parse_number<std::uint64_t>(text);
     }
     consensus::Timers timers;
     timers.adaptive = text == "adaptive";
-    const std::optional<double> threshold = parse_decimal<double>(text);
+    const std::optional<double> threshold = parse_number<double>(text);
     timers.phi_threshold = threshold.value_or(0);
     const bool is_valid = setting.kind == consensus::TimerSetting::Kind::detector ? timers.adaptive || text == "fixed"
                                                                                   : threshold.has_value();

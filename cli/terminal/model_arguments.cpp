@@ -7,9 +7,9 @@
 #include <fmt/format.h>
 #include <toml++/toml.h>
 
-#include "base/arguments/decimal.h"
 #include "base/duration.h"
 #include "base/limits.h"
+#include "base/text/numbers.h"
 #include "kvstore/operation/long_keys.h"
 
 namespace loyal::cli {
@@ -21,8 +21,8 @@ std::optional<consensus::Hlc> hlc_of(std::string_view text) {
     if (dot == std::string_view::npos) {
         return std::nullopt;
     }
-    const auto wall_ms = parse_decimal<std::uint64_t>(text.substr(0, dot));
-    const auto counter = parse_decimal<std::uint16_t>(text.substr(dot + 1));
+    const auto wall_ms = parse_number<std::uint64_t>(text.substr(0, dot));
+    const auto counter = parse_number<std::uint16_t>(text.substr(dot + 1));
     constexpr std::uint64_t wall_ms_max = (std::uint64_t{1} << 48U) - 1;
     if (!wall_ms || !counter || *wall_ms > wall_ms_max) {
         return std::nullopt;
@@ -90,12 +90,12 @@ Answer<consensus::Hlc> time_argument(const std::string& text) {
     // `history` prints the counter as five digits after the milliseconds.
     const std::size_t point = text.find('.');
     const bool has_counter = point != std::string::npos && text.size() == point + 10 && text.back() == 'Z';
-    const auto counter = has_counter ? parse_decimal<std::uint16_t>(text.substr(point + 4, 5)) : std::nullopt;
+    const auto counter = has_counter ? parse_number<std::uint16_t>(text.substr(point + 4, 5)) : std::nullopt;
     return consensus::Hlc(static_cast<std::uint64_t>(ms), counter.value_or(UINT16_MAX));
 }
 
 Answer<std::uint64_t> number_argument(const std::string& text, std::string_view what) {
-    const auto number = parse_decimal<std::uint64_t>(text);
+    const auto number = parse_number<std::uint64_t>(text);
     if (!number || *number == 0) {
         return refuse_input(fmt::format("{} must be a positive integer, not \"{}\"", what, text));
     }
@@ -115,7 +115,7 @@ Answer<void> refuse_etcdctl_lease(const std::string& text) {
     const char* const end = text.data() + text.size();
     const bool is_hexadecimal = text.size() == etcdctl_digits && std::from_chars(text.data(), end, id, 16).ptr == end;
     // `loyal` prints neither leading zeros nor letters.
-    if (is_hexadecimal && (text.starts_with('0') || !parse_decimal<std::uint64_t>(text))) {
+    if (is_hexadecimal && (text.starts_with('0') || !parse_number<std::uint64_t>(text))) {
         return refuse_input(fmt::format(
             "{} looks like a hexadecimal lease ID from etcdctl, but `loyal` takes decimal IDs; for that lease, use {}",
             text, id));

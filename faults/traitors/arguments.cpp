@@ -4,7 +4,7 @@
 #include <cmath>
 #include <vector>
 
-#include "base/arguments/decimal.h"
+#include "base/text/numbers.h"
 #include "faults/fault.h"
 
 namespace loyal::faults {
@@ -28,7 +28,7 @@ std::vector<std::string_view> between_commas(std::string_view text) {
 Result<std::set<ReplicaIndex>> parse_ids(std::string_view text) {
     std::set<ReplicaIndex> ids;
     for (const std::string_view word : between_commas(text)) {
-        const auto number = parse_decimal<std::uint16_t>(word);
+        const auto number = parse_number<std::uint16_t>(word);
         const bool canonical = !word.empty() && (word.size() == 1 || word.front() != '0');
         if (!number || !canonical) {
             return fail(Errc::invalid_argument,
@@ -79,7 +79,7 @@ Result<void> check_share(const std::string& argument) {
 }
 
 Result<std::uint64_t> parse_share_percent(std::string_view text) {
-    const double share = text.empty() ? 0.8 : parse_decimal<double>(text).value_or(-1);
+    const double share = text.empty() ? 0.8 : parse_number<double>(text).value_or(-1);
     if (share < 0 || share > 10) {
         return fail(Errc::invalid_argument,
                     quoted(text) + " is not a valid fraction of the timeout; give a number from 0 to 10, such as 0.8");
@@ -123,7 +123,7 @@ Result<std::int64_t> parse_offset_ms(std::string_view text) {
 }
 
 Result<double> parse_probability(std::string_view text) {
-    const double value = parse_decimal<double>(text).value_or(0);
+    const double value = parse_number<double>(text).value_or(0);
     if (value <= 0 || value > 1) {
         return fail(
             Errc::invalid_argument,

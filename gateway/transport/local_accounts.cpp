@@ -15,7 +15,7 @@
 
 #include <fmt/format.h>
 
-#include "base/arguments/decimal.h"
+#include "base/text/numbers.h"
 
 namespace loyal::gateway {
 
@@ -82,7 +82,7 @@ std::optional<uid_t> unmapped_user_id() {
 }
 
 Result<uid_t> user_id_of(const std::string& account) {
-    if (const std::optional<uid_t> id = parse_decimal<uid_t>(account)) {
+    if (const std::optional<uid_t> id = parse_number<uid_t>(account)) {
         return *id;
     }
     // NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread looks up accounts

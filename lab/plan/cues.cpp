@@ -7,8 +7,8 @@
 #include <fmt/ranges.h>
 #include <boost/algorithm/string/split.hpp>
 
-#include "base/arguments/decimal.h"
 #include "base/limits.h"
+#include "base/text/numbers.h"
 #include "faults/notation.h"
 
 namespace loyal::lab {
@@ -84,8 +84,7 @@ Result<void> read_groups(const std::string& text, const ClusterShape& cluster, c
                 continue;
             }
             const bool twin = name.ends_with('\'');
-            const auto id =
-                parse_decimal<std::uint64_t>(std::string_view(name).substr(0, name.size() - (twin ? 1 : 0)));
+            const auto id = parse_number<std::uint64_t>(std::string_view(name).substr(0, name.size() - (twin ? 1 : 0)));
             if (!id || *id >= cluster.replicas) {
                 return fail(Errc::invalid_argument,
                             fmt::format("\"{}\" is not a replica ID from 0 to {} or a name from [workload] people; "
@@ -129,8 +128,8 @@ Result<void> add_other_clients(const Workload& workload, sim::Split& split) {
 
 Result<void> read_views(std::string_view text, sim::Split& split) {
     const std::size_t dots = text.find("..");
-    const auto first = parse_decimal<std::uint64_t>(text.substr(0, dots));
-    const auto last = dots == std::string_view::npos ? first : parse_decimal<std::uint64_t>(text.substr(dots + 2));
+    const auto first = parse_number<std::uint64_t>(text.substr(0, dots));
+    const auto last = dots == std::string_view::npos ? first : parse_number<std::uint64_t>(text.substr(dots + 2));
     if (!first || !last || *first > *last) {
         return fail(Errc::invalid_argument,
                     fmt::format("invalid \"views={}\"; use a view or a range, such as views=2 or views=0..3", text));

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/arguments/decimal.h"
+#include "base/text/numbers.h"
 #include "faults/fault.h"
 #include "faults/trigger.h"
 
@@ -22,7 +22,7 @@ constexpr double straggler_kill_share = 0.02, straggler_restart_share = 0.1;
 Result<std::size_t> traitor_count(std::string_view text, const ClusterShape& cluster) {
     const bool relative = text == "f" || text.starts_with("f+") || text.starts_with("f-");
     const std::string_view digits = text == "f" ? "0" : text.substr(relative ? 2 : 0);
-    const auto number = parse_decimal<std::uint16_t>(digits);
+    const auto number = parse_number<std::uint16_t>(digits);
     if (!number) {
         return fail(Errc::invalid_argument,
                     fmt::format("invalid number of traitors \"{}\"; use a number, f or f+1", text));

@@ -10,12 +10,12 @@
 #include <cstdio>
 #include <random>
 
-#include "base/arguments/decimal.h"
 #include "base/arguments/empty_arguments.h"
 #include "base/arguments/help_format.h"
 #include "base/daemon/usable_cores.h"
 #include "base/limits.h"
 #include "base/signals.h"
+#include "base/text/numbers.h"
 #include "consensus/rules.h"
 #include "crypto/identity.h"
 #include "faults/traitor_file.h"
@@ -416,7 +416,7 @@ std::optional<std::vector<std::size_t>> parse_keep(const std::string& text) {
         return indices;
     }
     for (const std::string& part : CLI::detail::split(text, ',')) {
-        const auto index = parse_decimal<std::size_t>(part);
+        const auto index = parse_number<std::size_t>(part);
         if (!index) {
             throw CLI::ValidationError(
                 "--keep", "\"" + part + "\" is not a number; use comma-separated fault indices such as 1,4,7, or none");

@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <cctype>
 
-#include "base/arguments/decimal.h"
 #include "base/limits.h"
+#include "base/text/numbers.h"
 #include "consensus/rules.h"
 #include "sim/scenario.h"
 
@@ -23,7 +23,7 @@ void add_once(std::vector<std::string>& names, std::string_view name) {
 }
 
 Result<std::size_t> parse_quorum_size(std::string_view digits) {
-    const std::size_t size = parse_decimal<std::size_t>(digits).value_or(0);
+    const std::size_t size = parse_number<std::size_t>(digits).value_or(0);
     if (size < quorum_size_min || size > limits::replicas_max) {
         return fail(Errc::invalid_argument,
                     fmt::format("invalid quorum size \"{}\"; use a number from {} to the number of replicas", digits,
