@@ -9,9 +9,9 @@
 // A replica that joined as a learner has version 2, with `key: <its public key, base64>` instead of `replica:`.
 #include <algorithm>
 #include <array>
-#include <charconv>
 
 #include "base/files.h"
+#include "base/text/numbers.h"
 #include "config/cluster.h"
 #include "config/data_directory.h"
 #include "config/directory_feature_version.h"
@@ -49,18 +49,13 @@ std::string_view field_of(std::string_view text, const std::string& name) {
 // The format is canonical, so rendering the parsed values again and comparing the text detects every error.
 std::optional<BirthRecord> parse_birth(std::string_view text) {
     DataDirIdentity birth;
-    const std::string_view cluster = field_of(text, "cluster"), replica = field_of(text, "replica");
-    for (std::size_t i = 0; i < birth.cluster_id.bytes.size() && 2 * i + 1 < cluster.size(); ++i) {
-        (void)std::from_chars(cluster.data() + 2 * i, cluster.data() + 2 * i + 2, birth.cluster_id.bytes[i], 16);
-    }
-    (void)std::from_chars(replica.data(), replica.data() + replica.size(), birth.replica);
+    (void)parse_hex(field_of(text, "cluster"), birth.cluster_id.bytes);
+    birth.replica = parse_number<std::uint16_t>(field_of(text, "replica")).value_or(0);
     if (const auto key = crypto::from_base64(field_of(text, "key"));
         key && key->size() == birth.joined_with.bytes.size()) {
         std::copy(key->begin(), key->end(), birth.joined_with.bytes.begin());
     }
-    const std::string_view digits = field_of(text, "rules");
-    std::uint8_t feature_version = 0;
-    (void)std::from_chars(digits.data(), digits.data() + digits.size(), feature_version);
+    const std::uint8_t feature_version = parse_number<std::uint8_t>(field_of(text, "rules")).value_or(0);
     return render_birth(birth, feature_version) == text ? std::optional(BirthRecord{birth, feature_version})
                                                         : std::nullopt;
 }

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 
+#include "base/text/numbers.h"
 #include "config/description.h"
 #include "config/epochs.h"
 
@@ -26,10 +26,9 @@ std::string name_for(const Intended& intended) {
 
 // The name is canonical, so rendering the parsed values again and comparing detects every error.
 std::optional<Intended> intended_by(const std::string& name) {
-    Intended intended;
-    const char* end = name.data() + name.size();
-    (void)std::from_chars(name.data() + (name.find('-') + 1), end, intended.number);
-    (void)std::from_chars(name.data() + (name.find('.') + 1), end, intended.epoch);
+    const Intended intended{
+        .epoch = parse_number<std::uint32_t>(name.substr(name.find('.') + 1)).value_or(0),
+        .number = parse_leading_number<std::uint16_t>(name.substr(name.find('-') + 1)).number.value_or(0)};
     return name_for(intended) == name ? std::optional(intended) : std::nullopt;
 }
 

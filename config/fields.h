@@ -6,7 +6,6 @@
 
 #include <toml++/toml.h>
 #include <algorithm>
-#include <charconv>
 #include <initializer_list>
 #include <optional>
 #include <set>
@@ -14,6 +13,7 @@
 #include <vector>
 
 #include "base/nesting.h"
+#include "base/text/numbers.h"
 #include "config/problem.h"
 #include "config/toml_reader.h"
 #include "crypto/identity.h"
@@ -112,22 +112,10 @@ class Fields : public TomlReader {
         std::copy(bytes->begin(), bytes->end(), out.begin());
     }
 
-    [[nodiscard]] static crypto::Digest digest_of_hex(std::string_view hex) {
-        crypto::Digest out;
-        for (std::size_t i = 0; i < out.bytes.size() && 2 * i + 1 < hex.size(); ++i) {
-            (void)std::from_chars(hex.data() + 2 * i, hex.data() + 2 * i + 2, out.bytes[i], 16);
-        }
-        return out;
-    }
-
     // Reads a digest of 64 hexadecimal digits into `out`, which is left unchanged if the field is absent.
     void digest(std::string_view key, crypto::Digest& out) {
         const std::string hex = text(key, "");
-        if (hex.empty()) {
-            return;
-        }
-        out = digest_of_hex(hex);
-        if (out.hex() != hex) {
+        if (!hex.empty() && (!parse_hex(hex, out.bytes) || out.hex() != hex)) {
             refuse(key, "expected the 64 hexadecimal digits that `loyal restore` wrote");
         }
     }

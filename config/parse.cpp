@@ -4,6 +4,7 @@
 
 #include "base/files.h"
 #include "base/limits.h"
+#include "base/text/numbers.h"
 #include "config/epochs.h"
 #include "config/fault_model_names.h"
 #include "config/fields.h"
@@ -275,7 +276,7 @@ class ClusterParser {
                           "edited: restore the "
                           "original file, or create a new cluster");
         }
-        cluster_.cluster_id = Fields::digest_of_hex(declared_id_);
+        (void)parse_hex(declared_id_, cluster_.cluster_id.bytes);
     }
 
     Cluster cluster_;

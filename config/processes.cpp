@@ -11,7 +11,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <cstdlib>
 #include <cstring>
 #include <fstream>
@@ -22,6 +21,7 @@
 #include <fmt/format.h>
 
 #include "base/files.h"
+#include "base/text/numbers.h"
 #include "consensus/membership.h"
 
 namespace loyal::config {
@@ -109,9 +109,8 @@ std::vector<pid_t> all_pids() {
     std::vector<pid_t> pids;
     std::error_code error;
     for (fs::directory_iterator at("/proc", error), end; !error && at != end; at.increment(error)) {
-        const std::string name = at->path().filename();
-        if (pid_t pid = 0; std::from_chars(name.data(), name.data() + name.size(), pid).ec == std::errc()) {
-            pids.push_back(pid);
+        if (const auto pid = parse_number<pid_t>(at->path().filename().native())) {
+            pids.push_back(*pid);
         }
     }
     return pids;
@@ -137,9 +136,8 @@ bool holds_open(const fs::path& proc, const fs::path& file) {
 bool is_forked_child(const fs::path& proc, const CommandLine& words) {
     std::ifstream status(proc / "status");
     for (std::string line; std::getline(status, line);) {
-        if (pid_t parent = 0; line.starts_with("PPid:\t")) {
-            (void)std::from_chars(line.data() + line.find('\t') + 1, line.data() + line.size(), parent);
-            return command_line_of(parent) == words;
+        if (line.starts_with("PPid:\t")) {
+            return command_line_of(parse_number<pid_t>(line.substr(line.find('\t') + 1)).value_or(0)) == words;
         }
     }
     return false;
@@ -199,12 +197,8 @@ std::optional<pid_t> read_pid(const fs::path& path) {
     if (!std::getline(file, text)) {
         return std::nullopt;
     }
-    pid_t pid = 0;
-    const auto parsed = std::from_chars(text.data(), text.data() + text.size(), pid);
-    if (parsed.ec != std::errc() || parsed.ptr != text.data() + text.size() || pid <= 1) {
-        return std::nullopt;
-    }
-    return pid;
+    const std::optional<pid_t> pid = parse_number<pid_t>(text);
+    return pid && *pid > 1 ? pid : std::nullopt;
 }
 
 tl::unexpected<Error> system_refusal(const std::string& what, int error) {

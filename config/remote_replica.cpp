@@ -3,13 +3,14 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <fstream>
 #include <future>
 #include <sstream>
 
 #include <fmt/format.h>
+
+#include "base/text/numbers.h"
 
 namespace loyal::config {
 namespace {
@@ -170,8 +171,7 @@ Result<ProgramFiles> read_program_files() {
 
 RemoteProcess remote_process_of(const std::string& reply) {
     constexpr int killed_by_signal = 128;  // A shell adds this to the number of the signal.
-    int number = 0;
-    (void)std::from_chars(reply.data() + (reply.find(' ') + 1), reply.data() + reply.size(), number);
+    const int number = parse_leading_number<int>(reply.substr(reply.find(' ') + 1)).number.value_or(0);
     if (reply.starts_with("pid ")) {
         return {number, {}};
     }

@@ -2,25 +2,17 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
-#include <optional>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/text/numbers.h"
 #include "faults/fault.h"
 
 namespace loyal::faults {
 namespace {
 
 constexpr std::uint64_t rate_max = std::uint64_t{100} << 30U;
-
-std::optional<double> leading_number(std::string_view text, std::string& rest) {
-    double number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    rest.assign(end, text.data() + text.size());
-    return error == std::errc() ? std::optional<double>(number) : std::nullopt;
-}
 
 }  // namespace
 
@@ -46,8 +38,7 @@ Result<std::vector<std::string>> partition_groups(std::string_view text) {
 }
 
 Result<double> parse_link_share(std::string_view text) {
-    std::string rest;
-    const auto number = leading_number(text, rest);
+    const auto [number, rest] = parse_leading_number<double>(text);
     const double share = number.value_or(-1) / (rest == "%" ? 100.0 : 1.0);
     if (!number || !(rest.empty() || rest == "%") || !(share >= 0.0 && share <= 1.0)) {
         return fail(Errc::invalid_argument,
@@ -62,11 +53,8 @@ Result<std::uint64_t> parse_link_rate(std::string_view text) {
     }
     static constexpr std::array<std::pair<const char*, double>, 6> units{
         {{"", 1.0}, {"B", 1.0}, {"kB", 1e3}, {"KiB", 1024.0}, {"MB", 1e6}, {"MiB", 1048576.0}}};
-    std::string unit;
-    const auto number = leading_number(text, unit);
-    if (unit.ends_with("/s")) {
-        unit.resize(unit.size() - 2);
-    }
+    const auto [number, rest] = parse_leading_number<double>(text);
+    const std::string_view unit = rest.ends_with("/s") ? rest.substr(0, rest.size() - 2) : rest;
     const auto* found = std::find_if(units.begin(), units.end(), [&](const auto& each) { return unit == each.first; });
     const double rate = number && found != units.end() ? *number * found->second : -1;
     if (!(rate >= 0.0 && rate <= static_cast<double>(rate_max)) || (rate > 0.0 && rate < 100.0)) {

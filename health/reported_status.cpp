@@ -2,11 +2,9 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <iterator>
 
-#include <boost/algorithm/hex.hpp>
-
+#include "base/text/numbers.h"
 #include "base/untrusted_json.h"
 #include "client/client.h"
 #include "consensus/principal.h"
@@ -62,10 +60,8 @@ class Value {
     [[nodiscard]] std::map<Number, Value> numbered_fields() const {
         std::map<Number, Value> all;
         for (const auto& [name, value] : fields()) {
-            Number key = 0;
-            (void)std::from_chars(name.data(), name.data() + name.size(), key);
-            if (std::to_string(key) == name) {
-                all.emplace(key, value);
+            if (const auto key = parse_number<Number>(name); key && std::to_string(*key) == name) {
+                all.emplace(*key, value);
             }
         }
         return all;
@@ -104,8 +100,8 @@ std::vector<Bytes> parse_hex_strings(Value list, std::size_t most) {
     std::vector<Bytes> all;
     for (const Value element : list.elements(most)) {
         const std::string hex = element.text_or_empty();
-        if (hex.size() % 2 == 0 && hex.find_first_not_of("0123456789abcdef") == std::string::npos) {
-            boost::algorithm::unhex(hex, std::back_inserter(all.emplace_back()));
+        if (Bytes bytes(hex.size() / 2); parse_hex(hex, bytes) && to_hex(bytes) == hex) {
+            all.push_back(std::move(bytes));
         }
     }
     return all;

@@ -6,7 +6,6 @@
 
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <memory>
 #include <set>
@@ -14,6 +13,7 @@
 #include <utility>
 
 #include "base/files.h"
+#include "base/text/numbers.h"
 #include "crypto/random.h"
 
 namespace loyal::net {
@@ -42,10 +42,8 @@ std::uint16_t outgoing_ports_begin() {
     constexpr std::uint16_t linux_default = 32768;
     std::array<std::uint8_t, 64> buffer{};
     const auto size = read_file("/proc/sys/net/ipv4/ip_local_port_range", buffer, Secrecy::open_to_all);
-    std::uint16_t begin = 0;
     const auto text = text_of(ByteView(buffer).first(size.value_or(0)));
-    const auto parsed = std::from_chars(text.data(), text.data() + text.size(), begin);
-    return parsed.ec == std::errc() ? begin : linux_default;
+    return parse_leading_number<std::uint16_t>(text).number.value_or(linux_default);
 }
 
 void set_port(sockaddr_storage& address, std::uint16_t port) noexcept {

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstdlib>
 #include <memory>
 #include <set>
@@ -17,6 +16,7 @@
 
 #include "base/arguments/path_arguments.h"
 #include "base/safe_text.h"
+#include "base/text/numbers.h"
 
 namespace loyal {
 namespace {
@@ -27,10 +27,8 @@ constexpr std::size_t summary_column = 18, description_column = 30, footer_colum
 
 // Standard error shows the terminal's width if the help is piped to a pager.
 std::size_t help_columns() {
-    std::size_t columns = 0;
-    if (const char* variable = std::getenv("COLUMNS")) {
-        (void)std::from_chars(variable, variable + std::string_view(variable).size(), columns);
-    }
+    const char* variable = std::getenv("COLUMNS");
+    std::size_t columns = variable == nullptr ? 0 : parse_leading_number<std::size_t>(variable).number.value_or(0);
     for (const int stream : {STDOUT_FILENO, STDERR_FILENO}) {
         if (winsize size{}; columns == 0 && ::ioctl(stream, TIOCGWINSZ, &size) == 0) {
             columns = size.ws_col == 0 ? 80U : size.ws_col;

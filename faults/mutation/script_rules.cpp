@@ -1,7 +1,6 @@
 #include "faults/mutation/script_rules.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include <fmt/format.h>
@@ -9,6 +8,7 @@
 #include <toml++/toml.h>
 
 #include "base/edit_distance.h"
+#include "base/text/numbers.h"
 #include "consensus/types.h"
 
 namespace loyal::faults::mutation {
@@ -36,8 +36,9 @@ std::string word_in(const toml::node& node) {
 
 // An empty text leaves `bound` unchanged.
 bool read_bound(std::string_view text, std::uint64_t& bound) {
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), bound);
-    return text.empty() || (error == std::errc() && end == text.data() + text.size());
+    const auto number = parse_number<std::uint64_t>(text);
+    bound = number.value_or(bound);
+    return number || text.empty();
 }
 
 class RuleParser {

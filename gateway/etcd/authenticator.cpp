@@ -3,9 +3,9 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
-#include <charconv>
 
 #include "base/connection_slots.h"
+#include "base/text/numbers.h"
 #include "crypto/canonical.h"
 #include "crypto/password_hash.h"
 #include "crypto/random.h"
@@ -188,9 +188,7 @@ Reply<std::size_t> Authenticator::user_of_token(const std::string& token) {
     }
     // The other gateway's clock may be ahead, so a token is also valid for one TTL before its time of issue.
     const std::string_view claim = std::string_view(token).substr(0, token_claim_digits);
-    const std::string_view digits = claim.substr(0, token_time_digits);
-    std::int64_t issued_ms = 0;
-    (void)std::from_chars(digits.begin(), digits.end(), issued_ms, 16);
+    const std::int64_t issued_ms = parse_number<std::int64_t>(claim.substr(0, token_time_digits), 16).value_or(0);
     const std::chrono::milliseconds issued(issued_ms), wall = wall_ms();
     if (used != tokens_.end() || issued <= wall - token_ttl_ || issued >= wall + token_ttl_) {
         return errors::bad_token;

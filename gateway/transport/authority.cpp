@@ -2,8 +2,9 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 #include <cstdint>
+
+#include "base/text/numbers.h"
 
 namespace loyal::gateway {
 
@@ -23,9 +24,7 @@ bool is_host(std::string_view text) {
 }
 
 bool is_port(std::string_view text) {
-    std::uint16_t port = 0;
-    const auto [end, error] = std::from_chars(text.begin(), text.end(), port);
-    return error == std::errc() && end == text.end() && !text.starts_with('0');
+    return parse_number<std::uint16_t>(text) && !text.starts_with('0');
 }
 
 }  // namespace

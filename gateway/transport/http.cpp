@@ -4,7 +4,6 @@
 #include <google/protobuf/message.h>
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <stdexcept>
 #include <utility>
@@ -15,6 +14,7 @@
 #include <boost/beast/websocket/rfc6455.hpp>
 
 #include "base/assert.h"
+#include "base/text/numbers.h"
 #include "gateway/transport/authority.h"
 #include "gateway/transport/json_messages.h"
 #include "gateway/transport/response_encoder.h"
@@ -357,8 +357,8 @@ class Http final : public Protocol {
         if (error != http::error::body_limit) {
             return {Code::invalid_argument, "invalid HTTP request: " + error.message()};
         }
-        std::uint64_t bytes = body_bytes_max + 1;  // Unchanged for a chunked body, which has no Content-Length.
-        (void)std::from_chars(content_length.begin(), content_length.end(), bytes);
+        // A chunked body has no Content-Length.
+        const auto bytes = parse_leading_number<std::uint64_t>(content_length).number.value_or(body_bytes_max + 1);
         return request_too_large(bytes, body_bytes_max);
     }
 

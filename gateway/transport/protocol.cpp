@@ -3,17 +3,17 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
+
+#include "base/text/numbers.h"
 
 namespace loyal::gateway {
 
 Reply<std::uint64_t> timeout_ms_of(std::string_view header) {
     // Ten years. A longer timeout could overflow the clock.
     constexpr std::uint64_t timeout_ms_max = 3'650ULL * 86'400'000;
-    std::uint32_t digits = 0;
-    const auto [unit, error] = std::from_chars(header.begin(), header.end(), digits);
-    std::uint64_t ms = digits;
-    switch (error == std::errc() && header.end() - unit == 1 ? *unit : ' ') {
+    const auto [number, unit] = parse_leading_number<std::uint32_t>(header);
+    std::uint64_t ms = number.value_or(0);
+    switch (number && unit.size() == 1 ? unit.front() : ' ') {
         case 'H': ms *= 3'600'000; break;
         case 'M': ms *= 60'000; break;
         case 'S': ms *= 1'000; break;

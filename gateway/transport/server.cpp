@@ -2,7 +2,6 @@
 
 #include <spdlog/spdlog.h>
 
-#include <charconv>
 #include <list>
 
 #include <boost/asio/io_context.hpp>
@@ -10,6 +9,7 @@
 #include <boost/asio/signal_set.hpp>
 
 #include "base/refusal_log_limiter.h"
+#include "base/text/numbers.h"
 #include "gateway/transport/connection.h"
 #include "gateway/transport/local_accounts.h"
 #include "net/tls.h"
@@ -42,15 +42,13 @@ Started<tcp::endpoint> endpoint_of(const std::string& option, const std::string&
     }
     error_code error;
     const asio::ip::address address = asio::ip::make_address(host == "localhost" ? "127.0.0.1" : host, error);
-    const std::string_view digits = std::string_view(text).substr(colon + 1);
-    std::uint16_t port = 0;
-    const auto parsed = std::from_chars(digits.begin(), digits.end(), port);
-    if (error || parsed.ec != std::errc() || parsed.ptr != digits.end()) {
+    const auto port = parse_number<std::uint16_t>(text.substr(colon + 1));
+    if (error || !port) {
         return no_server(
             FatalCode::config,
             option + ": \"" + text + "\" is not an IP address with a port, such as 127.0.0.1:2379 or [::1]:2379");
     }
-    return tcp::endpoint(address, port);
+    return tcp::endpoint(address, *port);
 }
 
 // gRPC clients offer only h2. A client that offers both protocols wants JSON, so prefer HTTP/1.1.

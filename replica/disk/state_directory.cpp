@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <cstdio>
 #include <mutex>
 #include <string>
@@ -15,6 +14,7 @@
 #include <utility>
 
 #include "base/files.h"
+#include "base/text/numbers.h"
 #include "config/data_directory.h"
 #include "consensus/membership.h"
 #include "crypto/identity.h"
@@ -42,10 +42,8 @@ std::mutex& lost_mark_mutex() {
 }
 
 std::optional<std::uint64_t> number_in(std::string_view text) {
-    std::uint64_t number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    const bool whole = error == std::errc() && end == text.data() + text.size() && number >= first_generation;
-    return whole ? std::optional(number) : std::nullopt;
+    const auto number = parse_number<std::uint64_t>(text);
+    return number && *number >= first_generation ? number : std::nullopt;
 }
 
 // Returns the text before and after the first separator.

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <charconv>
 #include <fstream>
 #include <optional>
 #include <random>
@@ -13,6 +12,7 @@
 #include <vector>
 
 #include "base/files.h"
+#include "base/text/numbers.h"
 
 namespace loyal::replica {
 namespace {
@@ -24,12 +24,6 @@ namespace fs = std::filesystem;
 
 using Place = kvstore::FileLogRecords::DiskPlace;
 
-std::optional<std::uint64_t> hex(std::string_view text) {
-    std::uint64_t value = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, 16);
-    return error == std::errc() && end == text.data() + text.size() ? std::optional(value) : std::nullopt;
-}
-
 // Returns the file and offset of a mapped address (proc(5): "start-end permissions offset device inode path").
 std::optional<Place> place_of(const std::uint8_t* address) {
     const auto wanted = reinterpret_cast<std::uintptr_t>(address);
@@ -40,9 +34,9 @@ std::optional<Place> place_of(const std::uint8_t* address) {
             continue;
         }
         const std::size_t offset_at = line.find(' ', space + 1) + 1;
-        const auto begin = hex(std::string_view(line).substr(0, dash));
-        const auto end = hex(std::string_view(line).substr(dash + 1, space - dash - 1));
-        const auto offset = hex(std::string_view(line).substr(offset_at, line.find(' ', offset_at) - offset_at));
+        const auto begin = parse_number<std::uint64_t>(line.substr(0, dash), 16);
+        const auto end = parse_number<std::uint64_t>(line.substr(dash + 1, space - dash - 1), 16);
+        const auto offset = parse_leading_number<std::uint64_t>(line.substr(offset_at), 16).number;
         if (begin && end && offset && wanted >= *begin && wanted < *end) {
             return Place{fs::path(line.substr(path)), *offset + (wanted - *begin)};
         }
