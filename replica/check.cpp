@@ -8,6 +8,7 @@
 #include <cstring>
 
 #include "base/safe_text.h"
+#include "base/text/phrases.h"
 #include "config/epochs.h"
 #include "config/validate.h"
 #include "kvstore/store/data_lock.h"
@@ -44,8 +45,7 @@ class StartCheck {
             check_ports(answers);
             evaluate_peers(answers);
         }
-        fmt::print("{} error{}, {} warning{}\n", errors_, errors_ == 1 ? "" : "s", warnings_,
-                   warnings_ == 1 ? "" : "s");
+        fmt::print("{}, {}\n", pluralize(errors_, "error"), pluralize(warnings_, "warning"));
         return code_;
     }
 

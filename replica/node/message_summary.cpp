@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/text/phrases.h"
 #include "kvstore/operation/answers.h"
 #include "kvstore/operation/one_of.h"
 #include "kvstore/operation/operation.h"
@@ -72,10 +73,6 @@ MessageSummary with_content(MessageSummary summary, const Carrier& carrier) {
     return summary;
 }
 
-std::string count_text(std::size_t count, const std::string& noun) {
-    return std::to_string(count) + " " + noun + (count == 1 ? "" : "s");
-}
-
 std::string place_text(const consensus::BlockRef& block) {
     return std::to_string(block.height.value) + " " + short_id(block.id);
 }
@@ -84,7 +81,7 @@ struct PeerSummarizer {
     MessageSummary operator()(const consensus::Propose& propose) const {
         const consensus::Header& header = propose.block->header;
         return with_content({"", header.view.value, header.height.value,
-                             "block " + short_id(propose.block->id) + ", " + count_text(header.envelopes, "envelope")},
+                             "block " + short_id(propose.block->id) + ", " + pluralize(header.envelopes, "envelope")},
                             *propose.block);
     }
     MessageSummary operator()(const consensus::Vote& vote) const {
@@ -104,7 +101,7 @@ struct PeerSummarizer {
     }
     MessageSummary operator()(const consensus::Fetch& fetch) const {
         return {"", 0, fetch.from.value,
-                fetch.what == consensus::Fetch::What::by_id ? count_text(fetch.ids.size(), "block") + " by id" : ""};
+                fetch.what == consensus::Fetch::What::by_id ? pluralize(fetch.ids.size(), "block") + " by id" : ""};
     }
     MessageSummary operator()(const consensus::Blocks& blocks) const {
         if (blocks.blocks.empty()) {
@@ -112,7 +109,7 @@ struct PeerSummarizer {
         }
         const consensus::Block& last = *blocks.blocks.back();
         return with_content({"", 0, last.header.height.value,
-                             count_text(blocks.blocks.size(), "block") + ", up to " + short_id(last.id)},
+                             pluralize(blocks.blocks.size(), "block") + ", up to " + short_id(last.id)},
                             last);
     }
     MessageSummary operator()(const consensus::PreVote& vote) const { return {"", vote.new_view.value}; }
@@ -131,7 +128,7 @@ struct ClientSummarizer {
     }
     MessageSummary operator()(const wire::Welcome& welcome) const { return {"WELCOME", welcome.view.value}; }
     MessageSummary operator()(const wire::Reply& reply) const {
-        MessageSummary summary{"REPLY", reply.view.value, 0, count_text(reply.outcomes.size(), "outcome")};
+        MessageSummary summary{"REPLY", reply.view.value, 0, pluralize(reply.outcomes.size(), "outcome")};
         if (!reply.outcomes.empty()) {
             const wire::OutcomeReply& last = reply.outcomes.back();
             summary.detail += ", digest " + short_id(last.digest);
@@ -148,7 +145,7 @@ struct ClientSummarizer {
     MessageSummary operator()(const wire::Watch& watch) const { return {"WATCH", 0, 0, short_value(watch.begin)}; }
     MessageSummary operator()(const wire::Unwatch&) const { return {"UNWATCH"}; }
     MessageSummary operator()(const wire::WatchEvents& events) const {
-        return {"WATCH_EVENTS", 0, 0, count_text(events.changes.size(), "change")};
+        return {"WATCH_EVENTS", 0, 0, pluralize(events.changes.size(), "change")};
     }
     MessageSummary operator()(const wire::WatchProgress&) const { return {"WATCH_PROGRESS"}; }
     MessageSummary operator()(const wire::WatchEnd& end) const {
@@ -170,7 +167,7 @@ MessageSummary summarize(const consensus::PeerMessage& message) {
 
 MessageSummary summarize(const consensus::Envelope& submitted) {
     return with_content(
-        {"SUBMIT", 0, 0, count_text(submitted.count, "operation") + " from " + std::to_string(submitted.seq0.value)},
+        {"SUBMIT", 0, 0, pluralize(submitted.count, "operation") + " from " + std::to_string(submitted.seq0.value)},
         submitted);
 }
 

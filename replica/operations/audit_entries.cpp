@@ -1,13 +1,11 @@
 #include "replica/operations/audit_entries.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
-#include <ctime>
 #include <map>
 #include <set>
 
 #include "base/overloaded.h"
+#include "base/text/phrases.h"
 #include "config/cluster.h"
 #include "crypto/identity.h"
 #include "kvstore/operation/former_approvers.h"
@@ -261,7 +259,7 @@ struct ProposedActionFields {
 
 void add_proposal(AuditFields& fields, ByteView encoded) {
     if (const auto proposal = kvstore::decode_proposal(encoded)) {
-        fields["expires"] = utc_text(proposal->expires_ms);
+        fields["expires"] = rfc3339(proposal->expires_ms);
         for (const kvstore::Action& action : proposal->actions) {
             std::visit(ProposedActionFields{fields}, action);
         }
@@ -339,7 +337,7 @@ class BlockEntries {
  private:
     AuditFields& begin(std::string_view event, bool is_essential) {
         entries_.push_back(
-            {{{"event", event}, {"height", block_.height.value}, {"block_time", utc_text(block_.hlc.wall_ms())}},
+            {{{"event", event}, {"height", block_.height.value}, {"block_time", rfc3339(block_.hlc.wall_ms())}},
              is_essential});
         return entries_.back().fields;
     }
@@ -584,14 +582,6 @@ void add_client(AuditFields& fields, const kvstore::ClientRecord& client) {
 void add_operation(AuditFields& fields, const kvstore::Operation& operation) {
     fields["operation"] = operation_names[operation.index()];
     std::visit([&fields](const auto& one) { add_object(fields, one); }, operation);
-}
-
-std::string utc_text(std::uint64_t wall_ms) {
-    const auto seconds = static_cast<std::time_t>(wall_ms / 1'000);
-    std::tm at{};
-    ::gmtime_r(&seconds, &at);
-    return fmt::format("{}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", at.tm_year + 1900, at.tm_mon + 1, at.tm_mday,
-                       at.tm_hour, at.tm_min, at.tm_sec, wall_ms % 1'000);
 }
 
 std::string audit_text(const AuditFields& fields) {

@@ -66,8 +66,6 @@ struct AuditedBlock {
 void add_differences(AuditFields& fields, const AuditedBlock::Rules& before, const AuditedBlock::Rules& after);
 void add_client(AuditFields& fields, const kvstore::ClientRecord& client);
 void add_operation(AuditFields& fields, const kvstore::Operation& operation);
-// Formats a Unix time in milliseconds as UTC, for example "2026-01-31T09:15:00.250Z".
-[[nodiscard]] std::string utc_text(std::uint64_t wall_ms);
 // Serializes the fields as a single line of ASCII-only JSON.
 [[nodiscard]] std::string audit_text(const AuditFields& fields);
 

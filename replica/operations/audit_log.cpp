@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "base/daemon.h"
+#include "base/text/phrases.h"
 #include "base/thread_name.h"
 #include "replica/operations/audit_entries.h"
 #include "replica/operations/audit_file.h"
@@ -257,7 +258,7 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
     }
 
     [[nodiscard]] std::string line_of(const AuditFields& fields, std::uint64_t wall_ms) const {
-        AuditFields line{{"time", utc_text(wall_ms)}, {"replica", replica_}};
+        AuditFields line{{"time", rfc3339(wall_ms)}, {"replica", replica_}};
         line.update(fields);
         return audit_text(line);
     }
