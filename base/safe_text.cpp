@@ -3,6 +3,8 @@
 #include <locale.h>
 #include <wchar.h>
 
+#include <boost/locale/utf.hpp>
+
 namespace loyal {
 namespace {
 
@@ -17,30 +19,13 @@ bool turns_the_reading_order(char32_t point) {
 
 }  // namespace
 
-// The Unicode Standard, table 3-7: no overlong forms, no surrogates, nothing beyond U+10FFFF.
+// Boost rejects overlong forms, surrogates and code points beyond U+10FFFF.
 Utf8Character character_at(std::string_view text) {
-    if (text.empty()) {
-        return {};
-    }
-    const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(text[i]); };
-    const unsigned char first = byte(0);
-    if (first < 0x80) {
-        return {first, 1};
-    }
-    const std::size_t length = first >= 0xF0 ? 4 : first >= 0xE0 ? 3 : 2;
-    if (first < 0xC2 || first > 0xF4 || text.size() < length) {
-        return {};
-    }
-    char32_t point = first & (0x7FU >> length);
-    for (std::size_t i = 1; i < length; ++i) {
-        if ((byte(i) & 0xC0U) != 0x80U) {
-            return {};
-        }
-        point = (point << 6U) | (byte(i) & 0x3FU);
-    }
-    const bool overlong = (length == 3 && point < 0x800) || (length == 4 && point < 0x10000);
-    const bool surrogate = point >= 0xD800 && point <= 0xDFFF;
-    return overlong || surrogate || point > 0x10FFFF ? Utf8Character{} : Utf8Character{point, length};
+    namespace utf = boost::locale::utf;
+    auto end = text.begin();
+    const char32_t point = utf::utf_traits<char>::decode(end, text.end());
+    const bool is_valid = point != utf::illegal && point != utf::incomplete;
+    return is_valid ? Utf8Character{point, static_cast<std::size_t>(end - text.begin())} : Utf8Character{};
 }
 
 int display_width_of(char32_t point) {
