@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/limits.h"
+#include "base/nesting.h"
 #include "gateway/transport/protocol.h"
 
 namespace loyal::gateway {
@@ -18,28 +19,9 @@ using nlohmann::json;
 
 // Each level of nested transactions takes three levels of JSON. The spare levels let a transaction that is somewhat too
 // deep reach the service, whose error names the limit.
-constexpr int json_depth_max = 100;
+constexpr std::size_t json_depth_max = 100;
 static_assert(json_depth_max > 3 * (limits::txn_depth_max + 2));
 constexpr std::size_t requests_max = 16'384, quoted_bytes_max = 300;
-
-// Checked before parsing, to bound the memory of the parsed document and the recursion over it.
-bool is_nested_too_deeply(std::string_view text) {
-    int depth = 0;
-    bool in_string = false;
-    for (std::size_t i = 0; i < text.size() && depth <= json_depth_max; ++i) {
-        const char c = text[i];
-        if (c == '"') {
-            in_string = !in_string;
-        } else if (in_string) {
-            i += c == '\\' ? 1 : 0;
-        } else if (c == '{' || c == '[') {
-            ++depth;
-        } else if (c == '}' || c == ']') {
-            --depth;
-        }
-    }
-    return depth > json_depth_max;
-}
 
 const google::protobuf::FieldDescriptor* field_named(const google::protobuf::Descriptor& type,
                                                      const std::string& name) {
@@ -92,7 +74,8 @@ Reply<void> check_strict_fields(const json& request, const google::protobuf::Des
 }  // namespace
 
 Reply<std::vector<std::unique_ptr<Message>>> requests_in(const std::string& body, const Method& method) {
-    if (is_nested_too_deeply(body)) {
+    // Checked before parsing, to bound the memory of the parsed document and the recursion over it.
+    if (bounded_json(body, {.depth = json_depth_max, .members = SIZE_MAX, .values = SIZE_MAX}).size() != body.size()) {
         return bad_json("the body is not a valid " + std::string(method.request->GetTypeName()) +
                         ": it is nested too deeply");
     }
