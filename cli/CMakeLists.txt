@@ -16,7 +16,7 @@ list(APPEND core_sources command.cpp
     experiment/fault_command.cpp experiment/fault_warning.cpp experiment/operator.cpp)
 loyal_library(loyal_cli_core
     SOURCES ${core_sources}
-    PUBLIC loyal_client loyal_local loyal_config loyal_faults loyal_health nlohmann_json::nlohmann_json
+    PUBLIC loyal_client loyal_local loyal_config loyal_faults loyal_health loyal_journal_copy nlohmann_json::nlohmann_json
     PRIVATE loyal_help loyal_proof_collect loyal_net CLI11::CLI11 fmt::fmt tomlplusplus::tomlplusplus Boost::headers
         PkgConfig::sodium Iconv::Iconv)
 

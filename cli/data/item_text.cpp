@@ -84,24 +84,6 @@ std::string AuthorColumn::text(const std::string& author, const std::string& org
     return author_text(author, {});
 }
 
-Json rule_names_json(std::uint8_t flags) {
-    Json list = Json::array();
-    for (const std::uint8_t rule : {kvstore::seal_write_once, kvstore::seal_creator_only, kvstore::seal_approved}) {
-        if ((flags & rule) != 0) {
-            list.push_back(kvstore::rule_names(rule));
-        }
-    }
-    return list;
-}
-
-Json party_names_json(const std::vector<std::string>& names) {
-    Json list = Json::array();
-    for (const std::string& name : names) {
-        list.push_back(json_of(view_of(name)));
-    }
-    return list;
-}
-
 std::string party_names_text(const std::vector<std::string>& names) {
     std::string text;
     for (const std::string& name : names) {
@@ -113,8 +95,8 @@ std::string party_names_text(const std::vector<std::string>& names) {
 Json provenance_json(const kvstore::Item& item) {
     const kvstore::Seal& seal = item.seal;
     Json document = author_json(item.author, seal.organization);
-    document["rules"] = rule_names_json(seal.flags);
-    document["approvers"] = party_names_json(seal.approvers);
+    document["rules"] = proof::rule_names_json(seal.flags);
+    document["approvers"] = proof::party_names_json(seal.approvers);
     document["erased"] = seal.has(kvstore::seal_erased);
     document["maintained_by_replicas"] = seal.has(kvstore::seal_system);
     return document;

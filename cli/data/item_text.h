@@ -38,9 +38,7 @@ class AuthorColumn {
  private:
     std::map<std::string, std::string> noted_;  // The last organization of each author.
 };
-[[nodiscard]] Json rule_names_json(std::uint8_t flags);
-// These two functions format the names of approvers or parties.
-[[nodiscard]] Json party_names_json(const std::vector<std::string>& names);
+// Formats the names of approvers or parties.
 [[nodiscard]] std::string party_names_text(const std::vector<std::string>& names);
 // Returns the fields of author_json(), and "rules", "approvers", "erased" and "maintained_by_replicas".
 [[nodiscard]] Json provenance_json(const kvstore::Item& item);

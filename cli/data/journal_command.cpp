@@ -142,7 +142,7 @@ class JournalFeed {
     void print_change(proof::JournalChange& change) {
         const std::optional<Bytes> stored = options_.verifiable ? change.value : std::nullopt;
         const bool is_readable = decrypt_change(globals_, keyring_, change);
-        Json line = journal_change_json(change);
+        Json line = proof::journal_change_json(change);
         if (!is_readable) {  // One writer's bad value must not stop the feed.
             ++undecryptable_;
             Json value = std::exchange(line["value"], nullptr);

@@ -1,7 +1,6 @@
 #include "cli/data/journal_text.h"
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "base/safe_text.h"
 #include "cli/data/item_text.h"
@@ -12,10 +11,6 @@ namespace loyal::cli {
 namespace {
 
 using EntryKind = kvstore::JournalEntry::Kind;
-
-Json journal_name_json(const std::string& name) {
-    return name.empty() ? Json() : json_of(view_of(name));
-}
 
 std::string journal_client_text(const std::string& name, const std::string& organization) {
     return shown_key(name) + (organization.empty() ? "" : " (" + shown_key(organization) + ")");
@@ -68,41 +63,6 @@ void ErasureCount::add(const kvstore::JournalEntry& entry) {
 std::string ErasureCount::text() const {
     return fmt::format("{} erasure{}", complete_, complete_ == 1 ? "" : "s") +
            (partial_ == 0 ? "" : fmt::format(", {} partial erasure{}", partial_, partial_ == 1 ? "" : "s"));
-}
-
-Json journal_change_json(const proof::JournalChange& change) {
-    const kvstore::JournalEntry& entry = change.entry;
-    Json document = Json::object();
-    document.get_ref<Json::object_t&>().reserve(22);  // An ordered object copies its fields when it grows.
-    document["number"] = entry.number;
-    document["change"] = kvstore::journal_change_name(entry);
-    document["key"] = entry.kind == EntryKind::rule ? Json() : json_of(entry.key);
-    if (change.value || change.is_erased) {
-        document["value"] = change.value ? json_of(*change.value) : Json();
-        document["erased"] = change.is_erased;
-    }
-    document["revision"] = entry.revision.value;
-    document["timestamp"] = json_of(entry.time);
-    document["author"] = journal_name_json(entry.author);
-    document["organization"] = journal_name_json(entry.organization);
-    document["client_id"] = to_hex(entry.client.bytes);
-    document["proposer"] = journal_name_json(entry.proposer);
-    document["proposer_organization"] = journal_name_json(entry.proposer_organization);
-    document["approvers"] = party_names_json(entry.approvers);
-    if (entry.kind == EntryKind::put) {
-        document["version"] = entry.version;
-        document["rules"] = rule_names_json(entry.rules);
-        document["commitment"] = entry.commitment.hex();
-    } else if (entry.kind == EntryKind::erasure) {
-        document["erased_through"] = entry.erased_through;
-    } else if (entry.kind == EntryKind::rule) {
-        document["rules"] = rule_names_json(entry.rules);
-        document["approvals"] = entry.approvals;
-        document["parties"] = party_names_json(entry.parties);
-    }
-    document["hash"] = change.hash.hex();
-    document["previous"] = entry.previous.hex();
-    return document;
 }
 
 std::string journal_entry_text(const kvstore::JournalEntry& entry) {

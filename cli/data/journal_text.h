@@ -24,8 +24,6 @@ class ErasureCount {
     std::uint64_t complete_ = 0, partial_ = 0;
 };
 
-// Returns the fields that docs/develop/journal.md lists, except for "position".
-[[nodiscard]] Json journal_change_json(const proof::JournalChange& change);
 // Returns one line, such as "written by app (org-a) at TIME, revision 7; rules at that time: write-once".
 [[nodiscard]] std::string journal_entry_text(const kvstore::JournalEntry& entry);
 // Returns a line such as "entries 1 to 9 of shared/ (complete ...)", which says what the proof leaves out.

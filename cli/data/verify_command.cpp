@@ -17,13 +17,13 @@
 #include "base/safe_text.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
-#include "cli/data/journal_copy.h"
 #include "cli/data/journal_text.h"
 #include "cli/data/proof_commands.h"
 #include "cli/data/proof_expectations.h"
 #include "cli/data/restore_note.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/keyring_option.h"
+#include "client/proof/journal_copy.h"
 #include "client/proof/proof_file.h"
 #include "client/proof/proven_values.h"
 #include "client/proof/verify_proof.h"
@@ -308,7 +308,7 @@ void print_json_lists(const proof::ProvenRecord& record, const std::vector<proof
                            {"key", journal.key ? json_of(*journal.key) : Json()},
                            {"from_start", journal.from_start},
                            {"to_end", journal.to_end}});
-        print_json_list("entries", journal.changes, restore, journal_change_json);
+        print_json_list("entries", journal.changes, restore, proof::journal_change_json);
         print(&journal == &journals.back() ? "}" : "},");
     }
     print("]");
@@ -703,6 +703,12 @@ Answer<void> print_verified(const Globals& globals, const VerifyOptions& options
     return {};
 }
 
+Failure failure_of_copy(const Error& error) {
+    return error.code == Errc::corrupted   ? Failure{Exit::integrity, "copy_altered", error.message}
+           : error.code == Errc::not_found ? Failure{Exit::negative, "copy_incomplete", error.message}
+                                           : failure_of(error);
+}
+
 Answer<Exit> verify_copy(const Globals& globals, const VerifyOptions& options, const ProofExpectations& expected,
                          const config::Cluster& cluster) {
     if (options.files.size() != 1) {
@@ -716,7 +722,9 @@ Answer<Exit> verify_copy(const Globals& globals, const VerifyOptions& options, c
     }
     const proof::ProvenJournal& journal = verified.journals.front();
     const crypto::Keyring keyring = TRY(keyring_of(globals));
-    const CheckedCopy copy = TRY(check_journal_copy(*options.copy, journal, options.from, keyring));
+    TRY(options.copy == "-" ? check_standard_input() : Answer<void>());
+    const proof::CheckedCopy copy =
+        TRY(proof::check_journal_copy(*options.copy, journal, options.from, keyring).map_error(failure_of_copy));
     const auto& record = std::get<proof::ProvenRecord>(verified.proven.what);
     const Bytes& prefix = journal.changes.back().entry.prefix;
     const RestoreNote restore(cluster, &record);

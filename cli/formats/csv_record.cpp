@@ -3,11 +3,11 @@
 #include <algorithm>
 
 #include "base/csv_cell.h"
+#include "base/text/utf8.h"
 #include "cli/formats/encoding.h"
 #include "cli/formats/header_row.h"
 #include "cli/formats/record_format.h"
 #include "cli/terminal/bytes_argument.h"
-#include "cli/terminal/terminal_text.h"
 
 namespace loyal::cli {
 

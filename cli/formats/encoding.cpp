@@ -10,7 +10,7 @@
 
 #include <fmt/format.h>
 
-#include "cli/terminal/terminal_text.h"
+#include "base/text/utf8.h"
 #include "client/backup/file_magic.h"
 
 namespace loyal::cli {

@@ -30,19 +30,6 @@ bool is_number(const std::string& cell) {
 
 }  // namespace
 
-Json json_of(ByteView bytes) {
-    const std::string_view text = text_of(bytes);
-    if (valid_utf8_bytes(text) == text.size()) {
-        return Json(text);
-    }
-    return Json{{"base64", crypto::to_base64(bytes)}};
-}
-
-Json json_of(consensus::Hlc timestamp) {
-    return Json{{"hlc", fmt::format("{}.{}", timestamp.wall_ms(), timestamp.counter())},
-                {"rfc3339", rfc3339(timestamp.wall_ms())}};
-}
-
 Json json_of(const std::vector<consensus::ReplicaId>& replicas) {
     Json list = Json::array();
     for (const consensus::ReplicaId replica : replicas) {

@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/safe_text.h"
 #include "cli/terminal/failure.h"
+#include "client/proof/journal_json.h"
 #include "consensus/types.h"
 
 namespace loyal::cli {
@@ -24,10 +25,7 @@ enum class OutputFormat : std::uint8_t { simple, json, table };
 // The encoding of keys and values in command-line arguments and in all output formats except JSON.
 enum class TextForm : std::uint8_t { plain, hex, base64 };
 
-// Returns a JSON string if the bytes are valid UTF-8, and otherwise the object {"base64": "..."}.
-[[nodiscard]] Json json_of(ByteView bytes);
-// Returns a timestamp as the object {"hlc":"<wall ms>.<counter>","rfc3339":"..."}.
-[[nodiscard]] Json json_of(consensus::Hlc timestamp);
+using proof::json_of;
 [[nodiscard]] Json json_of(const std::vector<consensus::ReplicaId>& replicas);
 
 // Formats a Unix time in ms as UTC, for example 2026-03-01T12:00:00.125Z.

@@ -6,14 +6,6 @@ std::size_t utf8_length(std::string_view text) {
     return character_at(text).length;
 }
 
-std::size_t valid_utf8_bytes(std::string_view text) {
-    std::size_t at = 0;
-    for (std::size_t length = 1; at < text.size() && length > 0; at += length) {
-        length = static_cast<unsigned char>(text[at]) < 0x80 ? 1 : utf8_length(text.substr(at));
-    }
-    return at;
-}
-
 std::size_t columns_of(std::string_view text) {
     std::size_t columns = 0;
     while (!text.empty()) {

@@ -19,7 +19,5 @@ namespace loyal::cli {
 
 // Returns the length in bytes of the UTF-8 character at the start of `text`, or 0 if it is not valid UTF-8.
 [[nodiscard]] std::size_t utf8_length(std::string_view text);
-// Returns the length of the longest prefix of `text` that is valid UTF-8.
-[[nodiscard]] std::size_t valid_utf8_bytes(std::string_view text);
 
 }  // namespace loyal::cli

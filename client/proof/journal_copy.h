@@ -4,11 +4,11 @@
 
 #include <string>
 
-#include "cli/terminal/failure.h"
+#include "base/result.h"
 #include "client/proof/proven_journal.h"
 #include "crypto/keyring.h"
 
-namespace loyal::cli {
+namespace loyal::proof {
 
 struct CheckedCopy {
     std::uint64_t first = 0, last = 0;  // The numbers of the entries.
@@ -19,8 +19,8 @@ struct CheckedCopy {
 };
 
 // Reads `file`, or standard input for "-". Succeeds only if it has every entry from the number `from` to the last one
-// of `journal`. Fails with Exit::integrity if a line was altered, and with Exit::negative if the copy is incomplete.
-[[nodiscard]] Answer<CheckedCopy> check_journal_copy(const std::string& file, const proof::ProvenJournal& journal,
+// of `journal`. Fails with Errc::corrupted if a line was altered, and with Errc::not_found if the copy is incomplete.
+[[nodiscard]] Result<CheckedCopy> check_journal_copy(const std::string& file, const ProvenJournal& journal,
                                                      std::uint64_t from, const crypto::Keyring& keyring);
 
-}  // namespace loyal::cli
+}  // namespace loyal::proof

@@ -1,4 +1,4 @@
-#include "cli/data/journal_copy.h"
+#include "client/proof/journal_copy.h"
 
 #include <cerrno>
 #include <cstdio>
@@ -12,17 +12,17 @@
 
 #include "base/nesting.h"
 #include "base/safe_text.h"
-#include "cli/data/journal_text.h"
-#include "cli/terminal/bytes_argument.h"
+#include "base/text/numbers.h"
+#include "client/proof/journal_json.h"
 #include "client/proof/saved_position.h"
 #include "crypto/encrypted_value.h"
 #include "crypto/identity.h"
 #include "kvstore/operation/prefix_rules.h"
 
-namespace loyal::cli {
+namespace loyal::proof {
 namespace {
 
-using CopiedLine = nlohmann::json;  // Unlike Json, it compares objects whatever the order of their fields.
+using CopiedLine = nlohmann::json;  // Unlike ordered_json, it compares objects whatever the order of their fields.
 using CopiedKind = kvstore::JournalEntry::Kind;
 
 // JSON can take six characters for a byte, and a line can hold a value twice.
@@ -58,9 +58,7 @@ struct LineFields {
     template <class Id>
     [[nodiscard]] Id hex(const char* field) const {
         Id id;
-        const Bytes bytes = decode_text(name(field), TextForm::hex, field).value_or(Bytes());
-        std::copy_n(bytes.begin(), bytes.size() == id.bytes.size() ? bytes.size() : 0, id.bytes.begin());
-        return id;
+        return parse_hex(name(field), id.bytes) ? id : Id();
     }
 };
 
@@ -121,18 +119,19 @@ CopiedLine parse_copied_line(std::string_view text) {
 
 class CopyChecker {
  public:
-    CopyChecker(const proof::ProvenJournal& journal, const crypto::Keyring& keyring)
+    CopyChecker(const ProvenJournal& journal, const crypto::Keyring& keyring)
         : journal_(journal), prefix_(journal.changes.front().entry.prefix), keyring_(keyring) {}
 
-    Answer<void> add(std::string_view text) {
+    Result<void> add(std::string_view text) {
         if (++line_number_; text.find_first_not_of(" \t\r") == std::string_view::npos) {
             return {};
         }
         CopiedLine line = parse_copied_line(text);
         if (line.is_discarded() || !line.contains("hash")) {
-            return refuse_input(fmt::format("line {} of the copy is not a JSON line of `loyal journal`", line_number_));
+            return fail(Errc::invalid_argument,
+                        fmt::format("line {} of the copy is not a JSON line of `loyal journal`", line_number_));
         }
-        proof::JournalChange change{entry_in({line}, prefix_), {}};
+        JournalChange change{entry_in({line}, prefix_), {}};
         change.hash = kvstore::journal_entry_hash(kvstore::encode_journal_entry(change.entry));
         const kvstore::JournalEntry& entry = change.entry;
         const CopiedLine whole = line;
@@ -142,10 +141,10 @@ class CopyChecker {
             }
         }
         line.erase("position");
-        const auto position = proof::SavedPosition::parse(LineFields{whole}.name("position"), prefix_);
+        const auto position = SavedPosition::parse(LineFields{whole}.name("position"), prefix_);
         if (line != CopiedLine(journal_change_json(change)) ||
             (whole.contains("position") &&
-             (!position || position->entry != proof::JournalPosition{entry.number, change.hash}))) {
+             (!position || position->entry != JournalPosition{entry.number, change.hash}))) {
             return altered("its fields do not match its hash, or it is from the journal of another prefix");
         }
         TRY(add_to_chain(change));
@@ -153,19 +152,19 @@ class CopyChecker {
             std::erase_if(unexplained_[entry.key],
                           [&](std::uint64_t number) { return number <= entry.erased_through; });
         }
-        return entry.kind == CopiedKind::put ? check_value({whole}, entry) : Answer<void>();
+        return entry.kind == CopiedKind::put ? check_value({whole}, entry) : Result<void>();
     }
 
-    Answer<CheckedCopy> finish(std::uint64_t from) const {
-        const auto incomplete = [](const std::string& why) { return refuse(Exit::negative, "copy_incomplete", why); };
+    Result<CheckedCopy> finish(std::uint64_t from) const {
+        const auto incomplete = [](const std::string& why) { return fail(Errc::not_found, why); };
         if (entries_.empty()) {
             return incomplete("the copy has no entries");
         }
-        for (const proof::JournalChange& proven : journal_.changes) {
+        for (const JournalChange& proven : journal_.changes) {
             const Copied* copied = find(proven.entry.number);
             if (copied != nullptr && copied->hash != proven.hash) {
-                return refuse(
-                    Exit::integrity, "copy_altered",
+                return fail(
+                    Errc::corrupted,
                     fmt::format("the copy differs from the proven journal at or before entry {}", proven.entry.number));
             }
         }
@@ -215,13 +214,12 @@ class CopyChecker {
     [[nodiscard]] const Copied* find(std::uint64_t number) const {
         return number >= first_ && number - first_ < entries_.size() ? &entries_[number - first_] : nullptr;
     }
-    [[nodiscard]] tl::unexpected<Failure> altered(std::string_view why) const {
-        return refuse(Exit::integrity, "copy_altered",
-                      fmt::format("line {} of the copy was altered: {}", line_number_, why));
+    [[nodiscard]] tl::unexpected<Error> altered(std::string_view why) const {
+        return fail(Errc::corrupted, fmt::format("line {} of the copy was altered: {}", line_number_, why));
     }
 
     // After a crash, `loyal journal` repeats the lines since its saved position.
-    Answer<void> add_to_chain(const proof::JournalChange& change) {
+    Result<void> add_to_chain(const JournalChange& change) {
         const std::uint64_t number = change.entry.number;
         const Copied* repeated = find(number);
         if (entries_.empty()) {
@@ -239,7 +237,7 @@ class CopyChecker {
         return {};
     }
 
-    Answer<void> check_value(const LineFields& fields, const kvstore::JournalEntry& entry) {
+    Result<void> check_value(const LineFields& fields, const kvstore::JournalEntry& entry) {
         Value& state = entries_[entry.number - first_].value;
         const bool has_value = !fields["value"].is_null(), is_undecrypted = fields.line.contains("stored_value"),
                    is_decrypted = fields.line.contains("ciphertext");
@@ -249,11 +247,12 @@ class CopyChecker {
             if (is_erased) {
                 unexplained_[entry.key].insert(entry.number);
             }
-            return fields["erased"] == (is_erased ? CopiedLine(true) : CopiedLine()) ? Answer<void>()
+            return fields["erased"] == (is_erased ? CopiedLine(true) : CopiedLine()) ? Result<void>()
                                                                                      : altered("it has lost its value");
         }
         if (!fields.line.contains("salt")) {
-            return refuse_input(
+            return fail(
+                Errc::invalid_argument,
                 fmt::format("the value in line {} of the copy cannot be checked without its salt; export the lines "
                             "with `loyal journal --verifiable`",
                             line_number_));
@@ -266,24 +265,26 @@ class CopyChecker {
             return altered("its value is not the one that was written");
         }
         if (is_decrypted && !crypto::decrypt_value(keyring_, entry.key, value)) {
-            return refuse_input(fmt::format(
-                "the value in line {} of the copy was decrypted, so checking it needs its --keyring", line_number_));
+            return fail(
+                Errc::invalid_argument,
+                fmt::format("the value in line {} of the copy was decrypted, so checking it needs its --keyring",
+                            line_number_));
         }
         if (is_undecrypted && !crypto::has_encrypted_value_marker(value) && !keyring_.covers(entry.key)) {
-            return refuse_input(
-                fmt::format("line {} of the copy has a readable value as \"stored_value\"; unless the line was "
-                            "altered, checking it needs the --keyring of the export",
-                            line_number_));
+            return fail(Errc::invalid_argument,
+                        fmt::format("line {} of the copy has a readable value as \"stored_value\"; unless the line was "
+                                    "altered, checking it needs the --keyring of the export",
+                                    line_number_));
         }
         if (state != Value::omitted) {  // A reader may keep the first of two repeated lines.
             state = is_undecrypted ? Value::undecrypted : Value::checked;
         }
         return !is_decrypted || fields["value"] == CopiedLine(json_of(value))
-                   ? Answer<void>()
+                   ? Result<void>()
                    : altered("its value is not the one that was written");
     }
 
-    const proof::ProvenJournal& journal_;
+    const ProvenJournal& journal_;
     const Bytes& prefix_;
     const crypto::Keyring& keyring_;
     std::uint64_t line_number_ = 0;
@@ -294,9 +295,8 @@ class CopyChecker {
 
 }  // namespace
 
-Answer<CheckedCopy> check_journal_copy(const std::string& file, const proof::ProvenJournal& journal, std::uint64_t from,
+Result<CheckedCopy> check_journal_copy(const std::string& file, const ProvenJournal& journal, std::uint64_t from,
                                        const crypto::Keyring& keyring) {
-    TRY(file == "-" ? check_standard_input() : Answer<void>());
     const std::unique_ptr<std::FILE, int (*)(std::FILE*)> opened(
         file == "-" ? nullptr : std::fopen(file.c_str(), "rbe"), std::fclose);
     std::FILE* input = file == "-" ? stdin : opened.get();
@@ -312,9 +312,10 @@ Answer<CheckedCopy> check_journal_copy(const std::string& file, const proof::Pro
         }
     }
     if (input == nullptr || std::ferror(input) != 0) {
-        return refuse_input(fmt::format("cannot read {}: {}", file, std::generic_category().message(errno)));
+        return fail(Errc::invalid_argument,
+                    fmt::format("cannot read {}: {}", file, std::generic_category().message(errno)));
     }
     return checker.finish(from);
 }
 
-}  // namespace loyal::cli
+}  // namespace loyal::proof
