@@ -28,7 +28,7 @@ void ClusterClock::expire_unconfirmed(consensus::ReplicaIndex sender, consensus:
     if (current < 2 * w_ - 1 || highest_ms <= lowest_ms + far_ahead_ms) {
         return;
     }
-    const std::uint64_t believed = believed_ms(now_ms).value_or(highest_ms);
+    const std::uint64_t believed = estimate_ms(now_ms).value_or(highest_ms);
     for (std::size_t i = 0; i < reports_.size(); ++i) {
         Report& report = reports_[i];
         const bool is_retracted =
@@ -80,7 +80,7 @@ void ClusterClock::restart(consensus::Hlc hlc, std::uint64_t now_ms) {
     agreed_ = {true, hlc.wall_ms(), now_ms};
 }
 
-std::optional<std::uint64_t> ClusterClock::believed_ms(std::uint64_t now_ms) const {
+std::optional<std::uint64_t> ClusterClock::estimate_ms(std::uint64_t now_ms) const {
     std::vector<std::uint64_t> carried;
     carried.reserve(reports_.size());
     for (const Report& report : reports_) {
@@ -110,7 +110,7 @@ bool ClusterClock::is_disputed(std::uint64_t now_ms) const {
             highest_ms = std::max(highest_ms, report.carried_to(now_ms));
         }
     }
-    return given < 2 * w_ - 1 && highest_ms > believed_ms(now_ms).value_or(0) + tolerance_ms;
+    return given < 2 * w_ - 1 && highest_ms > estimate_ms(now_ms).value_or(0) + tolerance_ms;
 }
 
 }  // namespace loyal::client

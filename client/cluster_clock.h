@@ -45,7 +45,7 @@ class ClusterClock {
     void restart(consensus::Hlc hlc, std::uint64_t now_ms);
     // Returns the estimated cluster time in ms since 1970. Returns nullopt until f+1 replicas have either reported
     // their time or confirmed a block timestamp.
-    [[nodiscard]] std::optional<std::uint64_t> believed_ms(std::uint64_t now_ms) const;
+    [[nodiscard]] std::optional<std::uint64_t> estimate_ms(std::uint64_t now_ms) const;
     // Returns true if a reported time is far above the estimate, and too few replicas have reported to tell whether
     // that report is too high or the estimate too low. Only reports from current connections count.
     [[nodiscard]] bool is_disputed(std::uint64_t now_ms) const;

@@ -16,7 +16,7 @@ ClusterView::ClusterView(const consensus::Membership& cluster, std::uint64_t pro
       views_(quorum.n) {}
 
 void ClusterView::enter_epoch() {
-    const auto believed = clock.believed_ms(now_ms_);
+    const auto believed = clock.estimate_ms(now_ms_);
     quorum = membership.quorum();
     clock = ClusterClock(quorum.n, quorum.w);
     if (believed) {
@@ -29,7 +29,7 @@ void ClusterView::enter_epoch() {
 
 void ClusterView::remove(ReplicaIndex replica) {
     connected_ &= ~bit_of(replica);
-    set_takes(replica, Takes::writes);
+    set_accepts(replica, Accepts::writes);
     views_[replica.value].reset();
     clock.disconnected(replica);
     encrypted.disconnected(replica);
@@ -67,10 +67,10 @@ void ClusterView::guess_primary() {
     primary_ = consensus::primary_of(view_, quorum.n);
 }
 
-void ClusterView::set_takes(ReplicaIndex replica, Takes what) {
+void ClusterView::set_accepts(ReplicaIndex replica, Accepts what) {
     const ReplicaSet bit = bit_of(replica);
-    full_ = what != Takes::writes ? full_ | bit : full_ & ~bit;
-    shut_ = what == Takes::nothing ? shut_ | bit : shut_ & ~bit;
+    full_ = what != Accepts::writes ? full_ | bit : full_ & ~bit;
+    refusing_deletes_ = what == Accepts::nothing ? refusing_deletes_ | bit : refusing_deletes_ & ~bit;
 }
 
 }  // namespace loyal::client

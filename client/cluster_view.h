@@ -105,13 +105,13 @@ class ClusterView {
 
     // Which writes a replica accepts: all of them, only those that need no disk space (because its disk is nearly
     // full), or none.
-    enum class Takes : std::uint8_t { writes, deletes, nothing };
-    void set_takes(consensus::ReplicaIndex replica, Takes what);
+    enum class Accepts : std::uint8_t { writes, deletes, nothing };
+    void set_accepts(consensus::ReplicaIndex replica, Accepts what);
     [[nodiscard]] ReplicaSet full() const { return full_; }
     // Returns true if the cluster cannot accept writes because too many replicas report a full disk: the remaining
     // replicas are fewer than a quorum. False reports from up to f Byzantine replicas are not enough to cause this.
     [[nodiscard]] bool refuses_writes() const { return count_of(full_) > quorum.n - quorum.q; }
-    [[nodiscard]] bool refuses_deletes() const { return count_of(shut_) > quorum.n - quorum.q; }
+    [[nodiscard]] bool refuses_deletes() const { return count_of(refusing_deletes_) > quorum.n - quorum.q; }
 
  private:
     void guess_primary();
@@ -120,7 +120,7 @@ class ClusterView {
     std::optional<std::uint64_t> quorum_ms_;
     ReplicaSet connected_ = 0;
     ReplicaSet full_ = 0;
-    ReplicaSet shut_ = 0;  // The replicas whose disk is so full that they reject even deletes.
+    ReplicaSet refusing_deletes_ = 0;  // The replicas whose disk is so full that they reject even deletes.
     std::vector<std::optional<consensus::View>> views_;  // The view that each replica reported last, by replica index.
     consensus::View view_;
     bool view_confirmed_ = false;

@@ -18,7 +18,7 @@ using consensus::ReplicaIndex;
 using kvstore::Status;
 
 // Replicas can agree on a malformed result only if more of them are Byzantine than the cluster tolerates.
-void take_malformed(ReadResult& result) {
+void set_malformed(ReadResult& result) {
     result.why = "a quorum of replicas agreed on a malformed result";
     result.integrity = true;
 }
@@ -47,15 +47,15 @@ bool is_well_formed(const kvstore::Query& query, const kvstore::QueryAnswer& ans
 
 }  // namespace
 
-void take_answer(ReadResult& result, const kvstore::Query& query, kvstore::QueryAnswer answer) {
+void decode_result(ReadResult& result, const kvstore::Query& query, kvstore::QueryAnswer answer) {
     if (answer.status == Status::ok && std::holds_alternative<kvstore::Range>(query)) {
         auto range = kvstore::decode_range_result(answer.result);
         if (!range) {
-            return take_malformed(result);
+            return set_malformed(result);
         }
         result.range = std::move(*range);
     } else if (!is_well_formed(query, answer)) {
-        return take_malformed(result);
+        return set_malformed(result);
     }
     result.ok = answer.status == Status::ok;
     result.status = answer.status;
@@ -172,9 +172,9 @@ ReadResult ReadReplies::take(const kvstore::Query& query, const Agreement& agree
     LOYAL_ASSERT(whole != entries_.end() && agreed.replicas != 0, "an accepted result has bytes and votes");
     ReadResult result;
     if (auto& answer = whole->result) {
-        take_answer(result, query, std::move(*answer));
+        decode_result(result, query, std::move(*answer));
     } else {
-        take_malformed(result);
+        set_malformed(result);
     }
     result.replicas = members_of(agreed.replicas);
     // Report the vote with the w-th lowest executed height, because some honest replica's height is not above it. It

@@ -63,6 +63,6 @@ class ReadReplies {
 };
 
 // Decodes the response to `query` that the replicas agreed on into `result`.
-void take_answer(ReadResult& result, const kvstore::Query& query, kvstore::QueryAnswer answer);
+void decode_result(ReadResult& result, const kvstore::Query& query, kvstore::QueryAnswer answer);
 
 }  // namespace loyal::client

@@ -32,7 +32,7 @@ class ReadSources {
     // A replica whose vote is overdue counts as slow until it responds to any read. Its mean delay alone would let a
     // silent replica hold up a read now and then.
     void overdue(ReplicaSet replicas) { silent_ |= replicas; }
-    void heard_from(consensus::ReplicaIndex replica) { silent_ &= ~bit_of(replica); }
+    void responded(consensus::ReplicaIndex replica) { silent_ &= ~bit_of(replica); }
     [[nodiscard]] ReplicaSet slow() const { return delays_.slow() | silent_; }
     // Returns one of the nearest `candidates` that are not avoided, and if possible not slow: the first when counting
     // from replica `turn` mod `n`. If all are avoided, returns the one whose penalty ends first. Returns nullopt if

@@ -4,23 +4,23 @@
 
 namespace loyal::client {
 
-ReplicaSet Ballot::holders_of(const crypto::Digest& digest) const {
-    ReplicaSet holders = 0;
+ReplicaSet OutcomeVotes::voters_for(const crypto::Digest& digest) const {
+    ReplicaSet voters = 0;
     for (std::uint16_t id = 0; id < digests_.size(); ++id) {
         const ReplicaSet bit = bit_of(consensus::ReplicaIndex(id));
         if ((voted_ & bit) != 0 && digests_[id] == digest) {
-            holders |= bit;
+            voters |= bit;
         }
     }
-    return holders;
+    return voters;
 }
 
 // Drops outcomes that no replica supports any more, so a Byzantine replica cannot fill memory with new ones.
-void Ballot::drop_unused() {
-    std::erase_if(outcomes_, [this](const auto& each) { return holders_of(each.first) == 0; });
+void OutcomeVotes::drop_unused() {
+    std::erase_if(outcomes_, [this](const auto& each) { return voters_for(each.first) == 0; });
 }
 
-void Ballot::take(consensus::ReplicaIndex from, const wire::OutcomeReply& reply) {
+void OutcomeVotes::add(consensus::ReplicaIndex from, const wire::OutcomeReply& reply) {
     const bool held =
         std::any_of(outcomes_.begin(), outcomes_.end(), [&](const auto& each) { return each.first == reply.digest; });
     if (reply.outcome && !held) {
@@ -38,24 +38,24 @@ void Ballot::take(consensus::ReplicaIndex from, const wire::OutcomeReply& reply)
     }
 }
 
-std::optional<Agreed> Ballot::agreed(std::size_t w) const {
+std::optional<Agreed> OutcomeVotes::agreed(std::size_t w) const {
     for (const auto& [digest, outcome] : outcomes_) {
-        const ReplicaSet holders = holders_of(digest);
-        if (count_of(holders) >= w) {
-            return Agreed{outcome, holders};
+        const ReplicaSet voters = voters_for(digest);
+        if (count_of(voters) >= w) {
+            return Agreed{outcome, voters};
         }
     }
     return std::nullopt;
 }
 
-void Ballot::clear() {
+void OutcomeVotes::clear() {
     voted_ = 0;
     outcomes_.clear();
 }
 
 bool SentEnvelope::refused_by_all() const {
     return sent != 0 && !of_earlier_epoch &&
-           std::all_of(unanswered.begin(), unanswered.end(), [](unsigned copies) { return copies == 0; });
+           std::all_of(unrejected.begin(), unrejected.end(), [](unsigned copies) { return copies == 0; });
 }
 
 }  // namespace loyal::client

@@ -29,12 +29,12 @@ struct SubmittedOperation {
     // data or doing too much work.
     bool may_be_too_large = false;
     // True if the operation needs no disk space, so replicas with a full disk still accept it.
-    bool takes_no_room = false;
+    bool needs_no_space = false;
     // True if the operation must be sent in a request batch (envelope) by itself, because its result was too large to
     // share a response with other operations.
     bool alone = false;
-    std::uint64_t asked_ms = 0;
-    Patience patience;
+    std::uint64_t submitted_ms = 0;
+    Deadline deadline;
     OnWrite done;
     Order order = Order::any;
     // The lowest cluster feature version that supports the operation. A cluster may lack it during an upgrade.
@@ -56,19 +56,19 @@ struct Agreed {
 };
 
 // Collects the replicas' responses for one operation, and detects when enough of them match.
-class Ballot {
+class OutcomeVotes {
  public:
-    explicit Ballot(std::size_t replicas) : digests_(replicas) {}
+    explicit OutcomeVotes(std::size_t replicas) : digests_(replicas) {}
 
     // Records a replica's response. A response holds the digest of the operation's outcome, and may hold the outcome
     // itself. It is ignored if that outcome does not match the digest or belongs to another operation.
-    void take(consensus::ReplicaIndex from, const wire::OutcomeReply& reply);
+    void add(consensus::ReplicaIndex from, const wire::OutcomeReply& reply);
     [[nodiscard]] std::optional<Agreed> agreed(std::size_t w) const;
     [[nodiscard]] std::size_t voters() const { return count_of(voted_); }
     void clear();
 
  private:
-    [[nodiscard]] ReplicaSet holders_of(const crypto::Digest& digest) const;
+    [[nodiscard]] ReplicaSet voters_for(const crypto::Digest& digest) const;
     void drop_unused();
 
     // The digest of the outcome that each replica reported last, by replica index. An entry is valid only if that
@@ -79,8 +79,8 @@ class Ballot {
 };
 
 struct SentOperation {
-    SubmittedOperation asked;
-    Ballot ballot;
+    SubmittedOperation submitted;
+    OutcomeVotes votes;
     // Position and length of this operation in SentEnvelope::encoded.
     std::size_t encoded_at = 0;
     std::size_t encoded_size = 0;
@@ -140,7 +140,7 @@ struct SentEnvelope {
     ReplicaSet holders = 0;
     // For each replica index, the number of times that the envelope was sent to that replica, minus the number of times
     // that the replica rejected it. At most one rejection counts between two sendings, because it may be duplicated.
-    std::vector<unsigned> unanswered;
+    std::vector<unsigned> unrejected;
     ReplicaSet refused_expired = 0;  // The replicas that rejected the latest signed copy of the envelope as expired.
     // The replicas that rejected the envelope for lack of permission since it was last sent.
     ReplicaSet refused_denied = 0;

@@ -24,12 +24,12 @@ Session::Session(const consensus::Membership& membership, const crypto::Signer* 
 
 void Session::write(kvstore::Operation operation, std::uint64_t now_ms, OnWrite done, const CallOptions& call) {
     cluster_.now_is(now_ms);
-    writes_.write(std::move(operation), Patience(now_ms, options_, call), std::move(done), call.order);
+    writes_.write(std::move(operation), Deadline(now_ms, options_, call), std::move(done), call.order);
 }
 
 void Session::resume(PendingWrite& pending, std::uint64_t now_ms, OnWrite done, const CallOptions& call) {
     cluster_.now_is(now_ms);
-    writes_.resume(pending, Patience(now_ms, options_, call), std::move(done));
+    writes_.resume(pending, Deadline(now_ms, options_, call), std::move(done));
     run_callbacks();
 }
 
@@ -51,12 +51,12 @@ void Session::watch(WatchId id, WatchOptions watched, std::uint64_t now_ms, OnWa
 
 void Session::unwatch(WatchId id, std::uint64_t now_ms) {
     cluster_.now_is(now_ms);
-    watches_.book().remove(id);
+    watches_.table().remove(id);
 }
 
 void Session::await_progress(WatchId id, kvstore::Revision revision, std::uint64_t now_ms) {
     cluster_.now_is(now_ms);
-    watches_.book().await_progress(id, revision);
+    watches_.table().await_progress(id, revision);
     run_callbacks();
 }
 
@@ -69,7 +69,7 @@ void Session::enter_epoch(std::uint64_t now_ms) {
     }
     (void)take_outgoing();
     cluster_.enter_epoch();
-    watches_.book().enter_epoch(cluster_.quorum);
+    watches_.table().enter_epoch(cluster_.quorum);
     writes_.enter_epoch();
     reads_.enter_epoch();
     run_callbacks();
@@ -87,7 +87,7 @@ void Session::connected(ReplicaIndex replica, std::uint64_t now_ms) {
         return;
     }
     cluster_.add(replica);
-    watches_.book().connected(replica, now_ms);
+    watches_.table().connected(replica, now_ms);
     writes_.connected(replica);
     reads_.connected(replica);
 }
@@ -136,7 +136,7 @@ void Session::receive(ReplicaIndex from, const wire::ReplicaMessage& message, st
         cluster_.clock.report(from, answer->hlc, now_ms);
         reads_.on_reply(from, *answer);
     } else if (const auto* welcome = std::get_if<wire::Welcome>(&message)) {
-        cluster_.set_takes(from, ClusterView::Takes::writes);
+        cluster_.set_accepts(from, ClusterView::Accepts::writes);
         cluster_.clock.welcomed(from, welcome->hlc, now_ms);
         cluster_.encrypted.report(from, welcome->encrypted_prefixes);
         cluster_.reported(from, welcome->view, welcome->hlc);
@@ -146,17 +146,17 @@ void Session::receive(ReplicaIndex from, const wire::ReplicaMessage& message, st
             reads_.on_refusal(from, *refusal);
         } else {
             if (refusal->code == wire::RefusalCode::disk_full) {
-                cluster_.set_takes(from,
-                                   refusal->takes_deletes ? ClusterView::Takes::deletes : ClusterView::Takes::nothing);
+                cluster_.set_accepts(
+                    from, refusal->takes_deletes ? ClusterView::Accepts::deletes : ClusterView::Accepts::nothing);
             }
             writes_.on_refusal(from, *refusal);
         }
     } else if (const auto* events = std::get_if<wire::WatchEvents>(&message)) {
-        watches_.book().receive(from, *events, now_ms);
+        watches_.table().receive(from, *events, now_ms);
     } else if (const auto* progress = std::get_if<wire::WatchProgress>(&message)) {
-        watches_.book().receive(from, *progress, now_ms);
+        watches_.table().receive(from, *progress, now_ms);
     } else if (const auto* end = std::get_if<wire::WatchEnd>(&message)) {
-        watches_.book().receive(from, *end, now_ms);
+        watches_.table().receive(from, *end, now_ms);
     }
     run_callbacks();
 }
@@ -166,8 +166,8 @@ void Session::tick(std::uint64_t now_ms) {
     if (!closed_) {
         writes_.tick();
         reads_.tick();
-        watches_.book().set_round_trip(cluster_.distances.distance_ms());
-        watches_.book().tick(now_ms);
+        watches_.table().set_round_trip(cluster_.distances.distance_ms());
+        watches_.table().tick(now_ms);
     }
     run_callbacks();
 }
@@ -178,8 +178,8 @@ void Session::unreachable(std::uint64_t submitted_by_ms, const std::string& why,
         return;
     }
     writes_.fail_unsent(submitted_by_ms, why, denied);
-    reads_.fail_unheard(submitted_by_ms, why, denied);
-    watches_.book().fail_unheard(submitted_by_ms, why, denied);
+    reads_.fail_unreachable(submitted_by_ms, why, denied);
+    watches_.table().fail_unreachable(submitted_by_ms, why, denied);
     run_callbacks();
 }
 
@@ -229,7 +229,7 @@ void Session::send_probes() {
 
 std::vector<Outgoing> Session::take_outgoing() {
     std::vector<Outgoing> outgoing = outbox_.take_messages();
-    for (Outgoing& out : watches_.book().take_outgoing()) {
+    for (Outgoing& out : watches_.table().take_outgoing()) {
         auto* watch = std::get_if<wire::Watch>(&out.message);
         if (watch != nullptr && watch->end && !takes_long_keys(cluster_.membership)) {
             kvstore::shorten_bounds(watch->begin, *watch->end);
@@ -241,9 +241,9 @@ std::vector<Outgoing> Session::take_outgoing() {
 
 void Session::run_callbacks() {
     watches_.follow_history();
-    while (outbox_.has_answers() || watches_.book().has_news()) {
-        outbox_.tell_answers();
-        watches_.book().tell_news();
+    while (outbox_.has_results() || watches_.table().has_news()) {
+        outbox_.run_callbacks();
+        watches_.table().deliver_news();
     }
 }
 
@@ -264,12 +264,12 @@ SessionStatus Session::status(std::uint64_t now_ms) const {
 }
 
 bool Session::busy() const {
-    return writes_.busy() || reads_.busy() || outbox_.has_answers() || watches_.book().size() > 0;
+    return writes_.busy() || reads_.busy() || outbox_.has_results() || watches_.table().size() > 0;
 }
 
 // The timers of reads are short, and a session with distant replicas sends probes while it is busy.
 bool Session::may_skip_ticks(std::uint64_t until_ms) const {
-    return !reads_.busy() && !outbox_.has_answers() && watches_.book().size() == 0 &&
+    return !reads_.busy() && !outbox_.has_results() && watches_.table().size() == 0 &&
            !cluster_.distances.has_distant_replica() && writes_.only_waits(until_ms);
 }
 

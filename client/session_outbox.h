@@ -14,13 +14,13 @@ class SessionOutbox {
     void send(consensus::ReplicaIndex to, wire::ClientMessage message) {
         messages_.push_back({to, std::move(message)});
     }
-    void answer(OnWrite done, WriteResult result) { writes_.emplace_back(std::move(done), std::move(result)); }
-    void answer(OnRead done, ReadResult result) { reads_.emplace_back(std::move(done), std::move(result)); }
+    void complete(OnWrite done, WriteResult result) { writes_.emplace_back(std::move(done), std::move(result)); }
+    void complete(OnRead done, ReadResult result) { reads_.emplace_back(std::move(done), std::move(result)); }
 
     [[nodiscard]] std::vector<Outgoing> take_messages() { return std::exchange(messages_, {}); }
-    [[nodiscard]] bool has_answers() const { return !writes_.empty() || !reads_.empty(); }
+    [[nodiscard]] bool has_results() const { return !writes_.empty() || !reads_.empty(); }
     // Runs the callbacks of the buffered results. The callbacks may submit further requests.
-    void tell_answers() {
+    void run_callbacks() {
         const auto writes = std::exchange(writes_, {});
         const auto reads = std::exchange(reads_, {});
         for (const auto& [done, result] : writes) {

@@ -41,7 +41,7 @@ SessionReads::SessionReads(const SessionOptions& options, ClusterView& cluster, 
       writes_(writes),
       outbox_(outbox),
       window_(options, cluster.distances),
-      of_all_(options.reads_before_sparing) {}
+      reads_to_all_left_(options.reads_to_all) {}
 
 // ---- Queueing
 
@@ -77,7 +77,7 @@ SessionReads::PendingRead* SessionReads::add(kvstore::Query query, OnRead done, 
         refused.why = "the read was cancelled";
     }
     if (!refused.why.empty()) {
-        outbox_.answer(std::move(done), std::move(refused));
+        outbox_.complete(std::move(done), std::move(refused));
         return nullptr;
     }
     const std::uint64_t id = next_nonce_++;
@@ -85,7 +85,7 @@ SessionReads::PendingRead* SessionReads::add(kvstore::Query query, OnRead done, 
     read.id = read.round.nonce = id;
     read.query = std::move(query);
     read.requested_ms = cluster_.now_ms();
-    read.patience = Patience(cluster_.now_ms(), options_, call);
+    read.deadline = Deadline(cluster_.now_ms(), options_, call);
     read.exact_revision = call.exact_revision;
     read.floor = cluster_.history.floor();
     read.done = std::move(done);
@@ -123,7 +123,7 @@ bool SessionReads::start_first(ReadLane lane) {
         return false;
     }
     PendingRead* read = find(queue.front());
-    if (read == nullptr || read->stage == Stage::ordered || read->patience.is_over(cluster_.now_ms())) {
+    if (read == nullptr || read->stage == Stage::ordered || read->deadline.is_over(cluster_.now_ms())) {
         queue.pop_front();  // The read has completed or been ordered, or tick() will fail it.
         return true;
     }
@@ -218,13 +218,13 @@ void SessionReads::tick() {
     std::vector<std::uint64_t> late;
     std::vector<std::uint64_t> over;
     for (auto& [id, read] : reads_) {
-        if (read.patience.is_over(cluster_.now_ms())) {
+        if (read.deadline.is_over(cluster_.now_ms())) {
             late.push_back(id);
         } else if (read.is_direct() && read.round.rest_at_ms != 0 && read.round.rest_at_ms <= cluster_.now_ms()) {
-            rest_is_due(read);
+            on_quorum_overdue(read);
         } else if ((read.is_direct() && read.round.wait_ends_ms <= cluster_.now_ms()) || is_overdue(read)) {
             over.push_back(id);
-        } else if (read.is_direct() && read.round.awaits_source) {
+        } else if (read.is_direct() && read.round.lacks_only_result) {
             check_size(read);
         }
     }
@@ -232,7 +232,7 @@ void SessionReads::tick() {
         finish(reads_.at(id), failure(reads_.at(id)));
     }
     for (const std::uint64_t id : over) {
-        timed_out(reads_.at(id));
+        on_timeout(reads_.at(id));
     }
 }
 
@@ -240,14 +240,14 @@ void SessionReads::tick() {
 
 void SessionReads::order(PendingRead& read) {
     read.stage = Stage::ordered;
-    writes_.write(kvstore::to_operation(read.query), read.patience, [this, id = read.id](const WriteResult& result) {
+    writes_.write(kvstore::to_operation(read.query), read.deadline, [this, id = read.id](const WriteResult& result) {
         if (PendingRead* pending = find(id)) {
-            ordered_answer(*pending, result);
+            on_ordered_result(*pending, result);
         }
     });
 }
 
-void SessionReads::ordered_answer(PendingRead& read, const WriteResult& result) {
+void SessionReads::on_ordered_result(PendingRead& read, const WriteResult& result) {
     ReadResult answer;
     if (result.certainty != Certainty::done) {
         answer = failure(read);
@@ -262,7 +262,7 @@ void SessionReads::ordered_answer(PendingRead& read, const WriteResult& result) 
         }
         return finish(read, std::move(answer));
     }
-    take_answer(answer, read.query, {result.outcome.status, result.outcome.result});
+    decode_result(answer, read.query, {result.outcome.status, result.outcome.result});
     answer.path = ReadPath::ordered;
     answer.revision = result.outcome.revision;
     answer.executed = result.outcome.height;
@@ -281,17 +281,17 @@ bool SessionReads::order_pin(PendingRead& read) {
     read.stage = Stage::ordered;
     const kvstore::Range first{
         .begin = range->begin, .end = range->end, .limit = 1, .keys_only = true, .revision = range->revision};
-    writes_.write(first, read.patience, [this, id = read.id](const WriteResult& result) {
+    writes_.write(first, read.deadline, [this, id = read.id](const WriteResult& result) {
         if (PendingRead* pending = find(id)) {
-            pinned(*pending, result);
+            on_pin_result(*pending, result);
         }
     });
     return true;
 }
 
-void SessionReads::pinned(PendingRead& read, const WriteResult& result) {
+void SessionReads::on_pin_result(PendingRead& read, const WriteResult& result) {
     if (result.certainty != Certainty::done) {
-        return ordered_answer(read, result);
+        return on_ordered_result(read, result);
     }
     if (result.outcome.status != Status::ok) {
         return order(read);
@@ -380,7 +380,7 @@ void SessionReads::finish(PendingRead& read, ReadResult result) {
     if (has_exact_revision(result, read.exact_revision)) {
         result.rolled_back = cluster_.history.check(read.floor, result.revision);
     }
-    outbox_.answer(std::move(read.done), std::move(result));
+    outbox_.complete(std::move(read.done), std::move(result));
     const std::uint64_t id = read.id;
     reads_.erase(id);
 }
@@ -392,13 +392,13 @@ ReadResult SessionReads::failure(const PendingRead& read) const {
     result.integrity = read.disagreed;
     const std::string refusal = read.refusal.empty() ? "" : "; last rejection: " + read.refusal;
     if (result.integrity) {
-        result.why = "replicas responded, but no quorum of them agreed " + read.patience.within() +
+        result.why = "replicas responded, but no quorum of them agreed " + read.deadline.within() +
                      ", and the read could not go through consensus either";
     } else if (read.queued && read.stage != Stage::ordered) {
-        result.why = "the read did not get its turn " + read.patience.within() +
+        result.why = "the read did not get its turn " + read.deadline.within() +
                      ", because this client's earlier reads are still in flight (" + cluster_.connection_text() + ")";
     } else {
-        result.why = "no response from a quorum " + read.patience.within() + " (" + cluster_.connection_text() + ")";
+        result.why = "no response from a quorum " + read.deadline.within() + " (" + cluster_.connection_text() + ")";
     }
     result.why += refusal;
     return result;
@@ -420,7 +420,7 @@ void SessionReads::fail_all(const std::string& why, bool denied, const Predicate
     }
 }
 
-void SessionReads::fail_unheard(std::uint64_t submitted_by_ms, const std::string& why, bool denied) {
+void SessionReads::fail_unreachable(std::uint64_t submitted_by_ms, const std::string& why, bool denied) {
     fail_all(why, denied, [&](const PendingRead& read) {
         return read.requested_ms <= submitted_by_ms && (!read.stale_from || !cluster_.is_connected(*read.stale_from));
     });
@@ -496,7 +496,7 @@ std::uint64_t SessionReads::wait_ms(const PendingRead& read) const {
         delivery_ms = std::max(
             delivery_ms, least_ms + distances.transfer_ms(source->replica, read.bytes_ahead + read.share.allowance));
     }
-    return std::max(backoff_ms, std::min(delivery_ms, read.patience.timeout_ms / 2));
+    return std::max(backoff_ms, std::min(delivery_ms, read.deadline.timeout_ms / 2));
 }
 
 // Returns how long the quorum that is asked first may take before the remaining replicas are asked too.
@@ -584,11 +584,11 @@ void SessionReads::begin_round(PendingRead& read) {
     if (must_order()) {
         return order(read);
     }
-    const bool sparing = (read.stage == Stage::first || read.pin) && of_all_ == 0;
-    of_all_ -= read.stage == Stage::first && !sparing ? 1 : 0;
+    const bool quorum_only = (read.stage == Stage::first || read.pin) && reads_to_all_left_ == 0;
+    reads_to_all_left_ -= read.stage == Stage::first && !quorum_only ? 1 : 0;
     const bool is_costly = last_result_bytes_ > options_.read_small_bytes / spare_copy_parts;
-    round.spare_copies = sparing && is_costly ? 0 : cluster_.quorum.f;
-    while (!sparing || count_of(round.queried) < cluster_.quorum.q) {
+    round.spare_copies = quorum_only && is_costly ? 0 : cluster_.quorum.f;
+    while (!quorum_only || count_of(round.queried) < cluster_.quorum.q) {
         const auto next = sources_.choose(cluster_.connected() & ~round.queried, nonce, cluster_.quorum.n,
                                           cluster_.distances, cluster_.now_ms());
         if (!next) {
@@ -598,14 +598,14 @@ void SessionReads::begin_round(PendingRead& read) {
     }
     round.queried_first = round.queried;
     wait(read, wait_ms(read));
-    if (sparing) {
+    if (quorum_only) {
         round.rest_at_ms = cluster_.now_ms() + std::max<std::uint64_t>(rest_wait_ms(read), 1);
     }
 }
 
 // Asks the remaining replicas, because the first quorum is overdue. If some replicas are distant, the late ones may
 // also be avoided for a while: a replica could otherwise stay in the nearest quorum by responding only to probes.
-void SessionReads::rest_is_due(PendingRead& read) {
+void SessionReads::on_quorum_overdue(PendingRead& read) {
     const ReplicaSet missing = read.round.queried & ~read.round.finished;
     sources_.overdue(missing);
     if (cluster_.distances.has_distant_replica() && !read.large && count_of(missing) <= cluster_.quorum.f &&
@@ -626,7 +626,7 @@ bool SessionReads::query_rest(PendingRead& read) {
     if (read.share.lane != ReadLane::point) {
         cluster_.distances.refresh(cluster_.now_ms());  // Only the responses to single-key reads are measured.
     }
-    of_all_ = options_.reads_before_sparing;
+    reads_to_all_left_ = options_.reads_to_all;
     for (const ReplicaIndex replica : members_of(rest)) {
         send_request(read, replica);
     }
@@ -638,7 +638,7 @@ bool SessionReads::query_rest(PendingRead& read) {
 void SessionReads::connected(ReplicaIndex replica) {
     connections_changed_ms_ = cluster_.now_ms();
     unreached_ &= ~bit_of(replica);
-    sources_.heard_from(replica);
+    sources_.responded(replica);
     for (auto& [id, read] : reads_) {
         const bool wanted = !read.stale_from || *read.stale_from == replica;
         if (read.is_direct() && wanted && (read.round.queried & bit_of(replica)) == 0) {
@@ -661,7 +661,7 @@ void SessionReads::disconnected(ReplicaIndex replica) {
         }
         const bool was_awaited = (round.queried & ~round.voted & bit) != 0;
         if (was_awaited) {
-            rate_round(read);  // Disconnecting must not erase the delay.
+            record_delays(read);  // Disconnecting must not erase the delay.
             round.queried &= ~bit;
             round.queried_first &= ~bit;
             round.queried_in_full &= ~bit;
@@ -712,7 +712,7 @@ void SessionReads::note_source(PendingRead& read, ReplicaIndex from, const wire:
 // Every request of a read was sent after the read began, so the response to any of them is a valid vote (R4).
 void SessionReads::on_reply(ReplicaIndex from, const wire::ReadReply& reply) {
     window_.replied(reply.nonce, from);
-    sources_.heard_from(from);
+    sources_.responded(from);
     PendingRead* read = find(reply.nonce);
     if (read == nullptr || (read->pin && reply.nonce == read->id)) {
         return;
@@ -745,7 +745,7 @@ void SessionReads::on_reply(ReplicaIndex from, const wire::ReadReply& reply) {
 
 void SessionReads::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) {
     window_.replied(refusal.nonce, from);
-    sources_.heard_from(from);
+    sources_.responded(from);
     PendingRead* read = find(refusal.nonce);
     if (read == nullptr || !read->is_direct()) {
         return;
@@ -779,9 +779,9 @@ void SessionReads::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) {
 // Records how long each replica has delayed the round that has just ended. The delay runs from the (f+1)-th vote to the
 // replica's own vote, or to the end of the round. Byzantine replicas cannot make the (f+1)-th vote precede all correct
 // ones. The replica's usual response time, plus an eighth for jitter, does not count as delay.
-void SessionReads::rate_round(PendingRead& read) {
+void SessionReads::record_delays(PendingRead& read) {
     Round& round = read.round;
-    if (round.queried == 0 || read.stale_from || std::exchange(round.is_rated, true)) {
+    if (round.queried == 0 || read.stale_from || std::exchange(round.has_recorded_delays, true)) {
         return;
     }
     ReadDelays::PerReplica voted_ms{}, late_ms{};
@@ -822,12 +822,12 @@ void SessionReads::evaluate_replies(PendingRead& read) {
     read.disagreed = false;
     const auto bytes = read.replies.size_of(agreed->content);
     if (const auto& source = read.round.source; bytes || !source || source->state != SourceRequest::State::awaited) {
-        rate_round(read);
+        record_delays(read);
     }
     if (bytes) {
         accept(read, *agreed, *bytes);
     } else if (read.is_direct()) {
-        get_result(read, *agreed);
+        fetch_result(read, *agreed);
     }
 }
 
@@ -877,7 +877,7 @@ void SessionReads::limit_wait_after_disagreement(PendingRead& read) {
 }
 
 // The votes agree on a digest, but no replica has sent the result with that digest.
-void SessionReads::get_result(PendingRead& read, const Agreement& agreed) {
+void SessionReads::fetch_result(PendingRead& read, const Agreement& agreed) {
     Round& round = read.round;
     read.large = read.large || (round.withheld & agreed.replicas) != 0;
     const auto state = round.source ? round.source->state : SourceRequest::State::failed;
@@ -895,7 +895,7 @@ void SessionReads::get_result(PendingRead& read, const Agreement& agreed) {
             query_next_voter();
         } else if ((round.queried_in_full & ~round.finished) == 0 && round.spare_copies < cluster_.quorum.f) {
             // The voters have the result, whereas the remaining replicas may be down or distant.
-            of_all_ = options_.reads_before_sparing;
+            reads_to_all_left_ = options_.reads_to_all;
             next_round(read);
         } else if ((round.queried_in_full & ~round.finished) == 0 && !query_rest(read)) {
             next_round(read);  // The replicas that sent a full result had another state, or lied.
@@ -903,7 +903,7 @@ void SessionReads::get_result(PendingRead& read, const Agreement& agreed) {
         return;
     }
     if (state == SourceRequest::State::awaited) {
-        if (!std::exchange(round.awaits_source, true)) {
+        if (!std::exchange(round.lacks_only_result, true)) {
             round.rest_at_ms = 0;
             wait(read, std::max(wait_ms(read), cluster_.now_ms() - round.began_ms));
         }
@@ -938,7 +938,7 @@ bool SessionReads::replace_source(PendingRead& read, const Agreement& agreed) {
         return false;
     }
     request_from_source(read, *next, new_nonce(read));
-    read.round.awaits_source = true;
+    read.round.lacks_only_result = true;
     read.round.rest_at_ms = 0;
     wait(read, wait_ms(read));
     return true;
@@ -957,10 +957,10 @@ void SessionReads::check_size(PendingRead& read) {
     const std::size_t bytes = std::max(size_check_bytes_least, size_check_factor * source->check.bytes);
     // Each of the other results of unknown size may be ahead of this one, and just as large.
     const std::size_t results = window_.unknown_sizes() + (read.share.lane == ReadLane::large ? 1 : 0);
-    source->results_on_line = std::max(source->results_on_line, results);
-    const std::size_t on_line = read.bytes_ahead + bytes * source->results_on_line;
+    source->concurrent_results = std::max(source->concurrent_results, results);
+    const std::size_t bytes_in_transit = read.bytes_ahead + bytes * source->concurrent_results;
     const std::uint64_t due_ms =
-        source->requested_ms + first_wait_ms() + distances.transfer_ms(source->replica, on_line);
+        source->requested_ms + first_wait_ms() + distances.transfer_ms(source->replica, bytes_in_transit);
     if (cluster_.now_ms() < due_ms || bytes * cluster_.quorum.q > source->allowance) {
         return;
     }
@@ -980,7 +980,7 @@ void SessionReads::check_size(PendingRead& read) {
     }
 }
 
-void SessionReads::timed_out(PendingRead& read) {
+void SessionReads::on_timeout(PendingRead& read) {
     if (is_overdue(read)) {
         return order(read);
     }
@@ -1055,8 +1055,8 @@ ReplicaSet SessionReads::serving(const PendingRead& read) const {
 // wait, because ordering it would add to the load that delayed it.
 void SessionReads::limit_wait_for_votes(PendingRead& read) {
     const std::uint64_t now_ms = cluster_.now_ms();
-    const std::uint64_t left_ms = std::max(read.patience.deadline_ms, now_ms) - now_ms;
-    const std::uint64_t least_ms = std::min(first_wait_ms(), read.patience.timeout_ms / 2);
+    const std::uint64_t left_ms = std::max(read.deadline.at_ms, now_ms) - now_ms;
+    const std::uint64_t least_ms = std::min(first_wait_ms(), read.deadline.timeout_ms / 2);
     read.order_at_ms = now_ms + std::max(left_ms / 2, least_ms);
 }
 
@@ -1069,7 +1069,7 @@ bool SessionReads::is_overdue(const PendingRead& read) const {
 
 // Retries once with a minimum height or at a fixed revision, and then sends the read through consensus (R4).
 void SessionReads::next_round(PendingRead& read) {
-    rate_round(read);
+    record_delays(read);
     if (read.stage != Stage::first) {
         return order(read);
     }

@@ -52,7 +52,7 @@ class SessionReads {
     void tick();
     // Fails pending reads because too few replicas are reachable. Reads submitted after the time `submitted_by_ms` are
     // not affected, nor are stale reads addressed to a connected replica.
-    void fail_unheard(std::uint64_t submitted_by_ms, const std::string& why, bool denied);
+    void fail_unreachable(std::uint64_t submitted_by_ms, const std::string& why, bool denied);
     // Records a failed attempt to connect to this replica, and fails the stale reads that are addressed to it.
     void not_reached(consensus::ReplicaIndex replica, const std::string& why, bool denied);
     void close(const std::string& why);
@@ -82,8 +82,8 @@ class SessionReads {
         std::size_t allowance = 0;
         enum class State : std::uint8_t { awaited, delivered, withheld, failed };
         State state = State::awaited;
-        SizeCheck check = {};             // The latest one.
-        std::size_t results_on_line = 0;  // The most results of unknown size that were in flight together with it.
+        SizeCheck check = {};                // The latest one.
+        std::size_t concurrent_results = 0;  // The most results of unknown size that were in flight together with it.
     };
     // A large result that a source sent. Its duration counts only if that result is accepted.
     struct Delivery {
@@ -103,8 +103,8 @@ class SessionReads {
         // A read may at first go to only a quorum of replicas. This is the time at which it is also sent to the rest.
         std::uint64_t rest_at_ms = 0;
         std::optional<std::uint64_t> rest_queried_ms;
-        bool is_rated = false;         // True once the delays of the replicas have been recorded.
-        std::size_t spare_copies = 0;  // How many replicas besides the first are asked for a small result.
+        bool has_recorded_delays = false;  // True once the delays of the replicas have been recorded.
+        std::size_t spare_copies = 0;      // How many replicas besides the first are asked for a small result.
         ReplicaSet queried = 0;
         ReplicaSet queried_first = 0;  // The replicas that were asked when the round began.
         ReplicaSet queried_in_full = 0;
@@ -119,7 +119,7 @@ class SessionReads {
         ReplicaSet sources = 0;               // The replicas that have been the source in this round.
         std::uint64_t first_source_ms = 0;
         std::vector<Delivery> deliveries;  // At most one per replica.
-        bool awaits_source = false;        // True once the votes agree, and only the source's bytes are missing.
+        bool lacks_only_result = false;    // True once the votes agree, and only the source's bytes are missing.
     };
     // The point in the history that consensus chose for a large read (R4).
     struct Pin {
@@ -131,7 +131,7 @@ class SessionReads {
         std::uint64_t id = 0;  // Also the nonce of round 1.
         kvstore::Query query;
         std::uint64_t requested_ms = 0;
-        Patience patience;
+        Deadline deadline;
         bool exact_revision = false;
         RollbackDetector::Floor floor;
         OnRead done;
@@ -173,9 +173,9 @@ class SessionReads {
                                     const wire::ReadReply& reply) const;
     void accept(PendingRead& read, const Agreement& agreed, std::size_t bytes);
     void order(PendingRead& read);
-    void ordered_answer(PendingRead& read, const WriteResult& result);
+    void on_ordered_result(PendingRead& read, const WriteResult& result);
     [[nodiscard]] bool order_pin(PendingRead& read);
-    void pinned(PendingRead& read, const WriteResult& result);
+    void on_pin_result(PendingRead& read, const WriteResult& result);
     void finish(PendingRead& read, ReadResult result);
     template <class Predicate>
     void fail_all(const std::string& why, bool denied, const Predicate& concerned);
@@ -185,7 +185,7 @@ class SessionReads {
     [[nodiscard]] std::uint64_t first_wait_ms() const;
     [[nodiscard]] std::uint64_t rest_wait_ms(const PendingRead& read) const;
     [[nodiscard]] std::uint64_t short_wait_ms() const;
-    void rest_is_due(PendingRead& read);
+    void on_quorum_overdue(PendingRead& read);
     [[nodiscard]] std::uint64_t wait_ms(const PendingRead& read) const;
     void wait(PendingRead& read, std::uint64_t ms);
     [[nodiscard]] wire::Read request_of(const PendingRead& read) const;
@@ -194,14 +194,14 @@ class SessionReads {
     [[nodiscard]] bool query_rest(PendingRead& read);
     void begin_round(PendingRead& read);
     void note_source(PendingRead& read, consensus::ReplicaIndex from, const wire::ReadReply& reply, bool is_valid);
-    void rate_round(PendingRead& read);
+    void record_delays(PendingRead& read);
     void limit_wait_after_disagreement(PendingRead& read);
     void evaluate_replies(PendingRead& read);
     void seek_agreement(PendingRead& read);
-    void get_result(PendingRead& read, const Agreement& agreed);
+    void fetch_result(PendingRead& read, const Agreement& agreed);
     [[nodiscard]] bool replace_source(PendingRead& read, const Agreement& agreed);
     void check_size(PendingRead& read);
-    void timed_out(PendingRead& read);
+    void on_timeout(PendingRead& read);
     [[nodiscard]] bool needs_consensus(const PendingRead& read) const;
     [[nodiscard]] ReplicaSet serving(const PendingRead& read) const;
     void limit_wait_for_votes(PendingRead& read);
@@ -222,7 +222,7 @@ class SessionReads {
     ReadSources sources_;
     // Countdown of reads that must still be sent to all replicas. Once it reaches 0, the client saves work by sending
     // each read to only a quorum.
-    std::uint64_t of_all_;
+    std::uint64_t reads_to_all_left_;
     std::uint64_t next_nonce_ = 1;
     std::uint64_t rounds_begun_ = 0;
     std::uint64_t large_results_ = 0;

@@ -28,7 +28,7 @@ std::shared_ptr<PendingWrite> SessionWrites::offer_resume(const SentEnvelope& en
     if (!is_resumable(envelope, operation)) {
         return nullptr;
     }
-    std::shared_ptr<PendingWrite> pending = operation.asked.pending.lock();
+    std::shared_ptr<PendingWrite> pending = operation.submitted.pending.lock();
     if (!pending) {
         pending = std::make_shared<PendingWrite>(PendingWrite{options_.session});
     }
@@ -48,10 +48,10 @@ bool SessionWrites::awaits_resume() {
     return false;
 }
 
-void SessionWrites::set_settled_aside(Stream& stream) {
+void SessionWrites::set_completed_aside(Stream& stream) {
     const auto is_unwanted = [](const SentEnvelope& envelope) {
         return envelope.open == 0 && std::ranges::all_of(envelope.operations, [](const SentOperation& operation) {
-                   return operation.asked.pending.expired();
+                   return operation.submitted.pending.expired();
                });
     };
     stream.sent.remove_if(is_unwanted);
@@ -73,13 +73,13 @@ std::list<SentEnvelope>::iterator SessionWrites::find_abandoned(consensus::Sessi
     });
 }
 
-// A stream that was stuck has been removed with its last envelope, and comes back without taking new operations.
-void SessionWrites::take_back(std::list<SentEnvelope>::iterator envelope) {
+// A stream that was retired has been removed with its last envelope, and comes back without taking new operations.
+void SessionWrites::reactivate(std::list<SentEnvelope>::iterator envelope) {
     auto stream = std::ranges::find(streams_, envelope->session, &Stream::id);
     if (stream == streams_.end()) {
         stream = streams_.emplace(streams_.end());
         stream->id = envelope->session;
-        stream->stuck = true;
+        stream->retired = true;
     }
     stream->next = std::max(stream->next, envelope->seq0.plus(envelope->count()));
     stream->signed_ack_low = std::max(stream->signed_ack_low, envelope->newest.ack_low);
@@ -88,37 +88,37 @@ void SessionWrites::take_back(std::list<SentEnvelope>::iterator envelope) {
                         envelope);
 }
 
-void SessionWrites::resume(PendingWrite& pending, Patience patience, OnWrite done) {
+void SessionWrites::resume(PendingWrite& pending, Deadline deadline, OnWrite done) {
     pending.resume_by_ms = 0;
     if (const auto abandoned = find_abandoned(pending.session, pending.seq); abandoned != abandoned_.end()) {
-        take_back(abandoned);
+        reactivate(abandoned);
     }
     Stream* stream = nullptr;
     SentEnvelope* envelope = find(pending.session, pending.seq, &stream);
     if (envelope == nullptr) {
-        return outbox_.answer(std::move(done), result_is_unknown("it is too late to learn its result"));
+        return outbox_.complete(std::move(done), result_is_unknown("it is too late to learn its result"));
     }
     const std::uint64_t left_ms = resumable_ms - std::min(age_ms(envelope->first_signed), resumable_ms);
-    patience.timeout_ms = std::min(patience.timeout_ms, left_ms);
+    deadline.timeout_ms = std::min(deadline.timeout_ms, left_ms);
     if (pending.seq < stream->signed_ack_low) {
         // The replicas may have discarded the outcome already, and would then never respond.
-        patience.timeout_ms = std::min(patience.timeout_ms, options_.timeout_ms);
+        deadline.timeout_ms = std::min(deadline.timeout_ms, options_.timeout_ms);
     }
-    patience.deadline_ms = cluster_.now_ms() + patience.timeout_ms;
+    deadline.at_ms = cluster_.now_ms() + deadline.timeout_ms;
     SentOperation& operation = envelope->operations[pending.seq.value - envelope->seq0.value];
-    operation.asked.patience = std::move(patience);
-    operation.asked.asked_ms = cluster_.now_ms();
-    operation.asked.done = std::move(done);
+    operation.submitted.deadline = std::move(deadline);
+    operation.submitted.submitted_ms = cluster_.now_ms();
+    operation.submitted.done = std::move(done);
     operation.open = true;
     ++envelope->open;
     envelope->disturbed = true;
-    if (const auto agreed = operation.ballot.agreed(cluster_.quorum.w)) {
+    if (const auto agreed = operation.votes.agreed(cluster_.quorum.w)) {
         on_agreed(*stream, *envelope, operation, *agreed);
     }
     if (operation.open && !is_resumable(*envelope, operation)) {
-        settle(*envelope, operation, result_is_unknown("it is too late to learn its result"));
+        complete(*envelope, operation, result_is_unknown("it is too late to learn its result"));
     }
-    forget_settled();
+    remove_completed();
 }
 
 }  // namespace loyal::client

@@ -31,7 +31,7 @@ struct SessionOptions {
     std::size_t envelope_bytes_target = 256U << 10U;
     // A new client sends this many reads to all replicas, and then saves work by sending each read to only a quorum.
     // Whenever the responses of a quorum are not enough, it again sends this many reads to all (protocol rule R1).
-    std::uint64_t reads_before_sparing = 64;
+    std::uint64_t reads_to_all = 64;
     // A read result of up to this size is small, and f+1 replicas send it. Only one replica sends a larger result, and
     // the large results in flight stay within `read_bytes_max` (protocol rule R5).
     std::uint32_t read_small_bytes = 32U << 10U;
@@ -55,19 +55,19 @@ struct SessionOptions {
 };
 
 // The deadline and cancellation token of one call, which decide when to stop waiting for its result.
-struct Patience {
-    Patience() = default;
-    Patience(std::uint64_t now_ms, const SessionOptions& session, const CallOptions& call = {})
+struct Deadline {
+    Deadline() = default;
+    Deadline(std::uint64_t now_ms, const SessionOptions& session, const CallOptions& call = {})
         : timeout_ms(std::min(call.timeout_ms.or_else(session.timeout_ms), UINT64_MAX / 2)),
-          deadline_ms(now_ms + timeout_ms),
+          at_ms(now_ms + timeout_ms),
           stop(call.stop) {}
-    [[nodiscard]] bool is_over(std::uint64_t now_ms) const { return deadline_ms <= now_ms || stop.stop_requested(); }
+    [[nodiscard]] bool is_over(std::uint64_t now_ms) const { return at_ms <= now_ms || stop.stop_requested(); }
     [[nodiscard]] std::string within() const {
         return stop.stop_requested() ? "before it was cancelled" : "within " + std::to_string(timeout_ms) + " ms";
     }
 
     std::uint64_t timeout_ms = 0;
-    std::uint64_t deadline_ms = 0;
+    std::uint64_t at_ms = 0;
     std::stop_token stop;
 };
 

@@ -14,7 +14,7 @@ SessionWatches::SessionWatches(const SessionOptions& options, ClusterView& clust
       cluster_(cluster),
       writes_(writes),
       reads_(reads),
-      book_(cluster.quorum, {limits::watch_ahead_bytes_max, options_.retry_ms, options_.has_rule("R7")}) {}
+      table_(cluster.quorum, {limits::watch_ahead_bytes_max, options_.retry_ms, options_.has_rule("R7")}) {}
 
 void SessionWatches::watch(WatchId id, WatchOptions watched, OnWatch on_watch) {
     std::string wrong;
@@ -25,19 +25,19 @@ void SessionWatches::watch(WatchId id, WatchOptions watched, OnWatch on_watch) {
         wrong = "the key is empty";
     } else if (watched.from && watched.from->value == 0) {
         wrong = "the start revision is 0; it must be at least 1";
-    } else if (book_.size() >= limits::watches_per_link_max) {
-        book_.add(id, std::move(watched), std::move(on_watch), cluster_.now_ms());
-        book_.end(id, WatchNews::Ending::too_many, {},
-                  "too many watches: a client may have at most " + std::to_string(limits::watches_per_link_max) +
-                      " watches; cancel some first");
+    } else if (table_.size() >= limits::watches_per_link_max) {
+        table_.add(id, std::move(watched), std::move(on_watch), cluster_.now_ms());
+        table_.end(id, WatchNews::Ending::too_many, {},
+                   "too many watches: a client may have at most " + std::to_string(limits::watches_per_link_max) +
+                       " watches; cancel some first");
         return;
     }
     const bool from_now = !watched.from;
     if (!wrong.empty() || closed_) {
         watched.from.reset();
-        book_.add(id, std::move(watched), std::move(on_watch), cluster_.now_ms());
-        book_.end(id, closed_ ? WatchNews::Ending::closed : WatchNews::Ending::invalid, {},
-                  closed_ ? "the session is closed" : wrong);
+        table_.add(id, std::move(watched), std::move(on_watch), cluster_.now_ms());
+        table_.end(id, closed_ ? WatchNews::Ending::closed : WatchNews::Ending::invalid, {},
+                   closed_ ? "the session is closed" : wrong);
         return;
     }
     if (!watched.end && longest > limits::key_bytes_max && !takes_long_keys(cluster_.membership)) {
@@ -45,20 +45,20 @@ void SessionWatches::watch(WatchId id, WatchOptions watched, OnWatch on_watch) {
         // converted to a format that accepts long keys (client/long_keys.h).
         auto done = [this, id, longest, from = std::exchange(watched.from, {})](const WriteResult& result) {
             if (is_long_key_rejected(result)) {
-                book_.end(id, WatchNews::Ending::invalid, {}, kvstore::explain_long_key(longest));
+                table_.end(id, WatchNews::Ending::invalid, {}, kvstore::explain_long_key(longest));
             } else if (result.certainty == Certainty::done) {
-                book_.begin(id, wire::end_of(from ? from->minus(1) : result.outcome.revision));
+                table_.begin(id, wire::end_of(from ? from->minus(1) : result.outcome.revision));
             } else if (result.denied && result.certainty != Certainty::maybe_applied) {
                 deny(id);
             } else {
-                book_.end(id, WatchNews::Ending::unavailable, {}, "cannot start the watch: " + result.why);
+                table_.end(id, WatchNews::Ending::unavailable, {}, "cannot start the watch: " + result.why);
             }
         };
         kvstore::Range key{.begin = watched.begin, .keys_only = true};
-        book_.add(id, std::move(watched), std::move(on_watch), cluster_.now_ms());
-        return writes_.write(std::move(key), Patience(cluster_.now_ms(), options_), std::move(done));
+        table_.add(id, std::move(watched), std::move(on_watch), cluster_.now_ms());
+        return writes_.write(std::move(key), Deadline(cluster_.now_ms(), options_), std::move(done));
     }
-    book_.add(id, std::move(watched), std::move(on_watch), cluster_.now_ms());
+    table_.add(id, std::move(watched), std::move(on_watch), cluster_.now_ms());
     if (from_now) {
         to_start_.push_back(id);
     }
@@ -66,24 +66,24 @@ void SessionWatches::watch(WatchId id, WatchOptions watched, OnWatch on_watch) {
 
 void SessionWatches::disconnected(consensus::ReplicaIndex replica) {
     lost_ |= options_.reads_after_reconnecting ? bit_of(replica) : 0;
-    book_.disconnected(replica);
+    table_.disconnected(replica);
 }
 
 void SessionWatches::follow_history() {
-    const kvstore::Revision confirmed = book_.take_confirmed();
+    const kvstore::Revision confirmed = table_.take_confirmed();
     const Rollbacks& rollbacks = cluster_.history.rollbacks();
     if (std::exchange(rollbacks_, rollbacks.count) == rollbacks.count) {
         return cluster_.history.confirm(confirmed);
     }
-    for (const WatchId id : book_.all()) {
-        book_.end(id, WatchNews::Ending::compacted, rollbacks.to.next(), rollbacks.text(), true);
+    for (const WatchId id : table_.all()) {
+        table_.end(id, WatchNews::Ending::compacted, rollbacks.to.next(), rollbacks.text(), true);
     }
 }
 
 // A client that only watches would never read, and its watches would silently skip the revisions that are used again.
 // A rollback breaks the connections, so one read follows whenever f+1 replicas have reconnected.
 void SessionWatches::look_for_rollback() {
-    if (looks_for_rollback_ || book_.size() == 0 || count_of(lost_ & cluster_.connected()) < cluster_.quorum.w) {
+    if (looks_for_rollback_ || table_.size() == 0 || count_of(lost_ & cluster_.connected()) < cluster_.quorum.w) {
         return;
     }
     follow_history();
@@ -104,7 +104,7 @@ void SessionWatches::look_for_rollback() {
 
 void SessionWatches::start() {
     look_for_rollback();
-    for (const WatchId id : book_.take_denied()) {
+    for (const WatchId id : table_.take_denied()) {
         find_out_if_denied(id);
     }
     if (starting_ || to_start_.empty()) {
@@ -112,7 +112,7 @@ void SessionWatches::start() {
     }
     std::vector<WatchId> ids;
     for (const WatchId id : std::exchange(to_start_, {})) {
-        if (book_.find(id) != nullptr) {
+        if (table_.find(id) != nullptr) {
             ids.push_back(id);
         }
     }
@@ -121,7 +121,7 @@ void SessionWatches::start() {
     }
     // The read uses the first watch's key. If it is denied, only that watch fails, and the others try again.
     kvstore::Range range;
-    range.begin = book_.find(ids.front())->begin;
+    range.begin = table_.find(ids.front())->begin;
     if (range.begin.empty()) {
         range.begin.push_back(0);
     } else if (range.begin.size() > limits::key_bytes_max && !takes_long_keys(cluster_.membership)) {
@@ -129,17 +129,17 @@ void SessionWatches::start() {
     }
     range.keys_only = true;
     starting_ = true;
-    writes_.write(kvstore::Operation(std::move(range)), Patience(cluster_.now_ms(), options_),
+    writes_.write(kvstore::Operation(std::move(range)), Deadline(cluster_.now_ms(), options_),
                   [this, ids](const WriteResult& result) { begin(ids, result); });
 }
 
 void SessionWatches::deny(WatchId id) {
-    book_.end(id, WatchNews::Ending::denied, {}, "this client does not have permission to read the watched keys");
+    table_.end(id, WatchNews::Ending::denied, {}, "this client does not have permission to read the watched keys");
 }
 
 // Confirms a denial by reading the same keys, because read responses carry heights and can be verified (C6).
 void SessionWatches::find_out_if_denied(WatchId id) {
-    const WatchOptions* watched = book_.find(id);
+    const WatchOptions* watched = table_.find(id);
     if (watched == nullptr) {
         return;
     }
@@ -156,7 +156,7 @@ void SessionWatches::find_out_if_denied(WatchId id) {
                     if (result.denied) {
                         deny(id);
                     } else {
-                        book_.allowed(id);
+                        table_.allowed(id);
                     }
                 },
                 {}, {});
@@ -174,20 +174,20 @@ void SessionWatches::begin(const std::vector<WatchId>& ids, const WriteResult& r
     }
     for (const WatchId id : ids) {
         if (result.certainty == Certainty::done) {
-            book_.begin(id, wire::end_of(result.outcome.revision));
+            table_.begin(id, wire::end_of(result.outcome.revision));
         } else {
-            book_.end(id, closed_ ? WatchNews::Ending::closed : WatchNews::Ending::unavailable, {},
-                      "cannot determine the watch's start revision: " + result.why);
+            table_.end(id, closed_ ? WatchNews::Ending::closed : WatchNews::Ending::unavailable, {},
+                       "cannot determine the watch's start revision: " + result.why);
         }
     }
 }
 
 void SessionWatches::close(const std::string& why) {
     closed_ = true;
-    for (const WatchId id : book_.all()) {
-        book_.end(id, WatchNews::Ending::closed, {}, why);
+    for (const WatchId id : table_.all()) {
+        table_.end(id, WatchNews::Ending::closed, {}, why);
     }
-    (void)book_.take_outgoing();
+    (void)table_.take_outgoing();
 }
 
 }  // namespace loyal::client

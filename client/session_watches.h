@@ -30,8 +30,8 @@ class SessionWatches {
     void follow_history();
     void close(const std::string& why);
     // Returns the table that holds all of the session's watches.
-    [[nodiscard]] WatchTable& book() { return book_; }
-    [[nodiscard]] const WatchTable& book() const { return book_; }
+    [[nodiscard]] WatchTable& table() { return table_; }
+    [[nodiscard]] const WatchTable& table() const { return table_; }
 
  private:
     void begin(const std::vector<WatchId>& ids, const WriteResult& result);
@@ -44,7 +44,7 @@ class SessionWatches {
     SessionWrites& writes_;
     SessionReads& reads_;
     bool closed_ = false;
-    WatchTable book_;
+    WatchTable table_;
     std::vector<WatchId> to_start_;
     bool starting_ = false;
     ReplicaSet lost_ = 0;  // The replicas whose connection was lost since the last read that looked for a rollback.

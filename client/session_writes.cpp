@@ -50,12 +50,12 @@ WriteResult refused_as_plaintext(const Bytes& prefix) {
 }
 
 // Returns the result of an operation that has run out of time, but whose envelope is resent for another operation.
-WriteResult still_being_sent(const Patience& patience) {
+WriteResult still_being_sent(const Deadline& deadline) {
     WriteResult result;
     result.certainty = Certainty::maybe_applied;
     result.timed_out = true;
     result.why =
-        "the operation got no result " + patience.within() + ", and is still being sent together with another one";
+        "the operation got no result " + deadline.within() + ", and is still being sent together with another one";
     return result;
 }
 
@@ -63,7 +63,7 @@ WriteResult still_being_sent(const Patience& patience) {
 bool may_delete_keys(const SubmittedOperation& submitted) {
     using Kind = kvstore::OperationKind;
     const auto kind = static_cast<Kind>(submitted.encoded.front());
-    return submitted.takes_no_room && (kind == Kind::erase || kind == Kind::compare_and_set || kind == Kind::txn);
+    return submitted.needs_no_space && (kind == Kind::erase || kind == Kind::compare_and_set || kind == Kind::txn);
 }
 
 // Returns true if the writes would make a large envelope (SentEnvelope::is_large).
@@ -90,14 +90,15 @@ SessionWrites::SessionWrites(const SessionOptions& options, const crypto::Signer
     streams_.emplace_back().id = options.session;
 }
 
-void SessionWrites::write(kvstore::Operation operation, Patience patience, OnWrite done, Order order) {
-    if (closed_ || patience.stop.stop_requested()) {
-        outbox_.answer(std::move(done), not_applied(closed_ ? "the session is closed" : "the operation was cancelled"));
+void SessionWrites::write(kvstore::Operation operation, Deadline deadline, OnWrite done, Order order) {
+    if (closed_ || deadline.stop.stop_requested()) {
+        outbox_.complete(std::move(done),
+                         not_applied(closed_ ? "the session is closed" : "the operation was cancelled"));
         return;
     }
     // Check the limits that every replica enforces. An operation rejected here is definitely not applied.
     if (const auto checked = kvstore::check_operation(operation); !checked) {
-        outbox_.answer(std::move(done), refused_as_invalid(checked.error().message));
+        outbox_.complete(std::move(done), refused_as_invalid(checked.error().message));
         return;
     }
     const bool is_query = kvstore::is_query(operation);
@@ -111,20 +112,20 @@ void SessionWrites::write(kvstore::Operation operation, Patience patience, OnWri
     one.push_back(std::move(operation));
     Bytes encoded = kvstore::encode_operations(one);
     if (encoded.size() > operations_bytes_max) {
-        outbox_.answer(std::move(done), refused_as_invalid("the operation has " + std::to_string(encoded.size()) +
-                                                           " bytes in total; at most " +
-                                                           std::to_string(operations_bytes_max) + " are allowed"));
+        outbox_.complete(std::move(done), refused_as_invalid("the operation has " + std::to_string(encoded.size()) +
+                                                             " bytes in total; at most " +
+                                                             std::to_string(operations_bytes_max) + " are allowed"));
         return;
     }
-    const bool takes_no_room = may_need_no_space && encoded.size() <= limits::roomless_bytes_max;
-    waiting_.push_back(SubmittedOperation{std::move(encoded), is_query, may_be_too_large, takes_no_room, alone,
-                                          cluster_.now_ms(), std::move(patience), std::move(done), order,
+    const bool needs_no_space = may_need_no_space && encoded.size() <= limits::roomless_bytes_max;
+    waiting_.push_back(SubmittedOperation{std::move(encoded), is_query, may_be_too_large, needs_no_space, alone,
+                                          cluster_.now_ms(), std::move(deadline), std::move(done), order,
                                           feature_version});
 }
 
 // ---- Launching
 
-bool SessionWrites::could_pass_earlier(const SubmittedOperation& submitted) const {
+bool SessionWrites::waits_for_earlier(const SubmittedOperation& submitted) const {
     return submitted.order == Order::after_earlier_puts && in_flight() > 0;
 }
 
@@ -151,17 +152,17 @@ bool SessionWrites::request_current_reports() {
         }
     };
     const std::size_t others = waiting_.size();
-    write(kvstore::UsageQuery{}, waiting_.front().patience, done);  // Every client may make this query.
+    write(kvstore::UsageQuery{}, waiting_.front().deadline, done);  // Every client may make this query.
     std::rotate(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(others), waiting_.end());
     return true;
 }
 
-bool SessionWrites::let_another_pass() {
-    if (cluster_.now_ms() < waiting_.front().asked_ms + options_.retry_ms) {
+bool SessionWrites::promote_non_storing() {
+    if (cluster_.now_ms() < waiting_.front().submitted_ms + options_.retry_ms) {
         return false;
     }
     const auto other = std::ranges::find_if(waiting_, [this](const SubmittedOperation& submitted) {
-        return submitted.takes_no_room && submitted.order == Order::any && screen(submitted).may_send;
+        return submitted.needs_no_space && submitted.order == Order::any && screen(submitted).may_send;
     });
     if (other == waiting_.end()) {
         return false;
@@ -181,13 +182,13 @@ consensus::Seq SessionWrites::Stream::ack_low() const {
     return next;
 }
 
-// The envelopes of a stuck stream may wait until they time out, so they must not hold back new ones.
-WriteTiming::InFlight SessionWrites::flying() const {
+// The envelopes of a retired stream may wait until they time out, so they must not hold back new ones.
+WriteTiming::InFlight SessionWrites::load() const {
     WriteTiming::InFlight in_flight;
     for (const Stream& stream : streams_) {
         for (const SentEnvelope& envelope : stream.sent) {
-            in_flight.envelopes += stream.stuck ? 0 : 1;
-            in_flight.bytes += stream.stuck ? 0 : envelope.encoded.size();
+            in_flight.envelopes += stream.retired ? 0 : 1;
+            in_flight.bytes += stream.retired ? 0 : envelope.encoded.size();
         }
     }
     return in_flight;
@@ -217,11 +218,11 @@ bool SessionWrites::fills_envelope() const {
 // the reports from earlier connections are too low after a pause.
 bool SessionWrites::may_launch() const {
     if (count_of(cluster_.connected()) < cluster_.quorum.w || !cluster_.is_view_confirmed() ||
-        !cluster_.clock.believed_ms(cluster_.now_ms())) {
+        !cluster_.clock.estimate_ms(cluster_.now_ms())) {
         return false;
     }
     // An envelope signed with a Byzantine replica's low time would soon appear too old to be signed again.
-    if (cluster_.now_ms() < waiting_.front().asked_ms + disputed_clock_wait_ms &&
+    if (cluster_.now_ms() < waiting_.front().submitted_ms + disputed_clock_wait_ms &&
         cluster_.clock.is_disputed(cluster_.now_ms())) {
         return false;
     }
@@ -236,7 +237,7 @@ bool SessionWrites::may_launch() const {
         is_worth_holding(waiting_)) {
         return false;
     }
-    return timing_.has_room(flying(), cluster_.now_ms() - launched_ms_,
+    return timing_.has_room(load(), cluster_.now_ms() - launched_ms_,
                             cluster_.distances.is_wide_area() && fills_envelope());
 }
 
@@ -244,7 +245,7 @@ bool SessionWrites::may_launch() const {
 // executing later, so it could overtake the others.
 bool SessionWrites::may_overtake_abandoned() const {
     return std::count_if(streams_.begin(), streams_.end(),
-                         [](const Stream& stream) { return !stream.stuck && stream.abandoned; }) > 1;
+                         [](const Stream& stream) { return !stream.retired && stream.abandoned; }) > 1;
 }
 
 // Returns a stream whose window has room for the next envelope, or null. Streams are reused, because the replicas
@@ -254,17 +255,17 @@ SessionWrites::Stream* SessionWrites::choose_stream() {
     Stream* chosen = nullptr;
     for (Stream& stream : streams_) {
         if (stream.sent.empty() && stream.next.value > 1 && age_ms(stream.last_used) > idle_stream_max_ms) {
-            stream.stuck = true;  // The replicas may be about to evict this idle session.
+            stream.retired = true;  // The replicas may be about to evict this idle session.
         }
         const bool fits_window = stream.next.value - stream.ack_low().value + count <= limits::session_window;
-        if (!stream.stuck && fits_window && (chosen == nullptr || (stream.abandoned && !chosen->abandoned))) {
+        if (!stream.retired && fits_window && (chosen == nullptr || (stream.abandoned && !chosen->abandoned))) {
             chosen = &stream;
         }
     }
     if (chosen != nullptr) {
         return chosen;
     }
-    forget_settled();
+    remove_completed();
     return streams_.size() < streams_max ? &add_stream() : nullptr;
 }
 
@@ -288,21 +289,21 @@ void SessionWrites::launch() {
                 (deletes_too ? "" : "; delete keys outside journals or compact the history, which is still allowed"),
             deletes_too);
     }
-    while (!awaits_resume() && !waiting_.empty() && !could_pass_earlier(waiting_.front()) && may_launch()) {
+    while (!awaits_resume() && !waiting_.empty() && !waits_for_earlier(waiting_.front()) && may_launch()) {
         Stream* stream = choose_stream();
         if (stream == nullptr) {
             return;
         }
         if (waiting_.front().order == Order::after_earlier_puts && may_overtake_abandoned()) {
-            outbox_.answer(std::move(waiting_.front().done),
-                           not_applied("earlier writes timed out and may still be applied after this one"));
+            outbox_.complete(std::move(waiting_.front().done),
+                             not_applied("earlier writes timed out and may still be applied after this one"));
             waiting_.pop_front();
         } else if (const auto screening = screen(waiting_.front()); screening.may_send) {
             launch(*stream, next_batch());
         } else if (screening.refused_for) {
-            outbox_.answer(std::move(waiting_.front().done), refused_as_plaintext(*screening.refused_for));
+            outbox_.complete(std::move(waiting_.front().done), refused_as_plaintext(*screening.refused_for));
             waiting_.pop_front();
-        } else if (!request_current_reports() && !let_another_pass()) {
+        } else if (!request_current_reports() && !promote_non_storing()) {
             return;
         }
     }
@@ -316,23 +317,23 @@ std::vector<SubmittedOperation> SessionWrites::next_batch() {
     std::vector<SubmittedOperation> batch;
     std::size_t bytes = 0;
     const bool queries = waiting_.front().is_query;
-    const bool takes_no_room = waiting_.front().takes_no_room, deletes = may_delete_keys(waiting_.front());
+    const bool needs_no_space = waiting_.front().needs_no_space, deletes = may_delete_keys(waiting_.front());
     const auto primary = cluster_.primary();
     const bool lacks_space = cluster_.refuses_writes() || (primary && (cluster_.full() & bit_of(*primary)) != 0);
     const std::size_t count_max = queries ? queries_per_envelope_max : operations_max();
     batch.reserve(std::min(count_max, waiting_.size()));
-    const std::size_t bytes_target =
-        std::min(timing_.envelope_bytes_target(), lacks_space && takes_no_room ? limits::roomless_bytes_max : SIZE_MAX);
+    const std::size_t bytes_target = std::min(timing_.envelope_bytes_target(),
+                                              lacks_space && needs_no_space ? limits::roomless_bytes_max : SIZE_MAX);
     while (!waiting_.empty() && batch.size() < count_max) {
         SubmittedOperation& next = waiting_.front();
         const bool fits = batch.empty() || bytes + next.encoded.size() <= bytes_target;
         const bool same_kind =
             next.is_query == queries &&
-            (!lacks_space || (next.takes_no_room == takes_no_room && may_delete_keys(next) == deletes));
+            (!lacks_space || (next.needs_no_space == needs_no_space && may_delete_keys(next) == deletes));
         // An operation that the cluster does not support yet would invalidate its whole envelope.
         const bool alone = next.alone || next.feature_version > feature_version_;
         const bool is_held =
-            could_pass_earlier(next) || (next.order == Order::after_earlier_puts && may_overtake_abandoned());
+            waits_for_earlier(next) || (next.order == Order::after_earlier_puts && may_overtake_abandoned());
         if (!same_kind || !fits || (!batch.empty() && (alone || !screen(next).may_send)) || is_held) {
             break;
         }
@@ -350,14 +351,14 @@ void SessionWrites::launch(Stream& stream, std::vector<SubmittedOperation> batch
     SentEnvelope envelope;
     envelope.session = stream.id;
     envelope.seq0 = stream.next;
-    envelope.unanswered.assign(cluster_.quorum.n, 0);
+    envelope.unrejected.assign(cluster_.quorum.n, 0);
     std::size_t bytes = 0;
     envelope.timeout_ms = UINT64_MAX;
     for (const SubmittedOperation& submitted : batch) {
         bytes += submitted.encoded.size();
-        envelope.timeout_ms = std::min(envelope.timeout_ms, submitted.patience.timeout_ms);
+        envelope.timeout_ms = std::min(envelope.timeout_ms, submitted.deadline.timeout_ms);
     }
-    envelope.bytes_ahead = flying().bytes + bytes;
+    envelope.bytes_ahead = load().bytes + bytes;
     envelope.encoded.reserve(bytes);
     envelope.operations.reserve(batch.size());
     for (SubmittedOperation& submitted : batch) {
@@ -367,7 +368,7 @@ void SessionWrites::launch(Stream& stream, std::vector<SubmittedOperation> batch
         if (!submitted.may_be_too_large) {
             Bytes().swap(submitted.encoded);
         }
-        envelope.operations.push_back(SentOperation{std::move(submitted), Ballot(cluster_.quorum.n), at, size});
+        envelope.operations.push_back(SentOperation{std::move(submitted), OutcomeVotes(cluster_.quorum.n), at, size});
     }
     envelope.open = envelope.operations.size();
     stream.next = stream.next.plus(envelope.operations.size());
@@ -387,7 +388,7 @@ void SessionWrites::launch(Stream& stream, std::vector<SubmittedOperation> batch
 }
 
 Moment SessionWrites::moment() const {
-    return {cluster_.now_ms(), cluster_.clock.believed_ms(cluster_.now_ms())};
+    return {cluster_.now_ms(), cluster_.clock.estimate_ms(cluster_.now_ms())};
 }
 
 // Replicas evict sessions by the cluster's time, which also passes while this virtual machine is paused.
@@ -412,7 +413,7 @@ Seq SessionWrites::ack_low_to_sign(Stream& stream) {
 
 // Signs a version with a fresh not_after and ack_low. On failure, fails the operations and returns false.
 bool SessionWrites::sign(SentEnvelope& envelope) {
-    const auto believed = cluster_.clock.believed_ms(cluster_.now_ms());
+    const auto believed = cluster_.clock.estimate_ms(cluster_.now_ms());
     LOYAL_ASSERT(believed, "the cluster's time is known before an envelope is signed");
     const std::uint64_t ahead_ms = std::min(options_.timeout_ms + horizon_slack_ms, horizon_max_ms);
     // A later version never expires earlier, so if the newest version has expired, all have.
@@ -448,7 +449,7 @@ bool SessionWrites::sign(SentEnvelope& envelope) {
 
 void SessionWrites::tick() {
     const auto is_over = [this](const SubmittedOperation& submitted) {
-        return submitted.patience.is_over(cluster_.now_ms());
+        return submitted.deadline.is_over(cluster_.now_ms());
     };
     if (std::any_of(waiting_.begin(), waiting_.end(), is_over)) {
         for (SubmittedOperation& submitted : std::exchange(waiting_, {})) {
@@ -459,9 +460,9 @@ void SessionWrites::tick() {
                     (is_disputed ? "; a replica reports that the key's prefix is encrypted, and fewer than a quorum "
                                    "deny that; check `loyal keyring recorded` and `loyal status`"
                                  : "");
-                outbox_.answer(std::move(submitted.done),
-                               not_applied("the operation could not be sent to the replicas " +
-                                           submitted.patience.within() + " (" + cause + ")"));
+                outbox_.complete(std::move(submitted.done),
+                                 not_applied("the operation could not be sent to the replicas " +
+                                             submitted.deadline.within() + " (" + cause + ")"));
             } else {
                 waiting_.push_back(std::move(submitted));
             }
@@ -473,17 +474,17 @@ void SessionWrites::tick() {
             // deadline.
             const bool is_dead = envelope.sign_again && !may_sign_again(envelope);
             const auto has_time = [&](const SentOperation& each) {
-                return each.open && !is_dead && !is_over(each.asked) &&
+                return each.open && !is_dead && !is_over(each.submitted) &&
                        envelope.seq_of(each) >= stream.executed_ack_low;
             };
             const bool is_sent_again = std::ranges::any_of(envelope.operations, has_time);
             for (SentOperation& operation : envelope.operations) {
                 if (operation.open && !has_time(operation)) {
-                    WriteResult result = timed_out(envelope, operation);
+                    WriteResult result = timeout_result(envelope, operation);
                     if (is_sent_again && result.certainty == Certainty::not_applied) {
-                        result = still_being_sent(operation.asked.patience);
+                        result = still_being_sent(operation.submitted.deadline);
                     }
-                    settle(envelope, operation, std::move(result));
+                    complete(envelope, operation, std::move(result));
                 }
             }
         }
@@ -493,8 +494,8 @@ void SessionWrites::tick() {
 
 bool SessionWrites::only_waits(std::uint64_t until_ms) const {
     const auto has_time = [until_ms](const SentOperation& operation) {
-        const Patience& patience = operation.asked.patience;
-        return !operation.open || (patience.deadline_ms > until_ms && !patience.stop.stop_possible());
+        const Deadline& deadline = operation.submitted.deadline;
+        return !operation.open || (deadline.at_ms > until_ms && !deadline.stop.stop_possible());
     };
     const auto waits = [&](const SentEnvelope& envelope) {
         // A substitute for a large envelope can be due on any tick.
@@ -505,11 +506,11 @@ bool SessionWrites::only_waits(std::uint64_t until_ms) const {
            std::ranges::all_of(streams_, [&](const Stream& stream) { return std::ranges::all_of(stream.sent, waits); });
 }
 
-// Removes envelopes whose operations are all settled, and stuck streams that have no envelopes left.
-void SessionWrites::forget_settled() {
+// Removes envelopes whose operations are all complete, and retired streams that have no envelopes left.
+void SessionWrites::remove_completed() {
     for (auto stream = streams_.begin(); stream != streams_.end();) {
-        set_settled_aside(*stream);
-        stream = stream->sent.empty() && stream->stuck ? streams_.erase(stream) : std::next(stream);
+        set_completed_aside(*stream);
+        stream = stream->sent.empty() && stream->retired ? streams_.erase(stream) : std::next(stream);
     }
 }
 
@@ -517,10 +518,10 @@ void SessionWrites::forget_settled() {
 
 void SessionWrites::fail_waiting(const std::string& why, bool deletes_too) {
     for (SubmittedOperation& submitted : std::exchange(waiting_, {})) {
-        if (submitted.takes_no_room && !deletes_too) {
+        if (submitted.needs_no_space && !deletes_too) {
             waiting_.push_back(std::move(submitted));
         } else {
-            outbox_.answer(std::move(submitted.done), not_applied(why));
+            outbox_.complete(std::move(submitted.done), not_applied(why));
         }
     }
 }
@@ -532,21 +533,21 @@ void SessionWrites::fail_envelope(SentEnvelope& envelope, const std::string& why
             continue;
         }
         WriteResult result = not_applied(why);
-        if (timed_out(envelope, operation).certainty == Certainty::maybe_applied) {
+        if (timeout_result(envelope, operation).certainty == Certainty::maybe_applied) {
             result.certainty = Certainty::maybe_applied;
             result.why = why + "; the write was sent earlier";
         }
-        settle(envelope, operation, std::move(result));
+        complete(envelope, operation, std::move(result));
     }
 }
 
 void SessionWrites::fail_unsent(std::uint64_t submitted_by_ms, const std::string& why, bool denied) {
     std::deque<SubmittedOperation> later;
     for (SubmittedOperation& submitted : waiting_) {
-        if (submitted.asked_ms > submitted_by_ms) {
+        if (submitted.submitted_ms > submitted_by_ms) {
             later.push_back(std::move(submitted));
         } else {
-            outbox_.answer(std::move(submitted.done), not_applied(why, denied));
+            outbox_.complete(std::move(submitted.done), not_applied(why, denied));
         }
     }
     waiting_ = std::move(later);
@@ -554,19 +555,19 @@ void SessionWrites::fail_unsent(std::uint64_t submitted_by_ms, const std::string
         for (SentEnvelope& envelope : stream.sent) {
             // An envelope that is still sent for a later operation would apply the earlier ones too.
             const auto is_later = [&](const SentOperation& each) {
-                return each.open && each.asked.asked_ms > submitted_by_ms;
+                return each.open && each.submitted.submitted_ms > submitted_by_ms;
             };
             if (std::ranges::any_of(envelope.operations, is_later)) {
                 continue;
             }
-            if (envelope.sent == 0 || (denied && envelope.operations.front().asked.is_query)) {
-                settle_all(envelope, not_applied(why, denied));
+            if (envelope.sent == 0 || (denied && envelope.operations.front().submitted.is_query)) {
+                complete_all(envelope, not_applied(why, denied));
             } else if (denied) {
                 fail_envelope(envelope, why);
             }
         }
     }
-    forget_settled();
+    remove_completed();
 }
 
 void SessionWrites::close(const std::string& why) {
@@ -576,9 +577,9 @@ void SessionWrites::close(const std::string& why) {
         for (SentEnvelope& envelope : stream.sent) {
             for (SentOperation& operation : envelope.operations) {
                 if (operation.open) {
-                    WriteResult result = timed_out(envelope, operation);
+                    WriteResult result = timeout_result(envelope, operation);
                     result.why = why + "; " + result.why;
-                    settle(envelope, operation, std::move(result));
+                    complete(envelope, operation, std::move(result));
                 }
             }
         }
@@ -633,7 +634,7 @@ void SessionWrites::send(SentEnvelope& envelope, ReplicaIndex to) {
     }
     envelope.sent |= bit_of(to);
     envelope.holders |= bit_of(to);
-    ++envelope.unanswered[to.value];
+    ++envelope.unrejected[to.value];
     outbox_.send(to, wire::Submit{envelope.newest});
 }
 
@@ -651,7 +652,7 @@ void SessionWrites::send_to_all(SentEnvelope& envelope) {
 }
 
 // Sends the envelope to the f+1 replicas that are next in line to be primary. One of them is correct, and relays it.
-void SessionWrites::send_to_some(SentEnvelope& envelope) {
+void SessionWrites::send_to_next_primaries(SentEnvelope& envelope) {
     const std::size_t n = cluster_.quorum.n;
     const std::size_t primary = cluster_.primary().value_or(ReplicaIndex(0)).value;
     std::size_t copies = 0;
@@ -665,7 +666,7 @@ void SessionWrites::send_to_some(SentEnvelope& envelope) {
     }
 }
 
-bool SessionWrites::is_costly(const SentEnvelope& envelope) const {
+bool SessionWrites::is_costly_to_copy(const SentEnvelope& envelope) const {
     return envelope.is_large() && cluster_.distances.is_wide_area();
 }
 
@@ -698,7 +699,8 @@ void SessionWrites::send_first(SentEnvelope& envelope) {
         envelope.disturbed = true;
         // A new session has measured only the nearest replicas, so it cannot know yet that the cluster is local.
         const bool is_connecting = cluster_.now_ms() < first_connected_ms_ + primary_wait_max_ms;
-        is_costly(envelope) || (envelope.is_large() && is_connecting) ? send_to_some(envelope) : send_to_all(envelope);
+        is_costly_to_copy(envelope) || (envelope.is_large() && is_connecting) ? send_to_next_primaries(envelope)
+                                                                              : send_to_all(envelope);
     }
     schedule(envelope);
 }
@@ -706,7 +708,7 @@ void SessionWrites::send_first(SentEnvelope& envelope) {
 // Sends all replicas an empty transaction if one is due, by which they time the primary in place of `envelope`. Any
 // client that may read or write may run it. The session neither resends it nor waits for its outcome.
 void SessionWrites::send_substitute(Stream& stream, const SentEnvelope& envelope) {
-    if (envelope.open == 0 || envelope.sign_again || stream.stuck ||
+    if (envelope.open == 0 || envelope.sign_again || stream.retired ||
         count_of(cluster_.connected()) < cluster_.quorum.q ||
         stream.next.value - stream.ack_low().value >= limits::session_window || !samples_.take_substitute(envelope)) {
         return;
@@ -738,7 +740,7 @@ std::uint64_t SessionWrites::resend_wait_ms(const SentEnvelope& envelope) const 
     if (envelope.resends == 0) {
         return std::min(wait_ms, first_wait_max_ms(envelope, timing_));
     }
-    const std::uint64_t most_ms = std::max(resend_max_ms, is_costly(envelope) ? 4 * wait_ms : wait_ms);
+    const std::uint64_t most_ms = std::max(resend_max_ms, is_costly_to_copy(envelope) ? 4 * wait_ms : wait_ms);
     const std::uint64_t passed_ms = envelope.waiting_since_ms - envelope.first_sent_ms;
     return std::min({wait_ms << std::min(envelope.resends, 10U), wait_ms + passed_ms, most_ms});
 }
@@ -748,7 +750,7 @@ void SessionWrites::schedule(SentEnvelope& envelope) {
     envelope.next_resend_ms = cluster_.now_ms() + resend_wait_ms(envelope);
     envelope.resend_is_certain = false;
     if (envelope.is_large() &&
-        (envelope.resends > 0 || is_costly(envelope) || envelope.encoded.size() >= probed_bytes_least)) {
+        (envelope.resends > 0 || is_costly_to_copy(envelope) || envelope.encoded.size() >= probed_bytes_least)) {
         // The response to a probe behind the envelope shows that the envelope has arrived.
         envelope.arrival_checked_ms = cluster_.now_ms();
         for (const ReplicaIndex replica : members_of(envelope.holders)) {
@@ -776,7 +778,7 @@ bool SessionWrites::keeps_waiting(const SentEnvelope& envelope) {
     // The primary controls both of these signs of progress, so they can at most double the wait.
     const bool is_leaving = envelope.primary && !distances.has_received(*envelope.primary, envelope.arrival_checked_ms);
     const bool is_committing = now_ms < agreed_ms_ + timing_.wait_ms();
-    return is_costly(envelope) && (is_leaving || is_committing) && waited_ms < 2 * wait_ms;
+    return is_costly_to_copy(envelope) && (is_leaving || is_committing) && waited_ms < 2 * wait_ms;
 }
 
 void SessionWrites::resend_due() {
@@ -793,7 +795,7 @@ void SessionWrites::resend_due() {
             }
         }
     }
-    forget_settled();
+    remove_completed();
 }
 
 void SessionWrites::resend(SentEnvelope& envelope) {
@@ -804,8 +806,8 @@ void SessionWrites::resend(SentEnvelope& envelope) {
         ++resends_;
     }
     envelope.refused_denied = 0;
-    if (is_costly(envelope) && envelope.resends == 0 && !envelope.to_all) {
-        send_to_some(envelope);
+    if (is_costly_to_copy(envelope) && envelope.resends == 0 && !envelope.to_all) {
+        send_to_next_primaries(envelope);
     } else {
         send_to_all(envelope);
     }
@@ -856,10 +858,10 @@ void SessionWrites::enter_epoch() {
         envelope.of_earlier_epoch = envelope.to_all = envelope.disturbed = true;
         envelope.primary.reset();
         envelope.holders = 0;
-        envelope.unanswered.assign(cluster_.quorum.n, 0);
+        envelope.unrejected.assign(cluster_.quorum.n, 0);
         envelope.refused_expired = envelope.refused_denied = envelope.resends = 0;
         for (SentOperation& operation : envelope.operations) {
-            operation.ballot = Ballot(cluster_.quorum.n);
+            operation.votes = OutcomeVotes(cluster_.quorum.n);
         }
         schedule(envelope);
     };
@@ -880,8 +882,8 @@ void SessionWrites::connected(ReplicaIndex replica) {
             } else if (cluster_.primary() == replica && (envelope.holders & bit_of(replica)) == 0) {
                 // If backup replicas in a local cluster already have the envelope, the resend timer is not restarted
                 // for a primary that connects late.
-                envelope.all_sent_ms && !is_costly(envelope) ? send(envelope, replica)
-                                                             : send_to_primary(envelope, replica);
+                envelope.all_sent_ms && !is_costly_to_copy(envelope) ? send(envelope, replica)
+                                                                     : send_to_primary(envelope, replica);
             }
         }
     }
@@ -989,7 +991,8 @@ WriteResult result_of_denied(const SentEnvelope& envelope, const SentOperation& 
     return result;
 }
 
-// Handles Status::invalid. Returns the operation's result, or nullopt if it must be sent again as `operation.asked`.
+// Handles Status::invalid. Returns the operation's result, or nullopt if it must be sent again as
+// `operation.submitted`.
 std::optional<WriteResult> result_of_invalid(const consensus::Membership& membership, const SentEnvelope& envelope,
                                              SentOperation& operation, const Agreed& agreed) {
     WriteResult result{Certainty::not_applied, agreed.outcome, members_of(agreed.replicas), not_applied_prefix};
@@ -1007,7 +1010,7 @@ std::optional<WriteResult> result_of_invalid(const consensus::Membership& member
             return result;
         }
     }
-    operation.asked.encoded = kvstore::encode_operation(*sent);
+    operation.submitted.encoded = kvstore::encode_operation(*sent);
     return std::nullopt;
 }
 
@@ -1046,15 +1049,15 @@ void SessionWrites::on_reply(ReplicaIndex from, const wire::Reply& reply) {
             envelope = &*abandoned;
         }
         SentOperation& operation = envelope->operations[each.seq.value - envelope->seq0.value];
-        if (!operation.open && operation.asked.pending.expired()) {
+        if (!operation.open && operation.submitted.pending.expired()) {
             continue;
         }
-        operation.ballot.take(from, each);
-        if (const auto agreed = operation.open ? operation.ballot.agreed(cluster_.quorum.w) : std::nullopt) {
+        operation.votes.add(from, each);
+        if (const auto agreed = operation.open ? operation.votes.agreed(cluster_.quorum.w) : std::nullopt) {
             on_agreed(*stream, *envelope, operation, *agreed);
         }
     }
-    forget_settled();
+    remove_completed();
 }
 
 void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperation& operation, const Agreed& agreed) {
@@ -1083,30 +1086,30 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
             if (stream.abandoned && *stream.abandoned < envelope.first_ack_low) {
                 stream.abandoned.reset();
             }
-            feature_version_ = std::max(feature_version_, operation.asked.feature_version);
-            settle(envelope, operation,
-                   {Certainty::done, outcome, members_of(agreed.replicas),
-                    refusal_message(envelope, operation, outcome), false, envelope.session});
+            feature_version_ = std::max(feature_version_, operation.submitted.feature_version);
+            complete(envelope, operation,
+                     {Certainty::done, outcome, members_of(agreed.replicas),
+                      refusal_message(envelope, operation, outcome), false, envelope.session});
             return;
         }
         case Status::invalid:
             if (auto result = result_of_invalid(cluster_.membership, envelope, operation, agreed)) {
-                settle(envelope, operation, std::move(*result));
+                complete(envelope, operation, std::move(*result));
             } else {
                 resubmit_alone(envelope, operation);
             }
             return;
-        case Status::denied: settle(envelope, operation, result_of_denied(envelope, operation, agreed)); return;
+        case Status::denied: complete(envelope, operation, result_of_denied(envelope, operation, agreed)); return;
         case Status::too_large:
             // A query is retried in another block, unless the result names the work limit that it exceeds. Any other
             // operation is retried once, alone in its envelope.
-            if (operation.asked.is_query ? outcome.result.empty()
-                                         : operation.asked.may_be_too_large && !operation.asked.alone) {
+            if (operation.submitted.is_query ? outcome.result.empty()
+                                             : operation.submitted.may_be_too_large && !operation.submitted.alone) {
                 resubmit_alone(envelope, operation);
             } else {
-                settle(envelope, operation,
-                       {Certainty::done, outcome, members_of(agreed.replicas),
-                        refusal_message(envelope, operation, outcome), false});
+                complete(envelope, operation,
+                         {Certainty::done, outcome, members_of(agreed.replicas),
+                          refusal_message(envelope, operation, outcome), false});
             }
             return;
         case Status::expired:
@@ -1120,7 +1123,7 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
 // proves nothing about the newest one.
 void SessionWrites::on_not_executed(Stream& stream, SentEnvelope& envelope, SentOperation& operation,
                                     const kvstore::Outcome& outcome) {
-    operation.ballot.clear();
+    operation.votes.clear();
     envelope.disturbed = true;
     switch (outcome.status) {
         case Status::expired:
@@ -1142,16 +1145,16 @@ void SessionWrites::on_not_executed(Stream& stream, SentEnvelope& envelope, Sent
             // would not revoke this one: a replica could keep it and get it executed much later, after the session has
             // been evicted.
             if (cluster_.now_ms() + envelope.newest.not_after.wall_ms() - limit_ms >=
-                operation.asked.patience.deadline_ms) {
+                operation.submitted.deadline.at_ms) {
                 WriteResult unsure;
                 unsure.certainty = Certainty::maybe_applied;
                 unsure.why = "the cluster's clock was set back after this write was signed";
-                settle(envelope, operation, std::move(unsure));
+                complete(envelope, operation, std::move(unsure));
                 return;
             }
             break;
         }
-        case Status::window: stream.stuck = true; break;
+        case Status::window: stream.retired = true; break;
         default:
             envelope.refusal = "the block's work budget was spent, or this client has too many sessions in use";
             break;
@@ -1162,7 +1165,7 @@ void SessionWrites::on_not_executed(Stream& stream, SentEnvelope& envelope, Sent
 // Requeues an operation whose result did not fit alongside others. It changed nothing, so it is safe to retry under a
 // new sequence number.
 void SessionWrites::resubmit_alone(SentEnvelope& envelope, SentOperation& operation) {
-    SubmittedOperation again = std::move(operation.asked);
+    SubmittedOperation again = std::move(operation.submitted);
     again.alone = true;
     operation.open = false;
     --envelope.open;
@@ -1179,7 +1182,7 @@ void SessionWrites::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) 
         return;
     }
     if ((envelope->holders & bit) != 0) {  // A duplicate must not count for an earlier copy that was accepted.
-        --envelope->unanswered[from.value];
+        --envelope->unrejected[from.value];
     }
     rejected_by(*envelope, from, refusal.code);
     envelope->refusal = std::string(wire::name_of(refusal.code)) + (refusal.why.empty() ? "" : ", " + refusal.why);
@@ -1189,7 +1192,7 @@ void SessionWrites::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) 
         default: break;
     }
     if (count_of(envelope->refused_denied) >= cluster_.quorum.w && !options_.has_rule("C6")) {
-        settle_all(*envelope, not_applied("this client does not have permission for this operation", true));
+        complete_all(*envelope, not_applied("this client does not have permission for this operation", true));
     } else if (count_of(envelope->refused_expired) >= cluster_.quorum.w) {
         // An honest replica has executed a block later than not_after without this envelope. So our estimate of the
         // cluster's time is too low, but the rejections do not show by how much.
@@ -1200,17 +1203,17 @@ void SessionWrites::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) 
             envelope->resend_at(std::min(envelope->next_resend_ms, cluster_.now_ms() + timing_.wait_ms()));
         }
     } else if (cluster_.quorum.fb == 0 && cluster_.refuses_writes() && envelope->refused_by_all()) {
-        settle_all(*envelope,
-                   not_applied("every replica that received the operation rejected it (" + envelope->refusal + ")"));
+        complete_all(*envelope,
+                     not_applied("every replica that received the operation rejected it (" + envelope->refusal + ")"));
     }
-    forget_settled();
+    remove_completed();
 }
 
-void SessionWrites::settle(SentEnvelope& envelope, SentOperation& operation, WriteResult result) {
+void SessionWrites::complete(SentEnvelope& envelope, SentOperation& operation, WriteResult result) {
     LOYAL_ASSERT(operation.open, "an operation completes only once");
     operation.open = false;
     --envelope.open;
-    if (result.certainty == Certainty::maybe_applied && !operation.asked.is_query) {
+    if (result.certainty == Certainty::maybe_applied && !operation.submitted.is_query) {
         result.why += retry_advice(envelope, operation);
         result.pending = offer_resume(envelope, operation);
         const Seq seq = envelope.seq_of(operation);
@@ -1221,19 +1224,19 @@ void SessionWrites::settle(SentEnvelope& envelope, SentOperation& operation, Wri
         }
     }
     envelope.is_withdrawn |= result.certainty == Certainty::not_applied && result.replicas.empty();
-    operation.asked.pending = result.pending;
-    outbox_.answer(std::move(operation.asked.done), std::move(result));
+    operation.submitted.pending = result.pending;
+    outbox_.complete(std::move(operation.submitted.done), std::move(result));
 }
 
-void SessionWrites::settle_all(SentEnvelope& envelope, const WriteResult& result) {
+void SessionWrites::complete_all(SentEnvelope& envelope, const WriteResult& result) {
     for (SentOperation& operation : envelope.operations) {
         if (operation.open) {
-            settle(envelope, operation, result);
+            complete(envelope, operation, result);
         }
     }
 }
 
-WriteResult SessionWrites::timed_out(const SentEnvelope& envelope, const SentOperation& operation) const {
+WriteResult SessionWrites::timeout_result(const SentEnvelope& envelope, const SentOperation& operation) const {
     if (envelope.sent == 0) {
         return not_applied("the operation could not be sent to any replica (" + cluster_.connection_text() + ")");
     }
@@ -1247,11 +1250,11 @@ WriteResult SessionWrites::timed_out(const SentEnvelope& envelope, const SentOpe
     result.certainty = Certainty::maybe_applied;
     result.timed_out = true;
     result.denied = count_of(envelope.refused_denied) >= cluster_.quorum.w;  // Admission denies an unknown key.
-    const Patience& patience = operation.asked.patience;
+    const Deadline& deadline = operation.submitted.deadline;
     const std::string limit = envelope.sign_again && !may_sign_again(envelope)
                                   ? "before the write became too old to be signed again"
-                              : closed_ || patience.is_over(cluster_.now_ms()) || is_resumable(envelope, operation)
-                                  ? patience.within()
+                              : closed_ || deadline.is_over(cluster_.now_ms()) || is_resumable(envelope, operation)
+                                  ? deadline.within()
                                   : "while the cluster remembered the write";
     result.why = "no matching responses from " + std::to_string(cluster_.quorum.w) + " replicas " + limit + " (" +
                  cluster_.connection_text() + ")" +

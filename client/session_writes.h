@@ -54,9 +54,9 @@ class SessionWrites {
     SessionWrites(const SessionOptions& options, const crypto::Signer* signer, ClusterView& cluster,
                   SessionOutbox& outbox);
 
-    void write(kvstore::Operation operation, Patience patience, OnWrite done, Order order = Order::any);
+    void write(kvstore::Operation operation, Deadline deadline, OnWrite done, Order order = Order::any);
     // `pending` must be of this object, and no other call may be waiting for it.
-    void resume(PendingWrite& pending, Patience patience, OnWrite done);
+    void resume(PendingWrite& pending, Deadline deadline, OnWrite done);
     // Signs and sends queued writes, up to the limit on envelopes in flight.
     void launch();
 
@@ -84,7 +84,7 @@ class SessionWrites {
     // Returns true if all writes have been sent, and none can be resent, time out or be canceled up to `until_ms`.
     [[nodiscard]] bool only_waits(std::uint64_t until_ms) const;
     // Returns true if enough bytes are in flight to delay other requests.
-    [[nodiscard]] bool is_loaded() const { return flying().bytes > ByteWindow::bytes_min / 2; }
+    [[nodiscard]] bool is_loaded() const { return load().bytes > ByteWindow::bytes_min / 2; }
 
  private:
     // The writes sent under one session ID: the next sequence number to assign, and the request batches (envelopes) in
@@ -96,7 +96,7 @@ class SessionWrites {
         std::list<SentEnvelope> sent;
         Moment last_used;
         // True if this session ID cannot be used for new operations, so the client must switch to a new ID.
-        bool stuck = false;
+        bool retired = false;
         // The highest abandoned sequence number that may still execute, because no later `ack_low` has passed it.
         std::optional<consensus::Seq> abandoned;
         consensus::Seq signed_ack_low;    // The highest `ack_low` that has been signed.
@@ -106,15 +106,15 @@ class SessionWrites {
         [[nodiscard]] consensus::Seq ack_low() const;
     };
 
-    [[nodiscard]] bool could_pass_earlier(const SubmittedOperation& submitted) const;
+    [[nodiscard]] bool waits_for_earlier(const SubmittedOperation& submitted) const;
     [[nodiscard]] PrefixReports::Screening screen(const SubmittedOperation& submitted) const;
     // Puts a query at the front of the queue, whose outcome makes the reports of encrypted prefixes current. Returns
     // false if that is not needed yet.
     [[nodiscard]] bool request_current_reports();
     // Moves an operation that stores nothing, such as a lease's renewal, ahead of a write that has long been waiting
     // for those reports. Returns false if there is none.
-    [[nodiscard]] bool let_another_pass();
-    [[nodiscard]] WriteTiming::InFlight flying() const;
+    [[nodiscard]] bool promote_non_storing();
+    [[nodiscard]] WriteTiming::InFlight load() const;
     [[nodiscard]] std::size_t operations_max() const;
     [[nodiscard]] bool fills_envelope() const;
     [[nodiscard]] bool may_launch() const;
@@ -133,9 +133,9 @@ class SessionWrites {
     void send_first(SentEnvelope& envelope);
     void send_substitute(Stream& stream, const SentEnvelope& envelope);
     void send_to_primary(SentEnvelope& envelope, consensus::ReplicaIndex primary);
-    void send_to_some(SentEnvelope& envelope);
+    void send_to_next_primaries(SentEnvelope& envelope);
     void send_to_all(SentEnvelope& envelope);
-    [[nodiscard]] bool is_costly(const SentEnvelope& envelope) const;
+    [[nodiscard]] bool is_costly_to_copy(const SentEnvelope& envelope) const;
     [[nodiscard]] std::uint64_t primary_expected_ms() const;
     [[nodiscard]] std::uint64_t resend_wait_ms(const SentEnvelope& envelope) const;
     void schedule(SentEnvelope& envelope);
@@ -149,10 +149,10 @@ class SessionWrites {
     void on_not_executed(Stream& stream, SentEnvelope& envelope, SentOperation& operation,
                          const kvstore::Outcome& outcome);
     void resubmit_alone(SentEnvelope& envelope, SentOperation& operation);
-    void settle(SentEnvelope& envelope, SentOperation& operation, WriteResult result);
-    void settle_all(SentEnvelope& envelope, const WriteResult& result);
-    [[nodiscard]] WriteResult timed_out(const SentEnvelope& envelope, const SentOperation& operation) const;
-    void forget_settled();
+    void complete(SentEnvelope& envelope, SentOperation& operation, WriteResult result);
+    void complete_all(SentEnvelope& envelope, const WriteResult& result);
+    [[nodiscard]] WriteResult timeout_result(const SentEnvelope& envelope, const SentOperation& operation) const;
+    void remove_completed();
     void fail_envelope(SentEnvelope& envelope, const std::string& why);
     void fail_waiting(const std::string& why, bool deletes_too = true);
 
@@ -160,10 +160,10 @@ class SessionWrites {
     [[nodiscard]] std::shared_ptr<PendingWrite> offer_resume(const SentEnvelope& envelope,
                                                              const SentOperation& operation);
     [[nodiscard]] bool awaits_resume();
-    // Moves the settled envelopes of `stream` to `abandoned_`, and drops those that nobody can resume.
-    void set_settled_aside(Stream& stream);
+    // Moves the completed envelopes of `stream` to `abandoned_`, and drops those that nobody can resume.
+    void set_completed_aside(Stream& stream);
     [[nodiscard]] std::list<SentEnvelope>::iterator find_abandoned(consensus::SessionId session, consensus::Seq seq);
-    void take_back(std::list<SentEnvelope>::iterator envelope);
+    void reactivate(std::list<SentEnvelope>::iterator envelope);
 
     const SessionOptions& options_;
     const crypto::Signer* signer_;
@@ -172,8 +172,8 @@ class SessionWrites {
     bool closed_ = false;
     bool is_requesting_reports_ = false;
     std::deque<SubmittedOperation> waiting_;
-    // The state of each session ID that the client is using. New operations use the first entry that has room. A stuck
-    // entry remains until its pending operations finish.
+    // The state of each session ID that the client is using. New operations use the first entry that has room. A
+    // retired entry remains until its pending operations finish.
     std::list<Stream> streams_;
     std::list<SentEnvelope> abandoned_;  // The envelopes without open operations that may be resumed, oldest first.
     std::deque<std::weak_ptr<PendingWrite>> offered_;  // The writes that may hold back a launch.

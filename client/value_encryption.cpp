@@ -154,7 +154,7 @@ class ValueEncryption::ComparingWrite : public std::enable_shared_from_this<Comp
           keys_(std::move(keys)),
           done_(std::move(done)),
           call_(std::move(call)),
-          patience_(layer.store_.now_ms(), {.key = {}, .session = {}, .timeout_ms = layer.store_.timeout_ms}, call_),
+          deadline_(layer.store_.now_ms(), {.key = {}, .session = {}, .timeout_ms = layer.store_.timeout_ms}, call_),
           reads_(keys_.size()) {
         ++layer_.comparing_;
     }
@@ -212,7 +212,7 @@ class ValueEncryption::ComparingWrite : public std::enable_shared_from_this<Comp
     // All requests share the caller's timeout.
     [[nodiscard]] CallOptions remaining() const {
         CallOptions call = call_;
-        call.timeout_ms = patience_.deadline_ms - std::min(layer_.store_.now_ms(), patience_.deadline_ms - 1);
+        call.timeout_ms = deadline_.at_ms - std::min(layer_.store_.now_ms(), deadline_.at_ms - 1);
         return call;
     }
 
@@ -237,7 +237,7 @@ class ValueEncryption::ComparingWrite : public std::enable_shared_from_this<Comp
                 }
             }
         }
-        if (patience_.is_over(layer_.store_.now_ms())) {
+        if (deadline_.is_over(layer_.store_.now_ms())) {
             return give_up();
         }
         // The first read may have overtaken the writes that this one has to follow.
@@ -276,10 +276,10 @@ class ValueEncryption::ComparingWrite : public std::enable_shared_from_this<Comp
         result ? finish(*result) : try_again();
     }
 
-    void try_again() { patience_.is_over(layer_.store_.now_ms()) ? give_up() : read_keys(); }
+    void try_again() { deadline_.is_over(layer_.store_.now_ms()) ? give_up() : read_keys(); }
 
     void give_up() {
-        finish(unsent_write("the encrypted values could not be compared " + patience_.within() +
+        finish(unsent_write("the encrypted values could not be compared " + deadline_.within() +
                             (attempts_ > 0 ? ", because they kept changing; compare revisions instead" : "")));
     }
 
@@ -294,7 +294,7 @@ class ValueEncryption::ComparingWrite : public std::enable_shared_from_this<Comp
     const std::vector<Bytes> keys_;
     const OnWrite done_;
     const CallOptions call_;
-    const Patience patience_;
+    const Deadline deadline_;
     std::vector<ReadResult> reads_;
     // Atomic, because the callbacks of a client that is closing run on two threads.
     std::atomic<std::size_t> reads_pending_{0};

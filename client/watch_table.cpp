@@ -206,7 +206,7 @@ void WatchTable::end(WatchId id, WatchNews::Ending ending, Revision revision, st
     queue_notification(id, std::move(news));
 }
 
-void WatchTable::fail_unheard(std::uint64_t submitted_by_ms, const std::string& why, bool denied) {
+void WatchTable::fail_unreachable(std::uint64_t submitted_by_ms, const std::string& why, bool denied) {
     for (const auto& [id, watch] : watches_) {
         if ((denied || (watch.begun && !watch.has_received)) && watch.requested_ms <= submitted_by_ms) {
             end(id, denied ? WatchNews::Ending::denied : WatchNews::Ending::unavailable, {}, why);
@@ -490,7 +490,7 @@ void WatchTable::queue_notification(WatchId id, WatchNews news) {
     news_.emplace_back(id, std::move(news));
 }
 
-void WatchTable::tell_news() {
+void WatchTable::deliver_news() {
     while (!news_.empty()) {
         for (auto& [id, news] : std::exchange(news_, {})) {
             const auto found = watches_.find(id);

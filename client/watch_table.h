@@ -48,7 +48,7 @@ class WatchTable {
              bool rolled_back = false);
     // Called when too few replicas are reachable. Terminates the watches that have not yet received events from any
     // replica, or all if the key is `denied`. Watches added after the time `submitted_by_ms` are not affected.
-    void fail_unheard(std::uint64_t submitted_by_ms, const std::string& why, bool denied);
+    void fail_unreachable(std::uint64_t submitted_by_ms, const std::string& why, bool denied);
     // Returns and clears the list of watches for which f+1 replicas have denied permission. Those replicas may simply
     // not have applied a recent permission change yet. So the caller must verify each denial with a read, and then call
     // end() to terminate the watch or allowed() to resume it.
@@ -75,7 +75,7 @@ class WatchTable {
     [[nodiscard]] std::vector<Outgoing> take_outgoing() { return std::exchange(outgoing_, {}); }
     [[nodiscard]] bool has_news() const { return !news_.empty(); }
     // Delivers the queued notifications. The callbacks may add and remove watches.
-    void tell_news();
+    void deliver_news();
 
     [[nodiscard]] std::size_t ahead_bytes(consensus::ReplicaIndex replica) const;
     // Returns the position up to which all changes of the watch have been delivered.

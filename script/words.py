@@ -32,7 +32,7 @@ KEPT = re.compile(
     # Messages that are named after the Protobuf schema.
     r"k?(Checkpoint|Receipt|State|StateProof)Ask|(mutable_)?(checkpoint|receipt|state|state_proof)_ask(_from)?|"
     # Functions, constants and enumerators of the installed headers.
-    r"tell_answers|tell_news|fail_unheard|heard_from|untold|give_back_room|has_room(_for)?|takes_no_room|"
+    r"untold|give_back_room|has_room(_for)?|takes_no_room|"
     r"roomless_bytes_max|"
     # The ordinary meaning.
     r"make_room")
@@ -43,8 +43,6 @@ KEPT_FIELDS = {
     "newcomers": r"consensus/configuration\.h",
     "folder": r"consensus/configuration\.h|kvstore/operation/operation\.h",
     "hears": r"consensus/(messages\.h|verifier_messages\.cpp)|faults/mutation/names\.cpp|wire/codec_numbers\.h",
-    "asked": r"client/sent_envelope\.h",
-    "asked_ms": r"client/sent_envelope\.h",
     "ask": r"lab/plan/lesson\.h",
 }
 

@@ -47,7 +47,7 @@ SimClient::SimClient(std::size_t index, const ClientContext& context, const cryp
     options.retry_ms = context.scenario.workload.retry_ms;
     options.timeout_ms = context.scenario.workload.timeout_ms;
     options.replicas_probe_every = 8;
-    options.reads_before_sparing = context.scenario.seed % 3;  // clients live for few reads here
+    options.reads_to_all = context.scenario.seed % 3;  // clients live for few reads here
     // Values are short here, so some runs count all but empty results as large (R5). In half of those runs, the window
     // is so small that each read must first show that it needs an allowance.
     if (const std::uint64_t draw = context.scenario.seed % 7; draw == 0 || draw == 4) {

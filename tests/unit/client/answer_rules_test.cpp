@@ -24,17 +24,17 @@ Hlc at(std::uint64_t wall_ms) {
 TEST(ClientClusterTimeEstimate, has_no_estimate_until_f_plus_1_replicas_report_their_time) {
     ClusterClock clock(4, 2);
     clock.report(ReplicaIndex(0), at(1'000), 0);
-    EXPECT_FALSE(clock.believed_ms(0));
+    EXPECT_FALSE(clock.estimate_ms(0));
     clock.report(ReplicaIndex(1), at(1'100), 0);
-    EXPECT_EQ(clock.believed_ms(0), 1'000U);
+    EXPECT_EQ(clock.estimate_ms(0), 1'000U);
 }
 
 TEST(ClientClusterTimeEstimate, advances_with_local_time_and_ignores_an_older_report) {
     ClusterClock clock(3, 1);
     clock.report(ReplicaIndex(2), at(1'000), 50);
-    EXPECT_EQ(clock.believed_ms(80), 1'030U);
+    EXPECT_EQ(clock.estimate_ms(80), 1'030U);
     clock.report(ReplicaIndex(2), at(900), 90);
-    EXPECT_EQ(clock.believed_ms(90), 1'040U) << "the time of an older block does not turn the clock back";
+    EXPECT_EQ(clock.estimate_ms(90), 1'040U) << "the time of an older block does not turn the clock back";
 }
 
 TEST(ClientClusterTimeEstimate,
@@ -45,7 +45,7 @@ TEST(ClientClusterTimeEstimate,
         for (std::uint16_t i = 0; i < replicas; ++i) {
             clock.welcomed(ReplicaIndex(i), at(time_ms), now_ms);
         }
-        return clock.believed_ms(now_ms);
+        return clock.estimate_ms(now_ms);
     };
     clock.at_least(at(10 * minute), 0);
     EXPECT_EQ(welcome(4, 70 * minute, 0), 70 * minute);
@@ -58,12 +58,12 @@ TEST(ClientClusterTimeEstimate,
 TEST(ClientClusterTimeEstimate, the_timestamp_of_a_committed_block_raises_or_resets_the_estimate_of_cluster_time) {
     ClusterClock clock(4, 2);
     clock.at_least(at(7'000), 10);
-    EXPECT_EQ(clock.believed_ms(10), 7'000U);
+    EXPECT_EQ(clock.estimate_ms(10), 7'000U);
     for (std::uint16_t i = 0; i < 4; ++i) {
         clock.report(ReplicaIndex(i), at(9'000'000), 10);
     }
     clock.restart(at(8'000), 20);
-    EXPECT_EQ(clock.believed_ms(25), 8'005U);
+    EXPECT_EQ(clock.estimate_ms(25), 8'005U);
 }
 
 constexpr std::uint64_t true_ms = 100'000'000, false_ms = true_ms + 3'600'000;
@@ -81,14 +81,14 @@ TEST(ClientClusterTimeEstimate, a_false_timestamp_expires_with_the_next_report_o
     clock.report(ReplicaIndex(1), at(false_ms), 10);
     clock.report(ReplicaIndex(1), at(1'000), 20);  // The newest block of an idle cluster is old.
     clock.report(ReplicaIndex(2), at(false_ms), 30);
-    EXPECT_EQ(clock.believed_ms(30), true_ms + 30);
+    EXPECT_EQ(clock.estimate_ms(30), true_ms + 30);
 }
 
 TEST(ClientClusterTimeEstimate, a_time_that_no_other_replica_confirms_expires_even_if_its_replica_is_silent) {
     ClusterClock clock = welcomed_by(3);
     clock.welcomed(ReplicaIndex(3), at(false_ms), 0);
     clock.report(ReplicaIndex(2), at(false_ms), 10'000);
-    EXPECT_EQ(clock.believed_ms(10'000), true_ms + 10'000);
+    EXPECT_EQ(clock.estimate_ms(10'000), true_ms + 10'000);
 }
 
 TEST(ClientClusterTimeEstimate, after_a_pause_the_first_welcome_survives_an_old_timestamp_until_a_second_confirms_it) {
@@ -97,14 +97,14 @@ TEST(ClientClusterTimeEstimate, after_a_pause_the_first_welcome_survives_an_old_
     clock.welcomed(ReplicaIndex(0), at(resumed_ms), 10);
     clock.report(ReplicaIndex(0), at(1'000), 20);
     clock.welcomed(ReplicaIndex(1), at(resumed_ms + 20), 30);
-    EXPECT_EQ(clock.believed_ms(30), resumed_ms + 20);
+    EXPECT_EQ(clock.estimate_ms(30), resumed_ms + 20);
 }
 
 TEST(ClientClusterTimeEstimate, a_byzantine_replica_with_a_low_time_cannot_make_a_true_report_expire) {
     ClusterClock clock = welcomed_by(1);
     clock.welcomed(ReplicaIndex(1), at(1'000), 0);
     clock.welcomed(ReplicaIndex(2), at(true_ms + 60'000), 60'000);
-    EXPECT_EQ(clock.believed_ms(60'000), true_ms + 60'000);
+    EXPECT_EQ(clock.estimate_ms(60'000), true_ms + 60'000);
 }
 
 RC_GTEST_PROP(ClientClusterTimeEstimate, the_estimate_lies_within_the_honest_reports, ()) {
@@ -121,7 +121,7 @@ RC_GTEST_PROP(ClientClusterTimeEstimate, the_estimate_lies_within_the_honest_rep
             honest.push_back(wall_ms);
         }
     }
-    const std::uint64_t believed = clock.believed_ms(0).value();
+    const std::uint64_t believed = clock.estimate_ms(0).value();
     RC_ASSERT(believed >= *std::min_element(honest.begin(), honest.end()));
     RC_ASSERT(believed <= *std::max_element(honest.begin(), honest.end()));
 }
@@ -215,47 +215,47 @@ wire::OutcomeReply word(const kvstore::Outcome& outcome, bool full) {
 }
 
 TEST(ClientWriteReplyQuorum, a_client_accepts_a_write_result_only_with_f_plus_1_equal_digests_and_one_full_copy) {
-    Ballot ballot(4);
+    OutcomeVotes votes(4);
     const kvstore::Outcome outcome = ScriptedCluster::outcome(Seq(1));
-    ballot.take(ReplicaIndex(0), word(outcome, false));
-    ballot.take(ReplicaIndex(1), word(outcome, false));
-    EXPECT_FALSE(ballot.agreed(2)) << "nobody has said what it is";
-    ballot.take(ReplicaIndex(2), word(outcome, true));
-    ASSERT_TRUE(ballot.agreed(2));
-    EXPECT_EQ(ballot.agreed(2)->outcome, outcome);
-    EXPECT_EQ(members_of(ballot.agreed(2)->replicas).size(), 3U);
+    votes.add(ReplicaIndex(0), word(outcome, false));
+    votes.add(ReplicaIndex(1), word(outcome, false));
+    EXPECT_FALSE(votes.agreed(2)) << "nobody has said what it is";
+    votes.add(ReplicaIndex(2), word(outcome, true));
+    ASSERT_TRUE(votes.agreed(2));
+    EXPECT_EQ(votes.agreed(2)->outcome, outcome);
+    EXPECT_EQ(members_of(votes.agreed(2)->replicas).size(), 3U);
 }
 
 TEST(ClientWriteReplyQuorum, repeated_replies_of_one_replica_count_as_one_vote) {
-    Ballot ballot(4);
+    OutcomeVotes votes(4);
     for (int i = 0; i < 5; ++i) {
-        ballot.take(ReplicaIndex(3), word(ScriptedCluster::outcome(Seq(1)), true));
+        votes.add(ReplicaIndex(3), word(ScriptedCluster::outcome(Seq(1)), true));
     }
-    EXPECT_FALSE(ballot.agreed(2));
+    EXPECT_FALSE(votes.agreed(2));
 }
 
 TEST(ClientWriteReplyQuorum, a_client_ignores_a_reply_whose_result_does_not_match_its_digest_or_sequence_number) {
-    Ballot ballot(4);
+    OutcomeVotes votes(4);
     wire::OutcomeReply forged = word(ScriptedCluster::outcome(Seq(1)), true);
     forged.outcome->revision = kvstore::Revision(666);
-    ballot.take(ReplicaIndex(0), forged);
-    EXPECT_EQ(ballot.voters(), 0U);
+    votes.add(ReplicaIndex(0), forged);
+    EXPECT_EQ(votes.voters(), 0U);
     wire::OutcomeReply shifted = word(ScriptedCluster::outcome(Seq(2)), true);
     shifted.seq = Seq(1);
-    ballot.take(ReplicaIndex(0), shifted);
-    EXPECT_EQ(ballot.voters(), 0U);
+    votes.add(ReplicaIndex(0), shifted);
+    EXPECT_EQ(votes.voters(), 0U);
 }
 
 TEST(ClientWriteReplyQuorum, a_later_reply_of_a_replica_replaces_its_earlier_one) {
-    Ballot ballot(4);
+    OutcomeVotes votes(4);
     const kvstore::Outcome refused = ScriptedCluster::outcome(Seq(1), kvstore::Status::window);
     const kvstore::Outcome done = ScriptedCluster::outcome(Seq(1));
-    ballot.take(ReplicaIndex(0), word(refused, true));
-    ballot.take(ReplicaIndex(0), word(done, true));
-    ballot.take(ReplicaIndex(1), word(refused, true));
-    EXPECT_FALSE(ballot.agreed(2));
-    ballot.take(ReplicaIndex(1), word(done, true));
-    EXPECT_EQ(ballot.agreed(2)->outcome, done);
+    votes.add(ReplicaIndex(0), word(refused, true));
+    votes.add(ReplicaIndex(0), word(done, true));
+    votes.add(ReplicaIndex(1), word(refused, true));
+    EXPECT_FALSE(votes.agreed(2));
+    votes.add(ReplicaIndex(1), word(done, true));
+    EXPECT_EQ(votes.agreed(2)->outcome, done);
 }
 
 }  // namespace

@@ -49,7 +49,7 @@ class ClientWatchTableTest : public testing::Test {
     }
     // What the book sends and tells.
     void take() {
-        book->tell_news();
+        book->deliver_news();
         for (Outgoing& out : book->take_outgoing()) {
             if (const auto* asked = std::get_if<wire::Watch>(&out.message)) {
                 asking[out.to.value] = *asked;
@@ -418,7 +418,7 @@ TEST_F(ClientWatchTableTest, watches_do_not_deadlock_when_the_per_replica_event_
                 EXPECT_LE(table.ahead_bytes(out.to), quorum.f * bounds.ahead_bytes);
             }
             table.tick(now += 500);
-            table.tell_news();
+            table.deliver_news();
         }
         EXPECT_EQ(delivered, 8 * count) << n << " replicas";
     }

@@ -168,7 +168,7 @@ class Way {
             deliver(i, faulty);
         }
         book_.tick(now_);
-        book_.tell_news();
+        book_.deliver_news();
     }
 
     // `loss`: one in so many is lost; 0: none.
