@@ -28,14 +28,14 @@ void ClusterClock::expire_unconfirmed(consensus::ReplicaIndex sender, consensus:
     if (current < 2 * w_ - 1 || highest_ms <= lowest_ms + far_ahead_ms) {
         return;
     }
-    const std::uint64_t believed = estimate_ms(now_ms).value_or(highest_ms);
+    const std::uint64_t estimate = estimate_ms(now_ms).value_or(highest_ms);
     for (std::size_t i = 0; i < reports_.size(); ++i) {
         Report& report = reports_[i];
         const bool is_retracted =
             i == sender.value && report.wall_ms != welcomed_ms_[i] && hlc.wall_ms() + far_ahead_ms < report.wall_ms;
-        if (report.given && report.carried_to(now_ms) > believed + far_ahead_ms &&
+        if (report.given && report.carried_to(now_ms) > estimate + far_ahead_ms &&
             (is_retracted || now_ms > report.at_ms + unconfirmed_report_ms_max)) {
-            report.wall_ms = believed;
+            report.wall_ms = estimate;
             report.at_ms = now_ms;
         }
     }
@@ -88,16 +88,16 @@ std::optional<std::uint64_t> ClusterClock::estimate_ms(std::uint64_t now_ms) con
             carried.push_back(report.carried_to(now_ms));
         }
     }
-    std::optional<std::uint64_t> believed;
+    std::optional<std::uint64_t> estimate;
     if (carried.size() >= w_) {
         const auto nth = carried.begin() + static_cast<std::ptrdiff_t>(w_ - 1);
         std::nth_element(carried.begin(), nth, carried.end(), std::greater<>());
-        believed = *nth;
+        estimate = *nth;
     }
     if (agreed_.given) {
-        believed = std::max(believed.value_or(0), agreed_.carried_to(now_ms));
+        estimate = std::max(estimate.value_or(0), agreed_.carried_to(now_ms));
     }
-    return believed;
+    return estimate;
 }
 
 bool ClusterClock::is_disputed(std::uint64_t now_ms) const {
