@@ -93,14 +93,13 @@ void SessionWrites::resume(PendingWrite& pending, Deadline deadline, OnWrite don
     if (const auto abandoned = find_abandoned(pending.session, pending.seq); abandoned != abandoned_.end()) {
         reactivate(abandoned);
     }
-    Stream* stream = nullptr;
-    SentEnvelope* envelope = find(pending.session, pending.seq, &stream);
+    SentEnvelope* envelope = find_in_flight(pending.session, pending.seq);
     if (envelope == nullptr) {
         return outbox_.complete(std::move(done), result_is_unknown("it is too late to learn its result"));
     }
     const std::uint64_t left_ms = resumable_ms - std::min(age_ms(envelope->first_signed), resumable_ms);
     deadline.timeout_ms = std::min(deadline.timeout_ms, left_ms);
-    if (pending.seq < stream->signed_ack_low) {
+    if (pending.seq < stream_of(*envelope).signed_ack_low) {
         // The replicas may have discarded the outcome already, and would then never respond.
         deadline.timeout_ms = std::min(deadline.timeout_ms, options_.timeout_ms);
     }
@@ -113,7 +112,7 @@ void SessionWrites::resume(PendingWrite& pending, Deadline deadline, OnWrite don
     ++envelope->open;
     envelope->disturbed = true;
     if (const auto agreed = operation.votes.agreed(cluster_.quorum.w)) {
-        on_agreed(*stream, *envelope, operation, *agreed);
+        on_agreed(*envelope, operation, *agreed);
     }
     if (operation.open && !is_resumable(*envelope, operation)) {
         complete(*envelope, operation, result_is_unknown("it is too late to learn its result"));

@@ -403,35 +403,32 @@ bool SessionWrites::may_sign_again(const SentEnvelope& envelope) const {
     return age_ms(envelope.first_signed) <= sign_again_within_ms;
 }
 
-// Resuming a write lowers Stream::ack_low(), but a later write that was meant to cancel it must still do so.
-Seq SessionWrites::ack_low_to_sign(Stream& stream) {
+Result<consensus::Envelope> SessionWrites::make_signed(Stream& stream, Seq seq0, std::uint16_t count, Bytes operations,
+                                                       consensus::Hlc not_after) {
+    // Resuming a write lowers Stream::ack_low(), but a later write that was meant to cancel it must still do so.
     if (!awaits_resume()) {
         stream.signed_ack_low = std::max(stream.signed_ack_low, stream.ack_low());
     }
-    return stream.signed_ack_low;
+    const consensus::EnvelopeContent content{.key = options_.key,
+                                             .session = stream.id,
+                                             .seq0 = seq0,
+                                             .count = count,
+                                             .not_after = not_after,
+                                             .ack_low = stream.signed_ack_low,
+                                             .operations = std::move(operations)};
+    const auto& context = cluster_.membership.context;
+    return consensus::make_parsed_envelope(content, context.cluster_id, context.epoch, signer_);
 }
 
 // Signs a version with a fresh not_after and ack_low. On failure, fails the operations and returns false.
 bool SessionWrites::sign(SentEnvelope& envelope) {
-    const auto believed = cluster_.clock.estimate_ms(cluster_.now_ms());
-    LOYAL_ASSERT(believed, "the cluster's time is known before an envelope is signed");
+    const auto cluster_ms = cluster_.clock.estimate_ms(cluster_.now_ms());
+    LOYAL_ASSERT(cluster_ms, "the cluster's time is known before an envelope is signed");
     const std::uint64_t ahead_ms = std::min(options_.timeout_ms + horizon_slack_ms, horizon_max_ms);
     // A later version never expires earlier, so if the newest version has expired, all have.
-    const std::uint64_t not_after_ms = std::max(*believed + ahead_ms, envelope.newest.not_after.wall_ms());
-    Seq ack_low = envelope.seq0;
-    for (Stream& stream : streams_) {
-        ack_low = stream.id == envelope.session ? ack_low_to_sign(stream) : ack_low;
-    }
-    consensus::EnvelopeContent content;
-    content.key = options_.key;
-    content.session = envelope.session;
-    content.seq0 = envelope.seq0;
-    content.count = envelope.count();
-    content.not_after = consensus::Hlc(not_after_ms, 0xFFFF);
-    content.ack_low = ack_low;
-    content.operations = envelope.encoded;
-    const auto& context = cluster_.membership.context;
-    auto version = consensus::make_parsed_envelope(content, context.cluster_id, context.epoch, signer_);
+    const std::uint64_t not_after_ms = std::max(*cluster_ms + ahead_ms, envelope.newest.not_after.wall_ms());
+    auto version = make_signed(stream_of(envelope), envelope.seq0, envelope.count(), envelope.encoded,
+                               consensus::Hlc(not_after_ms, 0xFFFF));
     if (!version) {
         fail_envelope(envelope, version.error().message);
         return false;
@@ -502,8 +499,7 @@ bool SessionWrites::only_waits(std::uint64_t until_ms) const {
         return !envelope.sign_again && !envelope.is_large() && envelope.next_resend_ms > until_ms &&
                std::ranges::all_of(envelope.operations, has_time);
     };
-    return waiting_.empty() &&
-           std::ranges::all_of(streams_, [&](const Stream& stream) { return std::ranges::all_of(stream.sent, waits); });
+    return waiting_.empty() && std::ranges::all_of(envelopes(), waits);
 }
 
 // Removes envelopes whose operations are all complete, and retired streams that have no envelopes left.
@@ -551,20 +547,18 @@ void SessionWrites::fail_unsent(std::uint64_t submitted_by_ms, const std::string
         }
     }
     waiting_ = std::move(later);
-    for (Stream& stream : streams_) {
-        for (SentEnvelope& envelope : stream.sent) {
-            // An envelope that is still sent for a later operation would apply the earlier ones too.
-            const auto is_later = [&](const SentOperation& each) {
-                return each.open && each.submitted.submitted_ms > submitted_by_ms;
-            };
-            if (std::ranges::any_of(envelope.operations, is_later)) {
-                continue;
-            }
-            if (envelope.sent == 0 || (denied && envelope.operations.front().submitted.is_query)) {
-                complete_all(envelope, not_applied(why, denied));
-            } else if (denied) {
-                fail_envelope(envelope, why);
-            }
+    for (SentEnvelope& envelope : envelopes()) {
+        // An envelope that is still sent for a later operation would apply the earlier ones too.
+        const auto is_later = [&](const SentOperation& each) {
+            return each.open && each.submitted.submitted_ms > submitted_by_ms;
+        };
+        if (std::ranges::any_of(envelope.operations, is_later)) {
+            continue;
+        }
+        if (envelope.sent == 0 || (denied && envelope.operations.front().submitted.is_query)) {
+            complete_all(envelope, not_applied(why, denied));
+        } else if (denied) {
+            fail_envelope(envelope, why);
         }
     }
     remove_completed();
@@ -589,20 +583,16 @@ void SessionWrites::close(const std::string& why) {
 
 std::uint64_t SessionWrites::stalled_ms(std::uint64_t now_ms) const {
     std::uint64_t oldest_ms = now_ms;
-    for (const Stream& stream : streams_) {
-        for (const SentEnvelope& envelope : stream.sent) {
-            oldest_ms = envelope.open > 0 ? std::min(oldest_ms, envelope.first_sent_ms) : oldest_ms;
-        }
+    for (const SentEnvelope& envelope : envelopes()) {
+        oldest_ms = envelope.open > 0 ? std::min(oldest_ms, envelope.first_sent_ms) : oldest_ms;
     }
     return now_ms - std::min(now_ms, std::max(oldest_ms, agreed_ms_));
 }
 
 std::size_t SessionWrites::in_flight() const {
     std::size_t operations = 0;
-    for (const Stream& stream : streams_) {
-        for (const SentEnvelope& envelope : stream.sent) {
-            operations += envelope.open;
-        }
+    for (const SentEnvelope& envelope : envelopes()) {
+        operations += envelope.open;
     }
     return operations;
 }
@@ -713,17 +703,9 @@ void SessionWrites::send_substitute(Stream& stream, const SentEnvelope& envelope
         stream.next.value - stream.ack_low().value >= limits::session_window || !samples_.take_substitute(envelope)) {
         return;
     }
-    const Bytes encoded = kvstore::encode_operation(kvstore::Txn{});
-    consensus::EnvelopeContent content;
-    content.key = options_.key;
-    content.session = stream.id;
-    content.seq0 = stream.next;
-    content.count = 1;
-    content.not_after = envelope.newest.not_after;
-    content.ack_low = ack_low_to_sign(stream);
-    content.operations = encoded;
-    const auto& context = cluster_.membership.context;
-    if (const auto substitute = consensus::make_parsed_envelope(content, context.cluster_id, context.epoch, signer_)) {
+    const auto substitute =
+        make_signed(stream, stream.next, 1, kvstore::encode_operation(kvstore::Txn{}), envelope.newest.not_after);
+    if (substitute) {
         stream.next = stream.next.next();
         for (const ReplicaIndex replica : members_of(cluster_.connected())) {
             outbox_.send(replica, wire::Submit{*substitute});
@@ -840,14 +822,12 @@ void SessionWrites::follow_view() {
     }
     followed_view_ = cluster_.view();
     samples_.new_primary();
-    for (Stream& stream : streams_) {
-        for (SentEnvelope& envelope : stream.sent) {
-            if (cluster_.is_connected(*primary)) {
-                send_to_primary(envelope, *primary);
-            } else if (!envelope.to_all && envelope.sent != 0) {
-                envelope.disturbed = true;
-                envelope.resend_at(cluster_.now_ms());
-            }
+    for (SentEnvelope& envelope : envelopes()) {
+        if (cluster_.is_connected(*primary)) {
+            send_to_primary(envelope, *primary);
+        } else if (!envelope.to_all && envelope.sent != 0) {
+            envelope.disturbed = true;
+            envelope.resend_at(cluster_.now_ms());
         }
     }
 }
@@ -865,9 +845,7 @@ void SessionWrites::enter_epoch() {
         }
         schedule(envelope);
     };
-    for (Stream& stream : streams_) {
-        std::ranges::for_each(stream.sent, start_again);
-    }
+    std::ranges::for_each(envelopes(), start_again);
     std::ranges::for_each(abandoned_, start_again);
 }
 
@@ -875,30 +853,26 @@ void SessionWrites::connected(ReplicaIndex replica) {
     if (cluster_.connected() == bit_of(replica)) {
         first_connected_ms_ = cluster_.now_ms();
     }
-    for (Stream& stream : streams_) {
-        for (SentEnvelope& envelope : stream.sent) {
-            if (envelope.to_all) {
-                send(envelope, replica);
-            } else if (cluster_.primary() == replica && (envelope.holders & bit_of(replica)) == 0) {
-                // If backup replicas in a local cluster already have the envelope, the resend timer is not restarted
-                // for a primary that connects late.
-                envelope.all_sent_ms && !is_costly_to_copy(envelope) ? send(envelope, replica)
-                                                                     : send_to_primary(envelope, replica);
-            }
+    for (SentEnvelope& envelope : envelopes()) {
+        if (envelope.to_all) {
+            send(envelope, replica);
+        } else if (cluster_.primary() == replica && (envelope.holders & bit_of(replica)) == 0) {
+            // If backup replicas in a local cluster already have the envelope, the resend timer is not restarted
+            // for a primary that connects late.
+            envelope.all_sent_ms && !is_costly_to_copy(envelope) ? send(envelope, replica)
+                                                                 : send_to_primary(envelope, replica);
         }
     }
 }
 
 // Envelopes that depend on this replica go to others at the next tick.
 void SessionWrites::disconnected(ReplicaIndex replica) {
-    for (Stream& stream : streams_) {
-        for (SentEnvelope& envelope : stream.sent) {
-            envelope.holders &= ~bit_of(replica);
-            if (envelope.primary == replica || (envelope.holders == 0 && envelope.sent != 0)) {
-                envelope.disturbed = true;
-                if (!envelope.to_all) {
-                    envelope.resend_at(cluster_.now_ms());
-                }
+    for (SentEnvelope& envelope : envelopes()) {
+        envelope.holders &= ~bit_of(replica);
+        if (envelope.primary == replica || (envelope.holders == 0 && envelope.sent != 0)) {
+            envelope.disturbed = true;
+            if (!envelope.to_all) {
+                envelope.resend_at(cluster_.now_ms());
             }
         }
     }
@@ -1016,16 +990,16 @@ std::optional<WriteResult> result_of_invalid(const consensus::Membership& member
 
 }  // namespace
 
-SentEnvelope* SessionWrites::find(consensus::SessionId session, Seq seq, Stream** found) {
-    for (Stream& stream : streams_) {
-        if (stream.id != session) {
-            continue;
-        }
-        for (SentEnvelope& envelope : stream.sent) {
-            if (envelope.contains(seq)) {
-                *found = &stream;
-                return &envelope;
-            }
+SessionWrites::Stream& SessionWrites::stream_of(const SentEnvelope& envelope) {
+    const auto stream = std::ranges::find(streams_, envelope.session, &Stream::id);
+    LOYAL_ASSERT(stream != streams_.end(), "an envelope in flight belongs to a stream");
+    return *stream;
+}
+
+SentEnvelope* SessionWrites::find_in_flight(consensus::SessionId session, Seq seq) {
+    for (SentEnvelope& envelope : envelopes()) {
+        if (envelope.session == session && envelope.contains(seq)) {
+            return &envelope;
         }
     }
     return nullptr;
@@ -1035,11 +1009,10 @@ void SessionWrites::on_reply(ReplicaIndex from, const wire::Reply& reply) {
     if (reply.wants_copy) {
         samples_.requested_by(from);
     }
-    Stream* stream = nullptr;
     SentEnvelope* envelope = nullptr;
     for (const wire::OutcomeReply& each : reply.outcomes) {
         if (envelope == nullptr || !envelope->contains(each.seq)) {
-            envelope = find(reply.session, each.seq, &stream);
+            envelope = find_in_flight(reply.session, each.seq);
         }
         if (envelope == nullptr) {
             const auto abandoned = find_abandoned(reply.session, each.seq);
@@ -1054,13 +1027,14 @@ void SessionWrites::on_reply(ReplicaIndex from, const wire::Reply& reply) {
         }
         operation.votes.add(from, each);
         if (const auto agreed = operation.open ? operation.votes.agreed(cluster_.quorum.w) : std::nullopt) {
-            on_agreed(*stream, *envelope, operation, *agreed);
+            on_agreed(*envelope, operation, *agreed);
         }
     }
     remove_completed();
 }
 
-void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperation& operation, const Agreed& agreed) {
+void SessionWrites::on_agreed(SentEnvelope& envelope, SentOperation& operation, const Agreed& agreed) {
+    Stream& stream = stream_of(envelope);
     const kvstore::Outcome& outcome = agreed.outcome;
     agreed_ms_ = cluster_.now_ms();
     ++outcomes_;
@@ -1115,14 +1089,13 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
         case Status::expired:
         case Status::beyond_horizon:
         case Status::window:
-        case Status::no_session: on_not_executed(stream, envelope, operation, outcome); return;
+        case Status::no_session: on_not_executed(envelope, operation, outcome); return;
     }
 }
 
 // f+1 replicas agree that a block did not execute the operation. An outcome for an older signed version of the envelope
 // proves nothing about the newest one.
-void SessionWrites::on_not_executed(Stream& stream, SentEnvelope& envelope, SentOperation& operation,
-                                    const kvstore::Outcome& outcome) {
+void SessionWrites::on_not_executed(SentEnvelope& envelope, SentOperation& operation, const kvstore::Outcome& outcome) {
     operation.votes.clear();
     envelope.disturbed = true;
     switch (outcome.status) {
@@ -1154,7 +1127,7 @@ void SessionWrites::on_not_executed(Stream& stream, SentEnvelope& envelope, Sent
             }
             break;
         }
-        case Status::window: stream.retired = true; break;
+        case Status::window: stream_of(envelope).retired = true; break;
         default:
             envelope.refusal = "the block's work budget was spent, or this client has too many sessions in use";
             break;
@@ -1175,8 +1148,7 @@ void SessionWrites::resubmit_alone(SentEnvelope& envelope, SentOperation& operat
 // A rejection is one replica's response to one copy, based on what that replica has executed so far. Another copy may
 // already be in a block, and so may the missing permission. Only agreed outcomes are final (C6).
 void SessionWrites::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) {
-    Stream* stream = nullptr;
-    SentEnvelope* envelope = find(refusal.session, Seq(refusal.nonce), &stream);
+    SentEnvelope* envelope = find_in_flight(refusal.session, Seq(refusal.nonce));
     const ReplicaSet bit = bit_of(from);
     if (envelope == nullptr || (envelope->sent & bit) == 0) {
         return;
@@ -1217,12 +1189,10 @@ void SessionWrites::complete(SentEnvelope& envelope, SentOperation& operation, W
         result.why += retry_advice(envelope, operation);
         result.pending = offer_resume(envelope, operation);
         const Seq seq = envelope.seq_of(operation);
-        for (Stream& stream : streams_) {
-            if (stream.id == envelope.session) {
-                stream.abandoned = std::max(stream.abandoned.value_or(seq), seq);
-            }
-        }
+        Stream& stream = stream_of(envelope);
+        stream.abandoned = std::max(stream.abandoned.value_or(seq), seq);
     }
+    // Without an agreed outcome, "not applied" is true only as long as the envelope is never sent again.
     envelope.is_withdrawn |= result.certainty == Certainty::not_applied && result.replicas.empty();
     operation.submitted.pending = result.pending;
     outbox_.complete(std::move(operation.submitted.done), std::move(result));

@@ -34,6 +34,7 @@
 #include <cstdint>
 #include <deque>
 #include <list>
+#include <ranges>
 #include <string>
 #include <vector>
 
@@ -106,6 +107,11 @@ class SessionWrites {
         [[nodiscard]] consensus::Seq ack_low() const;
     };
 
+    // Returns the envelopes in flight of all streams.
+    [[nodiscard]] auto envelopes(this auto& self) {
+        return self.streams_ | std::views::transform(&Stream::sent) | std::views::join;
+    }
+
     [[nodiscard]] bool waits_for_earlier(const SubmittedOperation& submitted) const;
     [[nodiscard]] PrefixReports::Screening screen(const SubmittedOperation& submitted) const;
     // Puts a query at the front of the queue, whose outcome makes the reports of encrypted prefixes current. Returns
@@ -127,7 +133,8 @@ class SessionWrites {
     [[nodiscard]] std::uint64_t age_ms(const Moment& then) const;
     [[nodiscard]] bool may_sign_again(const SentEnvelope& envelope) const;
     [[nodiscard]] bool sign(SentEnvelope& envelope);
-    [[nodiscard]] consensus::Seq ack_low_to_sign(Stream& stream);
+    [[nodiscard]] Result<consensus::Envelope> make_signed(Stream& stream, consensus::Seq seq0, std::uint16_t count,
+                                                          Bytes operations, consensus::Hlc not_after);
 
     void send(SentEnvelope& envelope, consensus::ReplicaIndex to);
     void send_first(SentEnvelope& envelope);
@@ -144,10 +151,10 @@ class SessionWrites {
     void rejected_by(SentEnvelope& envelope, consensus::ReplicaIndex replica, wire::RefusalCode code);
     void measure(SentEnvelope& envelope);
 
-    [[nodiscard]] SentEnvelope* find(consensus::SessionId session, consensus::Seq seq, Stream** stream);
-    void on_agreed(Stream& stream, SentEnvelope& envelope, SentOperation& operation, const Agreed& agreed);
-    void on_not_executed(Stream& stream, SentEnvelope& envelope, SentOperation& operation,
-                         const kvstore::Outcome& outcome);
+    [[nodiscard]] Stream& stream_of(const SentEnvelope& envelope);
+    [[nodiscard]] SentEnvelope* find_in_flight(consensus::SessionId session, consensus::Seq seq);
+    void on_agreed(SentEnvelope& envelope, SentOperation& operation, const Agreed& agreed);
+    void on_not_executed(SentEnvelope& envelope, SentOperation& operation, const kvstore::Outcome& outcome);
     void resubmit_alone(SentEnvelope& envelope, SentOperation& operation);
     void complete(SentEnvelope& envelope, SentOperation& operation, WriteResult result);
     void complete_all(SentEnvelope& envelope, const WriteResult& result);
