@@ -99,6 +99,8 @@ struct Moment {
 };
 
 struct SentEnvelope {
+    static constexpr std::size_t small_bytes_max = 4'096;
+
     consensus::SessionId session;
     consensus::Seq seq0;
     Bytes encoded;  // The encoded operations.
@@ -146,9 +148,10 @@ struct SentEnvelope {
     ReplicaSet refused_denied = 0;
     std::string refusal;  // The error message from the replica that most recently rejected the envelope.
 
+    [[nodiscard]] bool is_held_by(consensus::ReplicaIndex replica) const { return (holders & bit_of(replica)) != 0; }
     [[nodiscard]] std::uint16_t count() const { return static_cast<std::uint16_t>(operations.size()); }
     // Returns true if needless copies of the envelope would burden a slow line.
-    [[nodiscard]] bool is_large() const { return encoded.size() > 4'096; }
+    [[nodiscard]] bool is_large() const { return encoded.size() > small_bytes_max; }
     void resend_at(std::uint64_t at_ms) {
         next_resend_ms = at_ms;
         resend_is_certain = true;

@@ -59,20 +59,27 @@ WriteResult still_being_sent(const Deadline& deadline) {
     return result;
 }
 
-// Replicas without disk space reject a delete in a journal, and with it the keep-alives in the same envelope.
-bool may_delete_keys(const SubmittedOperation& submitted) {
+// How a replica without disk space treats an operation.
+enum class OnFullDisk : std::uint8_t {
+    rejected,
+    rejected_in_journal,  // A delete. It would take the keep-alives in the same envelope with it.
+    accepted,
+};
+
+OnFullDisk on_full_disk(const SubmittedOperation& submitted) {
     using Kind = kvstore::OperationKind;
+    if (!submitted.needs_no_space) {
+        return OnFullDisk::rejected;
+    }
     const auto kind = static_cast<Kind>(submitted.encoded.front());
-    return submitted.needs_no_space && (kind == Kind::erase || kind == Kind::compare_and_set || kind == Kind::txn);
+    const bool may_delete = kind == Kind::erase || kind == Kind::compare_and_set || kind == Kind::txn;
+    return may_delete ? OnFullDisk::rejected_in_journal : OnFullDisk::accepted;
 }
 
-// Returns true if the writes would make a large envelope (SentEnvelope::is_large).
-bool is_worth_holding(const std::deque<SubmittedOperation>& writes) {
-    constexpr std::size_t small_bytes_max = 4'096;
+bool total_bytes_reach(const std::deque<SubmittedOperation>& writes, std::size_t limit) {
     std::size_t bytes = 0;
-    return std::any_of(writes.begin(), writes.end(), [&](const SubmittedOperation& submitted) {
-        return (bytes += submitted.encoded.size()) > small_bytes_max;
-    });
+    return std::ranges::any_of(writes,
+                               [&](const SubmittedOperation& each) { return (bytes += each.encoded.size()) >= limit; });
 }
 
 }  // namespace
@@ -173,8 +180,7 @@ bool SessionWrites::promote_non_storing() {
 
 consensus::Seq SessionWrites::Stream::ack_low() const {
     for (const SentEnvelope& envelope : sent) {
-        const auto first_open = std::find_if(envelope.operations.begin(), envelope.operations.end(),
-                                             [](const SentOperation& operation) { return operation.open; });
+        const auto first_open = std::ranges::find_if(envelope.operations, &SentOperation::open);
         if (first_open != envelope.operations.end()) {
             return envelope.seq_of(*first_open);
         }
@@ -196,22 +202,15 @@ WriteTiming::InFlight SessionWrites::load() const {
 
 // A write that must keep its order waits for all earlier envelopes, so each further part would cost a whole latency.
 std::size_t SessionWrites::operations_max() const {
-    const auto end =
-        waiting_.begin() + static_cast<std::ptrdiff_t>(std::min(waiting_.size(), limits::envelope_ops_max));
-    if (std::any_of(waiting_.begin(), end,
-                    [](const SubmittedOperation& submitted) { return submitted.order == Order::after_earlier_puts; })) {
+    if (std::ranges::contains(waiting_ | std::views::take(limits::envelope_ops_max), Order::after_earlier_puts,
+                              &SubmittedOperation::order)) {
         return limits::envelope_ops_max;
     }
     return timing_.envelope_operations_max(in_flight() + waiting_.size());
 }
 
 bool SessionWrites::fills_envelope() const {
-    const std::size_t bytes_target = timing_.envelope_bytes_target();
-    std::size_t bytes = 0;
-    return waiting_.size() >= operations_max() ||
-           std::any_of(waiting_.begin(), waiting_.end(), [&](const SubmittedOperation& submitted) {
-               return (bytes += submitted.encoded.size()) >= bytes_target;
-           });
+    return waiting_.size() >= operations_max() || total_bytes_reach(waiting_, timing_.envelope_bytes_target());
 }
 
 // Sending needs f+1 connections on which to receive the outcome. Each must have reported the cluster's time, because
@@ -234,18 +233,18 @@ bool SessionWrites::may_launch() const {
     // Large writes wait for the primary here and not in an envelope, from which a canceled one could not be removed.
     const auto primary = cluster_.primary();
     if (!(primary && cluster_.is_connected(*primary)) && cluster_.now_ms() < primary_expected_ms() &&
-        is_worth_holding(waiting_)) {
+        total_bytes_reach(waiting_, SentEnvelope::small_bytes_max + 1)) {
         return false;
     }
     return timing_.has_room(load(), cluster_.now_ms() - launched_ms_,
                             cluster_.distances.is_wide_area() && fills_envelope());
 }
 
-// Returns true if several streams have abandoned writes. A new envelope prevents only those of its own stream from
-// executing later, so it could overtake the others.
-bool SessionWrites::may_overtake_abandoned() const {
-    return std::count_if(streams_.begin(), streams_.end(),
-                         [](const Stream& stream) { return !stream.retired && stream.abandoned; }) > 1;
+// A new envelope prevents only the abandoned writes of its own stream from executing later. If several streams have
+// such writes, a write that must keep its order could overtake the others.
+bool SessionWrites::may_overtake_abandoned(const SubmittedOperation& submitted) const {
+    return submitted.order == Order::after_earlier_puts &&
+           std::ranges::count_if(streams_, [](const Stream& each) { return !each.retired && each.abandoned; }) > 1;
 }
 
 // Returns a stream whose window has room for the next envelope, or null. Streams are reused, because the replicas
@@ -280,26 +279,41 @@ SessionWrites::Stream& SessionWrites::add_stream() {
     return streams_.emplace_back(std::move(stream));
 }
 
+// Fails each queued write for which `is_affected` is true, with the result that `result_of` returns for it.
+void SessionWrites::fail_queued(const auto& is_affected, const auto& result_of) {
+    if (std::ranges::none_of(waiting_, is_affected)) {
+        return;
+    }
+    for (SubmittedOperation& submitted : std::exchange(waiting_, {})) {
+        if (is_affected(submitted)) {
+            outbox_.complete(std::move(submitted.done), result_of(submitted));
+        } else {
+            waiting_.push_back(std::move(submitted));
+        }
+    }
+}
+
 void SessionWrites::launch() {
     if (cluster_.refuses_writes()) {
         const bool deletes_too = cluster_.refuses_deletes();
-        fail_waiting(
+        const std::string why =
             std::to_string(count_of(cluster_.full())) + " of " + std::to_string(cluster_.quorum.n) +
-                " replicas reject writes because too many are out of disk space (disk_full)" +
-                (deletes_too ? "" : "; delete keys outside journals or compact the history, which is still allowed"),
-            deletes_too);
+            " replicas reject writes because too many are out of disk space (disk_full)" +
+            (deletes_too ? "" : "; delete keys outside journals or compact the history, which is still allowed");
+        fail_queued([&](const SubmittedOperation& each) { return deletes_too || !each.needs_no_space; },
+                    [&](const SubmittedOperation&) { return not_applied(why); });
     }
     while (!awaits_resume() && !waiting_.empty() && !waits_for_earlier(waiting_.front()) && may_launch()) {
         Stream* stream = choose_stream();
         if (stream == nullptr) {
             return;
         }
-        if (waiting_.front().order == Order::after_earlier_puts && may_overtake_abandoned()) {
+        if (may_overtake_abandoned(waiting_.front())) {
             outbox_.complete(std::move(waiting_.front().done),
                              not_applied("earlier writes timed out and may still be applied after this one"));
             waiting_.pop_front();
         } else if (const auto screening = screen(waiting_.front()); screening.may_send) {
-            launch(*stream, next_batch());
+            launch_envelope(*stream, next_batch());
         } else if (screening.refused_for) {
             outbox_.complete(std::move(waiting_.front().done), refused_as_plaintext(*screening.refused_for));
             waiting_.pop_front();
@@ -314,40 +328,34 @@ void SessionWrites::launch() {
 // so it is done only if the primary is full or the cluster refuses writes. A few full backup replicas do not matter,
 // because the envelope commits without them.
 std::vector<SubmittedOperation> SessionWrites::next_batch() {
-    std::vector<SubmittedOperation> batch;
-    std::size_t bytes = 0;
-    const bool queries = waiting_.front().is_query;
-    const bool needs_no_space = waiting_.front().needs_no_space, deletes = may_delete_keys(waiting_.front());
     const auto primary = cluster_.primary();
     const bool lacks_space = cluster_.refuses_writes() || (primary && (cluster_.full() & bit_of(*primary)) != 0);
-    const std::size_t count_max = queries ? queries_per_envelope_max : operations_max();
+    const std::size_t count_max = waiting_.front().is_query ? queries_per_envelope_max : operations_max();
+    const std::size_t bytes_target =
+        std::min(timing_.envelope_bytes_target(),
+                 lacks_space && waiting_.front().needs_no_space ? limits::roomless_bytes_max : SIZE_MAX);
+    // An operation that the cluster does not support yet would invalidate its whole envelope.
+    const auto goes_alone = [this](const SubmittedOperation& submitted) {
+        return submitted.alone || submitted.feature_version > feature_version_;
+    };
+    const auto may_join = [&](const SubmittedOperation& first, const SubmittedOperation& next) {
+        return next.is_query == first.is_query && (!lacks_space || on_full_disk(next) == on_full_disk(first)) &&
+               !goes_alone(first) && !goes_alone(next) && !waits_for_earlier(next) && !may_overtake_abandoned(next) &&
+               screen(next).may_send;
+    };
+    std::vector<SubmittedOperation> batch;
     batch.reserve(std::min(count_max, waiting_.size()));
-    const std::size_t bytes_target = std::min(timing_.envelope_bytes_target(),
-                                              lacks_space && needs_no_space ? limits::roomless_bytes_max : SIZE_MAX);
-    while (!waiting_.empty() && batch.size() < count_max) {
-        SubmittedOperation& next = waiting_.front();
-        const bool fits = batch.empty() || bytes + next.encoded.size() <= bytes_target;
-        const bool same_kind =
-            next.is_query == queries &&
-            (!lacks_space || (next.needs_no_space == needs_no_space && may_delete_keys(next) == deletes));
-        // An operation that the cluster does not support yet would invalidate its whole envelope.
-        const bool alone = next.alone || next.feature_version > feature_version_;
-        const bool is_held =
-            waits_for_earlier(next) || (next.order == Order::after_earlier_puts && may_overtake_abandoned());
-        if (!same_kind || !fits || (!batch.empty() && (alone || !screen(next).may_send)) || is_held) {
-            break;
-        }
-        bytes += next.encoded.size();
-        batch.push_back(std::move(next));
+    std::size_t bytes = 0;
+    do {  // launch() has checked the first operation.
+        bytes += waiting_.front().encoded.size();
+        batch.push_back(std::move(waiting_.front()));
         waiting_.pop_front();
-        if (alone) {
-            break;
-        }
-    }
+    } while (!waiting_.empty() && batch.size() < count_max && bytes + waiting_.front().encoded.size() <= bytes_target &&
+             may_join(batch.front(), waiting_.front()));
     return batch;
 }
 
-void SessionWrites::launch(Stream& stream, std::vector<SubmittedOperation> batch) {
+void SessionWrites::launch_envelope(Stream& stream, std::vector<SubmittedOperation> batch) {
     SentEnvelope envelope;
     envelope.session = stream.id;
     envelope.seq0 = stream.next;
@@ -448,23 +456,16 @@ void SessionWrites::tick() {
     const auto is_over = [this](const SubmittedOperation& submitted) {
         return submitted.deadline.is_over(cluster_.now_ms());
     };
-    if (std::any_of(waiting_.begin(), waiting_.end(), is_over)) {
-        for (SubmittedOperation& submitted : std::exchange(waiting_, {})) {
-            if (is_over(submitted)) {
-                const bool is_disputed = cluster_.encrypted.is_current() && !screen(submitted).may_send;
-                const std::string cause =
-                    cluster_.connection_text() +
-                    (is_disputed ? "; a replica reports that the key's prefix is encrypted, and fewer than a quorum "
-                                   "deny that; check `loyal keyring recorded` and `loyal status`"
-                                 : "");
-                outbox_.complete(std::move(submitted.done),
-                                 not_applied("the operation could not be sent to the replicas " +
-                                             submitted.deadline.within() + " (" + cause + ")"));
-            } else {
-                waiting_.push_back(std::move(submitted));
-            }
+    fail_queued(is_over, [this](const SubmittedOperation& submitted) {
+        std::string cause = cluster_.connection_text();
+        if (cluster_.encrypted.is_current() && !screen(submitted).may_send) {
+            cause +=
+                "; a replica reports that the key's prefix is encrypted, and fewer than a quorum deny that; check "
+                "`loyal keyring recorded` and `loyal status`";
         }
-    }
+        return not_applied("the operation could not be sent to the replicas " + submitted.deadline.within() + " (" +
+                           cause + ")");
+    });
     for (Stream& stream : streams_) {
         for (SentEnvelope& envelope : stream.sent) {
             // An envelope that needs a new signature but is too old to get one would block its stream until its
@@ -477,11 +478,10 @@ void SessionWrites::tick() {
             const bool is_sent_again = std::ranges::any_of(envelope.operations, has_time);
             for (SentOperation& operation : envelope.operations) {
                 if (operation.open && !has_time(operation)) {
-                    WriteResult result = timeout_result(envelope, operation);
-                    if (is_sent_again && result.certainty == Certainty::not_applied) {
-                        result = still_being_sent(operation.submitted.deadline);
-                    }
-                    complete(envelope, operation, std::move(result));
+                    complete(envelope, operation,
+                             is_sent_again && why_not_applied(envelope, operation)
+                                 ? still_being_sent(operation.submitted.deadline)
+                                 : timeout_result(envelope, operation));
                 }
             }
         }
@@ -512,16 +512,6 @@ void SessionWrites::remove_completed() {
 
 // ---- Failing and closing
 
-void SessionWrites::fail_waiting(const std::string& why, bool deletes_too) {
-    for (SubmittedOperation& submitted : std::exchange(waiting_, {})) {
-        if (submitted.needs_no_space && !deletes_too) {
-            waiting_.push_back(std::move(submitted));
-        } else {
-            outbox_.complete(std::move(submitted.done), not_applied(why));
-        }
-    }
-}
-
 // The replicas may still execute a version of the envelope that was signed earlier.
 void SessionWrites::fail_envelope(SentEnvelope& envelope, const std::string& why) {
     for (SentOperation& operation : envelope.operations) {
@@ -529,7 +519,7 @@ void SessionWrites::fail_envelope(SentEnvelope& envelope, const std::string& why
             continue;
         }
         WriteResult result = not_applied(why);
-        if (timeout_result(envelope, operation).certainty == Certainty::maybe_applied) {
+        if (!why_not_applied(envelope, operation)) {
             result.certainty = Certainty::maybe_applied;
             result.why = why + "; the write was sent earlier";
         }
@@ -538,15 +528,8 @@ void SessionWrites::fail_envelope(SentEnvelope& envelope, const std::string& why
 }
 
 void SessionWrites::fail_unsent(std::uint64_t submitted_by_ms, const std::string& why, bool denied) {
-    std::deque<SubmittedOperation> later;
-    for (SubmittedOperation& submitted : waiting_) {
-        if (submitted.submitted_ms > submitted_by_ms) {
-            later.push_back(std::move(submitted));
-        } else {
-            outbox_.complete(std::move(submitted.done), not_applied(why, denied));
-        }
-    }
-    waiting_ = std::move(later);
+    fail_queued([&](const SubmittedOperation& each) { return each.submitted_ms <= submitted_by_ms; },
+                [&](const SubmittedOperation&) { return not_applied(why, denied); });
     for (SentEnvelope& envelope : envelopes()) {
         // An envelope that is still sent for a later operation would apply the earlier ones too.
         const auto is_later = [&](const SentOperation& each) {
@@ -566,7 +549,8 @@ void SessionWrites::fail_unsent(std::uint64_t submitted_by_ms, const std::string
 
 void SessionWrites::close(const std::string& why) {
     closed_ = true;
-    fail_waiting(why);
+    fail_queued([](const SubmittedOperation&) { return true; },
+                [&](const SubmittedOperation&) { return not_applied(why); });
     for (Stream& stream : streams_) {
         for (SentEnvelope& envelope : stream.sent) {
             for (SentOperation& operation : envelope.operations) {
@@ -633,7 +617,7 @@ void SessionWrites::send_to_all(SentEnvelope& envelope) {
     envelope.all_sent_ms = envelope.all_sent_ms.value_or(cluster_.now_ms());
     for (const ReplicaIndex replica : members_of(cluster_.connected())) {
         // Another copy must not queue behind a large one that is still leaving.
-        const bool is_leaving = envelope.is_large() && (envelope.holders & bit_of(replica)) != 0 &&
+        const bool is_leaving = envelope.is_large() && envelope.is_held_by(replica) &&
                                 !cluster_.distances.has_received(replica, envelope.arrival_checked_ms);
         if (!is_leaving) {
             send(envelope, replica);
@@ -649,7 +633,7 @@ void SessionWrites::send_to_next_primaries(SentEnvelope& envelope) {
     envelope.all_sent_ms = envelope.all_sent_ms.value_or(cluster_.now_ms());  // It is supervised from here on.
     for (std::size_t i = 0; i < n && copies < cluster_.quorum.w; ++i) {
         const ReplicaIndex replica(static_cast<std::uint16_t>((primary + i) % n));
-        if (cluster_.is_connected(replica) && (envelope.holders & bit_of(replica)) == 0) {
+        if (cluster_.is_connected(replica) && !envelope.is_held_by(replica)) {
             send(envelope, replica);
             ++copies;
         }
@@ -689,8 +673,11 @@ void SessionWrites::send_first(SentEnvelope& envelope) {
         envelope.disturbed = true;
         // A new session has measured only the nearest replicas, so it cannot know yet that the cluster is local.
         const bool is_connecting = cluster_.now_ms() < first_connected_ms_ + primary_wait_max_ms;
-        is_costly_to_copy(envelope) || (envelope.is_large() && is_connecting) ? send_to_next_primaries(envelope)
-                                                                              : send_to_all(envelope);
+        if (envelope.is_large() && (cluster_.distances.is_wide_area() || is_connecting)) {
+            send_to_next_primaries(envelope);
+        } else {
+            send_to_all(envelope);
+        }
     }
     schedule(envelope);
 }
@@ -741,26 +728,27 @@ void SessionWrites::schedule(SentEnvelope& envelope) {
     }
 }
 
-// Called when the timer has expired. Returns true if the envelope is probably on its way nevertheless.
-bool SessionWrites::keeps_waiting(const SentEnvelope& envelope) {
+// Decides what to do when the resend timer has expired. The envelope may be on its way nevertheless.
+SessionWrites::TimerAction SessionWrites::timer_action(const SentEnvelope& envelope) const {
     const std::uint64_t now_ms = cluster_.now_ms();
     const std::uint64_t waited_ms = now_ms - envelope.waiting_since_ms;
     const std::uint64_t wait_ms = resend_wait_ms(envelope);  // The estimates may have grown meanwhile.
     if (envelope.resend_is_certain || (envelope.resends == 0 && waited_ms >= first_wait_max_ms(envelope, timing_))) {
-        return false;
+        return TimerAction::resend;
     }
     if (waited_ms < wait_ms) {
-        return true;
+        return TimerAction::wait;
     }
-    ReplicaDistances& distances = cluster_.distances;
+    const ReplicaDistances& distances = cluster_.distances;
     if (envelope.resends == 0 && !distances.is_fresh(now_ms) && waited_ms < wait_ms + probe_wait_max_ms) {
-        distances.want_probes(options_.retry_ms, now_ms);  // Much cheaper than a resend.
-        return true;
+        return TimerAction::probe_and_wait;  // Much cheaper than a resend.
     }
     // The primary controls both of these signs of progress, so they can at most double the wait.
     const bool is_leaving = envelope.primary && !distances.has_received(*envelope.primary, envelope.arrival_checked_ms);
     const bool is_committing = now_ms < agreed_ms_ + timing_.wait_ms();
-    return is_costly_to_copy(envelope) && (is_leaving || is_committing) && waited_ms < 2 * wait_ms;
+    return is_costly_to_copy(envelope) && (is_leaving || is_committing) && waited_ms < 2 * wait_ms
+               ? TimerAction::wait
+               : TimerAction::resend;
 }
 
 void SessionWrites::resend_due() {
@@ -770,10 +758,12 @@ void SessionWrites::resend_due() {
             if (envelope.open == 0 || envelope.next_resend_ms > cluster_.now_ms()) {
                 continue;
             }
-            if (keeps_waiting(envelope)) {
-                envelope.next_resend_ms = envelope.waiting_since_ms + resend_wait_ms(envelope);
-            } else {
-                resend(envelope);
+            switch (timer_action(envelope)) {
+                case TimerAction::resend: resend(envelope); break;
+                case TimerAction::probe_and_wait:
+                    cluster_.distances.want_probes(options_.retry_ms, cluster_.now_ms());
+                    [[fallthrough]];
+                case TimerAction::wait: envelope.next_resend_ms = envelope.waiting_since_ms + resend_wait_ms(envelope);
             }
         }
     }
@@ -803,7 +793,7 @@ void SessionWrites::resend(SentEnvelope& envelope) {
 void SessionWrites::send_to_primary(SentEnvelope& envelope, ReplicaIndex primary) {
     envelope.primary = primary;
     envelope.disturbed = true;
-    if (!envelope.is_large() || (envelope.holders & bit_of(primary)) == 0) {
+    if (!envelope.is_large() || !envelope.is_held_by(primary)) {
         ++resends_;
         send(envelope, primary);
     }
@@ -854,13 +844,14 @@ void SessionWrites::connected(ReplicaIndex replica) {
         first_connected_ms_ = cluster_.now_ms();
     }
     for (SentEnvelope& envelope : envelopes()) {
-        if (envelope.to_all) {
+        const bool primary_lacks_it = cluster_.primary() == replica && !envelope.is_held_by(replica);
+        // If backup replicas in a local cluster already have the envelope, the resend timer is not restarted for a
+        // primary that connects late.
+        const bool keeps_timer = envelope.all_sent_ms && !is_costly_to_copy(envelope);
+        if (envelope.to_all || (primary_lacks_it && keeps_timer)) {
             send(envelope, replica);
-        } else if (cluster_.primary() == replica && (envelope.holders & bit_of(replica)) == 0) {
-            // If backup replicas in a local cluster already have the envelope, the resend timer is not restarted
-            // for a primary that connects late.
-            envelope.all_sent_ms && !is_costly_to_copy(envelope) ? send(envelope, replica)
-                                                                 : send_to_primary(envelope, replica);
+        } else if (primary_lacks_it) {
+            send_to_primary(envelope, replica);
         }
     }
 }
@@ -881,7 +872,7 @@ void SessionWrites::disconnected(ReplicaIndex replica) {
 // The replica has dropped its copy. If it is the primary, no transfer is left to wait for. The envelope's latency still
 // counts, or a slow primary could avoid being measured by rejecting what it then orders.
 void SessionWrites::rejected_by(SentEnvelope& envelope, ReplicaIndex replica, wire::RefusalCode code) {
-    const bool held = (envelope.holders & bit_of(replica)) != 0;
+    const bool held = envelope.is_held_by(replica);
     envelope.holders &= ~bit_of(replica);
     if (!held || envelope.primary != replica || envelope.resends != 0) {
         return;
@@ -965,27 +956,10 @@ WriteResult result_of_denied(const SentEnvelope& envelope, const SentOperation& 
     return result;
 }
 
-// Handles Status::invalid. Returns the operation's result, or nullopt if it must be sent again as
-// `operation.submitted`.
-std::optional<WriteResult> result_of_invalid(const consensus::Membership& membership, const SentEnvelope& envelope,
-                                             SentOperation& operation, const Agreed& agreed) {
-    WriteResult result{Certainty::not_applied, agreed.outcome, members_of(agreed.replicas), not_applied_prefix};
-    auto sent = operation_in(envelope, operation);
-    if (!sent || !kvstore::has_long_key(*sent) ||
-        membership.state_formats().at(agreed.outcome.height) == consensus::StateFormat::tree) {
-        result.why += "the replicas rejected the operation as malformed";
-        result.malformed = true;
-        return result;
-    }
-    if (!takes_long_keys(membership)) {
-        kvstore::shorten_bounds(*sent);
-        if (kvstore::has_long_key(*sent)) {
-            result.why += invalid_prefix + kvstore::explain_long_key(kvstore::longest_key_bytes(*sent));
-            return result;
-        }
-    }
-    operation.submitted.encoded = kvstore::encode_operation(*sent);
-    return std::nullopt;
+// Returns true if an operation that failed with Status::too_large is retried. A query is retried in another block,
+// unless the result names the work limit that it exceeds. Any other operation is retried once, alone in its envelope.
+bool may_fit_alone(const SubmittedOperation& submitted, const kvstore::Outcome& outcome) {
+    return submitted.is_query ? outcome.result.empty() : submitted.may_be_too_large && !submitted.alone;
 }
 
 }  // namespace
@@ -1066,19 +1040,10 @@ void SessionWrites::on_agreed(SentEnvelope& envelope, SentOperation& operation, 
                       refusal_message(envelope, operation, outcome), false, envelope.session});
             return;
         }
-        case Status::invalid:
-            if (auto result = result_of_invalid(cluster_.membership, envelope, operation, agreed)) {
-                complete(envelope, operation, std::move(*result));
-            } else {
-                resubmit_alone(envelope, operation);
-            }
-            return;
+        case Status::invalid: on_invalid(envelope, operation, agreed); return;
         case Status::denied: complete(envelope, operation, result_of_denied(envelope, operation, agreed)); return;
         case Status::too_large:
-            // A query is retried in another block, unless the result names the work limit that it exceeds. Any other
-            // operation is retried once, alone in its envelope.
-            if (operation.submitted.is_query ? outcome.result.empty()
-                                             : operation.submitted.may_be_too_large && !operation.submitted.alone) {
+            if (may_fit_alone(operation.submitted, outcome)) {
                 resubmit_alone(envelope, operation);
             } else {
                 complete(envelope, operation,
@@ -1091,6 +1056,27 @@ void SessionWrites::on_agreed(SentEnvelope& envelope, SentOperation& operation, 
         case Status::window:
         case Status::no_session: on_not_executed(envelope, operation, outcome); return;
     }
+}
+
+// The operation is malformed, or has a key that is too long for state format 2 (long_keys.h).
+void SessionWrites::on_invalid(SentEnvelope& envelope, SentOperation& operation, const Agreed& agreed) {
+    WriteResult result{Certainty::not_applied, agreed.outcome, members_of(agreed.replicas), not_applied_prefix};
+    auto sent = operation_in(envelope, operation);
+    if (!sent || !kvstore::has_long_key(*sent) ||
+        cluster_.membership.state_formats().at(agreed.outcome.height) == consensus::StateFormat::tree) {
+        result.why += "the replicas rejected the operation as malformed";
+        result.malformed = true;
+        return complete(envelope, operation, std::move(result));
+    }
+    if (!takes_long_keys(cluster_.membership)) {
+        kvstore::shorten_bounds(*sent);
+        if (kvstore::has_long_key(*sent)) {
+            result.why += invalid_prefix + kvstore::explain_long_key(kvstore::longest_key_bytes(*sent));
+            return complete(envelope, operation, std::move(result));
+        }
+    }
+    operation.submitted.encoded = kvstore::encode_operation(*sent);
+    resubmit_alone(envelope, operation);
 }
 
 // f+1 replicas agree that a block did not execute the operation. An outcome for an older signed version of the envelope
@@ -1153,7 +1139,7 @@ void SessionWrites::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) 
     if (envelope == nullptr || (envelope->sent & bit) == 0) {
         return;
     }
-    if ((envelope->holders & bit) != 0) {  // A duplicate must not count for an earlier copy that was accepted.
+    if (envelope->is_held_by(from)) {  // A duplicate must not count for an earlier copy that was accepted.
         --envelope->unrejected[from.value];
     }
     rejected_by(*envelope, from, refusal.code);
@@ -1206,15 +1192,24 @@ void SessionWrites::complete_all(SentEnvelope& envelope, const WriteResult& resu
     }
 }
 
-WriteResult SessionWrites::timeout_result(const SentEnvelope& envelope, const SentOperation& operation) const {
+// Returns the reason why no copy sent so far can execute the operation, or nullopt if one may have or still can.
+std::optional<std::string> SessionWrites::why_not_applied(const SentEnvelope& envelope,
+                                                          const SentOperation& operation) const {
     if (envelope.sent == 0) {
-        return not_applied("the operation could not be sent to any replica (" + cluster_.connection_text() + ")");
+        return "the operation could not be sent to any replica (" + cluster_.connection_text() + ")";
     }
     if (operation.expired) {
-        return not_applied("the operation expired before it could be executed");
+        return "the operation expired before it could be executed";
     }
     if (cluster_.quorum.fb == 0 && envelope.refused_by_all()) {
-        return not_applied("every replica that received the operation rejected it (" + envelope.refusal + ")");
+        return "every replica that received the operation rejected it (" + envelope.refusal + ")";
+    }
+    return std::nullopt;
+}
+
+WriteResult SessionWrites::timeout_result(const SentEnvelope& envelope, const SentOperation& operation) const {
+    if (const auto why = why_not_applied(envelope, operation)) {
+        return not_applied(*why);
     }
     WriteResult result;
     result.certainty = Certainty::maybe_applied;

@@ -124,10 +124,10 @@ class SessionWrites {
     [[nodiscard]] std::size_t operations_max() const;
     [[nodiscard]] bool fills_envelope() const;
     [[nodiscard]] bool may_launch() const;
-    [[nodiscard]] bool may_overtake_abandoned() const;
+    [[nodiscard]] bool may_overtake_abandoned(const SubmittedOperation& submitted) const;
     [[nodiscard]] Stream* choose_stream();
     [[nodiscard]] std::vector<SubmittedOperation> next_batch();
-    void launch(Stream& stream, std::vector<SubmittedOperation> batch);
+    void launch_envelope(Stream& stream, std::vector<SubmittedOperation> batch);
     [[nodiscard]] Stream& add_stream();
     [[nodiscard]] Moment moment() const;
     [[nodiscard]] std::uint64_t age_ms(const Moment& then) const;
@@ -146,7 +146,8 @@ class SessionWrites {
     [[nodiscard]] std::uint64_t primary_expected_ms() const;
     [[nodiscard]] std::uint64_t resend_wait_ms(const SentEnvelope& envelope) const;
     void schedule(SentEnvelope& envelope);
-    [[nodiscard]] bool keeps_waiting(const SentEnvelope& envelope);
+    enum class TimerAction : std::uint8_t { wait, probe_and_wait, resend };
+    [[nodiscard]] TimerAction timer_action(const SentEnvelope& envelope) const;
     void resend(SentEnvelope& envelope);
     void rejected_by(SentEnvelope& envelope, consensus::ReplicaIndex replica, wire::RefusalCode code);
     void measure(SentEnvelope& envelope);
@@ -154,14 +155,17 @@ class SessionWrites {
     [[nodiscard]] Stream& stream_of(const SentEnvelope& envelope);
     [[nodiscard]] SentEnvelope* find_in_flight(consensus::SessionId session, consensus::Seq seq);
     void on_agreed(SentEnvelope& envelope, SentOperation& operation, const Agreed& agreed);
+    void on_invalid(SentEnvelope& envelope, SentOperation& operation, const Agreed& agreed);
     void on_not_executed(SentEnvelope& envelope, SentOperation& operation, const kvstore::Outcome& outcome);
     void resubmit_alone(SentEnvelope& envelope, SentOperation& operation);
     void complete(SentEnvelope& envelope, SentOperation& operation, WriteResult result);
     void complete_all(SentEnvelope& envelope, const WriteResult& result);
+    [[nodiscard]] std::optional<std::string> why_not_applied(const SentEnvelope& envelope,
+                                                             const SentOperation& operation) const;
     [[nodiscard]] WriteResult timeout_result(const SentEnvelope& envelope, const SentOperation& operation) const;
     void remove_completed();
     void fail_envelope(SentEnvelope& envelope, const std::string& why);
-    void fail_waiting(const std::string& why, bool deletes_too = true);
+    void fail_queued(const auto& is_affected, const auto& result_of);
 
     [[nodiscard]] bool is_resumable(const SentEnvelope& envelope, const SentOperation& operation) const;
     [[nodiscard]] std::shared_ptr<PendingWrite> offer_resume(const SentEnvelope& envelope,
