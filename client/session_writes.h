@@ -1,5 +1,20 @@
-// SessionWrites is the part of Session that runs writes (protocol.md C1, C2, C4, P2). A write waits in a queue, is sent
-// in a signed envelope, and completes when f+1 replicas agree on its outcome.
+// SessionWrites is the part of Session that runs writes (protocol.md C1, C2, C4, P2). A write has these states:
+//
+//   State      Kept in        Next state
+//   queued     waiting_       in flight, when launch() signs it into an envelope; complete, if it fails first
+//   in flight  Stream::sent   complete, when f+1 replicas agree on its outcome; queued, if it must be retried alone;
+//                             abandoned, if it times out and may have been applied
+//   abandoned  its envelope   in flight, by resume()
+//   complete   SessionOutbox  none; Session runs its callback
+//
+// An envelope first goes to the primary, and to the backup replicas that SampleCopies chooses. If its timer expires, it
+// goes to all replicas. A large envelope in a distant cluster goes to only f+1 more before that.
+//
+// Session updates the ClusterView before every call, and calls:
+// 1. write() or resume(), neither of which sends anything;
+// 2. launch() after each batch of events, because any event may have made room for an envelope;
+// 3. on_reply() and then follow_view() for a response, on_refusal() for a rejection, and tick() regularly;
+// 4. close(), which completes all writes. Later ones fail immediately.
 //
 // A failed write is reported as "definitely not applied" only if it will not be resent, and only in these cases:
 // - The write was never sent to any replica. For example, the session fails queued writes without sending them if so
@@ -88,15 +103,14 @@ class SessionWrites {
     [[nodiscard]] bool is_loaded() const { return load().bytes > ByteWindow::bytes_min / 2; }
 
  private:
-    // The writes sent under one session ID: the next sequence number to assign, and the request batches (envelopes) in
-    // flight.
+    // The writes sent under one session ID.
     struct Stream {
         consensus::SessionId id;
-        consensus::Seq next{1};
+        consensus::Seq next{1};  // The next sequence number to assign.
         // The envelopes in flight, ordered by sequence number. All earlier operations have completed or been abandoned.
         std::list<SentEnvelope> sent;
         Moment last_used;
-        // True if this session ID cannot be used for new operations, so the client must switch to a new ID.
+        // True if the stream takes no new operations. It is removed with its last envelope.
         bool retired = false;
         // The highest abandoned sequence number that may still execute, because no later `ack_low` has passed it.
         std::optional<consensus::Seq> abandoned;
@@ -183,9 +197,7 @@ class SessionWrites {
     bool closed_ = false;
     bool is_requesting_reports_ = false;
     std::deque<SubmittedOperation> waiting_;
-    // The state of each session ID that the client is using. New operations use the first entry that has room. A
-    // retired entry remains until its pending operations finish.
-    std::list<Stream> streams_;
+    std::list<Stream> streams_;          // New operations use the first one that has room.
     std::list<SentEnvelope> abandoned_;  // The envelopes without open operations that may be resumed, oldest first.
     std::deque<std::weak_ptr<PendingWrite>> offered_;  // The writes that may hold back a launch.
     std::uint64_t stream_count_ = 0;
