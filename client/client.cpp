@@ -165,7 +165,7 @@ void Client::State::submit_write(kvstore::Operation operation, OnWrite done, con
     if (!submit([this, operation = std::move(operation), shared, call]() mutable {
             write(std::move(operation), std::move(*shared), call);
         })) {
-        (*shared)({Certainty::not_applied, {}, {}, std::string(not_applied_prefix) + why_closed(), false});
+        (*shared)(not_applied(why_closed()));
     }
 }
 
@@ -192,9 +192,7 @@ template <class Start>
 void Client::State::submit_reader(OnRead done, Start start) {
     auto shared = std::make_shared<OnRead>(std::move(done));
     if (!submit([start = std::move(start), shared]() mutable { start(std::move(*shared)); })) {
-        ReadResult refused;
-        refused.why = why_closed();
-        (*shared)(refused);
+        (*shared)(failed_read(why_closed()));
     }
 }
 

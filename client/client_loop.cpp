@@ -32,6 +32,9 @@ namespace {
 // replies do. The long tick must be shorter than the first resend wait, which is 100 ms by default.
 constexpr std::uint64_t tick_ms = 10, long_tick_ms = 50;
 
+constexpr const char* too_many_operations_text =
+    "too many pending operations in this client; wait for some to complete, or raise operations_max";
+
 SessionOptions session_options(const ClientOptions& options) {
     SessionOptions session;
     session.key = options.identity->public_key();
@@ -412,21 +415,11 @@ void Client::State::on_tick() {
 
 // ---- Operations
 
-bool Client::State::take_place(const char*& why) {
+void Client::State::write(kvstore::Operation operation, OnWrite done, const CallOptions& call) {
     if (under_way >= options.operations_max) {
-        why = "too many pending operations in this client; wait for some to complete, or raise operations_max";
-        return false;
+        return done(not_applied(too_many_operations_text));
     }
     ++under_way;
-    return true;
-}
-
-void Client::State::write(kvstore::Operation operation, OnWrite done, const CallOptions& call) {
-    const char* why = nullptr;
-    if (!take_place(why)) {
-        done({Certainty::not_applied, {}, {}, std::string(not_applied_prefix) + why, false});
-        return;
-    }
     OnWrite counted = [this, done = std::move(done)](const WriteResult& result) {
         --under_way;
         group.answered(std::chrono::steady_clock::now());
@@ -461,13 +454,10 @@ void Client::State::resume(const std::shared_ptr<PendingWrite>& pending, OnWrite
 
 void Client::State::read(kvstore::Query query, OnRead done, const CallOptions& call,
                          std::optional<ReplicaIndex> stale_from, bool in_order) {
-    const char* why = nullptr;
-    if (!take_place(why)) {
-        ReadResult refused;
-        refused.why = why;
-        done(refused);
-        return;
+    if (under_way >= options.operations_max) {
+        return done(failed_read(too_many_operations_text));
     }
+    ++under_way;
     auto finish = [this, done = std::move(done)](const ReadResult& result) {
         --under_way;
         membership.handovers.empty() ? done(result) : done(with_numbers(result));
@@ -485,10 +475,7 @@ void Client::State::read_from(consensus::MemberNumber number, kvstore::Query que
     if (const auto index = index_of(number)) {
         read(std::move(query), std::move(done), call, *index);
     } else {
-        ReadResult refused;
-        refused.status = kvstore::Status::invalid;
-        refused.why = invalid_prefix + index.error().message;
-        done(refused);
+        done(invalid_read(invalid_prefix + index.error().message));
     }
 }
 

@@ -150,7 +150,6 @@ struct Client::State final : LinkObserver {
     void read_from_somebody(const kvstore::Query& query, const OnRead& done, const CallOptions& call,
                             std::size_t attempts, std::uint64_t deadline_ms);
     [[nodiscard]] consensus::ReplicaIndex some_replica();
-    [[nodiscard]] bool take_place(const char*& why);
 
     void start_request(consensus::MemberNumber number, wire::ClientMessage message, Timeout timeout,
                        std::function<void(Result<wire::ReplicaMessage>)> done);

@@ -62,22 +62,24 @@ void SessionReads::read_in_order(kvstore::Query query, OnRead done, const CallOp
     }
 }
 
+std::optional<ReadResult> SessionReads::refusal_of(const kvstore::Query& query, std::optional<ReplicaIndex> stale_from,
+                                                   const CallOptions& call) const {
+    if (const auto checked = kvstore::check_operation(kvstore::to_operation(query)); !checked) {
+        return invalid_read(invalid_prefix + checked.error().message);
+    }
+    if (stale_from && stale_from->value >= cluster_.quorum.n) {
+        return invalid_read(std::string(invalid_prefix) + "there is no replica " + std::to_string(stale_from->value));
+    }
+    if (closed_ || call.stop.stop_requested()) {
+        return failed_read(closed_ ? "the session is closed" : "the read was cancelled");
+    }
+    return std::nullopt;
+}
+
 SessionReads::PendingRead* SessionReads::add(kvstore::Query query, OnRead done, std::optional<ReplicaIndex> stale_from,
                                              const CallOptions& call) {
-    ReadResult refused;
-    if (const auto checked = kvstore::check_operation(kvstore::to_operation(query)); !checked) {
-        refused.why = invalid_prefix + checked.error().message;
-        refused.status = Status::invalid;
-    } else if (stale_from && stale_from->value >= cluster_.quorum.n) {
-        refused.why = std::string(invalid_prefix) + "there is no replica " + std::to_string(stale_from->value);
-        refused.status = Status::invalid;
-    } else if (closed_) {
-        refused.why = "the session is closed";
-    } else if (call.stop.stop_requested()) {
-        refused.why = "the read was cancelled";
-    }
-    if (!refused.why.empty()) {
-        outbox_.complete(std::move(done), std::move(refused));
+    if (auto refused = refusal_of(query, stale_from, call)) {
+        outbox_.complete(std::move(done), std::move(*refused));
         return nullptr;
     }
     const std::uint64_t id = next_nonce_++;
@@ -413,10 +415,7 @@ void SessionReads::fail_all(const std::string& why, bool denied, const Predicate
         }
     }
     for (const std::uint64_t id : failed) {
-        ReadResult result;
-        result.why = why;
-        result.denied = denied;
-        finish(reads_.at(id), std::move(result));
+        finish(reads_.at(id), failed_read(why, denied));
     }
 }
 
@@ -766,10 +765,7 @@ void SessionReads::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) {
     }
     read->refusal = std::string(wire::name_of(refusal.code)) + (refusal.why.empty() ? "" : ", " + refusal.why);
     if (count_of(round.denied) >= (read->stale_from ? 1 : cluster_.quorum.w) && !options_.has_rule("C6")) {
-        ReadResult result;
-        result.why = "this client does not have permission to read";
-        result.denied = true;
-        return finish(*read, std::move(result));
+        return finish(*read, failed_read("this client does not have permission to read", true));
     }
     evaluate_replies(*read);
 }

@@ -159,6 +159,9 @@ class SessionReads {
     using Agreement = ReadReplies::Agreement;
 
     // ---- Queueing and completion
+    [[nodiscard]] std::optional<ReadResult> refusal_of(const kvstore::Query& query,
+                                                       std::optional<consensus::ReplicaIndex> stale_from,
+                                                       const CallOptions& call) const;
     // Registers a read. If the read cannot be started, fails it and returns null.
     PendingRead* add(kvstore::Query query, OnRead done, std::optional<consensus::ReplicaIndex> stale_from,
                      const CallOptions& call);

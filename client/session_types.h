@@ -71,6 +71,20 @@ struct Deadline {
     std::stop_token stop;
 };
 
+[[nodiscard]] inline ReadResult failed_read(std::string why, bool denied = false) {
+    ReadResult result;
+    result.why = std::move(why);
+    result.denied = denied;
+    return result;
+}
+
+[[nodiscard]] inline ReadResult invalid_read(std::string why, bool undecryptable = false) {
+    ReadResult result = failed_read(std::move(why));
+    result.status = kvstore::Status::invalid;
+    result.undecryptable = undecryptable;
+    return result;
+}
+
 // A write and its outcome as the replicas saw them, with encrypted values.
 struct StoredWrite {
     kvstore::Operation operation;

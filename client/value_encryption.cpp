@@ -111,14 +111,6 @@ bool needs_decryption(const crypto::Keyring& keyring, ByteView key, ByteView val
     return crypto::has_encrypted_value_marker(value) || keyring.covers(key);
 }
 
-ReadResult invalid_read(std::string why, bool undecryptable) {
-    ReadResult result;
-    result.status = kvstore::Status::invalid;
-    result.why = std::move(why);
-    result.undecryptable = undecryptable;
-    return result;
-}
-
 // Decrypts the changes in `news`. If one cannot be decrypted, removes its revision and all later ones, and returns the
 // notification that ends the watch.
 std::optional<WatchNews> decrypt_news(const DecryptValue& decrypt, WatchNews& news) {
@@ -468,9 +460,8 @@ bool ValueEncryption::prepare_read(const kvstore::Query& query, OnRead& done, co
         return true;
     }
     if (const Result<void> checked = check_sort_order(*keyring(), *range); !checked) {
-        store_.post([done = std::move(done), why = invalid_prefix + checked.error().message] {
-            done(invalid_read(why, false));
-        });
+        store_.post(
+            [done = std::move(done), why = invalid_prefix + checked.error().message] { done(invalid_read(why)); });
         return false;
     }
     if (!reads_values(*range)) {
