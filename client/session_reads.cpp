@@ -151,7 +151,7 @@ bool SessionReads::start_first(ReadLane lane) {
     window_.take(read->share);
     read->queued = false;
     limit_wait_for_votes(*read);
-    const auto agreed = read->stale_from ? std::nullopt : read->replies.agreement(cluster_.quorum, false);
+    const auto agreed = read->stale_from ? std::nullopt : agreement(*read);
     if (!agreed || !replace_source(*read, *agreed)) {
         if (read->round.queried != 0) {
             read->round.nonce = new_nonce(*read);
@@ -183,8 +183,7 @@ bool SessionReads::admit_result(const PendingRead& read, ReplicaIndex from, cons
     if (!reply.result || read.replies.size_of(reply.digest)) {
         return false;
     }
-    if (const auto agreed = read.replies.agreement(cluster_.quorum, read.stale_from.has_value());
-        agreed && agreed->content == reply.digest) {
+    if (const auto agreed = agreement(read); agreed && agreed->content == reply.digest) {
         return true;
     }
     const bool is_source = (read.round.sources & bit_of(from)) != 0;
@@ -336,15 +335,24 @@ void SessionReads::accept(PendingRead& read, const Agreement& agreed, std::size_
         result.executed = read.pin->height;
         result.hlc = read.pin->hlc;
     }
+    rate_sources(read, agreed, bytes);
+    large_results_ += bytes > options_.read_small_bytes ? 1 : 0;
+    last_result_bytes_ = bytes;
+    window_.learn(read.query, bytes);
+    read.round.source.reset();
+    finish(read, std::move(result));
+}
+
+// The size of the accepted result shows which replicas misled the client or were slow, so that later reads avoid them.
+void SessionReads::rate_sources(const PendingRead& read, const Agreement& agreed, std::size_t bytes) {
     const bool is_small = bytes <= options_.read_small_bytes;
     // These replicas made the result seem larger than it is.
     ReplicaSet misleading = is_small ? (read.round.withheld & agreed.replicas) | read.oversized : 0;
     if (read.suspect && bytes <= read.suspect->allowance) {
         misleading |= bit_of(read.suspect->replica);
     }
-    if (const auto& source = read.round.source;
-        source && source->state == SourceRequest::State::awaited && bytes <= source->check.bytes) {
-        misleading |= bit_of(source->replica);
+    if (read.round.source_is(SourceState::awaited) && bytes <= read.round.source->check.bytes) {
+        misleading |= bit_of(read.round.source->replica);
     }
     if (misleading != 0) {
         sources_.avoid(misleading, cluster_.now_ms() + ReadSources::failed_ms);
@@ -362,16 +370,11 @@ void SessionReads::accept(PendingRead& read, const Agreement& agreed, std::size_
             sources_.avoid(bit_of(each.replica), cluster_.now_ms() + ReadSources::differed_ms);
         }
     }
-    large_results_ += is_small ? 0 : 1;
-    last_result_bytes_ = bytes;
-    window_.learn(read.query, bytes);
-    read.round.source.reset();
-    finish(read, std::move(result));
 }
 
 void SessionReads::finish(PendingRead& read, ReadResult result) {
     const auto& source = read.round.source;
-    if (read.is_direct() && source && source->state == SourceRequest::State::awaited) {
+    if (read.is_direct() && read.round.source_is(SourceState::awaited)) {
         window_.release_later(read.share, source->nonce, source->replica, read.round.wait_ends_ms);
     } else if (!read.queued) {
         window_.release(read.share);
@@ -406,11 +409,10 @@ ReadResult SessionReads::failure(const PendingRead& read) const {
     return result;
 }
 
-template <class Predicate>
-void SessionReads::fail_all(const std::string& why, bool denied, const Predicate& concerned) {
+void SessionReads::fail_all(const std::string& why, bool denied, const auto& is_affected) {
     std::vector<std::uint64_t> failed;
     for (const auto& [id, read] : reads_) {
-        if (concerned(read)) {
+        if (is_affected(read)) {
             failed.push_back(id);
         }
     }
@@ -605,10 +607,10 @@ void SessionReads::begin_round(PendingRead& read) {
 // Asks the remaining replicas, because the first quorum is overdue. If some replicas are distant, the late ones may
 // also be avoided for a while: a replica could otherwise stay in the nearest quorum by responding only to probes.
 void SessionReads::on_quorum_overdue(PendingRead& read) {
-    const ReplicaSet missing = read.round.queried & ~read.round.finished;
+    const ReplicaSet missing = read.round.missing();
     sources_.overdue(missing);
     if (cluster_.distances.has_distant_replica() && !read.large && count_of(missing) <= cluster_.quorum.f &&
-        !read.replies.agreement(cluster_.quorum, false)) {
+        !agreement(read)) {
         sources_.avoid(missing, cluster_.now_ms() + ReadSources::differed_ms);
     }
     (void)query_rest(read);
@@ -653,10 +655,9 @@ void SessionReads::disconnected(ReplicaIndex replica) {
     std::vector<std::uint64_t> touched;
     for (auto& [id, read] : reads_) {
         Round& round = read.round;
-        const bool was_source =
-            round.source && round.source->replica == replica && round.source->state == SourceRequest::State::awaited;
+        const bool was_source = round.source_is(SourceState::awaited) && round.source->replica == replica;
         if (was_source) {
-            round.source->state = SourceRequest::State::failed;
+            round.source->state = SourceState::failed;
         }
         const bool was_awaited = (round.queried & ~round.voted & bit) != 0;
         if (was_awaited) {
@@ -681,14 +682,12 @@ void SessionReads::note_source(PendingRead& read, ReplicaIndex from, const wire:
     if (is_valid && reply.result && reply.result->size() > options_.read_small_bytes) {
         read.large = read.large || ((round.queried_in_full | round.sources) & bit_of(from)) != 0;
         read.oversized |= reply.nonce == round.nonce ? bit_of(from) & ~round.sources : 0;
-        const bool is_first = std::none_of(round.deliveries.begin(), round.deliveries.end(),
-                                           [&](const Delivery& each) { return each.replica == from; });
-        if ((round.sources & bit_of(from)) != 0 && is_first) {
+        if ((round.sources & bit_of(from)) != 0 && !std::ranges::contains(round.deliveries, from, &Delivery::replica)) {
             const std::uint64_t requested_ms = is_source ? round.source->requested_ms : round.first_source_ms;
             round.deliveries.push_back({from, reply.digest, cluster_.now_ms() - requested_ms});
         }
     }
-    if (!round.source || round.source->state != SourceRequest::State::awaited) {
+    if (!round.source_is(SourceState::awaited)) {
         return;
     }
     // The keys may have changed since the votes, so any result counts, but only f+1 of them show that it is small.
@@ -701,9 +700,9 @@ void SessionReads::note_source(PendingRead& read, ReplicaIndex from, const wire:
     }
     sources_.replied(from, read.share.lane, round.sequence, cluster_.now_ms());
     if (reply.result) {
-        round.source->state = is_valid ? SourceRequest::State::delivered : SourceRequest::State::failed;
+        round.source->state = is_valid ? SourceState::delivered : SourceState::failed;
     } else {
-        round.source->state = SourceRequest::State::withheld;
+        round.source->state = SourceState::withheld;
         read.suspect = round.source;
     }
 }
@@ -751,12 +750,12 @@ void SessionReads::on_refusal(ReplicaIndex from, const wire::Refusal& refusal) {
     }
     Round& round = read->round;
     const ReplicaSet bit = bit_of(from);
-    const bool is_source = round.source && round.source->replica == from && round.source->nonce == refusal.nonce &&
-                           round.source->state == SourceRequest::State::awaited;
+    const bool is_source =
+        round.source_is(SourceState::awaited) && round.source->replica == from && round.source->nonce == refusal.nonce;
     if (is_source) {
-        round.source->state = SourceRequest::State::failed;
+        round.source->state = SourceState::failed;
     }
-    if (refusal.nonce == round.nonce && (round.queried & ~round.finished & bit) != 0) {
+    if (refusal.nonce == round.nonce && (round.missing() & bit) != 0) {
         round.finished |= bit;
         round.rejected |= refusal.code != wire::RefusalCode::busy ? bit : 0;
         round.denied |= refusal.code == wire::RefusalCode::denied ? bit : 0;
@@ -807,7 +806,7 @@ void SessionReads::evaluate_replies(PendingRead& read) {
     if (const auto since_ms = read.replies.voted_since_ms(cluster_.quorum.q); since_ms && !read.stale_from) {
         cluster_.quorum_worked(*since_ms);
     }
-    const auto agreed = read.replies.agreement(cluster_.quorum, read.stale_from.has_value());
+    const auto agreed = agreement(read);
     if (!agreed) {
         read.disagreed = read.disagreed || count_of(read.replies.voters()) >= cluster_.quorum.q;
         if (read.is_direct() && read.round.queried != 0) {
@@ -817,13 +816,14 @@ void SessionReads::evaluate_replies(PendingRead& read) {
     }
     read.disagreed = false;
     const auto bytes = read.replies.size_of(agreed->content);
-    if (const auto& source = read.round.source; bytes || !source || source->state != SourceRequest::State::awaited) {
+    if (bytes || !read.round.source_is(SourceState::awaited)) {
         record_delays(read);
     }
     if (bytes) {
         accept(read, *agreed, *bytes);
     } else if (read.is_direct()) {
-        fetch_result(read, *agreed);
+        read.large = read.large || (read.round.withheld & agreed->replicas) != 0;
+        read.large ? fetch_large_result(read, *agreed) : fetch_small_result(read, *agreed);
     }
 }
 
@@ -832,11 +832,11 @@ void SessionReads::seek_agreement(PendingRead& read) {
     Round& round = read.round;
     // Correct replicas cannot disagree about a fixed revision, so a pinned read waits for the missing ones.
     const bool disagrees = count_of(round.voted) >= cluster_.quorum.q && !read.pin;
-    if (read.stale_from || (!disagrees && (round.queried & ~round.finished) != 0)) {
+    if (read.stale_from || (!disagrees && round.missing() != 0)) {
         return;
     }
     (void)query_rest(read);
-    if ((round.queried & ~round.finished) != 0) {
+    if (round.missing() != 0) {
         if (disagrees) {
             limit_wait_after_disagreement(read);
         }
@@ -852,7 +852,7 @@ void SessionReads::seek_agreement(PendingRead& read) {
     // Replicas are busy. Ordering the read would add to their load, so repeat it after a pause. No result is in
     // transit, so the pause does not depend on the result's size.
     const std::uint64_t pause_ms = backed_off(first_wait_ms(), round.timeouts) / round_retries;
-    round.wait_ends_ms = std::min(round.wait_ends_ms, cluster_.now_ms() + pause_ms);
+    round.end_wait_by(cluster_.now_ms() + pause_ms);
 }
 
 // One more vote often decides the read, and still counts in the next round. Repeating a small read is cheaper than
@@ -860,45 +860,49 @@ void SessionReads::seek_agreement(PendingRead& read) {
 // responded, only digests are missing, which do not get the time of a delivery.
 void SessionReads::limit_wait_after_disagreement(PendingRead& read) {
     Round& round = read.round;
-    const bool are_slow = (round.queried & ~round.finished & ~sources_.slow()) == 0;
+    const bool are_slow = (round.missing() & ~sources_.slow()) == 0;
     const bool may_be_large = read.large || round.withheld != 0;
-    if (may_be_large && round.source && round.source->state == SourceRequest::State::awaited) {
+    if (may_be_large && round.source_is(SourceState::awaited)) {
         return;
     }
     if (are_slow && !may_be_large && read.stage == Stage::first) {
         return next_round(read);
     }
     const std::uint64_t vote_ms = may_be_large && !are_slow ? first_wait_ms() : short_wait_ms();
-    round.wait_ends_ms = std::min(round.wait_ends_ms, cluster_.now_ms() + vote_ms);
+    round.end_wait_by(cluster_.now_ms() + vote_ms);
 }
 
-// The votes agree on a digest, but no replica has sent the result with that digest.
-void SessionReads::fetch_result(PendingRead& read, const Agreement& agreed) {
-    Round& round = read.round;
-    read.large = read.large || (round.withheld & agreed.replicas) != 0;
-    const auto state = round.source ? round.source->state : SourceRequest::State::failed;
-    // If no voter is left to ask, the next round begins after a pause, because the last source may just be busy.
-    const auto query_next_voter = [&] {
-        if (!replace_source(read, agreed)) {
-            round.wait_ends_ms = std::min(round.wait_ends_ms, cluster_.now_ms() + first_wait_ms() / round_retries);
-        }
-    };
-    if (!read.large) {
-        const bool is_replaced = round.source && round.source->nonce != round.nonce;
-        if (is_replaced && state == SourceRequest::State::delivered) {
-            next_round(read);  // A replica that voted for the result no longer returns it.
-        } else if (is_replaced && state != SourceRequest::State::awaited) {
-            query_next_voter();
-        } else if ((round.queried_in_full & ~round.finished) == 0 && round.spare_copies < cluster_.quorum.f) {
-            // The voters have the result, whereas the remaining replicas may be down or distant.
-            reads_to_all_left_ = options_.reads_to_all;
-            next_round(read);
-        } else if ((round.queried_in_full & ~round.finished) == 0 && !query_rest(read)) {
-            next_round(read);  // The replicas that sent a full result had another state, or lied.
-        }
-        return;
+// ---- Fetching a result on whose digest the votes agree, but which no replica has sent
+
+SessionReads::SmallResultStep SessionReads::small_result_step(const Round& round, std::size_t f) {
+    if (round.source_is_voter() && !round.source_is(SourceState::awaited)) {
+        // A voter that has delivered another result no longer has the agreed one.
+        return round.source_is(SourceState::delivered) ? SmallResultStep::next_round : SmallResultStep::query_voter;
     }
-    if (state == SourceRequest::State::awaited) {
+    if ((round.queried_in_full & ~round.finished) != 0) {
+        return SmallResultStep::wait;
+    }
+    // The voters have the result, whereas the remaining replicas may be down or distant.
+    return round.spare_copies < f ? SmallResultStep::next_round_with_copies : SmallResultStep::query_rest;
+}
+
+void SessionReads::fetch_small_result(PendingRead& read, const Agreement& agreed) {
+    switch (small_result_step(read.round, cluster_.quorum.f)) {
+        case SmallResultStep::wait: return;
+        case SmallResultStep::query_voter: return query_voter(read, agreed);
+        case SmallResultStep::query_rest:
+            if (!query_rest(read)) {
+                next_round(read);  // The replicas that sent a full result had another state, or lied.
+            }
+            return;
+        case SmallResultStep::next_round_with_copies: reads_to_all_left_ = options_.reads_to_all; [[fallthrough]];
+        case SmallResultStep::next_round: return next_round(read);
+    }
+}
+
+void SessionReads::fetch_large_result(PendingRead& read, const Agreement& agreed) {
+    Round& round = read.round;
+    if (round.source_is(SourceState::awaited)) {
         if (!std::exchange(round.lacks_only_result, true)) {
             round.rest_at_ms = 0;
             wait(read, std::max(wait_ms(read), cluster_.now_ms() - round.began_ms));
@@ -906,24 +910,31 @@ void SessionReads::fetch_result(PendingRead& read, const Agreement& agreed) {
         return;
     }
     if (read.share.allowance == 0 ||
-        (state == SourceRequest::State::withheld && read.share.allowance < read_allowance_max)) {
+        (round.source_is(SourceState::withheld) && read.share.allowance < read_allowance_max)) {
         return enqueue(read, window_.outgrown(read.query, read.share.allowance));
     }
     if (read.stale_from) {
         return;  // There is no other source. The request is repeated when the wait times out.
     }
     if (round.source) {
-        const bool differed = state == SourceRequest::State::delivered;
+        const bool differed = round.source_is(SourceState::delivered);
         sources_.avoid(bit_of(round.source->replica),
                        cluster_.now_ms() + (differed ? ReadSources::differed_ms : ReadSources::failed_ms));
-        if (differed && round.source->nonce != round.nonce) {
+        if (differed && round.source_is_voter()) {
             // A replica that voted for the result no longer returns it, so the keys have probably been written since.
             read.executed_min = std::max(read.executed_min, executed_claim(read.replies.votes(), cluster_.quorum));
             discard_replies(read);
             return next_round(read);
         }
     }
-    query_next_voter();
+    query_voter(read, agreed);
+}
+
+// If no voter is left to ask, the next round begins after a pause, because the last source may just be busy.
+void SessionReads::query_voter(PendingRead& read, const Agreement& agreed) {
+    if (!replace_source(read, agreed)) {
+        read.round.end_wait_by(cluster_.now_ms() + first_wait_ms() / round_retries);
+    }
 }
 
 // Asks one more of the agreeing replicas for the result. Returns false if all of them have been asked.
@@ -946,8 +957,8 @@ bool SessionReads::replace_source(PendingRead& read, const Agreement& agreed) {
 void SessionReads::check_size(PendingRead& read) {
     auto& source = read.round.source;
     const ReplicaDistances& distances = cluster_.distances;
-    if (!source || source->state != SourceRequest::State::awaited || source->allowance != read_allowance_max ||
-        read.stale_from || !(distances.is_wide_area() || read.round.was_wide_area)) {
+    if (!read.round.source_is(SourceState::awaited) || source->allowance != read_allowance_max || read.stale_from ||
+        !(distances.is_wide_area() || read.round.was_wide_area)) {
         return;
     }
     const std::size_t bytes = std::max(size_check_bytes_least, size_check_factor * source->check.bytes);
@@ -976,6 +987,8 @@ void SessionReads::check_size(PendingRead& read) {
     }
 }
 
+// ---- Timeouts
+
 void SessionReads::on_timeout(PendingRead& read) {
     if (is_overdue(read)) {
         return order(read);
@@ -989,9 +1002,9 @@ void SessionReads::on_timeout(PendingRead& read) {
         wait(read, wait_ms(read));
         return send_request(read, *read.stale_from);
     }
-    if (const auto agreed = read.replies.agreement(cluster_.quorum, false)) {
+    if (const auto agreed = agreement(read)) {
         ReplicaSet overdue = round.queried_in_full & ~round.finished;
-        if (round.source && round.source->state == SourceRequest::State::awaited) {
+        if (round.source_is(SourceState::awaited)) {
             overdue = bit_of(round.source->replica);
         }
         sources_.avoid(overdue, cluster_.now_ms() + ReadSources::failed_ms);
@@ -1001,7 +1014,7 @@ void SessionReads::on_timeout(PendingRead& read) {
         return;
     }
     if (count_of(round.voted) >= cluster_.quorum.q) {
-        sources_.overdue(round.queried & ~round.finished);
+        sources_.overdue(round.missing());
         return next_round(read);
     }
     if (needs_consensus(read)) {
@@ -1059,8 +1072,7 @@ void SessionReads::limit_wait_for_votes(PendingRead& read) {
 // Returns true if the read must be ordered regardless of how busy the missing replicas seem to be.
 bool SessionReads::is_overdue(const PendingRead& read) const {
     return read.is_direct() && !read.stale_from && (read.order_at_ms <= cluster_.now_ms() || must_order()) &&
-           count_of(read.replies.voters() | read.round.finished) >= cluster_.quorum.w &&
-           !read.replies.agreement(cluster_.quorum, false);
+           count_of(read.replies.voters() | read.round.finished) >= cluster_.quorum.w && !agreement(read);
 }
 
 // Retries once with a minimum height or at a fixed revision, and then sends the read through consensus (R4).

@@ -13,6 +13,7 @@
 // others send its digest. The client prefers near and prompt replicas, and rotates among equal ones.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <deque>
@@ -74,14 +75,16 @@ class SessionReads {
         std::size_t bytes = 0;
         ReplicaSet fits = 0;  // The replicas that have sent such a result.
     };
+    // A source has `withheld` the result if it sent only a digest. It has `failed` if it rejected the request,
+    // disconnected, or sent a result that contradicts its digest.
+    enum class SourceState : std::uint8_t { awaited, delivered, withheld, failed };
     // The request that permits one replica to send a large result.
     struct SourceRequest {
         consensus::ReplicaIndex replica;
         std::uint64_t nonce = 0;
         std::uint64_t requested_ms = 0;
         std::size_t allowance = 0;
-        enum class State : std::uint8_t { awaited, delivered, withheld, failed };
-        State state = State::awaited;
+        SourceState state = SourceState::awaited;
         SizeCheck check = {};                // The latest one.
         std::size_t concurrent_results = 0;  // The most results of unknown size that were in flight together with it.
     };
@@ -120,6 +123,13 @@ class SessionReads {
         std::uint64_t first_source_ms = 0;
         std::vector<Delivery> deliveries;  // At most one per replica.
         bool lacks_only_result = false;    // True once the votes agree, and only the source's bytes are missing.
+
+        // Returns the replicas that were asked, and have neither responded nor rejected the request.
+        [[nodiscard]] ReplicaSet missing() const { return queried & ~finished; }
+        [[nodiscard]] bool source_is(SourceState state) const { return source && source->state == state; }
+        // Returns true if the source was asked after the votes agreed, and so has voted for the result.
+        [[nodiscard]] bool source_is_voter() const { return source && source->nonce != nonce; }
+        void end_wait_by(std::uint64_t at_ms) { wait_ends_ms = std::min(wait_ends_ms, at_ms); }
     };
     // The point in the history that consensus chose for a large read (R4).
     struct Pin {
@@ -174,14 +184,17 @@ class SessionReads {
     void discard_replies(PendingRead& read);
     [[nodiscard]] bool admit_result(const PendingRead& read, consensus::ReplicaIndex from,
                                     const wire::ReadReply& reply) const;
+    [[nodiscard]] std::optional<Agreement> agreement(const PendingRead& read) const {
+        return read.replies.agreement(cluster_.quorum, read.stale_from.has_value());
+    }
     void accept(PendingRead& read, const Agreement& agreed, std::size_t bytes);
+    void rate_sources(const PendingRead& read, const Agreement& agreed, std::size_t bytes);
     void order(PendingRead& read);
     void on_ordered_result(PendingRead& read, const WriteResult& result);
     [[nodiscard]] bool order_pin(PendingRead& read);
     void on_pin_result(PendingRead& read, const WriteResult& result);
     void finish(PendingRead& read, ReadResult result);
-    template <class Predicate>
-    void fail_all(const std::string& why, bool denied, const Predicate& concerned);
+    void fail_all(const std::string& why, bool denied, const auto& is_affected);
     [[nodiscard]] ReadResult failure(const PendingRead& read) const;
 
     // ---- Rounds
@@ -201,7 +214,11 @@ class SessionReads {
     void limit_wait_after_disagreement(PendingRead& read);
     void evaluate_replies(PendingRead& read);
     void seek_agreement(PendingRead& read);
-    void fetch_result(PendingRead& read, const Agreement& agreed);
+    enum class SmallResultStep : std::uint8_t { wait, query_voter, query_rest, next_round, next_round_with_copies };
+    [[nodiscard]] static SmallResultStep small_result_step(const Round& round, std::size_t f);
+    void fetch_small_result(PendingRead& read, const Agreement& agreed);
+    void fetch_large_result(PendingRead& read, const Agreement& agreed);
+    void query_voter(PendingRead& read, const Agreement& agreed);
     [[nodiscard]] bool replace_source(PendingRead& read, const Agreement& agreed);
     void check_size(PendingRead& read);
     void on_timeout(PendingRead& read);
