@@ -11,6 +11,25 @@
 //
 // In round 1, up to f+1 replicas send a small result in full. Only one replica, the *source*, sends a large result. The
 // others send its digest. The client prefers near and prompt replicas, and rotates among equal ones.
+//
+// A read has these states:
+//
+//   State    Condition       Next state
+//   queued   `queued`        direct, when start() finds room for it in the ReadWindow
+//   direct   is_direct()     queued, if the result outgrows its share of the window; ordered, for round 3
+//   ordered  Stage::ordered  direct or queued, if consensus only had to choose the revision of a large read (Pin)
+//
+// finish() ends a read in any state. A stale read asks one replica, and stays in round 1 until it ends. In a direct
+// read, every response, rejection or lost connection leads to evaluate_replies(), which takes one of three paths:
+// - The votes do not suffice: seek_agreement().
+// - They agree on a digest, but its result is missing: fetch_small_result() or fetch_large_result().
+// - The result is there too: accept(). No other path returns a result that has not gone through consensus.
+//
+// Session updates the ClusterView before every call, and calls:
+// 1. read() or read_in_order(), neither of which sends anything;
+// 2. start() after each batch of events, because any event may have made room in the window;
+// 3. on_reply() and on_refusal() for each message, and tick() regularly;
+// 4. close(), which fails all reads. Later ones fail immediately.
 #pragma once
 
 #include <algorithm>
