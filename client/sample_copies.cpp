@@ -28,32 +28,36 @@ constexpr std::uint64_t copy_speedup = 3, to_all_ms = 5'000;
 
 }  // namespace
 
-void SampleCopies::new_primary() {
-    slow_envelopes_ = 0;
-    is_turn_timed_ = false;
-    exempt_until_ms_ = exempt_latency_ms_ = to_all_until_ms_ = 0;
-    plain_ms_.clear();
-    copied_ms_.clear();
+SampleCopies::Mode SampleCopies::mode_for(std::size_t bytes) const {
+    const bool is_small = bytes <= small_copy_bytes;
+    if (is_small && cluster_.now_ms() < primary_.to_all_until_ms) {
+        return Mode::to_all;
+    }
+    if (!is_slow()) {
+        return Mode::periodic;
+    }
+    return is_small && cluster_.now_ms() < primary_.exempt_until_ms ? Mode::on_request_exempt : Mode::on_request;
 }
 
 // Over a distance, a single lost packet makes an envelope slow.
 bool SampleCopies::is_slow() const {
-    return slow_envelopes_ >= (cluster_.distances.is_wide_area() ? 2U : 1U);
+    return primary_.slow_envelopes >= (cluster_.distances.is_wide_area() ? 2U : 1U);
 }
 
 void SampleCopies::completed(const SentEnvelope& envelope, std::uint64_t latency_ms, bool slow) {
-    is_turn_timed_ = true;
+    primary_.is_timed = true;
     if (slow) {
-        slow_envelopes_ = std::min(slow_envelopes_ + 1, slow_envelopes_max);
+        primary_.slow_envelopes = std::min(primary_.slow_envelopes + 1, slow_envelopes_max);
     } else if (envelope.sample == SampleKind::none) {
-        slow_envelopes_ = 0;
-    } else if (slow_envelopes_ > 0) {
-        --slow_envelopes_;
+        primary_.slow_envelopes = 0;
+    } else if (primary_.slow_envelopes > 0) {
+        --primary_.slow_envelopes;
     }
     const std::uint64_t now_ms = cluster_.now_ms();
-    if (slow && is_slow() && (latency_ms > 2 * exempt_latency_ms_ || now_ms > exempt_until_ms_ + exempt_again_ms)) {
-        exempt_until_ms_ = now_ms + exempt_ms;
-        exempt_latency_ms_ = latency_ms;
+    if (slow && is_slow() &&
+        (latency_ms > 2 * primary_.exempt_latency_ms || now_ms > primary_.exempt_until_ms + exempt_again_ms)) {
+        primary_.exempt_until_ms = now_ms + exempt_ms;
+        primary_.exempt_latency_ms = latency_ms;
     }
     if (envelope.encoded.size() <= small_copy_bytes) {
         compare(envelope, latency_ms, slow);
@@ -66,19 +70,18 @@ void SampleCopies::compare(const SentEnvelope& envelope, std::uint64_t latency_m
         return;
     }
     if (envelope.sample == SampleKind::none && !slow) {
-        plain_ms_.clear();
-        copied_ms_.clear();
+        primary_.plain_ms.clear();
+        primary_.copied_ms.clear();
         return;
     }
-    auto& latencies = envelope.sample == SampleKind::none ? plain_ms_ : copied_ms_;
+    auto& latencies = envelope.sample == SampleKind::none ? primary_.plain_ms : primary_.copied_ms;
     latencies.push_back(latency_ms);
     if (latencies.size() > compared_envelopes) {
         latencies.pop_front();
     }
-    if (plain_ms_.size() == compared_envelopes && copied_ms_.size() == compared_envelopes &&
-        copy_speedup * *std::max_element(copied_ms_.begin(), copied_ms_.end()) <=
-            *std::min_element(plain_ms_.begin(), plain_ms_.end())) {
-        to_all_until_ms_ = cluster_.now_ms() + to_all_ms;
+    if (primary_.plain_ms.size() == compared_envelopes && primary_.copied_ms.size() == compared_envelopes &&
+        copy_speedup * std::ranges::max(primary_.copied_ms) <= std::ranges::min(primary_.plain_ms)) {
+        primary_.to_all_until_ms = cluster_.now_ms() + to_all_ms;
     }
 }
 
@@ -93,14 +96,14 @@ bool SampleCopies::pay(std::size_t bytes, ReplicaSet replicas) {
 
 SampleCopies::Choice SampleCopies::choose(std::size_t bytes, ReplicaSet backups) {
     const std::uint64_t now_ms = cluster_.now_ms();
-    const bool is_small = bytes <= small_copy_bytes;
+    const Mode mode = mode_for(bytes);
     budget_bytes_ = std::min(budget_bytes_ + bytes / budget_parts, budget_bytes_max);
     ++envelopes_;
     const bool is_turn = options_.replicas_probe_every != 0 && envelopes_ % options_.replicas_probe_every == 0;
-    if ((is_small && now_ms < to_all_until_ms_) || (is_turn && pay(bytes, backups))) {
+    if (mode == Mode::to_all || (is_turn && pay(bytes, backups))) {
         return {backups, SampleKind::to_all};
     }
-    if (!is_slow()) {
+    if (mode == Mode::periodic) {
         return {};
     }
     ReplicaSet due = 0;
@@ -108,7 +111,7 @@ SampleCopies::Choice SampleCopies::choose(std::size_t bytes, ReplicaSet backups)
         due |= next_copy_ms_.at(replica.value) <= now_ms ? bit_of(replica) : 0;
     }
     // Send to all due replicas or to none, so that one that keeps requesting copies cannot use up the whole budget.
-    if (due == 0 || !((is_small && now_ms < exempt_until_ms_) || pay(bytes, due))) {
+    if (due == 0 || (mode == Mode::on_request && !pay(bytes, due))) {
         return {};
     }
     for (const ReplicaIndex replica : members_of(due)) {
@@ -124,15 +127,15 @@ bool SampleCopies::take_substitute(const SentEnvelope& envelope) {
         return false;
     }
     const bool is_sample = now_ms >= envelope.first_sent_ms + substitute_after_ms &&
-                           now_ms < exempt_until_ms_ + substitute_longer_ms && is_slow() && requests_ != 0 &&
+                           now_ms < primary_.exempt_until_ms + substitute_longer_ms && is_slow() && requests_ != 0 &&
                            !cluster_.distances.is_wide_area();
     const bool starts_turn =
-        !is_turn_timed_ && !envelope.to_all && now_ms >= envelope.waiting_since_ms + untimed_wait_ms;
+        !primary_.is_timed && !envelope.to_all && now_ms >= envelope.waiting_since_ms + untimed_wait_ms;
     if (!is_sample && !starts_turn) {
         return false;
     }
     requests_ = 0;
-    is_turn_timed_ = true;
+    primary_.is_timed = true;
     next_substitute_ms_ = now_ms + substitute_interval_ms;
     return true;
 }
