@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <ranges>
 #include <tuple>
 #include <utility>
 
@@ -42,22 +43,32 @@ std::size_t bytes_of_change(const kvstore::Change& change) {
 
 // The state of one watch at one replica: the request sent to it and the changes received from it.
 struct WatchTable::Stream {
+    enum class State : std::uint8_t {
+        unanswered,   // There is no request, or the replica has not responded to it.
+        catching_up,  // The replica has responded, but its progress reports do not cover this watch.
+        live,         // They do.
+        paused,       // Too many changes were buffered. The stream is requested again once the buffer has drained.
+    };
+    State state = State::unanswered;
     std::uint64_t nonce = 0;  // The ID of the current watch request to this replica, or 0 if there is none.
-    bool answered = false, live = false;
-    // True if the client canceled this replica's stream of changes because too many of them were buffered. The client
-    // requests the stream again once it has consumed the buffered changes.
-    bool full = false;
     // The sequence number of the last message that the client processed from this replica for this watch.
     std::uint64_t number = 0;
     // The time by which the replica must respond to the watch request, or 0 if no response is awaited.
-    std::uint64_t answer_by_ms = 0;
+    std::uint64_t respond_by_ms = 0;
     std::uint64_t request_at_ms = 0;  // The time at which to resend the watch request, or 0 if no resend is scheduled.
     unsigned tries = 0;  // Number of consecutive watch requests that made no progress. It determines the retry delay.
     // The position in the history up to which this replica has reported all changes for this watch. The client has
     // either delivered or buffered each of those changes.
     kvstore::ChangeId upto;
-    std::deque<kvstore::Change> ahead;
+    std::deque<kvstore::Change> buffer;
     std::optional<wire::WatchEnd> ended;
+
+    [[nodiscard]] bool is_live() const { return state == State::live; }
+    [[nodiscard]] bool accepts(std::uint64_t request) const { return nonce == request && state != State::paused; }
+    void drop_request() {
+        nonce = 0;
+        state = state == State::paused ? state : State::unanswered;
+    }
 };
 
 struct WatchTable::Link {
@@ -85,9 +96,11 @@ struct WatchTable::Link {
 struct WatchTable::Watch {
     WatchOptions options;
     OnWatch on_watch;
-    bool begun = false, over = false, has_received = false;
+    enum class State : std::uint8_t { waiting, running, ended };
+    State state = State::waiting;
+    bool has_received = false;
     // True if replicas denied permission for this watch, and a read is in progress to confirm the denial.
-    bool in_doubt = false;
+    bool is_verifying_denial = false;
     std::uint64_t requested_ms = 0;
     bool behind = false;
     ReplicaSet reconnected = 0;  // For a prompt watch, the replicas that have connected since it began.
@@ -103,6 +116,8 @@ struct WatchTable::Watch {
     std::uint64_t compacted_since_ms = 0;
     kvstore::Revision awaited;  // See await_progress().
 
+    [[nodiscard]] bool is_running() const { return state == State::running; }
+    [[nodiscard]] bool has_ended() const { return state == State::ended; }
     [[nodiscard]] bool awaits_progress() const { return whole_revision(progress_notified) < awaited; }
 };
 
@@ -113,8 +128,8 @@ namespace {
 constexpr std::uint64_t scan_ms = 100, long_scan_ms = 500;
 constexpr std::size_t long_scan_watches = 1'000;
 // Limits on the outstanding watch requests per replica, on a local network and on a wide-area network.
-constexpr std::size_t askings_max = 256, distant_askings_max = 1'024;
-constexpr std::uint64_t answer_wait_ms = 3'000;  // Timeout for the first response to a request; doubles on retry.
+constexpr std::size_t requests_max = 256, distant_requests_max = 1'024;
+constexpr std::uint64_t response_wait_ms = 3'000;  // Timeout for the first response to a request; doubles on retry.
 
 }  // namespace
 
@@ -138,17 +153,14 @@ void WatchTable::add(WatchId id, WatchOptions options, OnWatch on_watch, std::ui
 
 void WatchTable::begin(WatchId id, const ChangeId& after) {
     const auto found = watches_.find(id);
-    if (found == watches_.end() || found->second.begun || found->second.over) {
+    if (found == watches_.end() || found->second.state != Watch::State::waiting) {
         return;
     }
     Watch& watch = found->second;
-    watch.begun = true;
+    watch.state = Watch::State::running;
     watch.at = watch.progress_notified = after;
     watch.progress_notified_ms = now_ms_;
-    WatchNews news;
-    news.kind = WatchNews::Kind::started;
-    news.revision = whole_revision(after);
-    queue_notification(id, std::move(news));
+    queue_news(id, WatchNews::Kind::started, whole_revision(after));
     for (std::size_t replica = 0; replica < links_.size(); ++replica) {
         schedule_request(id, watch.streams[replica], replica, 0);
         send_due_requests(replica);
@@ -156,26 +168,27 @@ void WatchTable::begin(WatchId id, const ChangeId& after) {
 }
 
 void WatchTable::remove(WatchId id) {
-    const auto found = watches_.find(id);
-    if (found == watches_.end()) {
-        return;
+    if (const auto found = watches_.find(id); found != watches_.end()) {
+        cancel_streams(id, found->second);
+        watches_.erase(found);
     }
+}
+
+void WatchTable::cancel_streams(WatchId id, Watch& watch) {
     for (std::size_t replica = 0; replica < links_.size(); ++replica) {
-        Stream& stream = found->second.streams[replica];
-        forget_ahead(stream, replica);
-        give_up(id, stream, replica);
+        clear_buffer(watch.streams[replica], replica);
+        cancel_request(id, watch.streams[replica], replica);
     }
-    watches_.erase(found);
 }
 
 void WatchTable::await_progress(WatchId id, Revision revision) {
     const auto found = watches_.find(id);
-    if (found == watches_.end() || found->second.over || found->second.options.progress_ms == 0) {
+    if (found == watches_.end() || found->second.has_ended() || found->second.options.progress_ms == 0) {
         return;
     }
     Watch& watch = found->second;
     watch.awaited = std::max(watch.awaited, revision);
-    if (!watch.begun) {
+    if (!watch.is_running()) {
         return;
     }
     notify_progress(id, watch);
@@ -188,27 +201,20 @@ void WatchTable::await_progress(WatchId id, Revision revision) {
 
 void WatchTable::end(WatchId id, WatchNews::Ending ending, Revision revision, std::string why, bool rolled_back) {
     const auto found = watches_.find(id);
-    if (found == watches_.end() || found->second.over) {
+    if (found == watches_.end() || found->second.has_ended()) {
         return;
     }
-    Watch& watch = found->second;
-    watch.over = true;
-    for (std::size_t replica = 0; replica < links_.size(); ++replica) {
-        forget_ahead(watch.streams[replica], replica);
-        give_up(id, watch.streams[replica], replica);
-    }
-    WatchNews news;
-    news.kind = WatchNews::Kind::ended;
+    found->second.state = Watch::State::ended;
+    cancel_streams(id, found->second);
+    WatchNews& news = queue_news(id, WatchNews::Kind::ended, revision);
     news.ending = ending;
-    news.revision = revision;
     news.why = std::move(why);
     news.rolled_back = rolled_back;
-    queue_notification(id, std::move(news));
 }
 
 void WatchTable::fail_unreachable(std::uint64_t submitted_by_ms, const std::string& why, bool denied) {
     for (const auto& [id, watch] : watches_) {
-        if ((denied || (watch.begun && !watch.has_received)) && watch.requested_ms <= submitted_by_ms) {
+        if ((denied || (watch.is_running() && !watch.has_received)) && watch.requested_ms <= submitted_by_ms) {
             end(id, denied ? WatchNews::Ending::denied : WatchNews::Ending::unavailable, {}, why);
         }
     }
@@ -216,15 +222,11 @@ void WatchTable::fail_unreachable(std::uint64_t submitted_by_ms, const std::stri
 
 const WatchOptions* WatchTable::find(WatchId id) const {
     const auto found = watches_.find(id);
-    return found == watches_.end() || found->second.over ? nullptr : &found->second.options;
+    return found == watches_.end() || found->second.has_ended() ? nullptr : &found->second.options;
 }
 
 std::vector<WatchId> WatchTable::all() const {
-    std::vector<WatchId> ids;
-    for (const auto& [id, watch] : watches_) {
-        ids.push_back(id);
-    }
-    return ids;
+    return std::ranges::to<std::vector>(std::views::keys(watches_));
 }
 
 // ---- Requests to replicas
@@ -239,36 +241,35 @@ std::uint64_t WatchTable::delivery_ms() const {
            quorum_.n * limits::value_bytes_max / ConnectionEstimate::uplink_bytes_per_ms_min;
 }
 
-void WatchTable::forget_ahead(Stream& stream, std::size_t replica) {
-    for (const Change& change : stream.ahead) {
+void WatchTable::clear_buffer(Stream& stream, std::size_t replica) {
+    for (const Change& change : stream.buffer) {
         links_[replica].ahead_bytes -= bytes_of_change(change);
     }
-    stream.ahead.clear();
+    stream.buffer.clear();
 }
 
-void WatchTable::give_up(WatchId id, Stream& stream, std::size_t replica) {
+void WatchTable::cancel_request(WatchId id, Stream& stream, std::size_t replica) {
     if (stream.nonce != 0 && links_[replica].up) {
         outgoing_.push_back({ReplicaIndex(static_cast<std::uint16_t>(replica)), wire::Unwatch{id, stream.nonce}});
     }
-    answered(id, stream, replica);
+    stop_awaiting(id, stream, replica);
     links_[replica].prompt.erase(id);
-    stream.nonce = 0;
-    stream.live = stream.answered = false;
+    stream.drop_request();
 }
 
 void WatchTable::send_request(WatchId id, Watch& watch, std::size_t replica) {
     Stream& stream = watch.streams[replica];
     stream.request_at_ms = 0;
-    if (!links_[replica].up || watch.over) {
+    if (!links_[replica].up || watch.has_ended()) {
         return;
     }
-    settle_position(watch);
-    forget_ahead(stream, replica);
+    confirm_position(watch);
+    clear_buffer(stream, replica);
     stream.nonce = next_nonce_++;
-    stream.answered = stream.live = stream.full = false;
-    answered(id, stream, replica);
-    stream.answer_by_ms = now_ms_ + watch_backoff(answer_wait_ms, stream.tries) + delivery_ms();
-    links_[replica].unanswered.emplace(stream.answer_by_ms, id);
+    stream.state = Stream::State::unanswered;
+    stop_awaiting(id, stream, replica);
+    stream.respond_by_ms = now_ms_ + watch_backoff(response_wait_ms, stream.tries) + delivery_ms();
+    links_[replica].unanswered.emplace(stream.respond_by_ms, id);
     stream.upto = watch.at;
     if (watch.options.prompt || watch.awaits_progress()) {
         links_[replica].prompt.insert(id);
@@ -286,7 +287,7 @@ void WatchTable::send_request(WatchId id, Watch& watch, std::size_t replica) {
 }
 
 void WatchTable::schedule_request(WatchId id, Stream& stream, std::size_t replica, std::uint64_t delay_ms) {
-    stream.live = false;
+    stream.state = stream.is_live() ? Stream::State::catching_up : stream.state;
     if (stream.request_at_ms == 0 && links_[replica].up) {
         stream.request_at_ms = now_ms_ + delay_ms;
         links_[replica].scheduled_requests.emplace(stream.request_at_ms, id);
@@ -295,7 +296,7 @@ void WatchTable::schedule_request(WatchId id, Stream& stream, std::size_t replic
 
 void WatchTable::send_due_requests(std::size_t replica) {
     Link& link = links_[replica];
-    const std::size_t most = round_trip_ms_ == 0 ? askings_max : distant_askings_max;
+    const std::size_t most = round_trip_ms_ == 0 ? requests_max : distant_requests_max;
     while (!link.scheduled_requests.empty() && link.scheduled_requests.begin()->first <= now_ms_ &&
            link.unanswered.size() < most) {
         const auto [at, id] = *link.scheduled_requests.begin();
@@ -307,20 +308,20 @@ void WatchTable::send_due_requests(std::size_t replica) {
     }
 }
 
-void WatchTable::answered(WatchId id, Stream& stream, std::size_t replica) {
-    if (stream.answer_by_ms != 0) {
-        links_[replica].unanswered.erase({std::exchange(stream.answer_by_ms, 0), id});
+void WatchTable::stop_awaiting(WatchId id, Stream& stream, std::size_t replica) {
+    if (stream.respond_by_ms != 0) {
+        links_[replica].unanswered.erase({std::exchange(stream.respond_by_ms, 0), id});
     }
 }
 
 // Requeues the requests that timed out, behind those already waiting.
-void WatchTable::give_up_on_answers(std::size_t replica) {
+void WatchTable::requeue_timed_out(std::size_t replica) {
     Link& link = links_[replica];
     while (!link.unanswered.empty() && link.unanswered.begin()->first <= now_ms_) {
         const WatchId id = link.unanswered.begin()->second;
         link.unanswered.erase(link.unanswered.begin());
         Stream& stream = watches_.at(id).streams[replica];
-        stream.answer_by_ms = 0;
+        stream.respond_by_ms = 0;
         ++stream.tries;
         schedule_request(id, stream, replica, 0);
     }
@@ -336,8 +337,8 @@ void WatchTable::reschedule_all_requests(std::size_t replica, std::uint64_t dela
 
 void WatchTable::enter_epoch(const consensus::Quorum& quorum) {
     for (auto& [id, watch] : watches_) {
-        if (watch.begun && !watch.over) {
-            settle_position(watch);
+        if (watch.is_running()) {
+            confirm_position(watch);
         }
         watch.streams.assign(quorum.n, {});
         watch.compacted_since_ms = 0;
@@ -356,17 +357,14 @@ void WatchTable::connected(ReplicaIndex replica, std::uint64_t now_ms) {
     link.last_received_ms = now_ms;
     for (auto& [id, watch] : watches_) {
         watch.streams[replica.value].number = 0;
-        if (!watch.begun || watch.over) {
+        if (!watch.is_running()) {
             continue;
         }
         schedule_request(id, watch.streams[replica.value], replica.value, 0);
         watch.reconnected |= watch.options.prompt ? bit_of(replica) : 0;
         if (count_of(watch.reconnected) >= quorum_.w) {
             watch.reconnected = 0;
-            WatchNews news;
-            news.kind = WatchNews::Kind::behind;
-            news.reconnected = true;
-            queue_notification(id, std::move(news));
+            queue_news(id, WatchNews::Kind::behind).reconnected = true;
         }
     }
     send_due_requests(replica.value);
@@ -375,9 +373,9 @@ void WatchTable::connected(ReplicaIndex replica, std::uint64_t now_ms) {
 void WatchTable::disconnected(ReplicaIndex replica) {
     for (auto& [id, watch] : watches_) {
         Stream& stream = watch.streams[replica.value];
-        stream.upto = reach(stream, replica.value);
-        stream.nonce = stream.request_at_ms = stream.answer_by_ms = 0;
-        stream.live = stream.answered = false;
+        stream.upto = reported_position(stream, replica.value);
+        stream.request_at_ms = stream.respond_by_ms = 0;
+        stream.drop_request();
     }
     Link& link = links_[replica.value];
     link.up = false;
@@ -400,18 +398,18 @@ void WatchTable::tick(std::uint64_t now_ms) {
     scanned_ms_ = now_ms;
     for (std::size_t replica = 0; replica < links_.size(); ++replica) {
         if (links_[replica].up) {
-            look_for_losses(replica);
+            check_silence(replica);
         }
     }
     for (auto& [id, watch] : watches_) {
-        if (watch.begun && !watch.over) {
+        if (watch.is_running()) {
             tick_watch(id, watch);
         }
     }
 }
 
 void WatchTable::tick_link(std::size_t replica) {
-    give_up_on_answers(replica);
+    requeue_timed_out(replica);
     Link& link = links_[replica];
     const bool lost = (!link.due.empty() && now_ms_ >= link.due_since_ms + retry_ms()) ||
                       link.early.size() >= watch_early_numbers_max;
@@ -430,10 +428,10 @@ void WatchTable::tick_link(std::size_t replica) {
 }
 
 // A replica with live watches sends a message at least every second, so a long silence means lost requests.
-void WatchTable::look_for_losses(std::size_t replica) {
+void WatchTable::check_silence(std::size_t replica) {
     Link& link = links_[replica];
     const bool some = std::any_of(watches_.begin(), watches_.end(),
-                                  [replica](const auto& each) { return each.second.streams[replica].live; });
+                                  [replica](const auto& each) { return each.second.streams[replica].is_live(); });
     if (some && now_ms_ >= link.last_received_ms + watch_backoff(watch_silence_ms, link.silences) + delivery_ms()) {
         ++link.silences;
         link.last_received_ms = now_ms_;
@@ -443,19 +441,17 @@ void WatchTable::look_for_losses(std::size_t replica) {
 
 void WatchTable::tick_watch(WatchId id, Watch& watch) {
     std::size_t live = 0;
-    std::size_t fed = 0;
+    std::size_t catching_up = 0;
     for (const Stream& stream : watch.streams) {
-        live += stream.live ? 1 : 0;
-        fed += stream.answered && !stream.live && stream.request_at_ms == 0 ? 1 : 0;
+        live += stream.is_live() ? 1 : 0;
+        catching_up += stream.state == Stream::State::catching_up && stream.request_at_ms == 0 ? 1 : 0;
     }
     if (watch.compacted_since_ms != 0) {
         evaluate_endings(id, watch);
     }
-    if (!watch.behind && live < quorum_.w && fed >= quorum_.w) {
+    if (!watch.behind && live < quorum_.w && catching_up >= quorum_.w) {
         watch.behind = true;
-        WatchNews news;
-        news.kind = WatchNews::Kind::behind;
-        queue_notification(id, std::move(news));
+        queue_news(id, WatchNews::Kind::behind);
     } else if (live >= quorum_.w) {
         watch.behind = false;
     }
@@ -474,10 +470,7 @@ void WatchTable::notify_progress(WatchId id, Watch& watch) {
     watch.progress_notified_ms = now_ms_;
     if (watch.at > watch.progress_notified) {
         watch.progress_notified = watch.at;
-        WatchNews news;
-        news.kind = WatchNews::Kind::progress;
-        news.revision = whole_revision(watch.at);
-        queue_notification(id, std::move(news));
+        queue_news(id, WatchNews::Kind::progress, whole_revision(watch.at));
     }
     if (!watch.options.prompt && !watch.awaits_progress()) {
         for (Link& link : links_) {
@@ -486,8 +479,11 @@ void WatchTable::notify_progress(WatchId id, Watch& watch) {
     }
 }
 
-void WatchTable::queue_notification(WatchId id, WatchNews news) {
-    news_.emplace_back(id, std::move(news));
+WatchNews& WatchTable::queue_news(WatchId id, WatchNews::Kind kind, Revision revision) {
+    WatchNews& news = news_.emplace_back(id, WatchNews()).second;
+    news.kind = kind;
+    news.revision = revision;
+    return news;
 }
 
 void WatchTable::deliver_news() {
@@ -510,11 +506,6 @@ std::size_t WatchTable::ahead_bytes(ReplicaIndex replica) const {
     return links_[replica.value].ahead_bytes;
 }
 
-ChangeId WatchTable::position(WatchId id) const {
-    const auto found = watches_.find(id);
-    return found == watches_.end() ? ChangeId() : found->second.at;
-}
-
 // ==== Messages from replicas
 //
 // Processes the replicas' watch messages, and decides which changes to accept.
@@ -535,9 +526,9 @@ class Confirmations {
 
     Confirmations(const auto& streams, const Buffer& own) : own_(own) {
         for (const auto& other : streams) {
-            if (&other.ahead != &own && other.ahead.size() > own.size() &&
-                std::equal(own.begin(), own.end(), other.ahead.begin())) {
-                others_.push_back(&other.ahead);
+            if (&other.buffer != &own && other.buffer.size() > own.size() &&
+                std::equal(own.begin(), own.end(), other.buffer.begin())) {
+                others_.push_back(&other.buffer);
             }
         }
     }
@@ -556,9 +547,7 @@ class Confirmations {
 
 }  // namespace
 
-// ---- Messages from replicas
-
-void WatchTable::note(Link& link, std::uint64_t number) const {
+void WatchTable::record_number(Link& link, std::uint64_t number) const {
     link.last_received_ms = now_ms_;
     link.silences = 0;
     if (number <= link.contiguous) {
@@ -592,9 +581,9 @@ void WatchTable::apply_progress(Link& link) const {
 
 // A progress report covers only the watches that were live when it was sent. It can be ahead of a watch that became
 // live later, because a replica that rebuilds its state returns to an older revision.
-ChangeId WatchTable::reach(const Stream& stream, std::size_t replica) const {
+ChangeId WatchTable::reported_position(const Stream& stream, std::size_t replica) const {
     const wire::WatchProgress& progress = links_[replica].progress;
-    return stream.live && progress.sent >= stream.number ? std::max(stream.upto, progress.upto) : stream.upto;
+    return stream.is_live() && progress.sent >= stream.number ? std::max(stream.upto, progress.upto) : stream.upto;
 }
 
 void WatchTable::receive(ReplicaIndex from, const wire::WatchEvents& events, std::uint64_t now_ms) {
@@ -603,20 +592,21 @@ void WatchTable::receive(ReplicaIndex from, const wire::WatchEvents& events, std
     const auto found = watches_.find(events.id);
     if (found == watches_.end()) {
         outgoing_.push_back({from, wire::Unwatch{events.id, events.nonce}});
-    } else if (Stream& stream = found->second.streams[replica]; stream.nonce == events.nonce && !stream.full) {
-        stream.answered = found->second.has_received = true;
-        answered(events.id, stream, replica);
+    } else if (Stream& stream = found->second.streams[replica]; stream.accepts(events.nonce)) {
+        found->second.has_received = true;
+        stream.state = stream.is_live() ? stream.state : Stream::State::catching_up;
+        stop_awaiting(events.id, stream, replica);
         stream.ended.reset();
-        if (events.after > reach(stream, replica)) {
+        if (events.after > reported_position(stream, replica)) {
             schedule_request(events.id, stream, replica, retry_ms());  // An earlier message was lost or is late.
         } else if (stream.request_at_ms == 0) {
             append(events.id, stream, replica, events);
         }
     }
     // Record the message number only now, because a progress report that waits for it covers its changes.
-    note(links_[replica], events.number);
+    record_number(links_[replica], events.number);
     if (found != watches_.end()) {
-        if (Watch& watch = found->second; watch.begun && watch.awaits_progress()) {
+        if (Watch& watch = found->second; watch.is_running() && watch.awaits_progress()) {
             notify_progress(events.id, watch);
         } else {
             advance(events.id, watch);
@@ -632,33 +622,31 @@ void WatchTable::append(WatchId id, Stream& stream, std::size_t replica, const w
     Link& link = links_[replica];
     const Watch& watch = watches_.at(id);
     std::optional<Confirmations> confirmations;  // Counted only once the buffer is full.
-    stream.upto = reach(stream, replica);
+    stream.upto = reported_position(stream, replica);
     for (const Change& change : events.changes) {
         if (change.now.id <= std::max(stream.upto, watch.at)) {
             continue;
         }
         const std::size_t bytes = bytes_of_change(change);
         if (!confirmations && link.ahead_bytes + bytes > bounds_.ahead_bytes) {
-            confirmations.emplace(watch.streams, stream.ahead);
+            confirmations.emplace(watch.streams, stream.buffer);
         }
-        // A change that k other replicas have reported may fill the buffer to k+1 times its limit, and one that
-        // completes f+1 reports is always accepted, so that full buffers cannot block each other.
         const std::size_t reports = 1 + (confirmations ? confirmations->count(change) : 0);
         if (reports < quorum_.w && link.ahead_bytes + bytes > reports * bounds_.ahead_bytes) {
-            give_up(id, stream, replica);
-            stream.full = true;
+            cancel_request(id, stream, replica);
+            stream.state = Stream::State::paused;
             return;
         }
         link.ahead_bytes += bytes;
         stream.upto = change.now.id;
-        stream.ahead.push_back(change);
+        stream.buffer.push_back(change);
         stream.tries = 0;
     }
     stream.tries = 0;
     stream.upto = std::max(stream.upto, events.upto);
     if (events.number > stream.number) {
         stream.number = events.number;
-        stream.live = events.live;
+        stream.state = events.live ? Stream::State::live : Stream::State::catching_up;
     }
 }
 
@@ -703,14 +691,14 @@ void WatchTable::receive(ReplicaIndex from, const wire::WatchEnd& end, std::uint
     const auto found = watches_.find(end.id);
     if (found != watches_.end()) {
         Stream& stream = found->second.streams[from.value];
-        if (stream.nonce == end.nonce && !stream.full) {
-            stream.answered = true;
-            answered(end.id, stream, from.value);
+        if (stream.accepts(end.nonce)) {
+            stream.state = Stream::State::catching_up;
+            stop_awaiting(end.id, stream, from.value);
             stream.ended = end;
             schedule_request(end.id, stream, from.value, ended_retry_ms);
         }
     }
-    note(links_[from.value], end.number);
+    record_number(links_[from.value], end.number);
     if (found != watches_.end()) {
         evaluate_endings(end.id, found->second);
     }
@@ -729,12 +717,13 @@ void WatchTable::move_to(Watch& watch, const ChangeId& confirmed) {
 }
 
 // Advances to the w-th furthest position up to which replicas report no further change. One of them is honest (R7).
-void WatchTable::settle_position(Watch& watch) {
+void WatchTable::confirm_position(Watch& watch) {
     std::vector<ChangeId> clear;
     clear.reserve(quorum_.n);
     for (std::size_t replica = 0; replica < quorum_.n; ++replica) {
         const Stream& stream = watch.streams[replica];
-        clear.push_back(stream.ahead.empty() ? reach(stream, replica) : before(stream.ahead.front().now.id));
+        clear.push_back(stream.buffer.empty() ? reported_position(stream, replica)
+                                              : before(stream.buffer.front().now.id));
     }
     const auto confirmed = clear.begin() + static_cast<std::ptrdiff_t>(bounds_.confirms_progress ? quorum_.w - 1 : 0);
     std::nth_element(clear.begin(), confirmed, clear.end(), std::greater<>());
@@ -743,12 +732,12 @@ void WatchTable::settle_position(Watch& watch) {
 
 const Change* WatchTable::agreed_next(const Watch& watch) const {
     for (std::size_t i = 0; i + quorum_.w <= quorum_.n; ++i) {
-        if (watch.streams[i].ahead.empty()) {
+        if (watch.streams[i].buffer.empty()) {
             continue;
         }
-        const Change& next = watch.streams[i].ahead.front();
+        const Change& next = watch.streams[i].buffer.front();
         const auto same = std::count_if(watch.streams.begin(), watch.streams.end(), [&next](const Stream& other) {
-            return !other.ahead.empty() && (&other.ahead.front() == &next || other.ahead.front() == next);
+            return !other.buffer.empty() && (&other.buffer.front() == &next || other.buffer.front() == next);
         });
         if (static_cast<std::size_t>(same) >= quorum_.w) {
             return &next;
@@ -758,30 +747,28 @@ const Change* WatchTable::agreed_next(const Watch& watch) const {
 }
 
 void WatchTable::advance(WatchId id, Watch& watch) {
-    if (watch.over) {
+    if (watch.has_ended()) {
         return;
     }
-    WatchNews news;
-    news.changes = std::exchange(watch.held, {});
-    settle_position(watch);
+    std::vector<Change> changes = std::exchange(watch.held, {});
+    confirm_position(watch);
     drop_delivered(id, watch);
     while (const Change* next = agreed_next(watch)) {
         move_to(watch, next->now.id);
-        news.changes.push_back(*next);
+        changes.push_back(*next);
         drop_delivered(id, watch);
     }
     if (watch.options.whole_revisions) {
-        settle_position(watch);
+        confirm_position(watch);
         drop_delivered(id, watch);
-        const auto rest = std::partition_point(news.changes.begin(), news.changes.end(), [&](const Change& change) {
+        const auto rest = std::partition_point(changes.begin(), changes.end(), [&](const Change& change) {
             return change.now.id.revision <= whole_revision(watch.at);
         });
-        watch.held.assign(std::make_move_iterator(rest), std::make_move_iterator(news.changes.end()));
-        news.changes.erase(rest, news.changes.end());
+        watch.held.assign(std::make_move_iterator(rest), std::make_move_iterator(changes.end()));
+        changes.erase(rest, changes.end());
     }
-    if (!news.changes.empty()) {
-        news.revision = whole_revision(watch.at);
-        queue_notification(id, std::move(news));
+    if (!changes.empty()) {
+        queue_news(id, WatchNews::Kind::changes, whole_revision(watch.at)).changes = std::move(changes);
     }
 }
 
@@ -789,17 +776,17 @@ void WatchTable::advance(WatchId id, Watch& watch) {
 void WatchTable::drop_delivered(WatchId id, Watch& watch) {
     for (std::size_t replica = 0; replica < quorum_.n; ++replica) {
         Stream& stream = watch.streams[replica];
-        while (!stream.ahead.empty() && stream.ahead.front().now.id <= watch.at) {
-            links_[replica].ahead_bytes -= bytes_of_change(stream.ahead.front());
-            stream.ahead.pop_front();
+        while (!stream.buffer.empty() && stream.buffer.front().now.id <= watch.at) {
+            links_[replica].ahead_bytes -= bytes_of_change(stream.buffer.front());
+            stream.buffer.pop_front();
         }
-        if (stream.full && stream.ahead.empty() && stream.request_at_ms == 0) {
+        if (stream.state == Stream::State::paused && stream.buffer.empty() && stream.request_at_ms == 0) {
             schedule_request(id, stream, replica, watch_backoff(bounds_.retry_ms, stream.tries++));
         }
     }
 }
 
-std::size_t WatchTable::endings(const Watch& watch, wire::WatchEndReason reason) const {
+std::size_t WatchTable::count_endings(const Watch& watch, wire::WatchEndReason reason) const {
     const auto count = std::count_if(watch.streams.begin(), watch.streams.end(), [reason](const Stream& stream) {
         return stream.ended && stream.ended->reason == reason;
     });
@@ -812,7 +799,7 @@ void WatchTable::allowed(WatchId id) {
     if (found == watches_.end()) {
         return;
     }
-    found->second.in_doubt = false;
+    found->second.is_verifying_denial = false;
     for (Stream& stream : found->second.streams) {
         if (stream.ended && stream.ended->reason == wire::WatchEndReason::denied) {
             stream.ended.reset();
@@ -821,23 +808,23 @@ void WatchTable::allowed(WatchId id) {
 }
 
 void WatchTable::evaluate_endings(WatchId id, Watch& watch) {
-    if (watch.over) {
+    if (watch.has_ended()) {
         return;
     }
-    if (endings(watch, wire::WatchEndReason::denied) >= quorum_.w && !watch.in_doubt) {
-        watch.in_doubt = true;
+    if (count_endings(watch, wire::WatchEndReason::denied) >= quorum_.w && !watch.is_verifying_denial) {
+        watch.is_verifying_denial = true;
         denied_.push_back(id);
     }
-    if (endings(watch, wire::WatchEndReason::invalid) >= quorum_.w) {
+    if (count_endings(watch, wire::WatchEndReason::invalid) >= quorum_.w) {
         return end(id, WatchNews::Ending::invalid, {}, "the replicas rejected the watch as invalid");
     }
     // This limit is per replica, so it takes a quorum of rejections: the others may still have capacity.
-    if (endings(watch, wire::WatchEndReason::too_many) >= quorum_.q) {
+    if (count_endings(watch, wire::WatchEndReason::too_many) >= quorum_.q) {
         return end(id, WatchNews::Ending::too_many, {},
                    "the replicas have reached their limit on watches; cancel some watches");
     }
     // A "compacted" response is obsolete once other replicas have supplied the missing changes.
-    settle_position(watch);
+    confirm_position(watch);
     std::vector<Revision> oldest;
     for (Stream& stream : watch.streams) {
         if (stream.ended && stream.ended->reason == wire::WatchEndReason::compacted) {

@@ -11,6 +11,10 @@
 //
 // Memory is bounded: at most limits::watch_ahead_bytes_max of unconfirmed changes are buffered per replica, across all
 // watches. A stream that would exceed the limit is canceled, and requested again once its buffer has drained.
+//
+// A watch is *waiting* after add(), *running* after begin(), and *ended* after end(), until its last notification has
+// been delivered. No method but deliver_news() runs a callback. After each event, the owner calls deliver_news() and
+// sends what take_outgoing() returns.
 #pragma once
 
 #include <deque>
@@ -78,8 +82,6 @@ class WatchTable {
     void deliver_news();
 
     [[nodiscard]] std::size_t ahead_bytes(consensus::ReplicaIndex replica) const;
-    // Returns the position up to which all changes of the watch have been delivered.
-    [[nodiscard]] kvstore::ChangeId position(WatchId id) const;
 
  private:
     struct Stream;
@@ -91,27 +93,28 @@ class WatchTable {
     void send_request(WatchId id, Watch& watch, std::size_t replica);
     void schedule_request(WatchId id, Stream& stream, std::size_t replica, std::uint64_t delay_ms);
     void send_due_requests(std::size_t replica);
-    void answered(WatchId id, Stream& stream, std::size_t replica);
-    void forget_ahead(Stream& stream, std::size_t replica);
-    void give_up(WatchId id, Stream& stream, std::size_t replica);
-    [[nodiscard]] kvstore::ChangeId reach(const Stream& stream, std::size_t replica) const;
+    void stop_awaiting(WatchId id, Stream& stream, std::size_t replica);
+    void clear_buffer(Stream& stream, std::size_t replica);
+    void cancel_streams(WatchId id, Watch& watch);
+    void cancel_request(WatchId id, Stream& stream, std::size_t replica);
+    [[nodiscard]] kvstore::ChangeId reported_position(const Stream& stream, std::size_t replica) const;
     void append(WatchId id, Stream& stream, std::size_t replica, const wire::WatchEvents& events);
     void move_to(Watch& watch, const kvstore::ChangeId& confirmed);
-    void settle_position(Watch& watch);
+    void confirm_position(Watch& watch);
     void advance(WatchId id, Watch& watch);
     void drop_delivered(WatchId id, Watch& watch);
     [[nodiscard]] const kvstore::Change* agreed_next(const Watch& watch) const;
     void evaluate_endings(WatchId id, Watch& watch);
-    [[nodiscard]] std::size_t endings(const Watch& watch, wire::WatchEndReason reason) const;
-    void note(Link& link, std::uint64_t number) const;
+    [[nodiscard]] std::size_t count_endings(const Watch& watch, wire::WatchEndReason reason) const;
+    void record_number(Link& link, std::uint64_t number) const;
     void apply_progress(Link& link) const;
-    void give_up_on_answers(std::size_t replica);
+    void requeue_timed_out(std::size_t replica);
     void reschedule_all_requests(std::size_t replica, std::uint64_t delay_ms);
     void tick_link(std::size_t replica);
-    void look_for_losses(std::size_t replica);
+    void check_silence(std::size_t replica);
     void tick_watch(WatchId id, Watch& watch);
     void notify_progress(WatchId id, Watch& watch);
-    void queue_notification(WatchId id, WatchNews news);
+    WatchNews& queue_news(WatchId id, WatchNews::Kind kind, kvstore::Revision revision = {});
 
     consensus::Quorum quorum_;
     WatchBounds bounds_;
