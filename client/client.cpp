@@ -220,8 +220,8 @@ void Client::read_stale(kvstore::Query query, OnRead done, std::optional<Replica
             if (from) {
                 state->read_from(from_public_id(*from), std::move(query), std::move(then), call);
             } else {
-                state->read_from_somebody(query, then, call, state->links.size(),
-                                          state->now_ms() + call.timeout_ms.or_else(state->options.timeout_ms));
+                state->read_from_any(query, then, call, state->links.size(),
+                                     state->now_ms() + call.timeout_ms.or_else(state->options.timeout_ms));
             }
         });
 }

@@ -14,6 +14,7 @@
 #include "client/loop/loop_thread.h"
 #include "config/epochs.h"
 #include "crypto/random.h"
+#include "kvstore/operation/one_of.h"
 #include "wire/codec.h"
 
 namespace loyal::client {
@@ -57,7 +58,7 @@ Client::State::State(ClientOptions chosen, config::AddressOverrides connect_to, 
       cluster(options.cluster),
       session(membership, membership.fault_model == consensus::FaultModel::crash ? nullptr : &signer,
               session_options(options)),
-      in_doubt(config::ms_since_epochs_cached(cluster) > limits::epoch_trusted_ms) {
+      membership_is_unconfirmed(config::ms_since_epochs_cached(cluster) > limits::epoch_trusted_ms) {
     make_links();
 }
 
@@ -78,12 +79,15 @@ bool Client::State::submit(std::function<void()> task) {
     }
     // One wake-up serves all tasks that arrive until it runs, so concurrent callers share an envelope.
     if (wake) {
-        asio::post(io, guard([this] { run_inbox(); }));
+        asio::post(io, guard([this] {
+                       run_tasks();
+                       finish_batch();
+                   }));
     }
     return true;
 }
 
-void Client::State::run_inbox() {
+void Client::State::run_tasks() {
     std::vector<std::function<void()>> tasks;
     {
         const std::lock_guard lock(mutex);
@@ -92,7 +96,6 @@ void Client::State::run_inbox() {
     for (auto& task : tasks) {
         task();
     }
-    settle();
 }
 
 void Client::State::start_links() {
@@ -146,19 +149,12 @@ void Client::State::stop() {
 }
 
 void Client::State::shut_down() {
-    std::vector<std::function<void()>> tasks;
-    {
-        const std::lock_guard lock(mutex);
-        tasks.swap(inbox);
-    }
-    for (auto& task : tasks) {
-        task();
-    }
+    run_tasks();
     release_writes();
     closing = true;
     session.close("the client was closed");
     while (!pending_requests.empty()) {
-        answer(pending_requests.begin()->first, fail(Errc::unavailable, "the client was closed"));
+        complete_request(pending_requests.begin()->first, fail(Errc::unavailable, "the client was closed"));
     }
     finish_status_calls();
     // Another thread destroys this object while the loop may keep running, so nothing in the loop may refer to it.
@@ -166,16 +162,16 @@ void Client::State::shut_down() {
     tick_timer.cancel();
     group_timer.cancel();
     links.clear();
-    far_ends.clear();
+    contacts.clear();
 }
 
 // ---- Connections
 
 void Client::State::link_up(ReplicaIndex replica) {
-    if (counts(replica)) {
+    if (may_count(replica)) {
         admit_to_session(replica);
     }
-    far_ends[replica.value].denied = far_ends[replica.value].rejected = false;
+    contacts[replica.value].denied = contacts[replica.value].rejected = false;
     publish_connections();
     was_accepted = was_accepted || connections.open >= membership.quorum().w;
     for (auto& [nonce, each] : pending_requests) {
@@ -187,19 +183,19 @@ void Client::State::link_up(ReplicaIndex replica) {
 
 void Client::State::link_down(ReplicaIndex replica, const std::string& why) {
     publish_connections();
-    far_ends[replica.value].welcome.reset();
+    contacts[replica.value].welcome.reset();
     fail_requests(replica, true, Errc::unavailable, why);
     session.disconnected(replica, now_ms());
 }
 
 // A rejected handshake may mean that the membership has changed, so fetch the epoch before reporting it.
 void Client::State::link_failed(ReplicaIndex replica, const std::string& why, bool denied) {
-    far_ends[replica.value].rejected = denied;
+    contacts[replica.value].rejected = denied;
     publish_connections();
     if (!denied) {
         not_reached(replica, why, false);
-    } else if (!far_ends[replica.value].scout.is_out()) {
-        scout(replica, [this, replica, why](const Result<net::EpochAnswer>& answer) {
+    } else if (!contacts[replica.value].epoch_fetcher.is_out()) {
+        fetch_epoch(replica, [this, replica, why](const Result<net::EpochAnswer>& answer) {
             if (!links[replica.value]->is_up()) {
                 not_reached(replica, why, !answer || answer->key == membership.replicas[replica.value]);
             }
@@ -215,13 +211,13 @@ void Client::State::signing_failed(const std::string& why) {
 }
 
 void Client::State::not_reached(ReplicaIndex replica, const std::string& why, bool denied) {
-    far_ends[replica.value].last_failure_ms = now_ms();
-    far_ends[replica.value].denied = denied;
+    contacts[replica.value].last_failure_ms = now_ms();
+    contacts[replica.value].denied = denied;
     fail_requests(replica, false, denied ? Errc::permission : Errc::unavailable, why);
     if (options.fail_fast) {
         session.not_reached(replica, why, denied, now_ms());
     }
-    fail_what_nobody_took();
+    fail_unsendable();
 }
 
 // Fails the operations that could not be sent to any replica, provided that an attempt to reach every unconnected
@@ -230,7 +226,7 @@ void Client::State::not_reached(ReplicaIndex replica, const std::string& why, bo
 // A rejected handshake names no height, and f+1 rejections may come from f Byzantine replicas and one that has not
 // executed the block that added this client. A request is therefore denied only when a quorum has rejected the key
 // since the request was made (C6). The other replicas cannot delay that.
-void Client::State::fail_what_nobody_took() {
+void Client::State::fail_unsendable() {
     const consensus::Quorum quorum = membership.quorum();
     std::uint64_t tried_by_ms = now_ms();
     std::vector<std::uint64_t> denied_ms;
@@ -240,12 +236,12 @@ void Client::State::fail_what_nobody_took() {
             ++up;
             continue;
         }
-        tried_by_ms = std::min(tried_by_ms, far_ends[i].last_failure_ms);
-        if (far_ends[i].denied) {
-            denied_ms.push_back(far_ends[i].last_failure_ms);
+        tried_by_ms = std::min(tried_by_ms, contacts[i].last_failure_ms);
+        if (contacts[i].denied) {
+            denied_ms.push_back(contacts[i].last_failure_ms);
         }
     }
-    if (later_epoch_reported() || (in_doubt && up >= quorum.q)) {
+    if (later_epoch_reported() || (membership_is_unconfirmed && up >= quorum.q)) {
         return;
     }
     // Without `fail_fast`, a client may start before its key is added, and waits for that.
@@ -270,7 +266,7 @@ std::string Client::State::links_text() const {
                       links[i]->last_error();
         }
     }
-    if (in_doubt) {
+    if (membership_is_unconfirmed) {
         return "this client last confirmed the cluster's membership more than 30 days ago, and fewer than " +
                std::to_string(membership.quorum().q) +
                " members confirm it now; if the membership has changed, have an operator create a new cluster file "
@@ -285,20 +281,20 @@ std::string Client::State::links_text() const {
 void Client::State::frame_received(ReplicaIndex replica, const Bytes& frame) {
     const auto message = wire::decode_replica(frame);
     // An undecodable message is ignored. It is this replica's fault and does not affect the other responses.
-    if (!message || take_control_message(replica, *message)) {
+    if (!message || take_control_response(replica, *message)) {
         return;
     }
     if (const auto* welcome = std::get_if<wire::Welcome>(&*message)) {
         welcomed(replica, *welcome);
     }
-    if (counts(replica)) {
+    if (may_count(replica)) {
         session.receive(replica, *message, now_ms());
     }
 }
 
 // ---- After each batch of events
 
-void Client::State::settle() {
+void Client::State::finish_batch() {
     release_writes_when_due();
     send_outgoing();
     arm_tick();
@@ -313,7 +309,7 @@ void Client::State::release_writes_when_due() {
         group_timer.async_wait(guard([this](const boost::system::error_code& cancelled) {
             if (!cancelled) {
                 holding = false;
-                settle();
+                finish_batch();
             }
         }));
     }
@@ -344,7 +340,7 @@ bool Client::State::awaits_primary() {
     }
     const SessionStatus status = session.status();
     if (status.waiting == 0 || status.in_flight > 0) {
-        first_write = FirstWrite::left;
+        first_write = FirstWrite::sent;
         return false;
     }
     return status.primary && links[status.primary->value]->is_about_to_open();
@@ -407,23 +403,24 @@ void Client::State::on_tick() {
     for (const std::uint64_t nonce : late) {
         const PendingRequest& each = pending_requests.at(nonce);
         const std::string& error = links[each.replica.value]->last_error();
-        answer(nonce, each.sent ? fail(Errc::timed_out, "the request timed out")
-                                : fail(Errc::unavailable, error.empty() ? "timed out while connecting" : error));
+        complete_request(nonce, each.sent
+                                    ? fail(Errc::timed_out, "the request timed out")
+                                    : fail(Errc::unavailable, error.empty() ? "timed out while connecting" : error));
     }
-    settle();
+    finish_batch();
 }
 
 // ---- Operations
 
 void Client::State::write(kvstore::Operation operation, OnWrite done, const CallOptions& call) {
-    if (under_way >= options.operations_max) {
+    if (pending_operations >= options.operations_max) {
         return done(not_applied(too_many_operations_text));
     }
-    ++under_way;
+    ++pending_operations;
     OnWrite counted = [this, done = std::move(done)](const WriteResult& result) {
-        --under_way;
+        --pending_operations;
         group.answered(std::chrono::steady_clock::now());
-        membership.handovers.empty() ? done(result) : done(with_numbers(result));
+        membership.handovers.empty() ? done(result) : done(with_replica_ids(result));
     };
     group.arrived(std::chrono::steady_clock::now());
     held.push_back({std::move(operation), std::move(counted), call});
@@ -442,7 +439,7 @@ void Client::State::resume(const std::shared_ptr<PendingWrite>& pending, OnWrite
         return done(result);
     }
     auto finish = [this, pending, done = std::move(done)](const WriteResult& sent) {
-        const WriteResult result = with_numbers(pending->interpret ? pending->interpret(sent) : sent);
+        const WriteResult result = with_replica_ids(pending->interpret ? pending->interpret(sent) : sent);
         pending->is_awaited = false;
         if (!result.pending) {
             pending->result = result;
@@ -454,13 +451,13 @@ void Client::State::resume(const std::shared_ptr<PendingWrite>& pending, OnWrite
 
 void Client::State::read(kvstore::Query query, OnRead done, const CallOptions& call,
                          std::optional<ReplicaIndex> stale_from, bool in_order) {
-    if (under_way >= options.operations_max) {
+    if (pending_operations >= options.operations_max) {
         return done(failed_read(too_many_operations_text));
     }
-    ++under_way;
+    ++pending_operations;
     auto finish = [this, done = std::move(done)](const ReadResult& result) {
-        --under_way;
-        membership.handovers.empty() ? done(result) : done(with_numbers(result));
+        --pending_operations;
+        membership.handovers.empty() ? done(result) : done(with_replica_ids(result));
     };
     if (in_order) {
         release_writes();
@@ -480,24 +477,24 @@ void Client::State::read_from(consensus::MemberNumber number, kvstore::Query que
 }
 
 // Tries the replicas in turn, because right after startup the client does not know which are reachable.
-void Client::State::read_from_somebody(const kvstore::Query& query, const OnRead& done, const CallOptions& call,
-                                       std::size_t attempts, std::uint64_t deadline_ms) {
+void Client::State::read_from_any(const kvstore::Query& query, const OnRead& done, const CallOptions& call,
+                                  std::size_t attempts, std::uint64_t deadline_ms) {
     read(
         query,
         [this, query, done, call, attempts, deadline_ms](const ReadResult& result) {
             const bool answered = result.ok || result.status != kvstore::Status::ok;
             const bool again = !answered && !result.denied && attempts > 1 && now_ms() < deadline_ms && !closing;
             if (again) {
-                read_from_somebody(query, done, call, attempts - 1, deadline_ms);
+                read_from_any(query, done, call, attempts - 1, deadline_ms);
             } else {
                 done(result);
             }
         },
-        call, some_replica());
+        call, next_stale_source());
 }
 
 // Picks a replica round-robin, preferring connected ones.
-ReplicaIndex Client::State::some_replica() {
+ReplicaIndex Client::State::next_stale_source() {
     const std::size_t first = next_stale++;
     for (std::size_t i = 0; i < links.size(); ++i) {
         const std::size_t candidate = (first + i) % links.size();
@@ -534,27 +531,13 @@ void set_nonce(wire::Submit& /*message*/, std::uint64_t /*nonce*/) {}
 
 // Returns the nonce of a response that bypasses the session, and nullopt for every other message.
 template <class Message>
-std::optional<std::uint64_t> control_nonce(const Message& /*message*/) {
-    return std::nullopt;
-}
-std::optional<std::uint64_t> control_nonce(const wire::StatusReply& reply) {
-    return reply.nonce;
-}
-std::optional<std::uint64_t> control_nonce(const wire::ControlReply& reply) {
-    return reply.nonce;
-}
-std::optional<std::uint64_t> control_nonce(const wire::CheckpointAnswer& answer) {
-    return answer.nonce;
-}
-std::optional<std::uint64_t> control_nonce(const wire::StateAnswer& answer) {
-    return answer.nonce;
-}
-
-std::optional<std::uint64_t> control_nonce(const wire::ReceiptAnswer& answer) {
-    return answer.nonce;
-}
-std::optional<std::uint64_t> control_nonce(const wire::StateProofAnswer& answer) {
-    return answer.nonce;
+std::optional<std::uint64_t> control_nonce([[maybe_unused]] const Message& message) {
+    if constexpr (kvstore::OneOf<Message, wire::StatusReply, wire::ControlReply, wire::CheckpointAnswer,
+                                 wire::StateAnswer, wire::ReceiptAnswer, wire::StateProofAnswer>) {
+        return message.nonce;
+    } else {
+        return std::nullopt;
+    }
 }
 
 }  // namespace
@@ -600,17 +583,17 @@ bool Client::State::is_late(const PendingRequest& each, std::uint64_t now) const
     return now - each.deadline_ms >= network_ms && !link.awaits_first_contact();
 }
 
-void Client::State::answer(std::uint64_t nonce, Result<wire::ReplicaMessage> result) {
+void Client::State::complete_request(std::uint64_t nonce, Result<wire::ReplicaMessage> result) {
     auto node = pending_requests.extract(nonce);
     if (!node.empty()) {
         node.mapped().done(std::move(result));
     }
 }
 
-void Client::State::answered_by(ReplicaIndex from, std::uint64_t nonce, Result<wire::ReplicaMessage> result) {
+void Client::State::complete_request_from(ReplicaIndex from, std::uint64_t nonce, Result<wire::ReplicaMessage> result) {
     const auto pending = pending_requests.find(nonce);
     if (pending != pending_requests.end() && pending->second.replica == from) {
-        answer(nonce, std::move(result));
+        complete_request(nonce, std::move(result));
     }
 }
 
@@ -622,20 +605,20 @@ void Client::State::fail_requests(ReplicaIndex replica, bool sent_only, Errc cod
         }
     }
     for (const std::uint64_t nonce : failed) {
-        answer(nonce, fail(code, why));
+        complete_request(nonce, fail(code, why));
     }
 }
 
-bool Client::State::take_control_message(ReplicaIndex from, const wire::ReplicaMessage& message) {
+bool Client::State::take_control_response(ReplicaIndex from, const wire::ReplicaMessage& message) {
     const auto nonce = std::visit([](const auto& each) { return control_nonce(each); }, message);
     if (nonce) {
-        answered_by(from, *nonce, message);
+        complete_request_from(from, *nonce, message);
         return true;
     }
     const auto* refusal = std::get_if<wire::Refusal>(&message);
     if (refusal != nullptr && refusal->nonce >= first_control_nonce) {
         const std::string why = refusal->why.empty() ? wire::name_of(refusal->code) : refusal->why;
-        answered_by(from, refusal->nonce, fail(code_of(refusal->code), why));
+        complete_request_from(from, refusal->nonce, fail(code_of(refusal->code), why));
         return true;
     }
     return false;
@@ -687,7 +670,7 @@ void Client::State::status(OnStatus done, Timeout timeout) {
             gathering->timer.emplace(io, begun + std::chrono::milliseconds(wait_ms));
             gathering->timer->async_wait(guard([this, gathering](const boost::system::error_code&) {
                 gathering->finish();
-                settle();
+                finish_batch();
             }));
             waiting_status_calls.emplace_back([this, gathering] {
                 // One failed fetch does not end the wait, because another replica may still send the proof.
@@ -713,7 +696,7 @@ void Client::State::finish_status_calls() {
 // ==== Membership changes (protocol rules G11 to G13)
 
 void Client::State::make_links() {
-    far_ends = std::vector<FarEnd>(cluster.replicas.size());
+    contacts = std::vector<ReplicaContact>(cluster.replicas.size());
     for (const config::ReplicaEntry& replica : cluster.replicas) {
         ReplicaLinkOptions link;
         link.key = replica.public_key;
@@ -729,7 +712,7 @@ void Client::State::make_links() {
 }
 
 std::uint64_t Client::State::round_trip_ms(ReplicaIndex replica) const {
-    const std::chrono::microseconds time = links[replica.value]->is_up() && counts(replica)
+    const std::chrono::microseconds time = links[replica.value]->is_up() && may_count(replica)
                                                ? std::chrono::milliseconds(session.distance_ms(replica))
                                                : links[replica.value]->round_trip();
     return static_cast<std::uint64_t>(std::min(time, net::round_trip_allowed_max).count()) / 1'000;
@@ -743,7 +726,7 @@ void Client::State::publish_connections() {
         const auto& link = links[index];
         now.open += link->is_up() ? 1U : 0U;
         now.unreachable += link->is_unreachable() ? 1U : 0U;
-        now.rejecting += far_ends[index].rejected ? 1U : 0U;
+        now.rejecting += contacts[index].rejected ? 1U : 0U;
         if (link->round_trip().count() > 0) {
             round_trips_ms.push_back(round_trip_ms(ReplicaIndex(index)));
         }
@@ -760,42 +743,42 @@ void Client::State::admit_to_session(ReplicaIndex replica) {
 }
 
 // Responses from different epochs must never be counted together (G12).
-bool Client::State::counts(ReplicaIndex replica) const {
-    const auto& welcome = far_ends[replica.value].welcome;
-    return !in_doubt && (!welcome || consensus::epoch_of(welcome->view) <= membership.epoch());
+bool Client::State::may_count(ReplicaIndex replica) const {
+    const auto& welcome = contacts[replica.value].welcome;
+    return !membership_is_unconfirmed && (!welcome || consensus::epoch_of(welcome->view) <= membership.epoch());
 }
 
 void Client::State::welcomed(ReplicaIndex replica, const wire::Welcome& welcome) {
-    FarEnd& far = far_ends[replica.value];
+    ReplicaContact& contact = contacts[replica.value];
     const consensus::Epoch named = consensus::epoch_of(welcome.view);
-    if (far.welcome && named <= consensus::epoch_of(far.welcome->view)) {
+    if (contact.welcome && named <= consensus::epoch_of(contact.welcome->view)) {
         // A new epoch always comes with a new connection. The session may get `far.welcome` later, and must not get an
         // outdated list with it.
-        far.welcome->encrypted_prefixes = welcome.encrypted_prefixes;
+        contact.welcome->encrypted_prefixes = welcome.encrypted_prefixes;
         return;
     }
-    far.welcome = welcome;
+    contact.welcome = welcome;
     if (named > membership.epoch()) {
         session.disconnected(replica, now_ms());
         // If the replica cannot prove the epoch, reconnect: only a new connection triggers another fetch.
-        return scout(replica, [this, replica](const auto&) {
+        return fetch_epoch(replica, [this, replica](const auto&) {
             links[replica.value]->drop("the replica announced a later epoch but did not prove it");
         });
     }
-    const auto confirming = std::count_if(far_ends.begin(), far_ends.end(), [this](const FarEnd& each) {
+    const auto confirming = std::count_if(contacts.begin(), contacts.end(), [this](const ReplicaContact& each) {
         return each.welcome && consensus::epoch_of(each.welcome->view) == membership.epoch();
     });
     if (static_cast<std::size_t>(confirming) < membership.quorum().q) {
         return;
     }
     const std::uint64_t cached_ms = config::ms_since_epochs_cached(cluster);
-    if (epoch_is_news || cached_ms == 0 || cached_ms > limits::epoch_trusted_ms / 30) {
+    if (epoch_is_unsaved || cached_ms == 0 || cached_ms > limits::epoch_trusted_ms / 30) {
         const Result<void> cached = config::cache_epochs(cluster);
         report_cache_error(cached);
-        epoch_is_news = epoch_is_news && !cached;
+        epoch_is_unsaved = epoch_is_unsaved && !cached;
     }
-    for (std::uint16_t index = 0; in_doubt && index < links.size(); ++index) {
-        const auto& peer_welcome = far_ends[index].welcome;
+    for (std::uint16_t index = 0; membership_is_unconfirmed && index < links.size(); ++index) {
+        const auto& peer_welcome = contacts[index].welcome;
         if (links[index]->is_up() && (!peer_welcome || consensus::epoch_of(peer_welcome->view) <= membership.epoch())) {
             admit_to_session(ReplicaIndex(index));
             if (peer_welcome) {
@@ -803,43 +786,44 @@ void Client::State::welcomed(ReplicaIndex replica, const wire::Welcome& welcome)
             }
         }
     }
-    if (std::exchange(in_doubt, false)) {
+    if (std::exchange(membership_is_unconfirmed, false)) {
         publish_connections();
     }
 }
 
 // A failed write loses nothing unless the client has learned of a membership change.
 void Client::State::report_cache_error(const Result<void>& written) {
-    if (!written && epoch_is_news && options.on_cache_error && !std::exchange(cache_error_reported, true)) {
+    if (!written && epoch_is_unsaved && options.on_cache_error && !std::exchange(cache_error_reported, true)) {
         options.on_cache_error(written.error());
     }
 }
 
 bool Client::State::later_epoch_reported() const {
-    return std::any_of(far_ends.begin(), far_ends.end(),
-                       [](const FarEnd& each) { return each.welcome && each.scout.is_out(); });
+    return std::any_of(contacts.begin(), contacts.end(),
+                       [](const ReplicaContact& each) { return each.welcome && each.epoch_fetcher.is_out(); });
 }
 
-void Client::State::scout(ReplicaIndex replica, std::function<void(const Result<net::EpochAnswer>&)> stays) {
+void Client::State::fetch_epoch(ReplicaIndex replica,
+                                std::function<void(const Result<net::EpochAnswer>&)> on_same_epoch) {
     const config::HostPort where = overrides.client_address(cluster.replicas[replica.value]);
-    const auto done = [this, stays = std::move(stays)](const Result<net::EpochAnswer>& answer) {
+    const auto done = [this, on_same_epoch = std::move(on_same_epoch)](const Result<net::EpochAnswer>& answer) {
         consensus::Membership later = membership;
         if (answer) {
             (void)later.learn(answer->epoch_certificates, verifier);  // Keeps the valid prefix of the certificates.
         }
         if (later.epoch() > membership.epoch()) {
-            enter(config::in_epoch(cluster, later));
+            enter_epoch(config::in_epoch(cluster, later));
         } else {
-            stays(answer);
+            on_same_epoch(answer);
         }
         finish_status_calls();
-        settle();
+        finish_batch();
     };
-    far_ends[replica.value].scout.fetch(io, where.host, where.port, {cluster.cluster_id, membership.epoch()},
-                                        options.connect_timeout_ms, done, connections.round_trip_ms);
+    contacts[replica.value].epoch_fetcher.fetch(io, where.host, where.port, {cluster.cluster_id, membership.epoch()},
+                                                options.connect_timeout_ms, done, connections.round_trip_ms);
 }
 
-void Client::State::enter(config::Cluster later) {
+void Client::State::enter_epoch(config::Cluster later) {
     links.clear();
     auto open_requests = std::exchange(pending_requests, {});
     membership = later.membership();
@@ -847,7 +831,7 @@ void Client::State::enter(config::Cluster later) {
         const std::lock_guard lock(mutex);
         cluster = std::move(later);
     }
-    epoch_is_news = true;
+    epoch_is_unsaved = true;
     cache_error_reported = false;
     if (options.on_cache_error) {  // A short-lived client may close before a quorum confirms the epoch.
         report_cache_error(config::check_epoch_cache(cluster));

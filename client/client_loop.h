@@ -1,6 +1,13 @@
 // Client::State implements Client: it holds everything that runs on the client's thread. This header
 // uses Boost.Asio, so only client.cpp and client_loop.cpp include it. Connections and the session identify replicas by
 // index; callers identify them by permanent ID.
+//
+// Other threads only submit() tasks. The client's thread handles a batch of events (tasks, frames or a timer), passes
+// each to the Session, and then calls finish_batch(), which sends the session's output and sets the next tick. A write
+// first waits in `held` for others that could share its envelope (WriteGroup).
+//
+// stop() goes through three steps: `open` becomes false, so submit() fails; `closing` becomes true on the client's
+// thread, which fails everything pending; and `stopped` becomes true.
 #pragma once
 
 #include <atomic>
@@ -52,12 +59,12 @@ struct PendingRequest {
 };
 
 // What the client knows about the replica at the other end of one connection.
-struct FarEnd {
+struct ReplicaContact {
     std::uint64_t last_failure_ms = 0;  // Time of the last failed connection attempt; 0 if none has failed.
     bool denied = false;  // True if the last connection attempt failed because the replica rejected this client's key.
     bool rejected = false;  // Like `denied`, but set before a membership change has been ruled out as the cause.
     std::optional<wire::Welcome> welcome;
-    net::EpochFetcher scout;
+    net::EpochFetcher epoch_fetcher;
 };
 
 struct Client::State final : LinkObserver {
@@ -93,22 +100,22 @@ struct Client::State final : LinkObserver {
 
     // ---- Everything below runs only on the client's thread
     void start_links();
-    void run_inbox();
+    void run_tasks();
     void link_up(consensus::ReplicaIndex replica) override;
     void link_down(consensus::ReplicaIndex replica, const std::string& why) override;
     void link_failed(consensus::ReplicaIndex replica, const std::string& why, bool denied) override;
     void signing_failed(const std::string& why) override;
     void frame_received(consensus::ReplicaIndex replica, const Bytes& frame) override;
-    void link_idle() override { settle(); }
+    void link_idle() override { finish_batch(); }
     void not_reached(consensus::ReplicaIndex replica, const std::string& why, bool denied);
-    void settle();
+    void finish_batch();
     void release_writes_when_due();
     void release_writes();
     void send_outgoing();
     [[nodiscard]] bool awaits_primary();
     void arm_tick();
     void on_tick();
-    void fail_what_nobody_took();
+    void fail_unsendable();
     [[nodiscard]] std::string links_text() const;
 
     // ---- Methods that follow membership changes (protocol rules G11 to G13)
@@ -121,19 +128,20 @@ struct Client::State final : LinkObserver {
     // Returns true if the client may count this replica's responses toward a result. Returns false in either of two
     // cases: the client is unsure whether its cached membership is current, or the replica has announced a newer
     // membership.
-    [[nodiscard]] bool counts(consensus::ReplicaIndex replica) const;
+    [[nodiscard]] bool may_count(consensus::ReplicaIndex replica) const;
     // Asks a replica for proof of membership changes that the client has missed (epoch-change certificates). If the
     // proof is valid, the client switches to the new membership. If the membership stays unchanged, the callback
-    // `stays` receives the response or the error.
-    void scout(consensus::ReplicaIndex replica, std::function<void(const Result<net::EpochAnswer>&)> stays);
+    // `on_same_epoch` receives the response or the error.
+    void fetch_epoch(consensus::ReplicaIndex replica,
+                     std::function<void(const Result<net::EpochAnswer>&)> on_same_epoch);
     // Returns true if a replica has announced a membership change and the client is still fetching the proof of that
     // change.
     [[nodiscard]] bool later_epoch_reported() const;
-    void enter(config::Cluster later);
+    void enter_epoch(config::Cluster later);
     void report_cache_error(const Result<void>& written);
     [[nodiscard]] Result<consensus::ReplicaIndex> index_of(consensus::MemberNumber number) const;
     template <class Answer>
-    [[nodiscard]] Answer with_numbers(Answer answer) const {
+    [[nodiscard]] Answer with_replica_ids(Answer answer) const {
         for (consensus::ReplicaId& replica : answer.replicas) {
             replica = to_public_id(membership.id_of(replica));
         }
@@ -147,9 +155,9 @@ struct Client::State final : LinkObserver {
     void read(kvstore::Query query, OnRead done, const CallOptions& call,
               std::optional<consensus::ReplicaIndex> stale_from, bool in_order = false);
     void read_from(consensus::MemberNumber number, kvstore::Query query, OnRead done, const CallOptions& call);
-    void read_from_somebody(const kvstore::Query& query, const OnRead& done, const CallOptions& call,
-                            std::size_t attempts, std::uint64_t deadline_ms);
-    [[nodiscard]] consensus::ReplicaIndex some_replica();
+    void read_from_any(const kvstore::Query& query, const OnRead& done, const CallOptions& call, std::size_t attempts,
+                       std::uint64_t deadline_ms);
+    [[nodiscard]] consensus::ReplicaIndex next_stale_source();
 
     void start_request(consensus::MemberNumber number, wire::ClientMessage message, Timeout timeout,
                        std::function<void(Result<wire::ReplicaMessage>)> done);
@@ -171,12 +179,12 @@ struct Client::State final : LinkObserver {
     }
     void send_request(PendingRequest& request);
     [[nodiscard]] bool is_late(const PendingRequest& request, std::uint64_t now) const;
-    void answer(std::uint64_t nonce, Result<wire::ReplicaMessage> result);
+    void complete_request(std::uint64_t nonce, Result<wire::ReplicaMessage> result);
     // Completes the request with this nonce, but only if it was sent to `from`, so that one replica cannot respond in
     // another's name.
-    void answered_by(consensus::ReplicaIndex from, std::uint64_t nonce, Result<wire::ReplicaMessage> result);
+    void complete_request_from(consensus::ReplicaIndex from, std::uint64_t nonce, Result<wire::ReplicaMessage> result);
     void fail_requests(consensus::ReplicaIndex replica, bool sent_only, Errc code, const std::string& why);
-    [[nodiscard]] bool take_control_message(consensus::ReplicaIndex from, const wire::ReplicaMessage& message);
+    [[nodiscard]] bool take_control_response(consensus::ReplicaIndex from, const wire::ReplicaMessage& message);
     void status(OnStatus done, Timeout timeout);
     void finish_status_calls();
     void shut_down();
@@ -214,25 +222,25 @@ struct Client::State final : LinkObserver {
     std::vector<HeldWrite> held;
     WriteGroup group;
     boost::asio::steady_timer group_timer{io};
-    bool holding = false;  // True while `group_timer` runs.
-    enum class FirstWrite : std::uint8_t { none, waits, left };
+    bool holding = false;                                        // True while `group_timer` runs.
+    enum class FirstWrite : std::uint8_t { none, waits, sent };  // See awaits_primary().
     FirstWrite first_write = FirstWrite::none;
     Session session;
     std::vector<std::unique_ptr<ReplicaLink>> links;
-    std::vector<FarEnd> far_ends;
+    std::vector<ReplicaContact> contacts;
     // Status calls that wait for the proof of a later epoch. Each function finishes its call if no proof can arrive any
     // more, and returns whether the call has finished.
     std::vector<std::function<bool()>> waiting_status_calls;
     // True if the client's cached membership is too old to trust. The client then accepts no responses until a quorum
     // confirms that this membership is still current (protocol rule G13).
-    bool in_doubt;
+    bool membership_is_unconfirmed;
     // True if the client has learned of a new membership epoch and has not yet saved it to its on-disk cache.
-    bool epoch_is_news = false;
+    bool epoch_is_unsaved = false;
     bool cache_error_reported = false;  // Applies to the current epoch.
     // Pending requests to a single replica, such as status requests, keyed by request ID (nonce).
     std::map<std::uint64_t, PendingRequest> pending_requests;
     std::uint64_t next_nonce = first_control_nonce;
-    std::size_t under_way = 0;
+    std::size_t pending_operations = 0;
     std::size_t next_stale = 0;
     std::atomic<std::uint64_t> next_watch{1};
     ValueEncryption encryption{unencrypted_store()};
