@@ -16,6 +16,18 @@ namespace loyal::client {
 
 using consensus::ReplicaId;
 
+namespace {
+
+// Calls `start` with a callback, and returns the future of the value that the callback gets.
+template <class Value>
+std::future<Value> future_of(const auto& start) {
+    const auto promise = std::make_shared<std::promise<Value>>();
+    start(std::function<void(const Value&)>([promise](const Value& value) { promise->set_value(value); }));
+    return promise->get_future();
+}
+
+}  // namespace
+
 Client::Client(std::unique_ptr<State> state) : state_(std::move(state)) {}
 Client::~Client() {
     close();
@@ -327,17 +339,11 @@ void Client::State::submit_unwatch(WatchId id) {
 }
 
 std::future<WriteResult> Client::write(kvstore::Operation operation, const CallOptions& call) {
-    auto promise = std::make_shared<std::promise<WriteResult>>();
-    write(
-        std::move(operation), [promise](const WriteResult& result) { promise->set_value(result); }, call);
-    return promise->get_future();
+    return future_of<WriteResult>([&](auto done) { write(std::move(operation), std::move(done), call); });
 }
 
 std::future<ReadResult> Client::read(kvstore::Query query, const CallOptions& call) {
-    auto promise = std::make_shared<std::promise<ReadResult>>();
-    read(
-        std::move(query), [promise](const ReadResult& result) { promise->set_value(result); }, call);
-    return promise->get_future();
+    return future_of<ReadResult>([&](auto done) { read(std::move(query), std::move(done), call); });
 }
 
 WriteResult Client::write_sync(kvstore::Operation operation, const CallOptions& call) {
@@ -345,10 +351,8 @@ WriteResult Client::write_sync(kvstore::Operation operation, const CallOptions& 
 }
 
 WriteResult Client::resume_sync(std::shared_ptr<PendingWrite> pending, const CallOptions& call) {
-    auto promise = std::make_shared<std::promise<WriteResult>>();
-    resume(
-        std::move(pending), [promise](const WriteResult& result) { promise->set_value(result); }, call);
-    return state_->wait_for(promise->get_future());
+    return state_->wait_for(
+        future_of<WriteResult>([&](auto done) { resume(std::move(pending), std::move(done), call); }));
 }
 
 ReadResult Client::read_sync(kvstore::Query query, const CallOptions& call) {
@@ -356,35 +360,28 @@ ReadResult Client::read_sync(kvstore::Query query, const CallOptions& call) {
 }
 
 ReadResult Client::read_in_order_sync(kvstore::Query query, const CallOptions& call) {
-    auto promise = std::make_shared<std::promise<ReadResult>>();
-    read_in_order(
-        std::move(query), [promise](const ReadResult& result) { promise->set_value(result); }, call);
-    return state_->wait_for(promise->get_future());
+    return state_->wait_for(
+        future_of<ReadResult>([&](auto done) { read_in_order(std::move(query), std::move(done), call); }));
 }
 
 ReadResult Client::read_stale_sync(kvstore::Query query, std::optional<ReplicaId> from, const CallOptions& call) {
-    auto promise = std::make_shared<std::promise<ReadResult>>();
-    read_stale(
-        std::move(query), [promise](const ReadResult& result) { promise->set_value(result); }, from, call);
-    return state_->wait_for(promise->get_future());
+    return state_->wait_for(
+        future_of<ReadResult>([&](auto done) { read_stale(std::move(query), std::move(done), from, call); }));
 }
 
 std::vector<ReplicaStatus> Client::status_sync(std::uint64_t timeout_ms) {
-    auto promise = std::make_shared<std::promise<std::vector<ReplicaStatus>>>();
-    status([promise](const std::vector<ReplicaStatus>& replicas) { promise->set_value(replicas); }, timeout_ms);
-    return state_->wait_for(promise->get_future());
+    return state_->wait_for(
+        future_of<std::vector<ReplicaStatus>>([&](auto done) { status(std::move(done), timeout_ms); }));
 }
 
 std::vector<ReplicaStatus> Client::poll_status_sync(std::uint64_t wait_ms) {
-    auto promise = std::make_shared<std::promise<std::vector<ReplicaStatus>>>();
-    poll_status([promise](const std::vector<ReplicaStatus>& replicas) { promise->set_value(replicas); }, wait_ms);
-    return state_->wait_for(promise->get_future());
+    return state_->wait_for(
+        future_of<std::vector<ReplicaStatus>>([&](auto done) { poll_status(std::move(done), wait_ms); }));
 }
 
 Result<std::string> Client::control_sync(ReplicaId replica, std::string command) {
-    auto promise = std::make_shared<std::promise<Result<std::string>>>();
-    control(replica, std::move(command), [promise](const Result<std::string>& result) { promise->set_value(result); });
-    return state_->wait_for(promise->get_future());
+    return state_->wait_for(
+        future_of<Result<std::string>>([&](auto done) { control(replica, std::move(command), std::move(done)); }));
 }
 
 std::vector<AnnouncedPrefix> Client::encrypted_prefixes() {
@@ -408,9 +405,7 @@ Connections Client::connections() const {
 }
 
 SessionStatus Client::session_status() {
-    auto promise = std::make_shared<std::promise<SessionStatus>>();
-    poll_session_status([promise](const SessionStatus& now) { promise->set_value(now); });
-    return state_->wait_for(promise->get_future());
+    return state_->wait_for(future_of<SessionStatus>([&](auto done) { poll_session_status(std::move(done)); }));
 }
 
 void Client::poll_session_status(OnSessionStatus done) {
