@@ -42,14 +42,6 @@ struct SubmittedOperation {
     std::weak_ptr<PendingWrite> pending = {};  // Set while the caller can resume the write, or has resumed it.
 };
 
-[[nodiscard]] inline WriteResult not_applied(const std::string& why, bool denied = false) {
-    return {Certainty::not_applied, {}, {}, not_applied_prefix + why, denied};
-}
-
-[[nodiscard]] inline WriteResult result_is_unknown(const std::string& why) {
-    return {Certainty::maybe_applied, {}, {}, "the write may have been applied, but " + why};
-}
-
 struct Agreed {
     kvstore::Outcome outcome;
     ReplicaSet replicas = 0;

@@ -71,6 +71,14 @@ struct Deadline {
     std::stop_token stop;
 };
 
+[[nodiscard]] inline WriteResult not_applied(const std::string& why, bool denied = false) {
+    return {Certainty::not_applied, {}, {}, not_applied_prefix + why, denied};
+}
+
+[[nodiscard]] inline WriteResult result_is_unknown(const std::string& why) {
+    return {Certainty::maybe_applied, {}, {}, "the write may have been applied, but " + why};
+}
+
 [[nodiscard]] inline ReadResult failed_read(std::string why, bool denied = false) {
     ReadResult result;
     result.why = std::move(why);

@@ -12,10 +12,6 @@ namespace loyal::client {
 
 namespace {
 
-WriteResult unsent_write(const std::string& why) {
-    return {Certainty::not_applied, {}, {}, not_applied_prefix + why};
-}
-
 WriteResult invalid_write(const Error& error) {
     WriteResult result{Certainty::not_applied, {}, {}, invalid_prefix + error.message};
     result.outcome.status = kvstore::Status::invalid;
@@ -215,7 +211,7 @@ class ValueEncryption::ComparingWrite : public std::enable_shared_from_this<Comp
         for (std::size_t i = 0; i < keys_.size(); ++i) {
             ReadResult& read = reads_[i];
             if (!read.ok) {
-                WriteResult result = unsent_write("cannot read an encrypted value to compare it: " + read.why);
+                WriteResult result = not_applied("cannot read an encrypted value to compare it: " + read.why);
                 result.outcome.status = read.status;
                 result.denied = read.denied;
                 return finish(result);
@@ -261,7 +257,7 @@ class ValueEncryption::ComparingWrite : public std::enable_shared_from_this<Comp
         if (written.pending) {
             written.pending->interpret = [attempt = attempt_](const WriteResult& resumed) mutable {
                 return attempt.result_of(resumed).value_or(
-                    unsent_write("the encrypted values changed before the write could compare them"));
+                    not_applied("the encrypted values changed before the write could compare them"));
             };
         }
         const std::optional<WriteResult> result = attempt_.result_of(written);
@@ -271,8 +267,8 @@ class ValueEncryption::ComparingWrite : public std::enable_shared_from_this<Comp
     void try_again() { deadline_.is_over(layer_.store_.now_ms()) ? give_up() : read_keys(); }
 
     void give_up() {
-        finish(unsent_write("the encrypted values could not be compared " + deadline_.within() +
-                            (attempts_ > 0 ? ", because they kept changing; compare revisions instead" : "")));
+        finish(not_applied("the encrypted values could not be compared " + deadline_.within() +
+                           (attempts_ > 0 ? ", because they kept changing; compare revisions instead" : "")));
     }
 
     void finish(const WriteResult& result) {
@@ -383,8 +379,8 @@ void ValueEncryption::reject(OnWrite done, WriteResult result) const {
 
 void ValueEncryption::write(kvstore::Operation operation, OnWrite done, const CallOptions& call) {
     if (call.order == Order::after_earlier_puts && comparing_ > 0) {
-        return reject(std::move(done), unsent_write("an earlier write that compares encrypted values is still pending, "
-                                                    "and this one could overtake it; wait for its result"));
+        return reject(std::move(done), not_applied("an earlier write that compares encrypted values is still pending, "
+                                                   "and this one could overtake it; wait for its result"));
     }
     if (is_raw_ || call.raw_values) {
         return store_.write(std::move(operation), std::move(done), call);
