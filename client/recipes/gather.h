@@ -23,8 +23,6 @@ struct RangeSource {
 // Reads the keys of all `sources` and combines them into one result, applying the filters, sort order and limit of
 // `range`. The sources must not overlap.
 void gather(Client& client, kvstore::Range range, std::vector<RangeSource> sources,
-            std::function<void(Answer<kvstore::RangeResult>)> done, CallOptions call);
-void gather_paced(Client& client, kvstore::Range range, std::vector<RangeSource> sources,
-                  std::function<void(Answer<kvstore::RangeResult>)> done, CallOptions call, PageGate gate);
+            std::function<void(Answer<kvstore::RangeResult>)> done, CallOptions call, PageGate gate);
 
 }  // namespace loyal::client

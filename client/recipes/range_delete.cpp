@@ -22,7 +22,7 @@ class RangeDelete : public std::enable_shared_from_this<RangeDelete> {
 
     void delete_at_once() {
         if (keys_.want_previous) {
-            return write_whole_paced(client_, {{}, {keys_}, {}}, then(&RangeDelete::take_txn), call_, options_.gate);
+            return write_whole(client_, {{}, {keys_}, {}}, then(&RangeDelete::take_txn), call_, options_.gate);
         }
         client_.write(keys_, then(&RangeDelete::take_write), call_);
     }

@@ -183,7 +183,7 @@ class WholeRead : public std::enable_shared_from_this<WholeRead> {
         auto gathered = [self = shared_from_this(), store_revision](Answer<kvstore::RangeResult> all) {
             all ? self->done_(WholeRange{std::move(*all), store_revision}) : self->fail(all.error());
         };
-        gather_paced(client_, range_, {std::move(source)}, std::move(gathered), call_, gate_);
+        gather(client_, range_, {std::move(source)}, std::move(gathered), call_, gate_);
     }
 
     // The caller has received nothing yet, so a read of the current state survives a compaction by starting again.
@@ -218,12 +218,7 @@ bool is_whole(const kvstore::Range& range, const kvstore::RangeResult& page) {
 }
 
 void gather(Client& client, kvstore::Range range, std::vector<RangeSource> sources,
-            std::function<void(Answer<kvstore::RangeResult>)> done, CallOptions call) {
-    gather_paced(client, std::move(range), std::move(sources), std::move(done), std::move(call), {});
-}
-
-void gather_paced(Client& client, kvstore::Range range, std::vector<RangeSource> sources,
-                  std::function<void(Answer<kvstore::RangeResult>)> done, CallOptions call, PageGate gate) {
+            std::function<void(Answer<kvstore::RangeResult>)> done, CallOptions call, PageGate gate) {
     call.exact_revision = false;
     std::erase_if(sources, [](const RangeSource& source) { return source.keys.revision == kvstore::Revision(0); });
     std::make_shared<Gathering>(client, std::move(range), std::move(sources), std::move(done), std::move(call),

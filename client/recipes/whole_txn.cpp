@@ -56,7 +56,7 @@ class Completion : public std::enable_shared_from_this<Completion> {
         const PageGate step_gate = [gate = gate_, earlier = bytes_](std::size_t bytes, std::function<void()> read) {
             gate ? gate(earlier + bytes, std::move(read)) : read();
         };
-        gather_paced(
+        gather(
             client_, range, sources_of(range), [self = shared_from_this()](auto read) { self->take(std::move(read)); },
             call_, step_gate);
     }
@@ -151,10 +151,6 @@ void make_whole(Client& client, kvstore::Txn txn, WholeTxn answer, OnWholeTxn do
     std::make_shared<Completion>(client, std::move(txn), std::move(answer), std::move(done), std::move(call))->begin();
 }
 
-void write_whole(Client& client, kvstore::Txn txn, OnWholeTxn done, CallOptions call) {
-    write_whole_paced(client, std::move(txn), std::move(done), std::move(call), {});
-}
-
 void complete_write(Client& client, kvstore::Txn txn, const WriteResult& written, OnWholeTxn done, CallOptions call,
                     PageGate gate) {
     auto result = answer_to(written).and_then(
@@ -167,7 +163,7 @@ void complete_write(Client& client, kvstore::Txn txn, const WriteResult& written
         ->begin();
 }
 
-void write_whole_paced(Client& client, kvstore::Txn txn, OnWholeTxn done, CallOptions call, PageGate gate) {
+void write_whole(Client& client, kvstore::Txn txn, OnWholeTxn done, CallOptions call, PageGate gate) {
     txn.want_path = true;
     auto take = [&client, txn, call, gate = std::move(gate),
                  done = std::move(done)](const WriteResult& written) mutable {

@@ -27,10 +27,9 @@ using OnWholeTxn = std::function<void(Answer<WholeTxn>)>;
 
 // Runs `txn` and passes its complete result to `done`. If the transaction changed something but the missing results
 // cannot be read, the verdict is maybe_applied with Failure::applied, and the caller must not repeat it.
-void write_whole(Client& client, kvstore::Txn txn, OnWholeTxn done, CallOptions call = {});
-// Like write_whole(), but reads the missing results through `gate`, unless that is empty.
-void write_whole_paced(Client& client, kvstore::Txn txn, OnWholeTxn done, CallOptions call, PageGate gate);
-// Does what write_whole_paced() does after the write. `written` is the result of `txn`, which had `want_path` set.
+// The missing results are read through `gate`, unless that is empty.
+void write_whole(Client& client, kvstore::Txn txn, OnWholeTxn done, CallOptions call = {}, PageGate gate = {});
+// Does what write_whole() does after the write. `written` is the result of `txn`, which had `want_path` set.
 void complete_write(Client& client, kvstore::Txn txn, const WriteResult& written, OnWholeTxn done, CallOptions call,
                     PageGate gate = {});
 // Takes the partial result of a transaction that has already run, and reconstructs the missing step results from the

@@ -34,7 +34,7 @@ std::size_t result_bytes(const client::WholeTxn& whole) {
     return bytes;
 }
 
-using Execute = decltype(&client::write_whole_paced);
+using Execute = decltype(&client::write_whole);
 
 // Executes `txn`. A large result is counted until the response is encoded, and each further page waits for memory.
 void transact(Backend& backend, const CallPtr& call, kvstore::Txn txn, Execute execute,
@@ -99,7 +99,7 @@ void fail_write(Backend& backend, Call& call, const client::Failure& failure) {
 // Serves a call with one transaction. `complete` fills the response, whose header is set, and can run on any thread.
 template <class Response, class Complete>
 void serve_with_txn(Backend& backend, const CallPtr& call, kvstore::Txn txn, Complete complete,
-                    Execute execute = client::write_whole_paced) {
+                    Execute execute = client::write_whole) {
     const auto done = [&backend, call, complete](const ExecutedPtr& executed) {
         if (!executed->answer) {
             return fail_write(backend, *call, executed->answer.error());
@@ -200,7 +200,7 @@ Reply<void> serve_put(Backend& backend, const CallPtr& call, const etcd::PutRequ
 
 Reply<void> serve_delete_range(Backend& backend, const CallPtr& call, const etcd::DeleteRangeRequest& request) {
     kvstore::Delete keys = TRY(translate(request));
-    const Execute execute = keys.end ? execute_range_delete : client::write_whole_paced;
+    const Execute execute = keys.end ? execute_range_delete : client::write_whole;
     const auto complete = [](auto& response, const Executed& executed) {
         fill(response, std::get<kvstore::DeleteDone>(executed.answer->result.parts->front()));
     };
