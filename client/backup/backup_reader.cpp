@@ -74,9 +74,7 @@ Result<void> BackupReader::State::read(std::span<std::uint8_t> out) {
             return damaged("a section is incomplete");
         }
         if (in_begin == in_end) {
-            if (auto more = refill(); !more) {
-                return more;
-            }
+            TRY(refill());
         }
         ZSTD_inBuffer from{in.data() + in_begin, in_end - in_begin, 0};
         const std::size_t hint = ZSTD_decompressStream(context.get(), &to, &from);
@@ -93,9 +91,7 @@ Result<void> BackupReader::State::read(std::span<std::uint8_t> out) {
 Result<void> BackupReader::State::check_end() {
     while (!frame_ended) {
         if (in_begin == in_end) {
-            if (auto more = refill(); !more) {
-                return more;
-            }
+            TRY(refill());
         }
         std::uint8_t extra = 0;
         ZSTD_outBuffer to{&extra, 1, 0};

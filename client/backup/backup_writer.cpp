@@ -57,9 +57,7 @@ Result<void> BackupWriter::State::compress(ByteView bytes, ZSTD_EndDirective dir
         if (ZSTD_isError(left) != 0U) {
             return fail(Errc::internal, std::string("zstd: ") + ZSTD_getErrorName(left));
         }
-        if (auto done = put(ByteView(out).first(to.pos), true); !done) {
-            return done;
-        }
+        TRY(put(ByteView(out).first(to.pos), true));
         more = directive == ZSTD_e_end ? left != 0 : in.pos < in.size;
     }
     return {};
@@ -106,13 +104,9 @@ Result<void> BackupWriter::add(SectionKind kind, ByteView payload) {
 
 Result<void> BackupWriter::finish() {
     TRY(state_->await_section());
-    if (auto ended = state_->compress({}, ZSTD_e_end); !ended) {
-        return ended;
-    }
+    TRY(state_->compress({}, ZSTD_e_end));
     const crypto::Digest digest = state_->hasher.finish();
-    if (auto done = state_->put(digest.view(), false); !done) {
-        return done;
-    }
+    TRY(state_->put(digest.view(), false));
     if (state_->encrypting) {
         TRY(state_->encrypting->finish());
     }

@@ -38,9 +38,7 @@ Result<void> copy_durably(const fs::path& from, const fs::path& to) {
         if (got == 0) {
             break;
         }
-        if (auto put = write_all(out.get(), ByteView(buffer).first(got), to); !put) {
-            return put;
-        }
+        TRY(write_all(out.get(), ByteView(buffer).first(got), to));
         // The disk works while the copy continues. Without waiting, this leaves any error to the final sync.
         (void)::sync_file_range(out.get(), 0, 0, SYNC_FILE_RANGE_WRITE);
     }
@@ -55,9 +53,7 @@ class BucketFeed {
     [[nodiscard]] Result<void> add(kvstore::StateRecord record) {
         const kvstore::Leaf leaf{kvstore::leaf_name(salt_, record.table, record.key),
                                  kvstore::leaf_digest(record.table, record.key, record.content)};
-        if (auto done = put_below(kvstore::bucket_of(leaf.name)); !done) {
-            return done;
-        }
+        TRY(put_below(kvstore::bucket_of(leaf.name)));
         leaves_.push_back(leaf);
         records_.push_back(std::move(record));
         return {};
@@ -69,9 +65,7 @@ class BucketFeed {
  private:
     [[nodiscard]] Result<void> put_below(kvstore::Bucket bucket) {
         for (; next_ < bucket; ++next_) {
-            if (auto put = builder_.put(next_, leaves_, std::exchange(records_, {})); !put) {
-                return put;
-            }
+            TRY(builder_.put(next_, leaves_, std::exchange(records_, {})));
             leaves_.clear();
         }
         return {};

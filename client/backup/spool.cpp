@@ -79,17 +79,13 @@ Result<void> Spool::put(kvstore::Bucket bucket, const std::vector<kvstore::Leaf>
     for (const auto& [name, record] : sorted) {
         const std::size_t more = record->key.size() + record->content.size() + record_overhead_bytes;
         if (!piece.empty() && (bytes + more > piece_bytes_max || piece.size() == limits::state_names_max)) {
-            if (auto written = write_piece(); !written) {
-                return written;
-            }
+            TRY(write_piece());
         }
         piece.push_back(*record);
         bytes += more;
     }
     if (!piece.empty()) {
-        if (auto written = write_piece(); !written) {
-            return written;
-        }
+        TRY(write_piece());
     }
     place.bytes = end_ - place.offset;
     places_[bucket] = place;
@@ -119,9 +115,7 @@ Result<void> Spool::replay(const Place& place, const std::function<Result<void>(
             return fail(Errc::corrupted,
                         path_.string() + " is corrupt: the data read back differs from what was written");
         }
-        if (auto taken = take(*plain); !taken) {
-            return taken;
-        }
+        TRY(take(*plain));
         left -= size + head.size();
     }
     return {};
@@ -129,9 +123,7 @@ Result<void> Spool::replay(const Place& place, const std::function<Result<void>(
 
 Result<void> Spool::replay(const std::function<Result<void>(ByteView)>& take) {
     for (const Place& place : places_) {
-        if (auto done = replay(place, take); !done) {
-            return done;
-        }
+        TRY(replay(place, take));
     }
     return {};
 }

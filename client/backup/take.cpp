@@ -231,23 +231,17 @@ Result<void> Taking::write_file(const std::filesystem::path& partial) {
     auto made =
         TRY(BackupWriter::create(partial, encryption_ ? &*encryption_ : nullptr, options_.stream, options_.stop));
     BackupWriter& writer = *made;
-    if (auto added = writer.add(SectionKind::cluster, view_of(options_.cluster_text)); !added) {
-        return added;
-    }
+    TRY(writer.add(SectionKind::cluster, view_of(options_.cluster_text)));
     const consensus::Membership signers = roots_.membership().in(proof_.epoch);
     for (consensus::Epoch from; from < signers.epoch(); from = from.plus(certificates_per_section)) {
         TRY(writer.add(SectionKind::epoch_certificates,
                        signers.epoch_certificates_from(from, certificates_per_section)));
     }
-    if (auto added = writer.add(proof_.kind, proof_.content); !added) {
-        return added;
-    }
+    TRY(writer.add(proof_.kind, proof_.content));
     report_.records = TRY(download_->write(writer, proof_.root.root));
     crypto::CanonicalWriter end;
     end.number(report_.records);
-    if (auto added = writer.add(SectionKind::end, end.view()); !added) {
-        return added;
-    }
+    TRY(writer.add(SectionKind::end, end.view()));
     auto finished = writer.finish();
     report_.file_bytes = writer.bytes();
     return finished;
