@@ -48,6 +48,8 @@ struct BackupReader::State {
         return decrypting ? decrypting->read(out) : read_some(file.get(), out, path);
     }
     [[nodiscard]] Result<void> refill();
+    // Decompresses some bytes into `to`, after reading more of the file if necessary.
+    [[nodiscard]] Result<void> decompress(ZSTD_outBuffer& to);
     // Reads exactly out.size() decompressed bytes.
     [[nodiscard]] Result<void> read(std::span<std::uint8_t> out);
     [[nodiscard]] Result<void> check_end();
@@ -67,22 +69,27 @@ Result<void> BackupReader::State::refill() {
     return {};
 }
 
+Result<void> BackupReader::State::decompress(ZSTD_outBuffer& to) {
+    if (in_begin == in_end) {
+        TRY(refill());
+    }
+    ZSTD_inBuffer from{in.data() + in_begin, in_end - in_begin, 0};
+    const std::size_t hint = ZSTD_decompressStream(context.get(), &to, &from);
+    if (ZSTD_isError(hint) != 0U) {
+        return damaged(std::string("zstd: ") + ZSTD_getErrorName(hint));
+    }
+    in_begin += from.pos;
+    frame_ended = hint == 0;
+    return {};
+}
+
 Result<void> BackupReader::State::read(std::span<std::uint8_t> out) {
     ZSTD_outBuffer to{out.data(), out.size(), 0};
     while (to.pos < to.size) {
         if (frame_ended) {
             return damaged("a section is incomplete");
         }
-        if (in_begin == in_end) {
-            TRY(refill());
-        }
-        ZSTD_inBuffer from{in.data() + in_begin, in_end - in_begin, 0};
-        const std::size_t hint = ZSTD_decompressStream(context.get(), &to, &from);
-        if (ZSTD_isError(hint) != 0U) {
-            return damaged(std::string("zstd: ") + ZSTD_getErrorName(hint));
-        }
-        in_begin += from.pos;
-        frame_ended = hint == 0;
+        TRY(decompress(to));
     }
     return {};
 }
@@ -90,21 +97,12 @@ Result<void> BackupReader::State::read(std::span<std::uint8_t> out) {
 // Checks that the zstd frame stops after the last section and is followed only by the correct checksum.
 Result<void> BackupReader::State::check_end() {
     while (!frame_ended) {
-        if (in_begin == in_end) {
-            TRY(refill());
-        }
         std::uint8_t extra = 0;
         ZSTD_outBuffer to{&extra, 1, 0};
-        ZSTD_inBuffer from{in.data() + in_begin, in_end - in_begin, 0};
-        const std::size_t hint = ZSTD_decompressStream(context.get(), &to, &from);
-        if (ZSTD_isError(hint) != 0U) {
-            return damaged(std::string("zstd: ") + ZSTD_getErrorName(hint));
-        }
+        TRY(decompress(to));
         if (to.pos > 0) {
             return damaged("there is extra data after its last section");
         }
-        in_begin += from.pos;
-        frame_ended = hint == 0;
     }
     if (in_begin != in_end || left != 0) {
         return damaged("there is extra data after its last section");
