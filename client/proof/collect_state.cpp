@@ -51,6 +51,10 @@ Error with_remedy(Error error, const std::string& option, const char* effect) {
     return error;
 }
 
+wire::StateProofAsk message_for(const PageRequest& request) {
+    return {.key = request.begin, .end = request.end, .limit = request.limit, .reverse = request.reverse};
+}
+
 // One attempt to collect a proof, under one membership and at one checkpoint. Replicas are named by their IDs.
 class StateCollection {
  public:
@@ -71,7 +75,7 @@ class StateCollection {
  private:
     void send_request(ReplicaId replica, const wire::StateProofAsk& request,
                       const std::shared_ptr<StateAnswers>& answers);
-    [[nodiscard]] std::shared_ptr<StateAnswers> query_all(const PageRequest& request, bool from_snapshot);
+    [[nodiscard]] std::shared_ptr<StateAnswers> query_all(const wire::StateProofAsk& message);
     [[nodiscard]] Result<Proof> verified(kvstore::StateProof state, const PageRequest& request,
                                          Clock::time_point deadline);
     [[nodiscard]] Result<kvstore::RangeProof> next_page(const kvstore::StateRoot& root, const PageRequest& request,
@@ -103,12 +107,7 @@ void StateCollection::send_request(ReplicaId replica, const wire::StateProofAsk&
         [answers, replica](const Result<wire::StateProofAnswer>& answer) { answers->put(replica, answer); });
 }
 
-std::shared_ptr<StateAnswers> StateCollection::query_all(const PageRequest& request, bool from_snapshot) {
-    const wire::StateProofAsk message{.key = request.begin,
-                                      .end = request.end,
-                                      .limit = request.limit,
-                                      .reverse = request.reverse,
-                                      .from_snapshot = from_snapshot};
+std::shared_ptr<StateAnswers> StateCollection::query_all(const wire::StateProofAsk& message) {
     auto answers = std::make_shared<StateAnswers>();
     for (const config::ReplicaEntry& replica : cluster_.replicas) {
         send_request(ReplicaId(replica.id), message, answers);
@@ -122,10 +121,7 @@ Result<std::vector<kvstore::GapSignature>> StateCollection::sign_gap(const kvsto
                                                                      const kvstore::KeyGap& gap,
                                                                      Clock::time_point deadline) {
     const wire::StateProofAsk request{.key = gap.begin, .end = gap.end, .checkpoint = root.height, .wants_gap = true};
-    const auto answers = std::make_shared<StateAnswers>();
-    for (const config::ReplicaEntry& replica : cluster_.replicas) {
-        send_request(ReplicaId(replica.id), request, answers);
-    }
+    const auto answers = query_all(request);
     const consensus::Membership& members = signers_.membership();
     const std::size_t needed = members.quorum().w;
     const auto retry_until = Clock::now() + certificate_wait;
@@ -236,7 +232,7 @@ Result<Proof> StateCollection::verified(kvstore::StateProof state, const PageReq
 }
 
 Result<Proof> StateCollection::first_page(const PageRequest& request, Clock::time_point deadline) {
-    const auto answers = query_all(request, false);
+    const auto answers = query_all(message_for(request));
     const consensus::Quorum quorum = signers_.membership().quorum();
     std::optional<Proof> newest;
     std::vector<Error> unavailable;
@@ -288,7 +284,9 @@ Result<Proof> StateCollection::first_snapshot_page(const PageRequest& request, c
     };
     std::map<kvstore::StateRoot, Candidate> candidates;
     const consensus::Membership& members = signers_.membership();
-    const auto answers = query_all(request, true);
+    wire::StateProofAsk message = message_for(request);
+    message.from_snapshot = true;
+    const auto answers = query_all(message);
     std::string why = "fewer than " + std::to_string(members.quorum().w) + " replicas have signed a current snapshot";
     auto wait_until = deadline;
     std::size_t denials = 0;
@@ -347,11 +345,8 @@ Result<kvstore::RangeProof> StateCollection::next_page(const kvstore::StateRoot&
         std::rotate(unqueried.begin(),
                     unqueried.begin() + static_cast<std::ptrdiff_t>(pages_++) % (slow - unqueried.begin()), slow);
     }
-    const wire::StateProofAsk message{.key = request.begin,
-                                      .end = request.end,
-                                      .limit = request.limit,
-                                      .reverse = request.reverse,
-                                      .checkpoint = root.height};
+    wire::StateProofAsk message = message_for(request);
+    message.checkpoint = root.height;
     const auto answers = std::make_shared<StateAnswers>();
     Error why{Errc::timed_out, "no replica responded in time"};
     for (std::size_t missing = unqueried.size(); missing > 0 && Clock::now() < deadline;) {
