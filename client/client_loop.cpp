@@ -765,7 +765,7 @@ void Client::State::welcomed(ReplicaIndex replica, const wire::Welcome& welcome)
             links[replica.value]->drop("the replica announced a later epoch but did not prove it");
         });
     }
-    const auto confirming = std::count_if(contacts.begin(), contacts.end(), [this](const ReplicaContact& each) {
+    const auto confirming = std::ranges::count_if(contacts, [this](const ReplicaContact& each) {
         return each.welcome && consensus::epoch_of(each.welcome->view) == membership.epoch();
     });
     if (static_cast<std::size_t>(confirming) < membership.quorum().q) {
@@ -799,8 +799,8 @@ void Client::State::report_cache_error(const Result<void>& written) {
 }
 
 bool Client::State::later_epoch_reported() const {
-    return std::any_of(contacts.begin(), contacts.end(),
-                       [](const ReplicaContact& each) { return each.welcome && each.epoch_fetcher.is_out(); });
+    return std::ranges::any_of(contacts,
+                               [](const ReplicaContact& each) { return each.welcome && each.epoch_fetcher.is_out(); });
 }
 
 void Client::State::fetch_epoch(ReplicaIndex replica,

@@ -5,8 +5,8 @@
 namespace loyal::client {
 
 bool holds_placeholder(const kvstore::RangeResult& range) {
-    return std::any_of(range.items.begin(), range.items.end(),
-                       [](const kvstore::Item& item) { return crypto::is_undecryptable_placeholder(item.value); });
+    return std::ranges::any_of(
+        range.items, [](const kvstore::Item& item) { return crypto::is_undecryptable_placeholder(item.value); });
 }
 
 bool holds_placeholder(const kvstore::TxnResult& result) {
@@ -23,7 +23,7 @@ bool holds_placeholder(const kvstore::TxnResult& result) {
 }
 
 bool holds_placeholder(const std::vector<kvstore::Change>& changes) {
-    return std::any_of(changes.begin(), changes.end(), [](const kvstore::Change& change) {
+    return std::ranges::any_of(changes, [](const kvstore::Change& change) {
         return crypto::is_undecryptable_placeholder(change.now.value) ||
                (change.previous && crypto::is_undecryptable_placeholder(change.previous->value));
     });

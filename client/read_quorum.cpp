@@ -9,9 +9,8 @@ namespace {
 
 std::size_t count_equal(const std::vector<ReadVote>& votes, const crypto::Digest& digest,
                         consensus::Height executed_min) {
-    return static_cast<std::size_t>(std::count_if(votes.begin(), votes.end(), [&](const ReadVote& vote) {
-        return vote.digest == digest && vote.executed >= executed_min;
-    }));
+    return static_cast<std::size_t>(std::ranges::count_if(
+        votes, [&](const ReadVote& vote) { return vote.digest == digest && vote.executed >= executed_min; }));
 }
 
 // Returns the smallest idx over all sets of q responses, which is the q-th smallest lock_h.

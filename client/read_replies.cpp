@@ -161,14 +161,12 @@ std::optional<ReadReplies::Agreement> ReadReplies::agreement(const consensus::Qu
 }
 
 std::optional<std::size_t> ReadReplies::size_of(const crypto::Digest& content) const {
-    const auto found = std::find_if(entries_.begin(), entries_.end(),
-                                    [&](const Entry& entry) { return entry.result_digest == content; });
+    const auto found = std::ranges::find(entries_, std::optional(content), &Entry::result_digest);
     return found == entries_.end() ? std::nullopt : std::optional(found->result_bytes);
 }
 
 ReadResult ReadReplies::take(const kvstore::Query& query, const Agreement& agreed, std::size_t w) {
-    const auto whole = std::find_if(entries_.begin(), entries_.end(),
-                                    [&](const Entry& entry) { return entry.result_digest == agreed.content; });
+    const auto whole = std::ranges::find(entries_, std::optional(agreed.content), &Entry::result_digest);
     LOYAL_ASSERT(whole != entries_.end() && agreed.replicas != 0, "an accepted result has bytes and votes");
     ReadResult result;
     if (auto& answer = whole->result) {

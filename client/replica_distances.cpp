@@ -135,7 +135,7 @@ ReplicaSet ReplicaDistances::take_probes(std::uint64_t now_ms) {
 }
 
 bool ReplicaDistances::is_fresh(std::uint64_t now_ms) const {
-    const auto fresh = std::count_if(peers_.begin(), peers_.end(), [&](const Peer& peer) {
+    const auto fresh = std::ranges::count_if(peers_, [&](const Peer& peer) {
         return peer.received_ms != 0 && peer.responded_ms &&
                now_ms < *peer.responded_ms + fresh_probe_intervals * probe_every_ms_;
     });

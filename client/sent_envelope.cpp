@@ -21,8 +21,7 @@ void OutcomeVotes::drop_unused() {
 }
 
 void OutcomeVotes::add(consensus::ReplicaIndex from, const wire::OutcomeReply& reply) {
-    const bool held =
-        std::any_of(outcomes_.begin(), outcomes_.end(), [&](const auto& each) { return each.first == reply.digest; });
+    const bool held = std::ranges::any_of(outcomes_, [&](const auto& each) { return each.first == reply.digest; });
     if (reply.outcome && !held) {
         if (reply.outcome->seq != reply.seq || kvstore::outcome_digest(*reply.outcome) != reply.digest) {
             return;
@@ -55,7 +54,7 @@ void OutcomeVotes::clear() {
 
 bool SentEnvelope::refused_by_all() const {
     return sent != 0 && !of_earlier_epoch &&
-           std::all_of(unrejected.begin(), unrejected.end(), [](unsigned copies) { return copies == 0; });
+           std::ranges::all_of(unrejected, [](unsigned copies) { return copies == 0; });
 }
 
 }  // namespace loyal::client

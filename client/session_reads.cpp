@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/assert.h"
-#include "base/limits.h"
 #include "client/long_keys.h"
 
 namespace loyal::client {

@@ -49,9 +49,7 @@ struct SessionOptions {
     bool screens_plaintext = false;
     // How long the caller has to resume a write that timed out, before other writes may cancel it (session_writes.h).
     std::uint64_t resume_within_ms = 0;
-    [[nodiscard]] bool has_rule(std::string_view rule) const {
-        return std::find(rules_off.begin(), rules_off.end(), rule) == rules_off.end();
-    }
+    [[nodiscard]] bool has_rule(std::string_view rule) const { return !std::ranges::contains(rules_off, rule); }
 };
 
 // The deadline and cancellation token of one call, which decide when to stop waiting for its result.

@@ -32,7 +32,7 @@ bool contains_marker(ByteView encoded) {
 
 bool lock_report_holds_placeholder(ByteView encoded) {
     const Result<kvstore::LockReport> report = kvstore::decode_lock_report(encoded);
-    return report && std::any_of(report->queue.begin(), report->queue.end(), [](const kvstore::LockWaiter& waiter) {
+    return report && std::ranges::any_of(report->queue, [](const kvstore::LockWaiter& waiter) {
                return crypto::is_undecryptable_placeholder(waiter.value);
            });
 }
@@ -469,7 +469,7 @@ bool ValueEncryption::prepare_read(const kvstore::Query& query, OnRead& done, co
         const auto is_affected = [&](const kvstore::Item& item) {
             return needs_decryption(*in_use, item.key, item.value);
         };
-        if (std::none_of(read.range.items.begin(), read.range.items.end(), is_affected)) {
+        if (std::ranges::none_of(read.range.items, is_affected)) {
             return done(read);  // A page can have megabytes, so it is not copied.
         }
         ReadResult result = read;
@@ -497,7 +497,7 @@ OnWatch ValueEncryption::decrypting(WatchId id, OnWatch on_watch, std::optional<
             return needs_decryption(*in_use, change.key, change.now.value) ||
                    (change.previous && crypto::has_encrypted_value_marker(change.previous->value));
         };
-        if (std::none_of(stored.changes.begin(), stored.changes.end(), is_affected)) {
+        if (std::ranges::none_of(stored.changes, is_affected)) {
             return on_watch(stored);
         }
         WatchNews news = stored;

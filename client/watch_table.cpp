@@ -430,8 +430,8 @@ void WatchTable::tick_link(std::size_t replica) {
 // A replica with live watches sends a message at least every second, so a long silence means lost requests.
 void WatchTable::check_silence(std::size_t replica) {
     Link& link = links_[replica];
-    const bool some = std::any_of(watches_.begin(), watches_.end(),
-                                  [replica](const auto& each) { return each.second.streams[replica].is_live(); });
+    const bool some =
+        std::ranges::any_of(watches_, [replica](const auto& each) { return each.second.streams[replica].is_live(); });
     if (some && now_ms_ >= link.last_received_ms + watch_backoff(watch_silence_ms, link.silences) + delivery_ms()) {
         ++link.silences;
         link.last_received_ms = now_ms_;
@@ -736,7 +736,7 @@ const Change* WatchTable::agreed_next(const Watch& watch) const {
             continue;
         }
         const Change& next = watch.streams[i].buffer.front();
-        const auto same = std::count_if(watch.streams.begin(), watch.streams.end(), [&next](const Stream& other) {
+        const auto same = std::ranges::count_if(watch.streams, [&next](const Stream& other) {
             return !other.buffer.empty() && (&other.buffer.front() == &next || other.buffer.front() == next);
         });
         if (static_cast<std::size_t>(same) >= quorum_.w) {
@@ -787,9 +787,8 @@ void WatchTable::drop_delivered(WatchId id, Watch& watch) {
 }
 
 std::size_t WatchTable::count_endings(const Watch& watch, wire::WatchEndReason reason) const {
-    const auto count = std::count_if(watch.streams.begin(), watch.streams.end(), [reason](const Stream& stream) {
-        return stream.ended && stream.ended->reason == reason;
-    });
+    const auto count = std::ranges::count_if(
+        watch.streams, [reason](const Stream& stream) { return stream.ended && stream.ended->reason == reason; });
     return static_cast<std::size_t>(count);
 }
 

@@ -34,8 +34,7 @@ std::vector<kvstore::ClientRecord> keep_governed_clients(const kvstore::ClientDi
         next.approvers.push_back({approver.name, approver.public_key});
     }
     for (consensus::Organization& organization : next.policy->organizations) {
-        const auto is_admin = [&](const consensus::Approver& each) { return each.name == organization.admin; };
-        if (std::none_of(next.approvers.begin(), next.approvers.end(), is_admin)) {
+        if (!std::ranges::contains(next.approvers, organization.admin, &consensus::Approver::name)) {
             organization.admin.clear();
         }
     }

@@ -183,7 +183,7 @@ std::vector<config::ClientEntry> admins_of_members(const config::Cluster& made) 
         const auto is_its_member = [&client](const config::ReplicaEntry& member) {
             return client.name == config::admin_name_of(member.name);
         };
-        if (std::any_of(made.replicas.begin(), made.replicas.end(), is_its_member)) {
+        if (std::ranges::any_of(made.replicas, is_its_member)) {
             admins.push_back(client);
         }
     }
@@ -193,7 +193,7 @@ std::vector<config::ClientEntry> admins_of_members(const config::Cluster& made) 
 std::vector<config::ClientEntry> clients_beyond(const std::vector<config::ClientEntry>& known,
                                                 std::vector<config::ClientEntry> clients) {
     std::erase_if(clients, [&known](const config::ClientEntry& client) {
-        return std::any_of(known.begin(), known.end(), [&client](const config::ClientEntry& each) {
+        return std::ranges::any_of(known, [&client](const config::ClientEntry& each) {
             return each.name == client.name && each.public_key == client.public_key && each.rights == client.rights;
         });
     });

@@ -105,7 +105,7 @@ void DataRestoring::note(const std::string& text) const {
 
 void DataRestoring::note_damage(Survivor& survivor, const std::string& text) const {
     std::vector<std::string>& known = survivor.directory.damage;
-    if (std::find(known.begin(), known.end(), text) == known.end()) {
+    if (!std::ranges::contains(known, text)) {
         known.push_back(text);
         note(survivor.directory.path.string() + ": " + text);
     }

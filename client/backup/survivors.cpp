@@ -147,26 +147,25 @@ std::string Survivors::doubt_of(const Survivor& survivor) const {
         return fmt::format("replica {} has used a different data directory since epoch {}", member->number,
                            since.value);
     }
-    if (std::find(liars_.begin(), liars_.end(), member->key) != liars_.end()) {
+    if (std::ranges::contains(liars_, member->key)) {
         return "there is evidence that its replica is Byzantine";
     }
     const auto is_forgotten = [&](const consensus::Vote& vote) {
         return membership_.in(consensus::epoch_of(vote.view)).replicas[vote.voter.value] == member->key &&
                std::pair(vote.view, vote.prep.height) > std::pair(voting.prep.view, voting.prep.block.height);
     };
-    return std::any_of(votes_.begin(), votes_.end(), is_forgotten)
+    return std::ranges::any_of(votes_, is_forgotten)
                ? "it is an outdated copy: another data directory holds a later vote of its replica"
                : "";
 }
 
 std::size_t Survivors::sound_in(const consensus::Configuration& configuration) const {
-    return static_cast<std::size_t>(
-        std::count_if(configuration.members.begin(), configuration.members.end(), [&](const auto& each) {
-            return membership_.configuration().member(each.key) != nullptr &&
-                   std::any_of(all_.begin(), all_.end(), [&](const Survivor& survivor) {
-                       return survivor.doubt.empty() && survivor.number == each.number;
-                   });
-        }));
+    return static_cast<std::size_t>(std::ranges::count_if(configuration.members, [&](const auto& each) {
+        return membership_.configuration().member(each.key) != nullptr &&
+               std::ranges::any_of(all_, [&](const Survivor& survivor) {
+                   return survivor.doubt.empty() && survivor.number == each.number;
+               });
+    }));
 }
 
 std::size_t Survivors::needed_in(const consensus::Configuration& configuration) const {
