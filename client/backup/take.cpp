@@ -142,7 +142,7 @@ void Taking::show(const kvstore::StateFetcher& fetch) {
     const kvstore::FetchProgress progress = fetch.progress();
     options_.on_progress({proof_.root.height,
                           static_cast<double>(progress.buckets_done) / static_cast<double>(progress.buckets_total),
-                          false, progress.records_fetched, progress.bytes});
+                          progress.records_fetched, progress.bytes});
 }
 
 Result<void> Taking::prepare_download() {

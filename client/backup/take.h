@@ -56,7 +56,6 @@ class Source {
 struct TakeProgress {
     consensus::Height height;
     double fraction = 0;  // The fraction of the state fetched so far, from 0 to 1.
-    bool writing = false;
     std::uint64_t records = 0;
     std::uint64_t bytes = 0;  // Bytes fetched so far.
 };
