@@ -15,17 +15,17 @@ namespace {
 constexpr std::uint64_t usage_timeout_ms = 2'000;
 constexpr std::size_t key_changes_max = 64, key_changes_bytes_max = 4U << 20U;
 
-Json change_card(const ApproverClient& approver, const Outlook& outlook, const consensus::Proposal& proposal,
+Json change_card(const ApproverClient& approver, const MembersSnapshot& snapshot, const consensus::Proposal& proposal,
                  const CommandLines& commands) {
-    const ChangeProgress progress = progress_of(approver, outlook, proposal);
-    Json change = change_json(outlook.cluster, outlook.configuration, proposal.roster, progress);
+    const ChangeProgress progress = progress_of(approver, snapshot, proposal);
+    Json change = change_json(snapshot.cluster, snapshot.configuration, proposal.roster, progress);
     // Differences are never truncated, because an approver must see all of a change.
-    change["differences"] =
-        display_lines(differences(outlook.cluster, outlook.configuration, proposal.roster, progress.faulty), SIZE_MAX);
-    change["proposer"] = approver_name(outlook.configuration, proposal.author);
+    change["differences"] = display_lines(
+        differences(snapshot.cluster, snapshot.configuration, proposal.roster, progress.faulty), SIZE_MAX);
+    change["proposer"] = approver_name(snapshot.configuration, proposal.author);
     change["warnings"] =
-        warnings_of_change(outlook.cluster.fault_model, outlook.configuration, proposal.roster, outlook.faulty);
-    const bool is_approver = outlook.configuration.approver(approver.key()) != nullptr;
+        warnings_of_change(snapshot.cluster.fault_model, snapshot.configuration, proposal.roster, snapshot.faulty);
+    const bool is_approver = snapshot.configuration.approver(approver.key()) != nullptr;
     const bool has_approved = std::ranges::any_of(
         proposal.approvals, [&](const consensus::Approval& approval) { return approval.key == approver.key(); });
     const auto line = [&](const std::string& verb, bool with_own_key) {
@@ -35,7 +35,7 @@ Json change_card(const ApproverClient& approver, const Outlook& outlook, const c
     if (!proposal.approved) {
         change["commands"].push_back({{"label", "Approve"}, {"line", line("approve", is_approver && !has_approved)}});
     }
-    if (!outlook.decided) {
+    if (!snapshot.decided) {
         change["commands"].push_back(
             {{"label", "Withdraw"}, {"line", line("withdraw", is_approver && (has_approved || proposal.approved))}});
     }
@@ -114,16 +114,16 @@ Json usage_json(client::Client& client) {
 
 Json members_view(const Globals& globals, ApproverClient& approver, const CommandLines& commands,
                   MembersDenials& denials) {
-    Outlook outlook = approver.query_members();
-    Answer<void> queried = denials.changes ? Answer<void>() : approver.query_proposals(outlook, Patience::brief);
+    MembersSnapshot snapshot = approver.query_members();
+    Answer<void> queried = denials.changes ? Answer<void>() : approver.query_proposals(snapshot, QueryTimeout::brief);
     if (!queried && queried.error().exit == Exit::not_allowed) {
         denials.changes = queried.error();
     }
-    Json document = configuration_json(outlook.cluster, outlook.configuration);
-    document["timers"] = consensus::timers_as<Json>(outlook.timers);
+    Json document = configuration_json(snapshot.cluster, snapshot.configuration);
+    document["timers"] = consensus::timers_as<Json>(snapshot.timers);
     document["changes"] = Json::array();
-    for (const consensus::Proposal& proposal : outlook.proposals) {
-        document["changes"].push_back(change_card(approver, outlook, proposal, commands));
+    for (const consensus::Proposal& proposal : snapshot.proposals) {
+        document["changes"].push_back(change_card(approver, snapshot, proposal, commands));
     }
     document.update(Json{{"proposals", Json::array()}, {"more_proposals", false}, {"hidden_proposals", false}});
     if (queried || denials.changes) {
@@ -131,7 +131,7 @@ Json members_view(const Globals& globals, ApproverClient& approver, const Comman
     }
     document["changes_failure"] = queried ? Json() : failure_json(queried.error());
     const bool has_quorum = queried || queried.error().exit == Exit::not_allowed;
-    document["usage"] = outlook.configuration.policy && has_quorum ? usage_json(approver.client()) : Json();
+    document["usage"] = snapshot.configuration.policy && has_quorum ? usage_json(approver.client()) : Json();
     return document;
 }
 

@@ -16,23 +16,24 @@
 namespace loyal::cli {
 namespace {
 
-constexpr std::uint64_t member_look_ms = 2'000, members_glance_ms = 3'000;
+constexpr std::uint64_t member_status_ms = 2'000, members_query_brief_ms = 3'000;
 // Maximum timeout of a single request. --timeout applies to a whole membership change, which may take days.
 constexpr std::uint64_t members_step_ms = 15'000;
 
 // Asks `replicas` in parallel for epoch-change certificates, and passes each response to `take` until it returns true.
-void scout_at(const std::vector<config::ReplicaEntry>& replicas, const config::Cluster& cluster,
-              const config::AddressOverrides& overrides, const std::function<bool(const net::EpochAnswer&)>& take) {
+void fetch_epochs_from(const std::vector<config::ReplicaEntry>& replicas, const config::Cluster& cluster,
+                       const config::AddressOverrides& overrides,
+                       const std::function<bool(const net::EpochAnswer&)>& take) {
     boost::asio::io_context loop;
-    std::vector<net::EpochFetcher> scouts(replicas.size());
+    std::vector<net::EpochFetcher> fetchers(replicas.size());
     for (std::size_t i = 0; i < replicas.size(); ++i) {
         const config::HostPort where = overrides.client_address(replicas[i]);
-        scouts[i].fetch(loop, where.host, where.port, {cluster.cluster_id, cluster.membership().epoch()},
-                        member_look_ms, [&](const Result<net::EpochAnswer>& answer) {
-                            if (answer && take(*answer)) {
-                                loop.stop();
-                            }
-                        });
+        fetchers[i].fetch(loop, where.host, where.port, {cluster.cluster_id, cluster.membership().epoch()},
+                          member_status_ms, [&](const Result<net::EpochAnswer>& answer) {
+                              if (answer && take(*answer)) {
+                                  loop.stop();
+                              }
+                          });
     }
     loop.run();
 }
@@ -70,7 +71,7 @@ std::string why_action_fails(const consensus::ClientAction& action) {
 
 }  // namespace
 
-const consensus::Proposal* Outlook::proposal(const consensus::Configuration& next) const {
+const consensus::Proposal* MembersSnapshot::proposal(const consensus::Configuration& next) const {
     const auto found =
         std::find_if(proposals.begin(), proposals.end(), [&](const auto& each) { return each.roster == next; });
     return found == proposals.end() ? nullptr : &*found;
@@ -86,23 +87,23 @@ Answer<ApproverClient> ApproverClient::open(const Globals& globals) {
     return ApproverClient(std::move(options), std::move(signer), std::move(opened));
 }
 
-Outlook ApproverClient::query_members() {
-    Outlook outlook;
-    const std::vector<client::ReplicaStatus> answers = client_->poll_status_sync(member_look_ms);
+MembersSnapshot ApproverClient::query_members() {
+    MembersSnapshot snapshot;
+    const std::vector<client::ReplicaStatus> answers = client_->poll_status_sync(member_status_ms);
     for (const client::ReplicaStatus& answer : answers) {
-        outlook.members.push_back(member_status_of(answer));
+        snapshot.members.push_back(member_status_of(answer));
     }
-    outlook.cluster = client_->cluster();
-    outlook.faulty = faulty_members(outlook.cluster, answers);
-    outlook.configuration = configuration_in_force(outlook.cluster, outlook.members);
-    outlook.timers = timers_in_force(outlook.cluster, outlook.members);
-    return outlook;
+    snapshot.cluster = client_->cluster();
+    snapshot.faulty = faulty_members(snapshot.cluster, answers);
+    snapshot.configuration = configuration_in_force(snapshot.cluster, snapshot.members);
+    snapshot.timers = timers_in_force(snapshot.cluster, snapshot.members);
+    return snapshot;
 }
 
-Answer<void> ApproverClient::query_proposals(Outlook& outlook, Patience patience) {
+Answer<void> ApproverClient::query_proposals(MembersSnapshot& snapshot, QueryTimeout timeout) {
     consensus::Governance governance;
     const client::CallOptions call{
-        patience == Patience::brief ? members_glance_ms + 2 * client_->connections().round_trip_ms : 0};
+        timeout == QueryTimeout::brief ? members_query_brief_ms + 2 * client_->connections().round_trip_ms : 0};
     // Proposals expire, and a new epoch's approvers gain their permissions, only when a block executes. If the first
     // read looks stale, repeat it as an ordered read, which produces a block.
     for (const bool in_order : {false, true}) {
@@ -120,21 +121,21 @@ Answer<void> ApproverClient::query_proposals(Outlook& outlook, Patience patience
             break;
         }
     }
-    if (client_->cluster().membership().epoch() != outlook.configuration.epoch) {
-        outlook = query_members();
+    if (client_->cluster().membership().epoch() != snapshot.configuration.epoch) {
+        snapshot = query_members();
     }
     if (governance.epoch() ==
-        outlook.configuration.epoch) {  // the state stays in an epoch until the next epoch's first block
-        outlook.proposals = std::move(governance.proposals);
-        outlook.decided = governance.decision.has_value();
+        snapshot.configuration.epoch) {  // the state stays in an epoch until the next epoch's first block
+        snapshot.proposals = std::move(governance.proposals);
+        snapshot.decided = governance.decision.has_value();
     }
     return {};
 }
 
-Answer<Outlook> ApproverClient::look(Patience patience) {
-    Outlook outlook = query_members();
-    TRY(query_proposals(outlook, patience));
-    return outlook;
+Answer<MembersSnapshot> ApproverClient::query(QueryTimeout timeout) {
+    MembersSnapshot snapshot = query_members();
+    TRY(query_proposals(snapshot, timeout));
+    return snapshot;
 }
 
 Answer<kvstore::Status> ApproverClient::propose(const consensus::Configuration& next) {
@@ -193,8 +194,8 @@ MemberStatus ApproverClient::query_status_at(const config::ReplicaEntry& entry) 
     options.cluster = options_.cluster.founded();
     options.cluster.directory.clear();  // prevents caching of anything this replica sends
     options.cluster.replicas = {entry};
-    const auto stranger = client::Client::open(std::move(options));
-    return stranger ? member_status_of((*stranger)->poll_status_sync(member_look_ms).front()) : MemberStatus();
+    const auto single = client::Client::open(std::move(options));
+    return single ? member_status_of((*single)->poll_status_sync(member_status_ms).front()) : MemberStatus();
 }
 
 config::AddressOverrides ApproverClient::overrides() const {
@@ -207,19 +208,19 @@ Result<net::EpochAnswer> ApproverClient::probe(const config::HostPort& where) co
     Result<net::EpochAnswer> result;
     boost::asio::io_context loop;
     net::EpochFetcher fetcher;
-    fetcher.fetch(loop, where.host, where.port, {cluster.cluster_id, cluster.membership().epoch()}, member_look_ms,
+    fetcher.fetch(loop, where.host, where.port, {cluster.cluster_id, cluster.membership().epoch()}, member_status_ms,
                   [&result](const Result<net::EpochAnswer>& answer) { result = answer; });
     loop.run();
     return result;
 }
 
-void ApproverClient::vouch_for(const consensus::Configuration& next) {
+void ApproverClient::trust_change(const consensus::Configuration& next) {
     const config::Cluster known = client_->cluster();
     std::vector<config::ReplicaEntry> members;
     for (const consensus::Member& member : next.members) {
         members.push_back(config::entry_of(known, member));
     }
-    scout_at(members, known, overrides(), [&](const net::EpochAnswer& answer) {
+    fetch_epochs_from(members, known, overrides(), [&](const net::EpochAnswer& answer) {
         const auto later = config::with_epoch_certificates(known, answer.epoch_certificates, {.roster = next.id()});
         if (!later || later->membership().epoch() < next.epoch) {
             return false;

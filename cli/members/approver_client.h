@@ -11,7 +11,7 @@
 namespace loyal::cli {
 
 // A snapshot of the cluster's membership, the status of its members and the pending membership changes.
-struct Outlook {
+struct MembersSnapshot {
     config::Cluster cluster;
     consensus::Configuration configuration;  // The cluster's current configuration: its members and settings.
     std::vector<MemberStatus> members;
@@ -26,7 +26,7 @@ struct Outlook {
 };
 
 // Selects the timeout for reading the pending membership changes from the cluster.
-enum class Patience : std::uint8_t {
+enum class QueryTimeout : std::uint8_t {
     full,
     brief,  // Use a short timeout, so that a caller that polls the cluster can check for Ctrl-C between attempts.
 };
@@ -41,12 +41,12 @@ class ApproverClient {
 
     // Requests the status of every member and returns a snapshot of the cluster, leaving out the pending membership
     // changes. This needs neither admin permission nor a quorum.
-    [[nodiscard]] Outlook query_members();
-    // Reads the pending membership changes from the cluster and adds them to the snapshot `outlook`. Fails with exit
+    [[nodiscard]] MembersSnapshot query_members();
+    // Reads the pending membership changes from the cluster and adds them to the snapshot `snapshot`. Fails with exit
     // code 1 if the replicas run a release that does not support membership changes.
-    [[nodiscard]] Answer<void> query_proposals(Outlook& outlook, Patience patience = Patience::full);
+    [[nodiscard]] Answer<void> query_proposals(MembersSnapshot& snapshot, QueryTimeout timeout = QueryTimeout::full);
     // Returns a complete snapshot of the cluster: the status of every member and the pending membership changes.
-    [[nodiscard]] Answer<Outlook> look(Patience patience = Patience::full);
+    [[nodiscard]] Answer<MembersSnapshot> query(QueryTimeout timeout = QueryTimeout::full);
 
     // These three functions propose, approve or withdraw the membership change that leads to the configuration `next`.
     // Each returns the status code of the cluster's response (see kvstore/state/governor.h). If that code is `denied`
@@ -67,7 +67,7 @@ class ApproverClient {
     // proof of the change (the epoch-change certificate) from the new members.
     // Normally a client accepts such a proof only if an admin listed in its own cluster.toml approved the change. That
     // check is skipped here, because this client requested the change itself (protocol rule G3).
-    void vouch_for(const consensus::Configuration& next);
+    void trust_change(const consensus::Configuration& next);
 
  private:
     ApproverClient(client::ClientOptions options, std::shared_ptr<const crypto::Signer> signer,

@@ -10,39 +10,39 @@
 namespace loyal::cli {
 namespace {
 
-std::optional<AwaitedReplica> awaited_member(const Outlook& outlook, MemberNumber id) {
-    const auto status = std::ranges::find(outlook.members, id, &MemberStatus::number);
-    if (status == outlook.members.end() || !status->reachable) {
+std::optional<AwaitedReplica> awaited_member(const MembersSnapshot& snapshot, MemberNumber id) {
+    const auto status = std::ranges::find(snapshot.members, id, &MemberStatus::number);
+    if (status == snapshot.members.end() || !status->reachable) {
         return AwaitedReplica{"unreachable", "is unreachable"};
     }
     if (!status->problem.empty()) {
         return AwaitedReplica{"address", "is not ready: " + status->problem};
     }
-    if (outlook.faulty.contains(id)) {
+    if (snapshot.faulty.contains(id)) {
         return AwaitedReplica{"faulty", "is faulty; `loyal status` shows the cause and the remedy"};
     }
     return std::nullopt;
 }
 
-AwaitedReplica awaited_new_key(const ApproverClient& approver, const Outlook& outlook,
+AwaitedReplica awaited_new_key(const ApproverClient& approver, const MembersSnapshot& snapshot,
                                const consensus::Member& member) {
-    const config::ReplicaEntry entry = config::entry_of(outlook.cluster, member);
+    const config::ReplicaEntry entry = config::entry_of(snapshot.cluster, member);
     const Result<net::EpochAnswer> answer = approver.probe(approver.overrides().client_address(entry));
-    if (const auto problem = client_port_problem(approver, outlook, member, answer)) {
+    if (const auto problem = client_port_problem(approver, snapshot, member, answer)) {
         return *problem;
     }
-    if (answer->key != member.key && outlook.configuration.member(member.number)->name != member.name) {
+    if (answer->key != member.key && snapshot.configuration.member(member.number)->name != member.name) {
         return {"wrong_replica",
                 "has the address of the replica that it replaces, which still responds there; stop that replica, and "
                 "start the new one"};
     }
     if (answer->key != member.key) {
-        return awaited_member(outlook, member.id())
+        return awaited_member(snapshot, member.id())
             .value_or(AwaitedReplica{
                 "old_key",
                 "has not responded with its new key yet; `loyal key next` writes the new key next to the old one"});
     }
-    if (answer->epoch < outlook.configuration.epoch) {
+    if (answer->epoch < snapshot.configuration.epoch) {
         return {"old_epoch",
                 "does not know the current members; restart it with a cluster file from `loyal members export`"};
     }
@@ -51,10 +51,10 @@ AwaitedReplica awaited_new_key(const ApproverClient& approver, const Outlook& ou
 
 }  // namespace
 
-std::optional<AwaitedReplica> client_port_problem(const ApproverClient& approver, const Outlook& outlook,
+std::optional<AwaitedReplica> client_port_problem(const ApproverClient& approver, const MembersSnapshot& snapshot,
                                                   const consensus::Member& member,
                                                   const Result<net::EpochAnswer>& answer) {
-    const config::ReplicaEntry entry = config::entry_of(outlook.cluster, member);
+    const config::ReplicaEntry entry = config::entry_of(snapshot.cluster, member);
     const config::HostPort advertised{entry.advertise, entry.client_port};
     const config::HostPort actual = approver.overrides().client_address(entry);
     const std::string where =
@@ -65,9 +65,9 @@ std::optional<AwaitedReplica> client_port_problem(const ApproverClient& approver
             fmt::format("is unreachable at {} ({}); check that `loyald{}` runs there with this cluster's file, and "
                         "that the port is open to clients",
                         where, answer.error().message,
-                        outlook.configuration.member(member.key) == nullptr ? " --join" : "")};
+                        snapshot.configuration.member(member.key) == nullptr ? " --join" : "")};
     }
-    const consensus::Member* before = outlook.configuration.member(member.number);
+    const consensus::Member* before = snapshot.configuration.member(member.number);
     if (answer->key != member.key && (before == nullptr || answer->key != before->key)) {
         return AwaitedReplica{
             "wrong_replica",
@@ -99,12 +99,12 @@ AwaitedReplica awaited_learner(const MemberStatus& status) {
     return {std::string(status.learner->name), why, status.bytes, status.bytes_left};
 }
 
-std::optional<AwaitedReplica> why_not_ready(const ApproverClient& approver, const Outlook& outlook,
+std::optional<AwaitedReplica> why_not_ready(const ApproverClient& approver, const MembersSnapshot& snapshot,
                                             const consensus::Member& member) {
-    if (outlook.configuration.member(member.key) != nullptr) {
-        return awaited_member(outlook, member.id());
+    if (snapshot.configuration.member(member.key) != nullptr) {
+        return awaited_member(snapshot, member.id());
     }
-    AwaitedReplica learner = awaited_new_key(approver, outlook, member);
+    AwaitedReplica learner = awaited_new_key(approver, snapshot, member);
     learner.why.insert(0, "(new) ");
     return learner;
 }

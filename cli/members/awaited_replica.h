@@ -12,14 +12,16 @@ struct AwaitedReplica {
 };
 
 // Checks that `answer`, from the client port of `member`, is that of the member or of the replica that it replaces.
-[[nodiscard]] std::optional<AwaitedReplica> client_port_problem(const ApproverClient& approver, const Outlook& outlook,
+[[nodiscard]] std::optional<AwaitedReplica> client_port_problem(const ApproverClient& approver,
+                                                                const MembersSnapshot& snapshot,
                                                                 const consensus::Member& member,
                                                                 const Result<net::EpochAnswer>& answer);
 // Describes the status that a learner reports.
 [[nodiscard]] AwaitedReplica awaited_learner(const MemberStatus& status);
 // Returns why `member` of the approved change is not ready, or nullopt if it is a current member without a known
 // problem. Contacts a learner.
-[[nodiscard]] std::optional<AwaitedReplica> why_not_ready(const ApproverClient& approver, const Outlook& outlook,
+[[nodiscard]] std::optional<AwaitedReplica> why_not_ready(const ApproverClient& approver,
+                                                          const MembersSnapshot& snapshot,
                                                           const consensus::Member& member);
 
 }  // namespace loyal::cli

@@ -24,7 +24,7 @@ constexpr const char* discards_others =
 
 // Names the replicas that the change removes, such as "the old replicas 2, 5", or returns an empty string. A replica
 // that only rotates its key is not included.
-std::string leavers_text(const consensus::Configuration& now, const consensus::Configuration& next) {
+std::string removed_replicas_text(const consensus::Configuration& now, const consensus::Configuration& next) {
     ReplicaNumbers numbers;
     for (const consensus::Member& member : now.members_not_in(next)) {
         const consensus::Member* after = next.member(member.number);
@@ -58,20 +58,20 @@ class ChangeFollower {
         const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
         auto reasons_due = std::chrono::steady_clock::now() + 2s;
         for (auto pause = 50ms;; pause = std::min(pause + 10ms, 1000ms)) {
-            TRY(look());
+            TRY(poll());
             if (progress_.state == "done") {
                 return finish();
             }
             const auto time = std::chrono::steady_clock::now();
-            const bool leaves = !hindrance_.empty() || interrupted || output_is_closed() || time >= waiting_.deadline;
+            const bool stops = !blocker_.empty() || interrupted || output_is_closed() || time >= waiting_.deadline;
             // Print the reasons for waiting only every 2 s, or before returning. A healthy learner passes through
             // several reasons within moments, and showing the remedy for each would mislead.
-            if (leaves || progress_.waits_for.empty() || time >= reasons_due) {
+            if (stops || progress_.waits_for.empty() || time >= reasons_due) {
                 print_new(awaited_lines(progress_), printed_reasons_);
                 reasons_due = time + 2s;
             }
-            if (leaves) {
-                return leave();
+            if (stops) {
+                return stop_waiting();
             }
             std::this_thread::sleep_for(pause);
         }
@@ -80,47 +80,47 @@ class ChangeFollower {
  private:
     [[nodiscard]] bool is_unsigned() const { return now_ != next_ && now_.approver(approver_.key()) == nullptr; }
 
-    [[nodiscard]] Answer<void> look() {
+    [[nodiscard]] Answer<void> poll() {
         if (is_unsigned() && now_.approvals == 0 && progress_.state != "in_force") {
-            approver_.vouch_for(next_);
+            approver_.trust_change(next_);
         }
-        Outlook outlook = approver_.query_members();
-        const Answer<void> queried = approver_.query_proposals(outlook, Patience::brief);
+        MembersSnapshot snapshot = approver_.query_members();
+        const Answer<void> queried = approver_.query_proposals(snapshot, QueryTimeout::brief);
         // If the change removes the caller's own key, the new epoch may refuse it before it has learned of that epoch.
         const bool is_locked_out = !queried && queried.error().exit == Exit::not_allowed &&
                                    now_.approver(approver_.key()) != nullptr &&
                                    next_.approver(approver_.key()) == nullptr;
-        if (is_locked_out && outlook.configuration.epoch < next_.epoch) {
-            approver_.vouch_for(next_);
-            outlook = approver_.query_members();
+        if (is_locked_out && snapshot.configuration.epoch < next_.epoch) {
+            approver_.trust_change(next_);
+            snapshot = approver_.query_members();
         }
-        if (outlook.configuration.epoch >= next_.epoch) {
-            return take_new_epoch(outlook, queried.has_value(), is_locked_out);
+        if (snapshot.configuration.epoch >= next_.epoch) {
+            return take_new_epoch(snapshot, queried.has_value(), is_locked_out);
         }
         if (!queried) {
             print_progress_lines({"the cluster is not responding; still waiting"});
             return queried.error().exit == Exit::not_allowed ? queried : Answer<void>();
         }
-        const consensus::Proposal* proposal = outlook.proposal(next_);
+        const consensus::Proposal* proposal = snapshot.proposal(next_);
         if (proposal == nullptr) {
-            const bool lost = !outlook.proposals.empty() && outlook.proposals.front().approved;
-            return over(lost ? "change " + change_id(outlook.proposals.front().roster) + " was approved instead" +
+            const bool lost = !snapshot.proposals.empty() && snapshot.proposals.front().approved;
+            return over(lost ? "change " + change_id(snapshot.proposals.front().roster) + " was approved instead" +
                                    discards_others
                         : next_.expires < hlc_in(0) ? "it expired"
                                                     : "it was withdrawn");
         }
         const health::Faults planned = progress_.faulty;  // Members seem faulty while they switch epochs.
-        progress_ = progress_of(approver_, outlook, *proposal);
+        progress_ = progress_of(approver_, snapshot, *proposal);
         progress_.faulty = planned;
         ChangeProgress without_reasons = progress_;
         without_reasons.waits_for.clear();
         print_progress_lines(progress_lines(now_, next_, without_reasons));
-        hindrance_ = exit_of_local_learner(outlook.cluster, next_);
+        blocker_ = exit_of_local_learner(snapshot.cluster, next_);
         return {};
     }
 
-    [[nodiscard]] Answer<void> take_new_epoch(const Outlook& outlook, bool serves, bool is_locked_out) {
-        const consensus::Membership membership = outlook.cluster.membership();
+    [[nodiscard]] Answer<void> take_new_epoch(const MembersSnapshot& snapshot, bool serves, bool is_locked_out) {
+        const consensus::Membership membership = snapshot.cluster.membership();
         if (membership.configuration(next_.epoch).id() != next_.id()) {
             return over(std::string("another change took effect first") + discards_others);
         }
@@ -134,21 +134,21 @@ class ChangeFollower {
                                               epoch_certificate.last.height.value + 1)});
         }
         progress_.waits_for.clear();
-        progress_.confirmed = confirming(outlook.cluster, outlook.members);
+        progress_.confirmed = confirming(snapshot.cluster, snapshot.members);
         is_confirmed_ = progress_.confirmed.size() >= membership.quorum().q;
         // A key that is locked out may never see the confirmations, which matter only before a replica is shut down.
         const bool is_done =
-            is_locked_out ? is_confirmed_ || leavers_text(now_, next_).empty() : serves && is_confirmed_;
-        if (is_done && waiting_.checks_client_ports && !is_locked_out && outlook.configuration.epoch == next_.epoch &&
+            is_locked_out ? is_confirmed_ || removed_replicas_text(now_, next_).empty() : serves && is_confirmed_;
+        if (is_done && waiting_.checks_client_ports && !is_locked_out && snapshot.configuration.epoch == next_.epoch &&
             next_.epoch.value > 0) {
             progress_.waits_for =
-                unreachable_new_members(approver_, outlook, membership.configuration(next_.epoch.minus(1)));
+                unreachable_new_members(approver_, snapshot, membership.configuration(next_.epoch.minus(1)));
         }
         progress_.state = is_done && progress_.waits_for.empty() ? "done" : "in_force";
-        hindrance_ =
-            is_locked_out ? ", but only with another key, because the replicas no longer accept this one" : hindrance_;
+        blocker_ =
+            is_locked_out ? ", but only with another key, because the replicas no longer accept this one" : blocker_;
         if (progress_.state == "done") {
-            if (const Result<void> cached = config::cache_epochs(outlook.cluster); !cached) {
+            if (const Result<void> cached = config::cache_epochs(snapshot.cluster); !cached) {
                 warn_of_cache_error(cached.error());
             }
         }
@@ -180,10 +180,10 @@ class ChangeFollower {
     }
 
     [[nodiscard]] Exit finish() {
-        const std::string leavers = leavers_text(now_, next_);
+        const std::string removed = removed_replicas_text(now_, next_);
         if (is_confirmed_) {
             print_progress_lines({"confirmed by " + list_of(progress_.confirmed),
-                                  leavers.empty() ? "done" : "done: " + leavers + " can be shut down permanently"});
+                                  removed.empty() ? "done" : "done: " + removed + " can be shut down permanently"});
         } else {
             print_progress_lines(
                 {"done: the replicas no longer accept this key, so check the new epoch with `loyal status` and another "
@@ -203,9 +203,9 @@ class ChangeFollower {
         return Exit::done;
     }
 
-    [[nodiscard]] tl::unexpected<Failure> leave() {
+    [[nodiscard]] tl::unexpected<Failure> stop_waiting() {
         print_document();
-        const std::string leavers = leavers_text(now_, next_);
+        const std::string removed = removed_replicas_text(now_, next_);
         const std::string where = progress_.state == "in_force"
                                       ? fmt::format("epoch {} has started, but {}", next_.epoch.value,
                                                     progress_.waits_for.empty() ? "a quorum has not confirmed it yet"
@@ -214,10 +214,10 @@ class ChangeFollower {
         return refuse(Exit::maybe_applied, "change_under_way",
                       fmt::format("{}{}. The change continues in the background: `loyal members` shows its progress, "
                                   "and {} resumes waiting{}",
-                                  where, leavers.empty() ? "" : "; do not shut down " + leavers + " yet",
+                                  where, removed.empty() ? "" : "; do not shut down " + removed + " yet",
                                   now_ == next_ ? "running the same command again"
                                                 : "`loyal members wait " + next_.id().hex() + "`",
-                                  hindrance_));
+                                  blocker_));
     }
 
     ApproverClient& approver_;
@@ -226,20 +226,20 @@ class ChangeFollower {
     ChangeProgress progress_;
     bool is_confirmed_ = false;  // True if a quorum of the new epoch has confirmed the change.
     std::vector<std::string> printed_lines_, printed_reasons_;
-    std::string hindrance_;  // Describes a problem that waiting will not fix. Empty if there is none.
+    std::string blocker_;  // Describes a problem that waiting will not fix. Empty if there is none.
 };
 
 }  // namespace
 
-ChangeProgress progress_of(const ApproverClient& approver, const Outlook& outlook,
+ChangeProgress progress_of(const ApproverClient& approver, const MembersSnapshot& snapshot,
                            const consensus::Proposal& proposal) {
     ChangeProgress progress;
-    progress.state = outlook.decided ? "decided" : proposal.approved ? "approved" : "proposed";
-    progress.proposer = proposer_with(outlook.configuration, proposal.author);
-    progress.faulty = outlook.faulty;
+    progress.state = snapshot.decided ? "decided" : proposal.approved ? "approved" : "proposed";
+    progress.proposer = proposer_with(snapshot.configuration, proposal.author);
+    progress.faulty = snapshot.faulty;
     progress.withdrawals = proposal.withdrawals.size();
     for (const consensus::Approval& approval : proposal.approvals) {
-        progress.approved_by.push_back(approver_name(outlook.configuration, approval.key));
+        progress.approved_by.push_back(approver_name(snapshot.configuration, approval.key));
     }
     if (!proposal.approved) {
         return progress;
@@ -247,7 +247,7 @@ ChangeProgress progress_of(const ApproverClient& approver, const Outlook& outloo
     for (const consensus::Member& member : proposal.roster.members) {
         if (proposal.is_ready(member.key, hlc_in(0))) {
             progress.ready.push_back(member.id());
-        } else if (auto awaited = outlook.decided ? std::nullopt : why_not_ready(approver, outlook, member)) {
+        } else if (auto awaited = snapshot.decided ? std::nullopt : why_not_ready(approver, snapshot, member)) {
             progress.waits_for[member.id()] = std::move(*awaited);
         }
     }
@@ -273,11 +273,11 @@ std::vector<std::string> progress_lines(const consensus::Configuration& now, con
     return lines;
 }
 
-std::string change_text(const Outlook& outlook, const consensus::Configuration& next) {
-    const consensus::Configuration& now = outlook.configuration;
+std::string change_text(const MembersSnapshot& snapshot, const consensus::Configuration& next) {
+    const consensus::Configuration& now = snapshot.configuration;
     return fmt::format(
         "change {} of epoch {}, open until {}:\n  {}\n{}", change_id(next), now.epoch.value,
-        rfc3339(next.expires.wall_ms()), fmt::join(differences(outlook.cluster, now, next, outlook.faulty), "\n  "),
+        rfc3339(next.expires.wall_ms()), fmt::join(differences(snapshot.cluster, now, next, snapshot.faulty), "\n  "),
         now.epoch.value > 0
             ? ""
             : "  after this change, these settings override every copy of cluster.toml: " + settings_text(next) + "\n");

@@ -26,7 +26,7 @@ struct ChangeProgress {
 };
 
 // Returns the progress of a proposed change. Contacts each learner that is not ready yet to find out why.
-[[nodiscard]] ChangeProgress progress_of(const ApproverClient& approver, const Outlook& outlook,
+[[nodiscard]] ChangeProgress progress_of(const ApproverClient& approver, const MembersSnapshot& snapshot,
                                          const consensus::Proposal& proposal);
 // Formats the progress of the change from configuration `now` to `next`, one line per fact.
 [[nodiscard]] std::vector<std::string> progress_lines(const consensus::Configuration& now,
@@ -34,7 +34,7 @@ struct ChangeProgress {
                                                       const ChangeProgress& progress);
 // Describes the membership change from the current configuration to `next`. A heading gives the change's ID, epoch and
 // expiry time, and one line follows for each difference.
-[[nodiscard]] std::string change_text(const Outlook& outlook, const consensus::Configuration& next);
+[[nodiscard]] std::string change_text(const MembersSnapshot& snapshot, const consensus::Configuration& next);
 [[nodiscard]] Json change_json(const config::Cluster& cluster, const consensus::Configuration& now,
                                const consensus::Configuration& next, const ChangeProgress& progress);
 

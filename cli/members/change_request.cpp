@@ -47,8 +47,8 @@ class ConfigurationDraft {
         for (const config::Description& description : request_.add) {
             TRY(add(description));
         }
-        TRY(settle_approvers());
-        TRY(settle_policy());
+        TRY(update_approvers());
+        TRY(update_policy());
         next_.actions = request_.actions;
         for (const AgreedSetting& setting : agreed_settings) {
             if (const auto given = request_.settings.find(setting.name); given != request_.settings.end()) {
@@ -83,8 +83,8 @@ class ConfigurationDraft {
         }
         const consensus::Member learner = TRY(learner_of(number, description));
         if (description.admin_key) {
-            dismiss_admin_of(member);
-            appoint_admin_of(description);
+            remove_admin_of(member);
+            add_admin_of(description);
         }
         member = learner;
         return {};
@@ -101,7 +101,7 @@ class ConfigurationDraft {
 
     [[nodiscard]] Answer<void> remove(MemberNumber number) {
         if (now_.member(number) != nullptr || number >= now_.unused_number) {
-            dismiss_admin_of(*TRY(take(number)));
+            remove_admin_of(*TRY(take(number)));
             std::erase_if(next_.members, [number](const auto& each) { return each.number == number; });
         }
         return {};
@@ -110,7 +110,7 @@ class ConfigurationDraft {
     [[nodiscard]] Answer<void> add(const config::Description& description) {
         if (now_.member(description.key) == nullptr) {
             next_.members.push_back(TRY(learner_of(MemberNumber{next_.unused_number++}, description)));
-            appoint_admin_of(description);
+            add_admin_of(description);
         }
         return {};
     }
@@ -137,22 +137,22 @@ class ConfigurationDraft {
         return consensus::Member{number, description.name, description.key, *description.address};
     }
 
-    void dismiss_admin_of(const consensus::Member& member) {
+    void remove_admin_of(const consensus::Member& member) {
         const auto own = approvers_of_members_.find(member.id());
         if (approvers_follow_ && own != approvers_of_members_.end()) {
             std::erase_if(next_.approvers, [&](const auto& each) { return each.key == own->second.key; });
-            dismissed_.insert(own->second.name);
+            removed_admins_.insert(own->second.name);
         }
     }
 
-    void appoint_admin_of(const config::Description& description) {
+    void add_admin_of(const config::Description& description) {
         if (approvers_follow_ && description.admin_key) {
             next_.approvers.push_back({config::admin_name_of(description.name), *description.admin_key});
-            appointed_.insert(next_.approvers.back().name);
+            added_admins_.insert(next_.approvers.back().name);
         }
     }
 
-    [[nodiscard]] Answer<void> settle_approvers() {
+    [[nodiscard]] Answer<void> update_approvers() {
         next_.approvers = request_.approvers.value_or(next_.approvers);
         std::sort(next_.approvers.begin(), next_.approvers.end(),
                   [](const auto& a, const auto& b) { return a.key < b.key; });
@@ -174,11 +174,11 @@ class ConfigurationDraft {
         return {};
     }
 
-    [[nodiscard]] Answer<void> settle_policy() {
+    [[nodiscard]] Answer<void> update_policy() {
         if (!next_.policy && request_.governs) {
             next_.policy.emplace();
             for (const consensus::Approver& approver : next_.approvers) {
-                appointed_.insert(approver.name);
+                added_admins_.insert(approver.name);
             }
         }
         if (!next_.policy) {
@@ -187,12 +187,12 @@ class ConfigurationDraft {
                        : refuse_input(request_.policy_settings.front() +
                                       ": only a governed cluster has this setting; add governed=true");
         }
-        for (const std::string& approver : appointed_) {
+        for (const std::string& approver : added_admins_) {
             add_organization_of(*next_.policy, approver);
         }
         // An admin that is replaced under its own name keeps its organization.
         std::erase_if(next_.policy->organizations, [this](const consensus::Organization& each) {
-            return dismissed_.contains(each.admin) && !appointed_.contains(each.admin);
+            return removed_admins_.contains(each.admin) && !added_admins_.contains(each.admin);
         });
         for (consensus::Organization& each : next_.policy->organizations) {
             each.admin = successor_of_admin(each).value_or(each.admin);
@@ -220,7 +220,7 @@ class ConfigurationDraft {
     const ChangeRequest& request_;
     consensus::Configuration next_;
     std::map<MemberNumber, consensus::Approver> approvers_of_members_;
-    std::set<std::string> dismissed_, appointed_;  // The approvers that leave and join with their replicas.
+    std::set<std::string> removed_admins_, added_admins_;  // The approvers that leave and join with their replicas.
     std::set<MemberNumber> named_;
     bool approvers_follow_ = false;
 };
@@ -244,7 +244,7 @@ Answer<void> check_tolerance(consensus::FaultModel model, std::size_t now, std::
     return {};
 }
 
-std::string machine_named(std::string host) {
+std::string canonical_host(std::string host) {
     std::transform(host.begin(), host.end(), host.begin(),
                    [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
     return host == "localhost" ? "127.0.0.1" : host;
@@ -254,11 +254,11 @@ std::string machine_named(std::string host) {
 
 Answer<std::optional<consensus::Configuration>> next_configuration(const config::Cluster& cluster,
                                                                    const consensus::Configuration& now,
-                                                                   const std::vector<consensus::Approver>& in_office,
+                                                                   const std::vector<consensus::Approver>& active,
                                                                    const consensus::Timers& timers,
                                                                    const ChangeRequest& request) {
     consensus::Configuration unchanged = now.successor();
-    unchanged.approvers = in_office;
+    unchanged.approvers = active;
     consensus::Configuration next = TRY(ConfigurationDraft(cluster, now, unchanged, request).write());
     next.timers = timer_change_of(request.timers, timers, cluster.membership().agreed_timers().has_value());
     if (const auto format = request.settings.find(state_format_setting); format != request.settings.end()) {
@@ -271,7 +271,7 @@ Answer<std::optional<consensus::Configuration>> next_configuration(const config:
     if (next == unchanged) {
         return std::optional<consensus::Configuration>();
     }
-    if (request.keep_permissions && former_approvers(in_office, now, next).empty()) {
+    if (request.keep_permissions && former_approvers(active, now, next).empty()) {
         return refuse_input(
             "--keep-permissions: this change removes no approver that could keep its permissions, which the admin of "
             "a governed organization never does; omit the option");
@@ -296,7 +296,7 @@ Answer<void> check_members_differ(const config::Cluster& cluster, const consensu
         }
         std::vector<std::string> own{"the name " + entry.stem()};
         for (const std::uint16_t port : {entry.peer_port, entry.client_port, entry.http_port}) {
-            own.push_back(fmt::format("port {} of {}", port, machine_named(entry.advertise)));
+            own.push_back(fmt::format("port {} of {}", port, canonical_host(entry.advertise)));
         }
         for (const std::string& what : own) {
             if (const auto [other, is_free] = taken.emplace(what, member.number); !is_free) {

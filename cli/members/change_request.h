@@ -48,7 +48,7 @@ struct ChangeRequest {
 // Returns nullopt if the request would change nothing. The caller must set the result's expiry time, and keep
 // the counter in it (kvstore/operation/former_approvers.h).
 //
-// The function also updates the approvers, which are the admin keys that may approve membership changes. `in_office`
+// The function also updates the approvers, which are the admin keys that may approve membership changes. `active`
 // lists the current approvers that still have admin permission on all keys. `timers` are the timers that the replicas
 // run with.
 //
@@ -59,8 +59,8 @@ struct ChangeRequest {
 // - If a replacement replica comes without an admin key, the old replica's approver stays. The replacement is assumed
 //   to belong to the same organization.
 [[nodiscard]] Answer<std::optional<consensus::Configuration>> next_configuration(
-    const config::Cluster& cluster, const consensus::Configuration& now,
-    const std::vector<consensus::Approver>& in_office, const consensus::Timers& timers, const ChangeRequest& request);
+    const config::Cluster& cluster, const consensus::Configuration& now, const std::vector<consensus::Approver>& active,
+    const consensus::Timers& timers, const ChangeRequest& request);
 
 // Checks the proposed configuration `next` for mistakes that the replicas themselves would not reject. It fails in any
 // of these cases:

@@ -10,9 +10,9 @@
 
 namespace loyal::cli {
 
-RealTolerance tolerance_after(consensus::FaultModel model, const consensus::Configuration& now,
-                              const consensus::Configuration& next, const health::Faults& faulty) {
-    RealTolerance result;
+RemainingTolerance tolerance_after(consensus::FaultModel model, const consensus::Configuration& now,
+                                   const consensus::Configuration& next, const health::Faults& faulty) {
+    RemainingTolerance result;
     int byzantine = 0;
     for (const auto& [id, kind] : faulty) {
         const consensus::Member *before = now.member(id), *after = next.member(id);

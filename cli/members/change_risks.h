@@ -10,12 +10,12 @@
 
 namespace loyal::cli {
 
-struct RealTolerance {
+struct RemainingTolerance {
     std::vector<MemberNumber> faulty;  // The faulty replicas that the change keeps.
     int spare = 0;  // The further faults that the cluster will tolerate. Negative if it will already have too many.
 };
-[[nodiscard]] RealTolerance tolerance_after(consensus::FaultModel model, const consensus::Configuration& now,
-                                            const consensus::Configuration& next, const health::Faults& faulty);
+[[nodiscard]] RemainingTolerance tolerance_after(consensus::FaultModel model, const consensus::Configuration& now,
+                                                 const consensus::Configuration& next, const health::Faults& faulty);
 
 // Returns the approvers of `next` whose unencrypted private key is in the cluster directory or the working directory.
 // A signed description does not count, because its key may have been lost since.

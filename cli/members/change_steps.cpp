@@ -33,10 +33,10 @@ bool has_approved(const consensus::Proposal& proposal, const crypto::PublicKey& 
 }
 
 // Returns the first pending proposal equivalent to `next`, so that all approvers converge on one, or null if none is.
-const consensus::Proposal* same_change_in(const Outlook& outlook, const consensus::Configuration& next) {
-    const auto found = std::find_if(outlook.proposals.begin(), outlook.proposals.end(),
+const consensus::Proposal* same_change_in(const MembersSnapshot& snapshot, const consensus::Configuration& next) {
+    const auto found = std::find_if(snapshot.proposals.begin(), snapshot.proposals.end(),
                                     [&](const auto& each) { return is_same_change(each.roster, next); });
-    return found == outlook.proposals.end() ? nullptr : &*found;
+    return found == snapshot.proposals.end() ? nullptr : &*found;
 }
 
 tl::unexpected<Failure> refuse_second_change(const std::string& which) {
@@ -49,42 +49,42 @@ tl::unexpected<Failure> refuse_second_change(const std::string& which) {
 // Returns the approvers that still have admin permission on all keys, and fails if `own` is not among them. If
 // cluster.toml does not set `approvals`, approvers can lose that permission; once all have, any client with it may
 // approve (G3).
-Answer<std::vector<consensus::Approver>> approvers_in_office(const consensus::Configuration& configuration,
-                                                             const std::vector<kvstore::ClientRecord>& clients,
-                                                             const crypto::PublicKey& own) {
+Answer<std::vector<consensus::Approver>> check_active_approver(const consensus::Configuration& configuration,
+                                                               const std::vector<kvstore::ClientRecord>& clients,
+                                                               const crypto::PublicKey& own) {
     const auto operator_with = [&clients](const crypto::PublicKey& key) {
         return std::find_if(clients.begin(), clients.end(), [&](const auto& each) {
             return each.key == key && kvstore::is_operator_or_approver(each);
         });
     };
-    std::vector<consensus::Approver> in_office = configuration.approvers;
+    std::vector<consensus::Approver> active = configuration.approvers;
     if (!configuration
              .policy) {  // In a governed cluster, only a change removes an approver, and `clients` is incomplete.
-        std::erase_if(in_office, [&](const auto& each) { return operator_with(each.key) == clients.end(); });
+        std::erase_if(active, [&](const auto& each) { return operator_with(each.key) == clients.end(); });
     }
-    if (in_office.empty() && configuration.approvals == 0 && operator_with(own) != clients.end()) {
-        in_office.push_back({operator_with(own)->name, own});
+    if (active.empty() && configuration.approvals == 0 && operator_with(own) != clients.end()) {
+        active.push_back({operator_with(own)->name, own});
     }
-    if (std::none_of(in_office.begin(), in_office.end(), [&](const auto& each) { return each.key == own; })) {
+    if (std::none_of(active.begin(), active.end(), [&](const auto& each) { return each.key == own; })) {
         return refuse_no_approver(configuration);
     }
-    return in_office;
+    return active;
 }
 
-Answer<void> check_permissions_end(const Outlook& outlook, const std::vector<consensus::Approver>& in_office,
+Answer<void> check_permissions_end(const MembersSnapshot& snapshot, const std::vector<consensus::Approver>& active,
                                    const consensus::Configuration& next) {
-    const std::vector<std::string> names = former_approvers(in_office, outlook.configuration, next);
+    const std::vector<std::string> names = former_approvers(active, snapshot.configuration, next);
     if (names.empty() || kvstore::keeps_permissions(next)) {
         return {};
     }
-    if (outlook.configuration.approver(in_office.front().key) == nullptr) {
+    if (snapshot.configuration.approver(active.front().key) == nullptr) {
         return refuse_input(
             fmt::format("{0} approves in place of the approvers of cluster.toml, so this change cannot end its "
                         "permissions; propose it with --keep-permissions, and afterwards run `loyal auth "
                         "remove-client {0}`",
                         names.front()));
     }
-    if (removes_former_approvers(outlook.cluster, outlook.members)) {
+    if (removes_former_approvers(snapshot.cluster, snapshot.members)) {
         return {};
     }
     return refuse(Exit::negative, "upgrade_first",
@@ -95,13 +95,13 @@ Answer<void> check_permissions_end(const Outlook& outlook, const std::vector<con
 }
 
 // Fails if nothing shows that any future approver's key exists. A current approver may yet show it by approving.
-Answer<void> check_an_approver_is_proven(const Outlook& outlook, const consensus::Configuration& next,
+Answer<void> check_an_approver_is_proven(const MembersSnapshot& snapshot, const consensus::Configuration& next,
                                          const crypto::PublicKey& own) {
     const auto is_known = [&](const consensus::Approver& each) {
         return each.key == own ||
-               (outlook.configuration.approvals_needed() > 1 && outlook.configuration.approver(each.key) != nullptr);
+               (snapshot.configuration.approvals_needed() > 1 && snapshot.configuration.approver(each.key) != nullptr);
     };
-    if (std::ranges::any_of(next.approvers, is_known) || !approver_keys_here(outlook.cluster, next).empty()) {
+    if (std::ranges::any_of(next.approvers, is_known) || !approver_keys_here(snapshot.cluster, next).empty()) {
         return {};
     }
     return refuse(
@@ -111,11 +111,11 @@ Answer<void> check_an_approver_is_proven(const Outlook& outlook, const consensus
         "--unproven-approvers");
 }
 
-void note_competing_changes(const Outlook& outlook, const consensus::Configuration& next,
+void note_competing_changes(const MembersSnapshot& snapshot, const consensus::Configuration& next,
                             const crypto::PublicKey& own) {
     std::vector<std::string> ids;
-    for (const consensus::Proposal& each : outlook.proposals) {
-        const bool is_replaced = each.author == own && has_approved(each, own) && outlook.proposal(next) == nullptr;
+    for (const consensus::Proposal& each : snapshot.proposals) {
+        const bool is_replaced = each.author == own && has_approved(each, own) && snapshot.proposal(next) == nullptr;
         if (is_replaced) {
             print_error(fmt::format("note: this proposal replaces your earlier change {}, which loses your approval\n",
                                     change_id(each.roster)));
@@ -129,22 +129,23 @@ void note_competing_changes(const Outlook& outlook, const consensus::Configurati
     }
 }
 
-void warn_of_risks(const Outlook& outlook, const consensus::Configuration& next, const crypto::PublicKey& own) {
+void warn_of_risks(const MembersSnapshot& snapshot, const consensus::Configuration& next,
+                   const crypto::PublicKey& own) {
     std::vector<std::string> warnings =
-        warnings_of_change(outlook.cluster.fault_model, outlook.configuration, next, outlook.faulty);
+        warnings_of_change(snapshot.cluster.fault_model, snapshot.configuration, next, snapshot.faulty);
     if (next.starts_tree) {
-        std::ranges::move(conversion_warnings(outlook.cluster, outlook.members), std::back_inserter(warnings));
+        std::ranges::move(conversion_warnings(snapshot.cluster, snapshot.members), std::back_inserter(warnings));
     }
     std::set<crypto::PublicKey> signers{own};
-    if (const consensus::Proposal* pending = outlook.proposal(next)) {
+    if (const consensus::Proposal* pending = snapshot.proposal(next)) {
         for (const consensus::Approval& approval : pending->approvals) {
             signers.insert(approval.key);
         }
     }
-    if (next.approvers != outlook.configuration.approvers ||
-        next.approvals_needed() != outlook.configuration.approvals_needed()) {
-        warnings.push_back(unproven_approvers_warning(outlook.configuration, next, signers,
-                                                      approver_keys_here(outlook.cluster, next)));
+    if (next.approvers != snapshot.configuration.approvers ||
+        next.approvals_needed() != snapshot.configuration.approvals_needed()) {
+        warnings.push_back(unproven_approvers_warning(snapshot.configuration, next, signers,
+                                                      approver_keys_here(snapshot.cluster, next)));
     }
     for (const std::string& warning : warnings) {
         print_error(warning.empty() ? "" : "warning: " + warning + "\n");
@@ -152,25 +153,25 @@ void warn_of_risks(const Outlook& outlook, const consensus::Configuration& next,
 }
 
 // Prints the description of the change, unless the output is JSON, and returns that description.
-std::string show_change(const Globals& globals, ApproverClient& approver, const Outlook& outlook,
+std::string show_change(const Globals& globals, ApproverClient& approver, const MembersSnapshot& snapshot,
                         const consensus::Configuration& next, const Proposer& proposer) {
-    note_competing_changes(outlook, next, approver.key());
-    const consensus::Configuration in_file = outlook.cluster.membership().configuration();
-    if (in_file != outlook.configuration) {
+    note_competing_changes(snapshot, next, approver.key());
+    const consensus::Configuration in_file = snapshot.cluster.membership().configuration();
+    if (in_file != snapshot.configuration) {
         print_error(fmt::format(
             "warning: the local cluster file has {}, but the replicas run with {}; the replicas' values apply\n",
-            settings_text(in_file), settings_text(outlook.configuration)));
+            settings_text(in_file), settings_text(snapshot.configuration)));
     }
-    if (const std::string local = consensus::timers_unlike(outlook.cluster.timers, outlook.timers);
+    if (const std::string local = consensus::timers_unlike(snapshot.cluster.timers, snapshot.timers);
         next.timers && !local.empty()) {
         print_error(fmt::format("warning: the local cluster file has {}, but the replicas run with {}\n", local,
-                                consensus::timers_unlike(outlook.timers, outlook.cluster.timers)));
+                                consensus::timers_unlike(snapshot.timers, snapshot.cluster.timers)));
     }
-    std::string text = change_text(outlook, next);
-    for (const std::string& line : departure_lines(approver.client(), outlook, next, proposer.organization)) {
+    std::string text = change_text(snapshot, next);
+    for (const std::string& line : departure_lines(approver.client(), snapshot, next, proposer.organization)) {
         text += "  " + line + "\n";
     }
-    text += proposer_line(outlook.configuration, proposer);
+    text += proposer_line(snapshot.configuration, proposer);
     if (globals.format != OutputFormat::json) {
         print(text);
         (void)std::fflush(stdout);
@@ -237,15 +238,15 @@ void note_unused_admin_keys(const ChangeRequest& request, const consensus::Confi
 
 // Proposes `next` and returns the configuration to wait for: `next`, or an equivalent one that another approver
 // proposed just before, which then becomes the `author`.
-Answer<consensus::Configuration> put_forward(ApproverClient& approver, const consensus::Configuration& next,
-                                             crypto::PublicKey& author) {
+Answer<consensus::Configuration> submit_change(ApproverClient& approver, const consensus::Configuration& next,
+                                               crypto::PublicKey& author) {
     const kvstore::Status status = TRY(approver.propose(next));
     if (status == kvstore::Status::mismatch) {
         return refuse(Exit::negative, "another_change",
                       "the membership has just changed; check `loyal members` and try again");
     }
-    const Answer<Outlook> outlook = approver.look(Patience::brief);
-    const consensus::Proposal* first = outlook ? same_change_in(*outlook, next) : nullptr;
+    const Answer<MembersSnapshot> snapshot = approver.query(QueryTimeout::brief);
+    const consensus::Proposal* first = snapshot ? same_change_in(*snapshot, next) : nullptr;
     if (first != nullptr && first->roster != next) {
         TRY(approver.withdraw(next));
         TRY(approver.approve(first->roster));
@@ -257,7 +258,7 @@ Answer<consensus::Configuration> put_forward(ApproverClient& approver, const con
 }
 
 struct ChosenChange {
-    Outlook outlook;
+    MembersSnapshot snapshot;
     ProposalList list = {};
     // At most one of these is set: a pending membership change, or a listed proposal that starts no epoch.
     std::optional<consensus::Proposal> change = {};
@@ -268,12 +269,12 @@ struct ChosenChange {
 Answer<ChosenChange> choose_change(ApproverClient& approver, const std::string& id) {
     ChosenChange chosen{approver.query_members()};
     // A party to a rule need not be allowed to read the membership changes.
-    const Answer<void> queried = approver.query_proposals(chosen.outlook);
+    const Answer<void> queried = approver.query_proposals(chosen.snapshot);
     TRY(!queried && queried.error().exit == Exit::not_allowed ? Answer<void>() : queried);
     chosen.list = TRY(list_proposals(approver.client(), {.id = id}).map_error(failure_of_read));
     TRY(chosen.list.reads_changes ? Answer<void>() : queried);
     std::vector<std::string> ids;
-    for (const consensus::Proposal& proposal : chosen.outlook.proposals) {
+    for (const consensus::Proposal& proposal : chosen.snapshot.proposals) {
         if (proposal.roster.id().hex().starts_with(id)) {
             ids.push_back(proposal.roster.id().hex());
             chosen.change = proposal;
@@ -326,7 +327,7 @@ tl::unexpected<Failure> refuse_unknown_change(const std::string& id) {
 // Explains why no pending change has this ID.
 Answer<Exit> refuse_ended_change(const Globals& globals, ApproverClient& approver, const ChosenChange& chosen,
                                  const std::string& id) {
-    if (epoch_made_by(chosen.outlook.cluster.membership(), id)) {
+    if (epoch_made_by(chosen.snapshot.cluster.membership(), id)) {
         return refuse_decided_change();
     }
     const std::optional<ProposalRecord> past = TRY(find_past_proposal(globals, approver.client(), id));
@@ -396,58 +397,58 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
     Waiting waiting = waiting_of(globals, arguments.no_wait, arguments.skips_client_ports);
     const std::uint64_t lifetime_ms = TRY(lifetime_ms_of(arguments));
     ChangeRequest request = TRY(read_change_request(arguments.words));
-    const Outlook outlook = TRY(approver.look());
+    const MembersSnapshot snapshot = TRY(approver.query());
     const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
-    const auto in_office = TRY(approvers_in_office(outlook.configuration, clients, approver.key()));
-    LocalLearners learners(outlook.cluster);
-    TRY(complete_change_request(request, arguments.words, outlook.cluster, clients, learners));
+    const auto active = TRY(check_active_approver(snapshot.configuration, clients, approver.key()));
+    LocalLearners learners(snapshot.cluster);
+    TRY(complete_change_request(request, arguments.words, snapshot.cluster, clients, learners));
 
     const consensus::Proposal* approved =
-        !outlook.proposals.empty() && outlook.proposals.front().approved ? &outlook.proposals.front() : nullptr;
+        !snapshot.proposals.empty() && snapshot.proposals.front().approved ? &snapshot.proposals.front() : nullptr;
     std::optional<consensus::Configuration> next =
-        TRY(next_configuration(outlook.cluster, outlook.configuration, in_office, outlook.timers, request));
+        TRY(next_configuration(snapshot.cluster, snapshot.configuration, active, snapshot.timers, request));
     if (!next) {
         print(globals.format == OutputFormat::json
                   ? ""
                   : fmt::format("nothing to change: epoch {} already has the requested configuration\n",
-                                outlook.configuration.epoch.value));
+                                snapshot.configuration.epoch.value));
         waiting.checks_client_ports &= request.replace.size() + request.add.size() + request.move.size() > 0;
-        return follow_change(approver, outlook.configuration, outlook.configuration, waiting, {}, outlook.faulty);
+        return follow_change(approver, snapshot.configuration, snapshot.configuration, waiting, {}, snapshot.faulty);
     }
     crypto::PublicKey author = approver.key();
-    if (const consensus::Proposal* same = same_change_in(outlook, *next)) {
+    if (const consensus::Proposal* same = same_change_in(snapshot, *next)) {
         author = same->author;
         next = same->roster;
-        warn_of_risks(outlook, *next, approver.key());
+        warn_of_risks(snapshot, *next, approver.key());
         if (!same->approved && !has_approved(*same, approver.key())) {
-            TRY(check_permissions_end(outlook, in_office, *next));
-            TRY(await_client_ports(approver, outlook, *next, waiting, arguments.no_wait));
+            TRY(check_permissions_end(snapshot, active, *next));
+            TRY(await_client_ports(approver, snapshot, *next, waiting, arguments.no_wait));
             TRY(approver.approve(*next));
         }
     } else if (approved != nullptr) {
         return refuse_second_change("change " + change_id(approved->roster));
     } else {
-        TRY(check_permissions_end(outlook, in_office, *next));
+        TRY(check_permissions_end(snapshot, active, *next));
         TRY(arguments.unproven_approvers ? Answer<void>()
-                                         : check_an_approver_is_proven(outlook, *next, approver.key()));
+                                         : check_an_approver_is_proven(snapshot, *next, approver.key()));
         if (next->starts_tree) {
-            TRY(check_conversion_space(outlook.members, *next));
+            TRY(check_conversion_space(snapshot.members, *next));
         }
-        warn_of_risks(outlook, *next, approver.key());
-        TRY(await_client_ports(approver, outlook, *next, waiting, arguments.no_wait));
+        warn_of_risks(snapshot, *next, approver.key());
+        TRY(await_client_ports(approver, snapshot, *next, waiting, arguments.no_wait));
         next->expires = consensus::Hlc(hlc_in(lifetime_ms).wall_ms(), next->expires.counter());
-        Answer<consensus::Configuration> proposed = put_forward(approver, *next, author);
+        Answer<consensus::Configuration> proposed = submit_change(approver, *next, author);
         if (proposed || proposed.error().exit == Exit::maybe_applied) {
             learners.keep();
         }
         next = TRY(std::move(proposed));
     }
     note_unused_admin_keys(request, *next);
-    warn_of_lost_permissions(clients, outlook.configuration, *next);
-    const Proposer proposer = proposer_with(outlook.configuration, author);
-    show_change(globals, approver, outlook, *next, proposer);
-    TRY(start_local_learners(outlook.cluster, *next));
-    return follow_change(approver, outlook.configuration, *next, waiting, proposer, outlook.faulty);
+    warn_of_lost_permissions(clients, snapshot.configuration, *next);
+    const Proposer proposer = proposer_with(snapshot.configuration, author);
+    show_change(globals, approver, snapshot, *next, proposer);
+    TRY(start_local_learners(snapshot.cluster, *next));
+    return follow_change(approver, snapshot.configuration, *next, waiting, proposer, snapshot.faulty);
 }
 
 Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) {
@@ -461,10 +462,10 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
     }
     ApproverClient approver = TRY(ApproverClient::open(globals));
     const ChosenChange chosen = TRY(choose_change(approver, choice.id));
-    const Outlook& outlook = chosen.outlook;
+    const MembersSnapshot& snapshot = chosen.snapshot;
     const std::optional<consensus::Proposal>& proposal = chosen.change;
     if (!proposal) {
-        const consensus::Membership membership = outlook.cluster.membership();
+        const consensus::Membership membership = snapshot.cluster.membership();
         if (const auto made = epoch_made_by(membership, choice.id); made && !chosen.record) {
             return follow_change(approver, membership.configuration(made->minus(1)), membership.configuration(*made),
                                  waiting_of(globals, choice.no_wait, choice.skips_client_ports));
@@ -480,31 +481,31 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
                        : approve_proposal(globals, choice, approver, chosen.list, *record);
     }
     const consensus::Configuration& next = proposal->roster;
-    const Proposer proposer = proposer_with(outlook.configuration, proposal->author);
+    const Proposer proposer = proposer_with(snapshot.configuration, proposal->author);
     if (choice.only_waits) {
-        show_change(globals, approver, outlook, next, proposer);
-        return follow_change(approver, outlook.configuration, next,
-                             waiting_of(globals, choice.no_wait, choice.skips_client_ports), proposer, outlook.faulty);
+        show_change(globals, approver, snapshot, next, proposer);
+        return follow_change(approver, snapshot.configuration, next,
+                             waiting_of(globals, choice.no_wait, choice.skips_client_ports), proposer, snapshot.faulty);
     }
     const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
-    const auto in_office = TRY(approvers_in_office(outlook.configuration, clients, approver.key()));
-    warn_of_lost_permissions(clients, outlook.configuration, next);
-    warn_of_risks(outlook, next, approver.key());
-    const std::string text = show_change(globals, approver, outlook, next, proposer);
+    const auto active = TRY(check_active_approver(snapshot.configuration, clients, approver.key()));
+    warn_of_lost_permissions(clients, snapshot.configuration, next);
+    warn_of_risks(snapshot, next, approver.key());
+    const std::string text = show_change(globals, approver, snapshot, next, proposer);
     const bool approves = !proposal->approved && !has_approved(*proposal, approver.key());
     if (approves) {
-        TRY(check_members_differ(outlook.cluster, next));
-        TRY(check_permissions_end(outlook, in_office, next));
+        TRY(check_members_differ(snapshot.cluster, next));
+        TRY(check_permissions_end(snapshot, active, next));
         print_error(has_approved(*proposal, proposal->author) ? "" : "note: the proposer has withdrawn its approval\n");
         TRY(confirm_approval(globals, choice, next.id().hex(), text));
     }
     const Waiting waiting = waiting_of(globals, choice.no_wait, choice.skips_client_ports);
     if (approves) {
-        TRY(await_client_ports(approver, outlook, next, waiting, choice.no_wait));
+        TRY(await_client_ports(approver, snapshot, next, waiting, choice.no_wait));
         TRY(approver.approve(next));
     }
-    TRY(start_local_learners(outlook.cluster, next));
-    return follow_change(approver, outlook.configuration, next, waiting, proposer, outlook.faulty);
+    TRY(start_local_learners(snapshot.cluster, next));
+    return follow_change(approver, snapshot.configuration, next, waiting, proposer, snapshot.faulty);
 }
 
 Answer<Exit> reject_change(const Globals& globals, const ChangeChoice& choice) {
@@ -535,7 +536,7 @@ Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice)
     }
     const std::string id = change_id(proposal->roster);
     const kvstore::Status status = TRY(approver.withdraw(proposal->roster));
-    const Outlook after = TRY(approver.look());
+    const MembersSnapshot after = TRY(approver.query());
     if (status == kvstore::Status::exists || epoch_made_by(after.cluster.membership(), id)) {
         return refuse_decided_change();
     }

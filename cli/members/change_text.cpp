@@ -21,7 +21,7 @@
 namespace loyal::cli {
 namespace {
 
-std::string whereabouts(const config::ReplicaEntry& replica) {
+std::string addresses_text(const config::ReplicaEntry& replica) {
     return fmt::format("{}, clients {}, http {}", peer_address_of(replica), replica.client_port, replica.http_port);
 }
 
@@ -29,7 +29,7 @@ std::string whereabouts(const config::ReplicaEntry& replica) {
 std::string member_difference(const config::Cluster& cluster, const consensus::Member* before,
                               const consensus::Member& after) {
     const config::ReplicaEntry is = config::entry_of(cluster, after);
-    const std::string who = fmt::format("{} ({}; key {})", is.stem(), whereabouts(is), key_prefix(after.key));
+    const std::string who = fmt::format("{} ({}; key {})", is.stem(), addresses_text(is), key_prefix(after.key));
     if (before == nullptr) {
         return fmt::format("replica {} is added: {}", after.number, who);
     }
@@ -42,7 +42,7 @@ std::string member_difference(const config::Cluster& cluster, const consensus::M
                            key_prefix(after.key), key_prefix(before->key));
     }
     if (before->name == after.name && before->key == after.key) {
-        return fmt::format("replica {} ({}) moves to {} from {}", after.number, is.stem(), whereabouts(is),
+        return fmt::format("replica {} ({}) moves to {} from {}", after.number, is.stem(), addresses_text(is),
                            peer_address_of(was));
     }
     return fmt::format("replica {} becomes {}, replacing {} (key {})", after.number, who, was.stem(),
@@ -118,7 +118,7 @@ std::string faulty_replicas_text(const ReplicaNumbers& ids) {
 
 std::string tolerance_line(consensus::FaultModel model, const consensus::Configuration& now,
                            const consensus::Configuration& next, const health::Faults& faulty) {
-    const RealTolerance after = tolerance_after(model, now, next, faulty);
+    const RemainingTolerance after = tolerance_after(model, now, next, faulty);
     const int spare = std::max(after.spare, 0), before = std::max(tolerance_after(model, now, now, faulty).spare, 0);
     return fmt::format("n = {}, tolerates {}{}: {}", next.members.size(), spare,
                        after.faulty.empty() ? ""
@@ -225,7 +225,7 @@ std::vector<std::string> warnings_of_change(consensus::FaultModel model, const c
     if (now.members.size() != next.members.size()) {
         warnings = config::warnings_about(model, next.members.size());
     }
-    if (const RealTolerance after = tolerance_after(model, now, next, faulty);
+    if (const RemainingTolerance after = tolerance_after(model, now, next, faulty);
         !after.faulty.empty() && after.spare <= 0 && next.members != now.members) {
         warnings.push_back(
             fmt::format("{}, so the new configuration {}; repair, replace or remove faulty replicas first",

@@ -38,13 +38,13 @@ bool is_added_or_moved(const consensus::Configuration& before, const consensus::
     return old == nullptr || old->name != member.name || old->address != member.address;
 }
 
-bool may_rotate_key(const Outlook& outlook, const consensus::Member& member) {
-    const consensus::Member* old = outlook.configuration.member(member.number);
-    return old != nullptr && old->name == member.name && !outlook.faulty.contains(member.id());
+bool may_rotate_key(const MembersSnapshot& snapshot, const consensus::Member& member) {
+    const consensus::Member* old = snapshot.configuration.member(member.number);
+    return old != nullptr && old->name == member.name && !snapshot.faulty.contains(member.id());
 }
 
 bool may_need_approval(ApproverClient& approver, const consensus::Configuration& next) {
-    const Answer<Outlook> latest = approver.look(Patience::brief);
+    const Answer<MembersSnapshot> latest = approver.query(QueryTimeout::brief);
     const consensus::Proposal* pending = latest ? latest->proposal(next) : nullptr;
     return !latest || (pending != nullptr && !pending->approved);
 }
@@ -54,12 +54,12 @@ struct ClientPortFindings {
     bool is_blocked = false;  // False if every problem may be just a replica or a machine that has not been started.
 };
 
-void check_client_port(const ApproverClient& approver, const Outlook& outlook, const consensus::Member& member,
+void check_client_port(const ApproverClient& approver, const MembersSnapshot& snapshot, const consensus::Member& member,
                        ClientPortFindings& findings) {
-    const config::ReplicaEntry entry = config::entry_of(outlook.cluster, member);
+    const config::ReplicaEntry entry = config::entry_of(snapshot.cluster, member);
     const config::HostPort where = approver.overrides().client_address(entry);
     const Result<net::EpochAnswer> answer = approver.probe(where);
-    const std::optional<AwaitedReplica> problem = client_port_problem(approver, outlook, member, answer);
+    const std::optional<AwaitedReplica> problem = client_port_problem(approver, snapshot, member, answer);
     if (!problem) {
         return;
     }
@@ -68,7 +68,7 @@ void check_client_port(const ApproverClient& approver, const Outlook& outlook, c
     const TcpResponse response = tcp_response_at(where);
     // A member that moves opens its new client port only in the next epoch, so only the path to it can be checked.
     const bool moves =
-        outlook.configuration.member(member.key) != nullptr || (!is_running && may_rotate_key(outlook, member));
+        snapshot.configuration.member(member.key) != nullptr || (!is_running && may_rotate_key(snapshot, member));
     if (moves && !answer && response == TcpResponse::accepts_or_refuses) {
         return;
     }
@@ -77,12 +77,12 @@ void check_client_port(const ApproverClient& approver, const Outlook& outlook, c
                                           tcp_response_at(peer_address) == TcpResponse::accepts_or_refuses);
 }
 
-ClientPortFindings check_client_ports(const ApproverClient& approver, const Outlook& outlook,
+ClientPortFindings check_client_ports(const ApproverClient& approver, const MembersSnapshot& snapshot,
                                       const consensus::Configuration& next) {
     ClientPortFindings findings;
     for (const consensus::Member& member : next.members) {
-        if (is_added_or_moved(outlook.configuration, member) && !is_local_learner(outlook.cluster, member.key)) {
-            check_client_port(approver, outlook, member, findings);
+        if (is_added_or_moved(snapshot.configuration, member) && !is_local_learner(snapshot.cluster, member.key)) {
+            check_client_port(approver, snapshot, member, findings);
         }
     }
     return findings;
@@ -92,13 +92,13 @@ ClientPortFindings check_client_ports(const ApproverClient& approver, const Outl
 
 // A change may be proposed before its machines exist, if other approvers follow. A script may also approve with
 // --no-wait or --timeout, and start the learner afterwards.
-Answer<void> await_client_ports(ApproverClient& approver, const Outlook& outlook, const consensus::Configuration& next,
-                                const Waiting& waiting, bool no_wait) {
-    const consensus::Proposal* pending = outlook.proposal(next);
+Answer<void> await_client_ports(ApproverClient& approver, const MembersSnapshot& snapshot,
+                                const consensus::Configuration& next, const Waiting& waiting, bool no_wait) {
+    const consensus::Proposal* pending = snapshot.proposal(next);
     const bool is_pending = pending != nullptr;
-    const bool is_last = (is_pending ? pending->approvals.size() : 0) + 1 >= outlook.configuration.approvals_needed();
+    const bool is_last = (is_pending ? pending->approvals.size() : 0) + 1 >= snapshot.configuration.approvals_needed();
     for (std::string shown; waiting.checks_client_ports;) {
-        const ClientPortFindings findings = check_client_ports(approver, outlook, next);
+        const ClientPortFindings findings = check_client_ports(approver, snapshot, next);
         if (findings.problems.empty() || (is_pending && !may_need_approval(approver, next))) {
             break;
         }
@@ -123,16 +123,17 @@ Answer<void> await_client_ports(ApproverClient& approver, const Outlook& outlook
     return {};
 }
 
-std::map<MemberNumber, AwaitedReplica> unreachable_new_members(const ApproverClient& approver, const Outlook& outlook,
+std::map<MemberNumber, AwaitedReplica> unreachable_new_members(const ApproverClient& approver,
+                                                               const MembersSnapshot& snapshot,
                                                                const consensus::Configuration& before) {
     std::map<MemberNumber, AwaitedReplica> found;
-    for (const MemberStatus& status : outlook.members) {
-        const consensus::Member* member = outlook.configuration.member(status.number);
+    for (const MemberStatus& status : snapshot.members) {
+        const consensus::Member* member = snapshot.configuration.member(status.number);
         if (status.reachable || member == nullptr || !is_added_or_moved(before, *member)) {
             continue;
         }
-        const config::HostPort where = approver.overrides().client_address(config::entry_of(outlook.cluster, *member));
-        if (auto problem = client_port_problem(approver, outlook, *member, approver.probe(where))) {
+        const config::HostPort where = approver.overrides().client_address(config::entry_of(snapshot.cluster, *member));
+        if (auto problem = client_port_problem(approver, snapshot, *member, approver.probe(where))) {
             problem->why += fmt::format(". {}", skip_client_ports_hint);
             found[status.number] = std::move(*problem);
         }

@@ -91,13 +91,13 @@ Answer<void> add_departures(std::vector<std::string>& lines, client::Client& cli
 
 }  // namespace
 
-std::vector<std::string> departure_lines(client::Client& client, const Outlook& outlook,
+std::vector<std::string> departure_lines(client::Client& client, const MembersSnapshot& snapshot,
                                          const consensus::Configuration& next, const std::string& sponsor) {
-    const consensus::Configuration& now = outlook.configuration;
+    const consensus::Configuration& now = snapshot.configuration;
     std::vector<std::string> lines;
     if (!former_approvers(now.approvers, now, next).empty() && !kvstore::keeps_permissions(next)) {
         lines.emplace_back(
-            removes_former_approvers(outlook.cluster, outlook.members)
+            removes_former_approvers(snapshot.cluster, snapshot.members)
                 ? "a listed approver that can approve now, but not afterwards, is removed with all its permissions"
                 : "before feature version 10, a former approver keeps its permissions");
     }

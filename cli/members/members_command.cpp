@@ -22,8 +22,8 @@
 namespace loyal::cli {
 namespace {
 
-Answer<void> check_key_is_known(const Outlook& outlook) {
-    const auto& all = outlook.members;
+Answer<void> check_key_is_known(const MembersSnapshot& snapshot) {
+    const auto& all = snapshot.members;
     if (std::none_of(all.begin(), all.end(), [](const auto& each) { return each.reachable; }) &&
         std::any_of(all.begin(), all.end(), [](const auto& each) { return each.denied; })) {
         return refuse(Exit::not_allowed, "not_allowed",
@@ -32,29 +32,29 @@ Answer<void> check_key_is_known(const Outlook& outlook) {
     return {};
 }
 
-std::string timer_lines(const Outlook& outlook) {
-    const std::string local = consensus::timers_unlike(outlook.cluster.founded().timers, outlook.timers);
+std::string timer_lines(const MembersSnapshot& snapshot) {
+    const std::string local = consensus::timers_unlike(snapshot.cluster.founded().timers, snapshot.timers);
     return fmt::format(
         "timers ({}): {}\n{}",
-        outlook.cluster.membership().agreed_timers() ? "agreed" : "from each replica's cluster.toml",
-        consensus::timers_text(outlook.timers),
+        snapshot.cluster.membership().agreed_timers() ? "agreed" : "from each replica's cluster.toml",
+        consensus::timers_text(snapshot.timers),
         local.empty() ? "" : "note: the replicas do not use these values of the local cluster.toml: " + local + "\n");
 }
 
-std::string member_approvers_line(const Outlook& outlook) {
+std::string member_approvers_line(const MembersSnapshot& snapshot) {
     std::vector<std::string> pairs;
     for (const auto& [number, approver] :
-         config::approvers_of_members(outlook.cluster.membership(), outlook.configuration)) {
+         config::approvers_of_members(snapshot.cluster.membership(), snapshot.configuration)) {
         pairs.push_back(fmt::format("{} {}", number, approver.name));
     }
     return pairs.empty() ? "" : fmt::format("approver of each replica: {}\n", fmt::join(pairs, ", "));
 }
 
-std::string configuration_text(const Outlook& outlook) {
-    const consensus::Quorum quorum = outlook.cluster.membership().quorum();
+std::string configuration_text(const MembersSnapshot& snapshot) {
+    const consensus::Quorum quorum = snapshot.cluster.membership().quorum();
     std::vector<std::vector<std::string>> rows{{"ID", "NAME", "ADDRESS", "KEY", "ANSWERS"}};
-    for (const config::ReplicaEntry& each : outlook.cluster.replicas) {
-        const bool answers = std::any_of(outlook.members.begin(), outlook.members.end(), [&](const auto& reported) {
+    for (const config::ReplicaEntry& each : snapshot.cluster.replicas) {
+        const bool answers = std::any_of(snapshot.members.begin(), snapshot.members.end(), [&](const auto& reported) {
             return reported.number == each.id && reported.reachable;
         });
         rows.push_back({std::to_string(each.id), each.stem(), peer_address_of(each), key_prefix(each.public_key),
@@ -63,12 +63,12 @@ std::string configuration_text(const Outlook& outlook) {
     return fmt::format(
         "epoch {}: {} replicas, tolerates {} faulty, quorum {}\n{}settings: {}, state_format = {}\n{}a change needs {} "
         "of {} approvals: {}\n{}{}",
-        outlook.configuration.epoch.value, quorum.n, quorum.f, quorum.q, table(rows),
-        settings_text(outlook.configuration),
-        static_cast<unsigned>(state_format_under(outlook.cluster, outlook.configuration)), timer_lines(outlook),
-        outlook.configuration.approvals_needed(), outlook.configuration.approvers.size(),
-        approver_names(outlook.configuration), member_approvers_line(outlook),
-        outlook.configuration.policy ? policy_text(*outlook.configuration.policy) : "");
+        snapshot.configuration.epoch.value, quorum.n, quorum.f, quorum.q, table(rows),
+        settings_text(snapshot.configuration),
+        static_cast<unsigned>(state_format_under(snapshot.cluster, snapshot.configuration)), timer_lines(snapshot),
+        snapshot.configuration.approvals_needed(), snapshot.configuration.approvers.size(),
+        approver_names(snapshot.configuration), member_approvers_line(snapshot),
+        snapshot.configuration.policy ? policy_text(*snapshot.configuration.policy) : "");
 }
 
 // The pending changes of both kinds, in both output formats.
@@ -76,30 +76,31 @@ struct PendingChanges {
     Json documents = Json::array();
     std::string text;
 
-    void add_membership_changes(ApproverClient& approver, const Outlook& outlook) {
-        for (const consensus::Proposal& proposal : outlook.proposals) {
-            const ChangeProgress progress = progress_of(approver, outlook, proposal);
+    void add_membership_changes(ApproverClient& approver, const MembersSnapshot& snapshot) {
+        for (const consensus::Proposal& proposal : snapshot.proposals) {
+            const ChangeProgress progress = progress_of(approver, snapshot, proposal);
             const std::vector<std::string> departures =
-                departure_lines(approver.client(), outlook, proposal.roster, progress.proposer.organization);
-            documents.push_back(change_json(outlook.cluster, outlook.configuration, proposal.roster, progress));
+                departure_lines(approver.client(), snapshot, proposal.roster, progress.proposer.organization);
+            documents.push_back(change_json(snapshot.cluster, snapshot.configuration, proposal.roster, progress));
             documents.back()["leaves_behind"] = departures;
-            text += "\n" + change_text(outlook, proposal.roster);
+            text += "\n" + change_text(snapshot, proposal.roster);
             for (const std::string& line : departures) {
                 text += "  " + line + "\n";
             }
-            text += fmt::format("{}{}\n", proposer_line(outlook.configuration, progress.proposer),
-                                fmt::join(progress_lines(outlook.configuration, proposal.roster, progress), "\n"));
+            text += fmt::format("{}{}\n", proposer_line(snapshot.configuration, progress.proposer),
+                                fmt::join(progress_lines(snapshot.configuration, proposal.roster, progress), "\n"));
         }
     }
 
-    Answer<void> add_other_proposals(const Globals& globals, ApproverClient& approver, const Outlook& outlook) {
+    Answer<void> add_other_proposals(const Globals& globals, ApproverClient& approver,
+                                     const MembersSnapshot& snapshot) {
         const ProposalList list = TRY(list_proposals(approver.client()).map_error(failure_of_read));
         ProposalFormatter formatter = formatter_for(globals, approver.client(), list.rules);
         formatter.abbreviates = true;
         for (const ProposalRecord& record : list.records) {
             if (record.state == ProposalState::proposed) {
                 documents.push_back(formatter.json(record));
-                documents.back().update(configuration_json(outlook.cluster, outlook.configuration));
+                documents.back().update(configuration_json(snapshot.cluster, snapshot.configuration));
                 text += "\n" + formatter.text(record) + formatter.progress(record) + "\n";
             }
         }
@@ -110,53 +111,53 @@ struct PendingChanges {
 // Prints the known members even if the cluster does not respond.
 Answer<Exit> show_members(const Globals& globals) {
     ApproverClient approver = TRY(ApproverClient::open(globals));
-    Outlook outlook = approver.query_members();
-    TRY(check_key_is_known(outlook));
-    const Answer<void> queried = approver.query_proposals(outlook);
-    const bool is_no_operator = !queried && queried.error().exit == Exit::not_allowed;
+    MembersSnapshot snapshot = approver.query_members();
+    TRY(check_key_is_known(snapshot));
+    const Answer<void> queried = approver.query_proposals(snapshot);
+    const bool is_denied = !queried && queried.error().exit == Exit::not_allowed;
     PendingChanges pending;
-    pending.add_membership_changes(approver, outlook);
+    pending.add_membership_changes(approver, snapshot);
     const Answer<void> listed =
-        queried || is_no_operator ? pending.add_other_proposals(globals, approver, outlook) : Answer<void>();
+        queried || is_denied ? pending.add_other_proposals(globals, approver, snapshot) : Answer<void>();
     if (globals.format == OutputFormat::json) {
-        Json document = configuration_json(outlook.cluster, outlook.configuration);
-        document["timers"] = consensus::timers_as<Json>(outlook.timers);
-        document["know_changes"] = std::ranges::count(outlook.members, true, &MemberStatus::reachable);
+        Json document = configuration_json(snapshot.cluster, snapshot.configuration);
+        document["timers"] = consensus::timers_as<Json>(snapshot.timers);
+        document["know_changes"] = std::ranges::count(snapshot.members, true, &MemberStatus::reachable);
         document["changes"] = queried || !pending.documents.empty() ? pending.documents : Json();
         print_json(document);
     } else {
-        const char* note = is_no_operator
+        const char* note = is_denied
                                ? "pending changes are shown only to clients with admin permission and to auditors, and "
                                  "key changes to their readers\n"
-                           : queried && outlook.proposals.empty() ? "no membership change is pending\n"
-                                                                  : "";
-        print(configuration_text(outlook) + note + pending.text);
+                           : queried && snapshot.proposals.empty() ? "no membership change is pending\n"
+                                                                   : "";
+        print(configuration_text(snapshot) + note + pending.text);
     }
     TRY(listed);
-    TRY(is_no_operator ? Answer<void>() : queried);
+    TRY(is_denied ? Answer<void>() : queried);
     return Exit::done;
 }
 
 Answer<Exit> export_members(const Globals& globals, const std::string& file) {
     ApproverClient approver = TRY(ApproverClient::open(globals));
-    const Outlook outlook = approver.query_members();
-    TRY(check_key_is_known(outlook));
-    const std::size_t confirmed = confirming(outlook.cluster, outlook.members).size();
-    const std::uint32_t epoch = outlook.configuration.epoch.value;
-    if (const std::size_t needed = outlook.cluster.membership().quorum().q; confirmed < needed) {
+    const MembersSnapshot snapshot = approver.query_members();
+    TRY(check_key_is_known(snapshot));
+    const std::size_t confirmed = confirming(snapshot.cluster, snapshot.members).size();
+    const std::uint32_t epoch = snapshot.configuration.epoch.value;
+    if (const std::size_t needed = snapshot.cluster.membership().quorum().q; confirmed < needed) {
         return refuse(Exit::not_applied, "unavailable",
                       fmt::format("nothing was written: only {} replicas confirm that epoch {} is current, but {} are "
                                   "required; `loyal status` shows which replicas are reachable",
                                   confirmed, epoch, needed));
     }
-    const std::string text = config::render_cluster(outlook.cluster);
+    const std::string text = config::render_cluster(snapshot.cluster);
     if (file == "-") {
         print(text);
         return Exit::done;
     }
     TRY(write_new_file(file, view_of(text), 0644).map_error(input_failure_of));
     if (globals.format == OutputFormat::json) {
-        print_json({{"file", file}, {"cluster_id", outlook.cluster.cluster_id.hex()}, {"epoch", epoch}});
+        print_json({{"file", file}, {"cluster_id", snapshot.cluster.cluster_id.hex()}, {"epoch", epoch}});
     } else {
         print(fmt::format("wrote {}: a cluster file with the members of epoch {}\n", file, epoch));
     }

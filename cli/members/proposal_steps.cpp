@@ -229,12 +229,12 @@ bool can_take_steps(const kvstore::Action& action) {
 }
 
 Json proposal_document(ApproverClient& approver, const ProposalFormatter& formatter, const ProposalRecord& record) {
-    const Outlook outlook = approver.query_members();
+    const MembersSnapshot snapshot = approver.query_members();
     Json document = formatter.json(record);
     if (record.state == ProposalState::done) {
-        document["confirmed_by"] = confirming(outlook.cluster, outlook.members);
+        document["confirmed_by"] = confirming(snapshot.cluster, snapshot.members);
     }
-    document.update(configuration_json(outlook.cluster, outlook.configuration));
+    document.update(configuration_json(snapshot.cluster, snapshot.configuration));
     return document;
 }
 
@@ -530,15 +530,15 @@ Answer<Exit> propose_without_epoch(const Globals& globals, ApproverClient& appro
 }
 
 // Returns true if an approver has already proposed these actions as a membership change.
-bool is_pending_as_epoch(const Outlook& outlook, const consensus::Actions& actions) {
-    consensus::Configuration next = outlook.configuration.successor();
+bool is_pending_as_epoch(const MembersSnapshot& snapshot, const consensus::Actions& actions) {
+    consensus::Configuration next = snapshot.configuration.successor();
     next.expires = {};
     next.actions = actions;
-    return std::ranges::any_of(outlook.proposals, [&](const auto& each) { return is_same_change(each.roster, next); });
+    return std::ranges::any_of(snapshot.proposals, [&](const auto& each) { return is_same_change(each.roster, next); });
 }
 
-Answer<bool> needs_epoch(ApproverClient& approver, const Outlook& outlook, const consensus::Actions& actions) {
-    if (!outlook.configuration.policy || is_pending_as_epoch(outlook, actions)) {
+Answer<bool> needs_epoch(ApproverClient& approver, const MembersSnapshot& snapshot, const consensus::Actions& actions) {
+    if (!snapshot.configuration.policy || is_pending_as_epoch(snapshot, actions)) {
         return true;
     }
     const Answer<void> supported = require_shared_records(approver.client());
@@ -578,11 +578,11 @@ Answer<Exit> propose_operations(const Globals& globals, const ProposedOperations
     consensus::Actions on_clients;
     std::string left;
     if (operations.words.actions != consensus::Actions()) {
-        const Outlook outlook = TRY(approver.look());
+        const MembersSnapshot snapshot = TRY(approver.query());
         const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
         on_clients = TRY(actions_with_organizations(operations.words, clients));
         left = remaining_access(clients, on_clients.clients, operations.revoked);
-        const bool as_epoch = TRY(on_records.empty() ? needs_epoch(approver, outlook, on_clients) : false);
+        const bool as_epoch = TRY(on_records.empty() ? needs_epoch(approver, snapshot, on_clients) : false);
         if (as_epoch) {
             return unless_access_remains(propose_change(globals, operations, approver), left);
         }
