@@ -7,7 +7,7 @@ file(GLOB core_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} fo
 list(APPEND core_sources command.cpp
     cluster/cluster_command.cpp cluster/cluster_removal.cpp cluster/cluster_reset.cpp cluster/cluster_status.cpp
     cluster/gateway_control.cpp cluster/init_options.cpp cluster/peer_status.cpp cluster/ssh_cluster.cpp
-    cluster/policy_settings.cpp cluster/policy_text.cpp cluster/replica_control.cpp cluster/share_status.cpp
+    cluster/policy_text.cpp cluster/replica_control.cpp cluster/share_status.cpp
     cluster/status_command.cpp cluster/status_report.cpp cluster/upgrade_status.cpp
     data/dialect_options.cpp data/export_command.cpp data/export_file.cpp data/export_revision.cpp
     data/get_command.cpp data/import_command.cpp

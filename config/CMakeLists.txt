@@ -2,7 +2,7 @@
 loyal_library(loyal_config COLD
     SOURCES birth.cpp cluster.cpp cluster_id.cpp epochs.cpp init.cpp log_quota.cpp parse.cpp validate.cpp write.cpp
         description.cpp assemble.cpp data_directory.cpp
-        address_overrides.cpp approvers.cpp fault_model_names.cpp
+        address_overrides.cpp approvers.cpp fault_model_names.cpp policy_settings.cpp
     PUBLIC loyal_net loyal_consensus loyal_crypto
     PRIVATE tomlplusplus::tomlplusplus fmt::fmt Threads::Threads)
 

@@ -11,13 +11,12 @@
 #include "cli/cluster/grants.h"
 #include "cli/cluster/known_clients.h"
 #include "cli/cluster/new_client_key.h"
-#include "cli/cluster/policy_settings.h"
-#include "cli/cluster/policy_text.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/terminal/bytes_argument.h"
 #include "client/long_keys.h"
 #include "config/cluster.h"
+#include "config/policy_settings.h"
 #include "crypto/identity.h"
 #include "kvstore/operation/governed_clients.h"
 #include "kvstore/operation/remaining_grants.h"
@@ -360,14 +359,14 @@ Answer<Exit> take_right(const Globals& globals, const AuthOptions& options, std:
 Answer<Exit> limit_guest(const Globals& globals, const std::string& guest, const std::string& size) {
     kvstore::GuestLimit limit{guest == kvstore::guest_without_organization ? "" : guest};
     if (size != "default") {
-        limit.bytes = TRY(read_quota(size));
+        limit.bytes = TRY(config::read_quota(size).map_error(failure_of));
     }
     Connection connection = TRY(connect_as_admin(globals));
     const client::WriteResult done = TRY(change(*connection.client, limit));
     return print_auth_result(globals, done,
                              fmt::format("{}: the storage limit below this organization's prefixes is now {}",
                                          guest.empty() ? kvstore::guest_without_organization : std::string_view(guest),
-                                         limit.bytes ? quota_text(*limit.bytes) : "the default"));
+                                         limit.bytes ? config::quota_text(*limit.bytes) : "the default"));
 }
 
 void add_rights_command(CLI::App& auth, CommandContext& context, const std::string& name, const std::string& text,

@@ -6,11 +6,11 @@
 #include <CLI/CLI.hpp>
 
 #include "base/limits.h"
-#include "cli/cluster/policy_settings.h"
 #include "cli/terminal/choice.h"
 #include "config/assemble.h"
 #include "config/fault_model_names.h"
 #include "config/log_quota.h"
+#include "config/policy_settings.h"
 #include "config/validate.h"
 #include "consensus/quorum.h"
 
@@ -173,9 +173,9 @@ void add_policy_options(CLI::App* command, PolicyArguments& arguments) {
         "Limit each organization to its own prefixes, clients and storage quota, and require approvals for anything "
         "beyond them. The organization NAME or org-NAME owns the prefix NAME/");
     command
-        ->add_option(
-            "--set", arguments.settings,
-            fmt::format("A setting of a governed cluster; repeatable. The settings are {}", policy_settings_help))
+        ->add_option("--set", arguments.settings,
+                     fmt::format("A setting of a governed cluster; repeatable. The settings are {}",
+                                 config::policy_settings_help))
         ->type_name("NAME=VALUE")
         ->allow_extra_args(false)
         ->needs(governed);
@@ -189,10 +189,10 @@ Answer<std::optional<consensus::Policy>> policy_of(const PolicyArguments& argume
     consensus::Policy policy;
     for (const config::Description& each : members) {
         if (each.admin_key) {
-            add_organization_of(policy, config::admin_name_of(each.name));
+            config::add_organization_of(policy, config::admin_name_of(each.name));
         }
     }
-    TRY(apply_policy_settings(policy, arguments.settings));
+    TRY(config::apply_policy_settings(policy, arguments.settings).map_error(failure_of));
     return policy;
 }
 

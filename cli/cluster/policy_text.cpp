@@ -7,25 +7,15 @@
 #include <nlohmann/json.hpp>
 
 #include "config/cluster.h"
+#include "config/policy_settings.h"
 
 namespace loyal::cli {
 namespace {
 
 using consensus::Organization;
 
-constexpr std::array<QuantityUnit, 5> retention_units{
-    {{"ms", 1}, {"s", 1'000}, {"m", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}}};
-
-std::string in_largest_unit(std::uint64_t quantity, const std::array<QuantityUnit, 5>& units) {
-    QuantityUnit largest = units.front();
-    for (const QuantityUnit& unit : units) {
-        largest = quantity != 0 && quantity % unit.factor == 0 ? unit : largest;
-    }
-    return fmt::format("{}{}", quantity / largest.factor, largest.name);
-}
-
 std::string retention_text(const consensus::Policy& policy) {
-    return exact_duration_text(policy.retention_ms);
+    return config::exact_duration_text(policy.retention_ms);
 }
 
 std::string prefixes_text(const Organization& organization) {
@@ -41,7 +31,7 @@ void add_organization_differences(std::vector<std::string>& lines, const Organiz
     if (before == nullptr) {
         lines.push_back(
             fmt::format("organization {} is added: it owns {} and any data there, with quota {} and admin {}",
-                        after.name, prefixes_text(after), quota_text(after.quota_bytes), admin_text(after)));
+                        after.name, prefixes_text(after), config::quota_text(after.quota_bytes), admin_text(after)));
         return;
     }
     if (before->prefixes != after.prefixes) {
@@ -50,7 +40,7 @@ void add_organization_differences(std::vector<std::string>& lines, const Organiz
     }
     if (before->quota_bytes != after.quota_bytes) {
         lines.push_back(fmt::format("the quota of {} becomes {} instead of {}", after.name,
-                                    quota_text(after.quota_bytes), quota_text(before->quota_bytes)));
+                                    config::quota_text(after.quota_bytes), config::quota_text(before->quota_bytes)));
     }
     if (before->admin != after.admin) {
         lines.push_back(fmt::format("the admin of {} becomes {} instead of {}", after.name, admin_text(after),
@@ -93,18 +83,10 @@ std::string action_line(const consensus::ClientAction& action, Audience audience
 
 }  // namespace
 
-std::string exact_duration_text(std::uint64_t ms) {
-    return in_largest_unit(ms, retention_units);
-}
-
-std::string quota_text(std::uint64_t bytes) {
-    return in_largest_unit(bytes, size_units);
-}
-
 std::string policy_text(const consensus::Policy& policy) {
     std::vector<std::vector<std::string>> rows{{"ORGANIZATION", "ADMIN", "PREFIXES", "QUOTA"}};
     for (const Organization& each : policy.organizations) {
-        rows.push_back({each.name, admin_text(each), prefixes_text(each), quota_text(each.quota_bytes)});
+        rows.push_back({each.name, admin_text(each), prefixes_text(each), config::quota_text(each.quota_bytes)});
     }
     return fmt::format("governed: each organization controls only its own prefixes; history is kept for {}\n{}",
                        retention_text(policy), table(rows, SIZE_MAX));

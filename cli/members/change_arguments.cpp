@@ -6,10 +6,10 @@
 #include <fmt/format.h>
 
 #include "base/text/numbers.h"
-#include "cli/cluster/policy_settings.h"
 #include "cli/members/conversion_request.h"
 #include "cli/terminal/replica_numbers.h"
 #include "config/assemble.h"
+#include "config/policy_settings.h"
 #include "consensus/membership.h"
 
 namespace loyal::cli {
@@ -46,7 +46,7 @@ Answer<void> read_setting(ChangeRequest& request, const std::string& word) {
     if (setting.right && is_timer_setting(setting.left)) {
         return read_timer_setting(request.timers, setting.left, *setting.right);
     }
-    if (is_policy_setting(setting.left)) {
+    if (config::is_policy_setting(setting.left)) {
         request.policy_settings.push_back(word);
         return {};
     }

@@ -6,12 +6,12 @@
 
 #include <fmt/format.h>
 
-#include "cli/cluster/policy_settings.h"
 #include "cli/members/conversion_request.h"
 #include "cli/terminal/replica_numbers.h"
 #include "config/approvers.h"
 #include "config/assemble.h"
 #include "config/epochs.h"
+#include "config/policy_settings.h"
 #include "config/validate.h"
 #include "kvstore/operation/former_approvers.h"
 #include "kvstore/operation/governed_clients.h"
@@ -188,7 +188,7 @@ class ConfigurationDraft {
                                       ": only a governed cluster has this setting; add governed=true");
         }
         for (const std::string& approver : added_admins_) {
-            add_organization_of(*next_.policy, approver);
+            config::add_organization_of(*next_.policy, approver);
         }
         // An admin that is replaced under its own name keeps its organization.
         std::erase_if(next_.policy->organizations, [this](const consensus::Organization& each) {
@@ -197,7 +197,7 @@ class ConfigurationDraft {
         for (consensus::Organization& each : next_.policy->organizations) {
             each.admin = successor_of_admin(each).value_or(each.admin);
         }
-        return apply_policy_settings(*next_.policy, request_.policy_settings);
+        return config::apply_policy_settings(*next_.policy, request_.policy_settings).map_error(failure_of);
     }
 
     // If the admin is no longer an approver, returns the only new approver that has the organization's name.

@@ -37,7 +37,7 @@ struct ChangeRequest {
     std::optional<std::vector<consensus::Approver>> approvers;
     TimerRequest timers;
     bool governs = false;                      // True if the cluster is to become governed.
-    std::vector<std::string> policy_settings;  // Each is NAME=VALUE (cli/cluster/policy_settings.h).
+    std::vector<std::string> policy_settings;  // Each is NAME=VALUE (config/policy_settings.h).
     consensus::Actions actions;
     bool keep_approvers = false;
     bool fewer_faults = false;

@@ -7,7 +7,6 @@
 
 #include "base/arguments/path_arguments.h"
 #include "base/files.h"
-#include "cli/cluster/policy_settings.h"
 #include "cli/cluster/policy_text.h"
 #include "cli/command.h"
 #include "cli/members/change_progress.h"
@@ -18,6 +17,7 @@
 #include "cli/members/proposal_options.h"
 #include "cli/members/proposal_steps.h"
 #include "config/approvers.h"
+#include "config/policy_settings.h"
 
 namespace loyal::cli {
 namespace {
@@ -299,7 +299,7 @@ void add_single_changes(CLI::App& group, CommandContext& context) {
                 "VALUE may be \"default\". timers=default resets all timers, and timers=file makes each replica "
                 "use the timers in its cluster.toml. governed=true makes the cluster governed, which cannot be undone. "
                 "Such a cluster also has ") +
-                policy_settings_help)
+                config::policy_settings_help)
         ->required();
     set.offer_approver_options();
 }

@@ -9,6 +9,7 @@
 #include "cli/cluster/policy_text.h"
 #include "cli/members/change_text.h"
 #include "cli/members/rule_steps.h"
+#include "config/policy_settings.h"
 #include "crypto/encrypted_value.h"
 
 namespace loyal::cli {
@@ -69,7 +70,7 @@ struct ActionDescriber {
                             : fmt::format(
                                   "a lock that is free for {} is deleted, which fences its last holder's token; "
                                   "idle sessions are deleted too",
-                                  exact_duration_text(idle.ms));
+                                  config::exact_duration_text(idle.ms));
     }
     std::string operator()(const kvstore::PrefixEncryption& change) const {
         return fmt::format("the values of keys that begin with {} {}", key_for(audience, change.prefix),

@@ -7,14 +7,13 @@
 #include <nlohmann/json.hpp>
 
 #include "base/safe_text.h"
-#include "cli/cluster/policy_settings.h"
-#include "cli/cluster/policy_text.h"
 #include "cli/data/transfer_progress.h"
 #include "cli/members/proposal_options.h"
 #include "cli/members/proposal_steps.h"
 #include "cli/members/rule_arguments.h"
 #include "cli/members/rule_steps.h"
 #include "cli/terminal/bytes_argument.h"
+#include "config/policy_settings.h"
 
 namespace loyal::cli {
 namespace {
@@ -52,8 +51,9 @@ Answer<Exit> list_prefix_rules(const Globals& globals, TextForm form) {
     for (const kvstore::JournalShare& each : report.shares) {
         document["journal_shares"].push_back(
             {{"prefix", json_of(each.prefix)}, {"limit_bytes", each.limit_bytes}, {"used_bytes", each.used_bytes}});
-        shares[each.prefix] = fmt::format(", {} per party, of which yours has used {}", quota_text(each.limit_bytes),
-                                          bytes_text(static_cast<double>(each.used_bytes)));
+        shares[each.prefix] =
+            fmt::format(", {} per party, of which yours has used {}", config::quota_text(each.limit_bytes),
+                        bytes_text(static_cast<double>(each.used_bytes)));
     }
     std::vector<std::vector<std::string>> rows{{"PREFIX", "RULE"}};
     const auto add_row = [&](const Bytes& prefix, const std::string& text) {
@@ -148,7 +148,7 @@ Answer<kvstore::PrefixRule> RuleArguments::rule() const {
     result.approvals = static_cast<std::uint8_t>(approvals);
     result.journal = journal;
     if (journal_share) {
-        result.journal_share = *journal_share == "unlimited" ? 0 : read_quota(*journal_share).value_or(0);
+        result.journal_share = *journal_share == "unlimited" ? 0 : config::read_quota(*journal_share).value_or(0);
         if (result.journal_share == 0 && *journal_share != "unlimited") {
             return refuse_input(fmt::format(
                 "--journal-share \"{}\": expected `unlimited`, or a positive whole number and B, KiB, MiB, GiB or TiB",

@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include "base/safe_text.h"
-#include "cli/cluster/policy_text.h"
 #include "client/proposals/proposal_records.h"
+#include "config/policy_settings.h"
 #include "kvstore/operation/system_keys.h"
 
 namespace loyal::cli {
@@ -123,7 +123,7 @@ std::string rule_options_text(const kvstore::PrefixRule& rule) {
     const std::string share = !rule.journal_share ? ""
                               : *rule.journal_share == 0
                                   ? "; a party may add any amount to it"
-                                  : "; each party may add " + quota_text(*rule.journal_share) + " to it";
+                                  : "; each party may add " + config::quota_text(*rule.journal_share) + " to it";
     return deletions + (rule.journal ? "; a journal keeps every change there, and cannot be turned off" : "") + share;
 }
 

@@ -1,20 +1,37 @@
-#include "cli/cluster/policy_settings.h"
+#include "config/policy_settings.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <set>
 
 #include <fmt/format.h>
 
 #include "base/duration.h"
-#include "cli/cluster/policy_text.h"
 #include "config/assemble.h"
 
-namespace loyal::cli {
+namespace loyal::config {
 namespace {
 
 using consensus::Organization;
 using consensus::Policy;
+
+struct QuantityUnit {
+    std::string_view name;
+    std::uint64_t factor = 1;
+};
+constexpr std::array<QuantityUnit, 5> size_units{
+    {{"B", 1}, {"KiB", 1ULL << 10U}, {"MiB", 1ULL << 20U}, {"GiB", 1ULL << 30U}, {"TiB", 1ULL << 40U}}};
+constexpr std::array<QuantityUnit, 5> retention_units{
+    {{"ms", 1}, {"s", 1'000}, {"m", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}}};
+
+std::string in_largest_unit(std::uint64_t quantity, const std::array<QuantityUnit, 5>& units) {
+    QuantityUnit largest = units.front();
+    for (const QuantityUnit& unit : units) {
+        largest = quantity != 0 && quantity % unit.factor == 0 ? unit : largest;
+    }
+    return fmt::format("{}{}", quantity / largest.factor, largest.name);
+}
 
 std::vector<std::string> sorted_prefixes(std::string_view list) {
     std::vector<std::string> prefixes;
@@ -38,9 +55,9 @@ Organization& find_or_add_organization(Policy& policy, const std::string& name) 
     return *all.insert(at, Organization{name, "", {}, quota_bytes});
 }
 
-Answer<void> apply_policy_setting(Policy& policy, const std::string& name, const std::string& value) {
+Result<void> apply_policy_setting(Policy& policy, const std::string& name, const std::string& value) {
     if (name == "retention") {
-        policy.retention_ms = TRY(parse_duration_ms(value, consensus::retention_ms_max).map_error(failure_of));
+        policy.retention_ms = TRY(parse_duration_ms(value, consensus::retention_ms_max));
         return {};
     }
     if (name == "quota") {
@@ -60,7 +77,8 @@ Answer<void> apply_policy_setting(Policy& policy, const std::string& name, const
         return {};
     }
     if (policy.named(organization) == nullptr) {
-        return refuse_input(
+        return fail(
+            Errc::invalid_argument,
             fmt::format("{0}: there is no organization {1}; add it with prefixes.{1}=PREFIX", name, organization));
     }
     if (name.starts_with("quota.")) {
@@ -74,7 +92,7 @@ Answer<void> apply_policy_setting(Policy& policy, const std::string& name, const
 
 }  // namespace
 
-Answer<std::uint64_t> read_quota(const std::string& text) {
+Result<std::uint64_t> read_quota(const std::string& text) {
     std::uint64_t count = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
     for (const QuantityUnit& unit : size_units) {
@@ -82,9 +100,17 @@ Answer<std::uint64_t> read_quota(const std::string& text) {
             return count * unit.factor;
         }
     }
-    return refuse_input(
-        fmt::format("\"{}\" is not a valid quota; use a whole number and B, KiB, MiB, GiB or TiB, up to {}", text,
-                    quota_text(consensus::quota_bytes_max)));
+    return fail(Errc::invalid_argument,
+                fmt::format("\"{}\" is not a valid quota; use a whole number and B, KiB, MiB, GiB or TiB, up to {}",
+                            text, quota_text(consensus::quota_bytes_max)));
+}
+
+std::string exact_duration_text(std::uint64_t ms) {
+    return in_largest_unit(ms, retention_units);
+}
+
+std::string quota_text(std::uint64_t bytes) {
+    return in_largest_unit(bytes, size_units);
 }
 
 bool is_policy_setting(const std::string& name) {
@@ -93,7 +119,7 @@ bool is_policy_setting(const std::string& name) {
 }
 
 void add_organization_of(Policy& policy, const std::string& approver) {
-    const std::string suffix = config::admin_name_of(""), usual_start = "org-";
+    const std::string suffix = admin_name_of(""), usual_start = "org-";
     if (!approver.ends_with(suffix) || policy.managed_by(approver) != nullptr) {
         return;
     }
@@ -105,7 +131,7 @@ void add_organization_of(Policy& policy, const std::string& approver) {
     }
 }
 
-Answer<void> apply_policy_settings(Policy& policy, std::vector<std::string> words) {
+Result<void> apply_policy_settings(Policy& policy, std::vector<std::string> words) {
     // Apply `prefixes.*` first, because it adds organizations. Then apply `quota=`, which covers all organizations, so
     // that the quota of a single organization overrides it.
     const auto rest = std::stable_partition(words.begin(), words.end(),
@@ -116,14 +142,14 @@ Answer<void> apply_policy_settings(Policy& policy, std::vector<std::string> word
         const std::size_t equals = word.find('=');
         const std::string name = word.substr(0, equals);
         if (equals == std::string::npos || !is_policy_setting(name)) {
-            return refuse_input(fmt::format("\"{}\": expected one of {}", word, policy_settings_help));
+            return fail(Errc::invalid_argument, fmt::format("\"{}\": expected one of {}", word, policy_settings_help));
         }
         if (!names.insert(name).second) {
-            return refuse_input(name + " is set twice");
+            return fail(Errc::invalid_argument, name + " is set twice");
         }
         TRY(apply_policy_setting(policy, name, word.substr(equals + 1)));
     }
     return {};
 }
 
-}  // namespace loyal::cli
+}  // namespace loyal::config
