@@ -46,6 +46,7 @@ faults/traitors     : faults
 faults/mutation     : faults faults/traitors
 health              : base crypto consensus kvstore faults client
 client              : base crypto consensus kvstore wire net config
+client/membership   : client client/proposals client/recipes health
 gateway             : base crypto consensus kvstore net config client health
 gateway/transport   :
 gateway/quorum      :

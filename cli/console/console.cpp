@@ -95,7 +95,7 @@ Console::Console(ApproverClient approver, const Globals& globals, crypto::Keyrin
 Answer<std::unique_ptr<Console>> Console::open(Globals globals, Bytes prefix) {
     globals.timeout = fmt::format("{}ms", globals.timeout_or(default_timeout_ms));
     crypto::Keyring keyring = TRY(keyring_of(globals));
-    ApproverClient approver = TRY(ApproverClient::open(globals));
+    ApproverClient approver = TRY(open_approver(globals));
     if (!keyring.keys().empty()) {
         TRY(keyring.check_cluster(approver.client().cluster().cluster_id).map_error(input_failure_of));
     }

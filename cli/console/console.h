@@ -10,7 +10,7 @@
 #include "cli/console/key_watches.h"
 #include "cli/console/members_view.h"
 #include "cli/console/monitor.h"
-#include "cli/members/approver_client.h"
+#include "cli/members/approver.h"
 #include "crypto/keyring.h"
 #include "lab/live/web_server.h"
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cli/console/command_lines.h"
-#include "cli/members/approver_client.h"
+#include "cli/members/approver.h"
 #include "cli/terminal/output.h"
 #include "client/proposals/proposal_records.h"
 

@@ -1,7 +1,7 @@
 // Finds out why a replica is not ready for a membership change.
 #pragma once
 
-#include "cli/members/approver_client.h"
+#include "cli/members/approver.h"
 
 namespace loyal::cli {
 

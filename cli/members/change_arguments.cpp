@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "base/text/numbers.h"
-#include "cli/members/conversion_request.h"
 #include "cli/terminal/replica_numbers.h"
 #include "config/assemble.h"
 #include "config/policy_settings.h"
@@ -14,6 +13,8 @@
 
 namespace loyal::cli {
 namespace {
+
+using client::TimerRequest;
 
 struct WordHalves {
     std::string left;
@@ -41,9 +42,46 @@ Answer<config::Description> typed_description(const std::string& file) {
     return config::load_description(file).map_error(input_failure_of);
 }
 
+Answer<void> read_timer_reset(TimerRequest& request, const std::string& value) {
+    if (request.reset != TimerRequest::Reset::none) {
+        return refuse_input("timers is set twice");
+    }
+    if (value != "default" && value != "file") {
+        return refuse_input(
+            fmt::format("\"{}\" is not a valid value for timers; expected default (the built-in values) or file (the "
+                        "values in each replica's cluster.toml)",
+                        value));
+    }
+    request.reset = value == "file" ? TimerRequest::Reset::to_file : TimerRequest::Reset::to_defaults;
+    return {};
+}
+
+Answer<void> read_one_timer(TimerRequest& request, const consensus::TimerSetting& setting, const std::string& text) {
+    const std::optional<std::uint64_t> value =
+        text == "default" ? setting.get(consensus::Timers()) : client::timer_value_of(setting, text);
+    if (!value || *value < setting.least || *value > setting.most) {
+        return refuse_input(fmt::format("\"{}\" is not a valid value for {}; expected {}, or default", text,
+                                        setting.name, setting.range_text()));
+    }
+    if (!request.values.emplace(setting.name, *value).second) {
+        return refuse_input(fmt::format("{} is set twice", setting.name));
+    }
+    return {};
+}
+
+Answer<void> read_timer_setting(TimerRequest& request, const std::string& name, const std::string& value) {
+    const consensus::TimerSetting* setting = consensus::timer_named(name);
+    TRY(setting != nullptr ? read_one_timer(request, *setting, value) : read_timer_reset(request, value));
+    if (request.reset == TimerRequest::Reset::to_file && !request.values.empty()) {
+        return refuse_input(fmt::format("timers=file takes all timers from cluster.toml, so {} cannot be set with it",
+                                        request.values.begin()->first));
+    }
+    return {};
+}
+
 Answer<void> read_setting(ChangeRequest& request, const std::string& word) {
     const WordHalves setting = halves_of(word, '=');
-    if (setting.right && is_timer_setting(setting.left)) {
+    if (setting.right && (setting.left == "timers" || consensus::timer_named(setting.left) != nullptr)) {
         return read_timer_setting(request.timers, setting.left, *setting.right);
     }
     if (config::is_policy_setting(setting.left)) {
@@ -56,9 +94,8 @@ Answer<void> read_setting(ChangeRequest& request, const std::string& word) {
                    ? Answer<void>()
                    : refuse_input("expected governed=true; a governed cluster cannot become ungoverned");
     }
-    const bool is_number = setting.left == "approvals" || setting.left == state_format_setting ||
-                           std::any_of(agreed_settings.begin(), agreed_settings.end(),
-                                       [&](const AgreedSetting& each) { return setting.left == each.name; });
+    const bool is_number = setting.left == "approvals" || setting.left == client::state_format_setting ||
+                           std::ranges::contains(client::agreed_settings, setting.left, &client::AgreedSetting::name);
     if (!setting.right || (!is_number && setting.left != "approvers")) {
         std::string timers;
         for (const consensus::TimerSetting& timer : consensus::timer_settings) {

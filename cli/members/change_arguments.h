@@ -1,11 +1,13 @@
 // Parses the command-line arguments of `loyal members` into a membership change request.
 #pragma once
 
-#include "cli/members/change_request.h"
 #include "cli/members/local_learners.h"
+#include "client/membership/change_request.h"
 #include "kvstore/operation/rights.h"
 
 namespace loyal::cli {
+
+using client::ChangeRequest;
 
 struct ChangeArguments {
     // The replicas to replace, one entry each. An entry is either ID=FILE or just ID. ID is the old replica's ID, and

@@ -8,12 +8,12 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "cli/members/change_risks.h"
 #include "cli/members/change_text.h"
 #include "cli/members/client_ports.h"
 #include "cli/members/local_learners.h"
 #include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/interrupt.h"
+#include "client/membership/change_risks.h"
 #include "config/epochs.h"
 
 namespace loyal::cli {
@@ -85,7 +85,8 @@ class ChangeFollower {
             approver_.trust_change(next_);
         }
         MembersSnapshot snapshot = approver_.query_members();
-        const Answer<void> queried = approver_.query_proposals(snapshot, QueryTimeout::brief);
+        const Answer<void> queried =
+            approver_.query_proposals(snapshot, QueryTimeout::brief).map_error(failure_of_read);
         // If the change removes the caller's own key, the new epoch may refuse it before it has learned of that epoch.
         const bool is_locked_out = !queried && queried.error().exit == Exit::not_allowed &&
                                    now_.approver(approver_.key()) != nullptr &&
@@ -106,8 +107,8 @@ class ChangeFollower {
             const bool lost = !snapshot.proposals.empty() && snapshot.proposals.front().approved;
             return over(lost ? "change " + change_id(snapshot.proposals.front().roster) + " was approved instead" +
                                    discards_others
-                        : next_.expires < hlc_in(0) ? "it expired"
-                                                    : "it was withdrawn");
+                        : next_.expires < client::hlc_in(0) ? "it expired"
+                                                            : "it was withdrawn");
         }
         const health::Faults planned = progress_.faulty;  // Members seem faulty while they switch epochs.
         progress_ = progress_of(approver_, snapshot, *proposal);
@@ -245,7 +246,7 @@ ChangeProgress progress_of(const ApproverClient& approver, const MembersSnapshot
         return progress;
     }
     for (const consensus::Member& member : proposal.roster.members) {
-        if (proposal.is_ready(member.key, hlc_in(0))) {
+        if (proposal.is_ready(member.key, client::hlc_in(0))) {
             progress.ready.push_back(member.id());
         } else if (auto awaited = snapshot.decided ? std::nullopt : why_not_ready(approver, snapshot, member)) {
             progress.waits_for[member.id()] = std::move(*awaited);
@@ -294,20 +295,21 @@ Json change_json(const config::Cluster& cluster, const consensus::Configuration&
                              {"bytes", awaited.bytes ? Json(*awaited.bytes) : Json()},
                              {"bytes_left", awaited.bytes_left ? Json(*awaited.bytes_left) : Json()}});
     }
-    Json document = {{"change", is_change ? Json(change_id(next)) : Json()},
-                     {"state", progress.state},
-                     {"expires", is_change ? Json(rfc3339(next.expires.wall_ms())) : Json()},
-                     {"differences", is_change ? differences(cluster, now, next, progress.faulty, Audience::program)
-                                               : std::vector<std::string>()},
-                     {"approvals_needed", now.approvals_needed()},
-                     {"approved_by", progress.approved_by},
-                     {"withdrawals", progress.withdrawals},
-                     {"ready", progress.ready},
-                     {"waits_for", waits_for},
-                     {"confirmed_by", progress.confirmed},
-                     {"tolerates", std::max(tolerance_after(cluster.fault_model, now, next, progress.faulty).spare, 0)},
-                     {"new_epoch", is_change},
-                     {"id", is_change ? Json(next.id().hex()) : Json()}};
+    Json document = {
+        {"change", is_change ? Json(change_id(next)) : Json()},
+        {"state", progress.state},
+        {"expires", is_change ? Json(rfc3339(next.expires.wall_ms())) : Json()},
+        {"differences",
+         is_change ? differences(cluster, now, next, progress.faulty, Audience::program) : std::vector<std::string>()},
+        {"approvals_needed", now.approvals_needed()},
+        {"approved_by", progress.approved_by},
+        {"withdrawals", progress.withdrawals},
+        {"ready", progress.ready},
+        {"waits_for", waits_for},
+        {"confirmed_by", progress.confirmed},
+        {"tolerates", std::max(client::tolerance_after(cluster.fault_model, now, next, progress.faulty).spare, 0)},
+        {"new_epoch", is_change},
+        {"id", is_change ? Json(next.id().hex()) : Json()}};
     document.update(proposer_json(progress.proposer));
     document.update(configuration_json(cluster, next));
     return document;

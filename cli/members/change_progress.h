@@ -3,9 +3,10 @@
 
 #include <chrono>
 
-#include "cli/members/approver_client.h"
+#include "cli/members/approver.h"
 #include "cli/members/awaited_replica.h"
 #include "cli/members/change_text.h"
+#include "cli/terminal/replica_numbers.h"
 
 namespace loyal::cli {
 

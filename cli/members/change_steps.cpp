@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <functional>
 #include <iostream>
 
 #include <fmt/format.h>
@@ -11,12 +12,12 @@
 #include "base/duration.h"
 #include "cli/cluster/known_clients.h"
 #include "cli/members/change_progress.h"
-#include "cli/members/change_risks.h"
 #include "cli/members/change_text.h"
 #include "cli/members/client_ports.h"
 #include "cli/members/conversion_request.h"
 #include "cli/members/departure_text.h"
 #include "cli/members/proposal_steps.h"
+#include "client/membership/change_risks.h"
 #include "client/proposals/proposal_steps.h"
 #include "config/assemble.h"
 #include "kvstore/operation/former_approvers.h"
@@ -35,7 +36,7 @@ bool has_approved(const consensus::Proposal& proposal, const crypto::PublicKey& 
 // Returns the first pending proposal equivalent to `next`, so that all approvers converge on one, or null if none is.
 const consensus::Proposal* same_change_in(const MembersSnapshot& snapshot, const consensus::Configuration& next) {
     const auto found = std::find_if(snapshot.proposals.begin(), snapshot.proposals.end(),
-                                    [&](const auto& each) { return is_same_change(each.roster, next); });
+                                    [&](const auto& each) { return client::is_same_change(each.roster, next); });
     return found == snapshot.proposals.end() ? nullptr : &*found;
 }
 
@@ -73,7 +74,7 @@ Answer<std::vector<consensus::Approver>> check_active_approver(const consensus::
 
 Answer<void> check_permissions_end(const MembersSnapshot& snapshot, const std::vector<consensus::Approver>& active,
                                    const consensus::Configuration& next) {
-    const std::vector<std::string> names = former_approvers(active, snapshot.configuration, next);
+    const std::vector<std::string> names = client::former_approvers(active, snapshot.configuration, next);
     if (names.empty() || kvstore::keeps_permissions(next)) {
         return {};
     }
@@ -101,7 +102,7 @@ Answer<void> check_an_approver_is_proven(const MembersSnapshot& snapshot, const 
         return each.key == own ||
                (snapshot.configuration.approvals_needed() > 1 && snapshot.configuration.approver(each.key) != nullptr);
     };
-    if (std::ranges::any_of(next.approvers, is_known) || !approver_keys_here(snapshot.cluster, next).empty()) {
+    if (std::ranges::any_of(next.approvers, is_known) || !client::approver_keys_here(snapshot.cluster, next).empty()) {
         return {};
     }
     return refuse(
@@ -144,8 +145,8 @@ void warn_of_risks(const MembersSnapshot& snapshot, const consensus::Configurati
     }
     if (next.approvers != snapshot.configuration.approvers ||
         next.approvals_needed() != snapshot.configuration.approvals_needed()) {
-        warnings.push_back(unproven_approvers_warning(snapshot.configuration, next, signers,
-                                                      approver_keys_here(snapshot.cluster, next)));
+        warnings.push_back(client::unproven_approvers_warning(snapshot.configuration, next, signers,
+                                                              client::approver_keys_here(snapshot.cluster, next)));
     }
     for (const std::string& warning : warnings) {
         print_error(warning.empty() ? "" : "warning: " + warning + "\n");
@@ -240,16 +241,16 @@ void note_unused_admin_keys(const ChangeRequest& request, const consensus::Confi
 // proposed just before, which then becomes the `author`.
 Answer<consensus::Configuration> submit_change(ApproverClient& approver, const consensus::Configuration& next,
                                                crypto::PublicKey& author) {
-    const kvstore::Status status = TRY(approver.propose(next));
+    const kvstore::Status status = TRY(take_step(approver, ChangeStep::propose, next));
     if (status == kvstore::Status::mismatch) {
         return refuse(Exit::negative, "another_change",
                       "the membership has just changed; check `loyal members` and try again");
     }
-    const Answer<MembersSnapshot> snapshot = approver.query(QueryTimeout::brief);
+    const auto snapshot = approver.query(QueryTimeout::brief);
     const consensus::Proposal* first = snapshot ? same_change_in(*snapshot, next) : nullptr;
     if (first != nullptr && first->roster != next) {
-        TRY(approver.withdraw(next));
-        TRY(approver.approve(first->roster));
+        TRY(take_step(approver, ChangeStep::withdraw, next));
+        TRY(take_step(approver, ChangeStep::approve, first->roster));
         author = first->author;
         return first->roster;
     }
@@ -269,7 +270,7 @@ struct ChosenChange {
 Answer<ChosenChange> choose_change(ApproverClient& approver, const std::string& id) {
     ChosenChange chosen{approver.query_members()};
     // A party to a rule need not be allowed to read the membership changes.
-    const Answer<void> queried = approver.query_proposals(chosen.snapshot);
+    const Answer<void> queried = approver.query_proposals(chosen.snapshot).map_error(failure_of_read);
     TRY(!queried && queried.error().exit == Exit::not_allowed ? Answer<void>() : queried);
     chosen.list = TRY(list_proposals(approver.client(), {.id = id}).map_error(failure_of_read));
     TRY(chosen.list.reads_changes ? Answer<void>() : queried);
@@ -389,7 +390,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
     // Mistakes in the arguments are reported before a key is unlocked.
     TRY(lifetime_ms_of(arguments));
     TRY(read_change_request(arguments.words));
-    ApproverClient approver = TRY(ApproverClient::open(globals));
+    ApproverClient approver = TRY(open_approver(globals));
     return propose_change(globals, arguments, approver);
 }
 
@@ -397,7 +398,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
     Waiting waiting = waiting_of(globals, arguments.no_wait, arguments.skips_client_ports);
     const std::uint64_t lifetime_ms = TRY(lifetime_ms_of(arguments));
     ChangeRequest request = TRY(read_change_request(arguments.words));
-    const MembersSnapshot snapshot = TRY(approver.query());
+    const MembersSnapshot snapshot = TRY(approver.query().map_error(failure_of_read));
     const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
     const auto active = TRY(check_active_approver(snapshot.configuration, clients, approver.key()));
     LocalLearners learners(snapshot.cluster);
@@ -406,7 +407,8 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
     const consensus::Proposal* approved =
         !snapshot.proposals.empty() && snapshot.proposals.front().approved ? &snapshot.proposals.front() : nullptr;
     std::optional<consensus::Configuration> next =
-        TRY(next_configuration(snapshot.cluster, snapshot.configuration, active, snapshot.timers, request));
+        TRY(next_configuration(snapshot.cluster, snapshot.configuration, active, snapshot.timers, request)
+                .map_error(std::bind_front(failure_of_change, snapshot.cluster)));
     if (!next) {
         print(globals.format == OutputFormat::json
                   ? ""
@@ -423,7 +425,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
         if (!same->approved && !has_approved(*same, approver.key())) {
             TRY(check_permissions_end(snapshot, active, *next));
             TRY(await_client_ports(approver, snapshot, *next, waiting, arguments.no_wait));
-            TRY(approver.approve(*next));
+            TRY(take_step(approver, ChangeStep::approve, *next));
         }
     } else if (approved != nullptr) {
         return refuse_second_change("change " + change_id(approved->roster));
@@ -436,7 +438,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
         }
         warn_of_risks(snapshot, *next, approver.key());
         TRY(await_client_ports(approver, snapshot, *next, waiting, arguments.no_wait));
-        next->expires = consensus::Hlc(hlc_in(lifetime_ms).wall_ms(), next->expires.counter());
+        next->expires = consensus::Hlc(client::hlc_in(lifetime_ms).wall_ms(), next->expires.counter());
         Answer<consensus::Configuration> proposed = submit_change(approver, *next, author);
         if (proposed || proposed.error().exit == Exit::maybe_applied) {
             learners.keep();
@@ -460,7 +462,7 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
                         "approve ID --yes` with the ID that `loyal members` or `loyal proposals` shows",
                         client::short_id_digits));
     }
-    ApproverClient approver = TRY(ApproverClient::open(globals));
+    ApproverClient approver = TRY(open_approver(globals));
     const ChosenChange chosen = TRY(choose_change(approver, choice.id));
     const MembersSnapshot& snapshot = chosen.snapshot;
     const std::optional<consensus::Proposal>& proposal = chosen.change;
@@ -494,7 +496,8 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
     const std::string text = show_change(globals, approver, snapshot, next, proposer);
     const bool approves = !proposal->approved && !has_approved(*proposal, approver.key());
     if (approves) {
-        TRY(check_members_differ(snapshot.cluster, next));
+        TRY(client::check_members_differ(snapshot.cluster, next)
+                .map_error(std::bind_front(failure_of_change, snapshot.cluster)));
         TRY(check_permissions_end(snapshot, active, next));
         print_error(has_approved(*proposal, proposal->author) ? "" : "note: the proposer has withdrawn its approval\n");
         TRY(confirm_approval(globals, choice, next.id().hex(), text));
@@ -502,7 +505,7 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
     const Waiting waiting = waiting_of(globals, choice.no_wait, choice.skips_client_ports);
     if (approves) {
         TRY(await_client_ports(approver, snapshot, next, waiting, choice.no_wait));
-        TRY(approver.approve(next));
+        TRY(take_step(approver, ChangeStep::approve, next));
     }
     TRY(start_local_learners(snapshot.cluster, next));
     return follow_change(approver, snapshot.configuration, next, waiting, proposer, snapshot.faulty);
@@ -510,7 +513,7 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
 
 Answer<Exit> reject_change(const Globals& globals, const ChangeChoice& choice) {
     TRY(check_change_id(choice.id));
-    ApproverClient approver = TRY(ApproverClient::open(globals));
+    ApproverClient approver = TRY(open_approver(globals));
     const ChosenChange chosen = TRY(choose_change(approver, choice.id));
     if (chosen.record) {
         return reject_proposal(globals, approver, chosen.list, *chosen.record);
@@ -525,7 +528,7 @@ Answer<Exit> reject_change(const Globals& globals, const ChangeChoice& choice) {
 
 Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice) {
     TRY(check_change_id(choice.id));
-    ApproverClient approver = TRY(ApproverClient::open(globals));
+    ApproverClient approver = TRY(open_approver(globals));
     const ChosenChange chosen = TRY(choose_change(approver, choice.id));
     if (chosen.record) {
         return withdraw_proposal(globals, approver, *chosen.record);
@@ -535,8 +538,8 @@ Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice)
         return refuse_ended_change(globals, approver, chosen, choice.id);
     }
     const std::string id = change_id(proposal->roster);
-    const kvstore::Status status = TRY(approver.withdraw(proposal->roster));
-    const MembersSnapshot after = TRY(approver.query());
+    const kvstore::Status status = TRY(take_step(approver, ChangeStep::withdraw, proposal->roster));
+    const MembersSnapshot after = TRY(approver.query().map_error(failure_of_read));
     if (status == kvstore::Status::exists || epoch_made_by(after.cluster.membership(), id)) {
         return refuse_decided_change();
     }

@@ -8,10 +8,9 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/cluster/policy_text.h"
-#include "cli/members/change_request.h"
-#include "cli/members/change_risks.h"
-#include "cli/members/conversion_request.h"
 #include "cli/terminal/replica_numbers.h"
+#include "client/membership/change_request.h"
+#include "client/membership/change_risks.h"
 #include "client/proposals/proposal_records.h"
 #include "config/approvers.h"
 #include "config/epochs.h"
@@ -62,7 +61,7 @@ void add_approver_differences(std::vector<std::string>& lines, const consensus::
     }
     for (const consensus::Approver& each : now.approvers) {
         if (next.approver(each.key) == nullptr) {
-            const bool keeps = kvstore::keeps_permissions(next) && !former_approvers({each}, now, next).empty();
+            const bool keeps = kvstore::keeps_permissions(next) && !client::former_approvers({each}, now, next).empty();
             lines.push_back(fmt::format("{} (key {}) is no longer an approver{}", each.name, key_prefix(each.key),
                                         keeps ? ", but keeps its permissions" : ""));
         }
@@ -118,8 +117,9 @@ std::string faulty_replicas_text(const ReplicaNumbers& ids) {
 
 std::string tolerance_line(consensus::FaultModel model, const consensus::Configuration& now,
                            const consensus::Configuration& next, const health::Faults& faulty) {
-    const RemainingTolerance after = tolerance_after(model, now, next, faulty);
-    const int spare = std::max(after.spare, 0), before = std::max(tolerance_after(model, now, now, faulty).spare, 0);
+    const client::RemainingTolerance after = client::tolerance_after(model, now, next, faulty);
+    const int spare = std::max(after.spare, 0),
+              before = std::max(client::tolerance_after(model, now, now, faulty).spare, 0);
     return fmt::format("n = {}, tolerates {}{}: {}", next.members.size(), spare,
                        after.faulty.empty() ? ""
                                             : fmt::format(" while {} (f = {})", faulty_replicas_text(after.faulty),
@@ -173,7 +173,7 @@ Json proposer_json(const Proposer& proposer) {
 
 std::string settings_text(const consensus::Configuration& configuration) {
     std::string text;
-    for (const AgreedSetting& setting : agreed_settings) {
+    for (const client::AgreedSetting& setting : client::agreed_settings) {
         text += fmt::format("{}{} = {}", text.empty() ? "" : ", ", setting.name, configuration.*setting.value);
     }
     return text;
@@ -194,7 +194,7 @@ std::vector<std::string> differences(const config::Cluster& cluster, const conse
                 fmt::format("replica {} ({}) is removed", member.number, config::entry_of(cluster, member).stem()));
         }
     }
-    for (const AgreedSetting& setting : agreed_settings) {
+    for (const client::AgreedSetting& setting : client::agreed_settings) {
         if (now.*setting.value != next.*setting.value) {
             lines.push_back(
                 fmt::format("{} becomes {} instead of {}", setting.name, next.*setting.value, now.*setting.value));
@@ -225,7 +225,7 @@ std::vector<std::string> warnings_of_change(consensus::FaultModel model, const c
     if (now.members.size() != next.members.size()) {
         warnings = config::warnings_about(model, next.members.size());
     }
-    if (const RemainingTolerance after = tolerance_after(model, now, next, faulty);
+    if (const client::RemainingTolerance after = client::tolerance_after(model, now, next, faulty);
         !after.faulty.empty() && after.spare <= 0 && next.members != now.members) {
         warnings.push_back(
             fmt::format("{}, so the new configuration {}; repair, replace or remove faulty replicas first",
@@ -257,10 +257,10 @@ Json configuration_json(const config::Cluster& cluster, const consensus::Configu
                            {"public_key", to_hex(member.key.bytes)},
                            {"approver", own != approvers_of_members.end() ? Json(own->second.name) : Json()}});
     }
-    for (const AgreedSetting& setting : agreed_settings) {
+    for (const client::AgreedSetting& setting : client::agreed_settings) {
         settings[setting.name] = configuration.*setting.value;
     }
-    settings[state_format_setting] = static_cast<unsigned>(state_format_under(cluster, configuration));
+    settings[client::state_format_setting] = static_cast<unsigned>(client::state_format_under(cluster, configuration));
     for (const consensus::Approver& approver : configuration.approvers) {
         approvers.push_back({{"name", approver.name}, {"public_key", to_hex(approver.key.bytes)}});
     }

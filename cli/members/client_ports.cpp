@@ -44,7 +44,7 @@ bool may_rotate_key(const MembersSnapshot& snapshot, const consensus::Member& me
 }
 
 bool may_need_approval(ApproverClient& approver, const consensus::Configuration& next) {
-    const Answer<MembersSnapshot> latest = approver.query(QueryTimeout::brief);
+    const auto latest = approver.query(QueryTimeout::brief);
     const consensus::Proposal* pending = latest ? latest->proposal(next) : nullptr;
     return !latest || (pending != nullptr && !pending->approved);
 }

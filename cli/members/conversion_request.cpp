@@ -4,12 +4,10 @@
 
 #include <algorithm>
 
-#include "consensus/membership.h"
+#include "base/limits.h"
 
 namespace loyal::cli {
 namespace {
-
-using consensus::StateFormat;
 
 // A cautious figure for the size of the old state that a replica converts per second (docs/operate/upgrade.md).
 constexpr std::uint64_t converted_bytes_per_s = std::uint64_t{50} << 20U;
@@ -19,24 +17,6 @@ std::uint64_t whole_mib(std::uint64_t bytes) {
 }
 
 }  // namespace
-
-StateFormat state_format_under(const config::Cluster& cluster, const consensus::Configuration& configuration) {
-    return configuration.starts_tree ? StateFormat::tree
-                                     : cluster.membership().in(configuration.epoch).state_formats().newest();
-}
-
-Answer<bool> needs_conversion(const config::Cluster& cluster, std::uint64_t wanted) {
-    const auto now = static_cast<std::uint64_t>(cluster.membership().state_formats().newest());
-    if (wanted != 2 && wanted != 3) {
-        return refuse_input(fmt::format("there is no state format {}; the formats are 2 and 3", wanted));
-    }
-    if (wanted < now) {
-        return refuse_input(
-            "the state cannot be converted back to format 2; copy the keys into a new cluster with `loyal export` and "
-            "`loyal import`");
-    }
-    return wanted > now;
-}
 
 // The new state can be a little larger than the old one, and a replica accepts no writes without its reserve.
 Answer<void> check_conversion_space(const std::vector<MemberStatus>& members, const consensus::Configuration& next) {

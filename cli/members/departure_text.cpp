@@ -6,9 +6,8 @@
 #include <fmt/ranges.h>
 
 #include "cli/cluster/known_clients.h"
-#include "cli/members/change_request.h"
-#include "cli/members/conversion_request.h"
 #include "cli/members/proposal_text.h"
+#include "client/membership/change_request.h"
 #include "kvstore/operation/former_approvers.h"
 #include "kvstore/operation/governed_clients.h"
 
@@ -66,7 +65,7 @@ Answer<void> add_departures(std::vector<std::string>& lines, client::Client& cli
     }
     const kvstore::ClientDirectory after = kvstore::clients_after_change(before, now, next, sponsor);
     const char* fate_of_leases =
-        state_format_under(client.cluster(), now) == consensus::StateFormat::tree
+        client::state_format_under(client.cluster(), now) == consensus::StateFormat::tree
             ? "end at once and delete their keys, except those that a remaining organization wrote last"
             : "end at once and delete all their keys";
     for (const consensus::Organization& each : now.policy->organizations) {
@@ -95,7 +94,7 @@ std::vector<std::string> departure_lines(client::Client& client, const MembersSn
                                          const consensus::Configuration& next, const std::string& sponsor) {
     const consensus::Configuration& now = snapshot.configuration;
     std::vector<std::string> lines;
-    if (!former_approvers(now.approvers, now, next).empty() && !kvstore::keeps_permissions(next)) {
+    if (!client::former_approvers(now.approvers, now, next).empty() && !kvstore::keeps_permissions(next)) {
         lines.emplace_back(
             removes_former_approvers(snapshot.cluster, snapshot.members)
                 ? "a listed approver that can approve now, but not afterwards, is removed with all its permissions"

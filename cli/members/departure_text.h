@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "cli/members/approver_client.h"
+#include "cli/members/approver.h"
 
 namespace loyal::cli {
 

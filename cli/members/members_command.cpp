@@ -12,10 +12,11 @@
 #include "cli/members/change_progress.h"
 #include "cli/members/change_steps.h"
 #include "cli/members/change_text.h"
-#include "cli/members/conversion_request.h"
 #include "cli/members/departure_text.h"
 #include "cli/members/proposal_options.h"
 #include "cli/members/proposal_steps.h"
+#include "cli/terminal/replica_numbers.h"
+#include "client/membership/change_request.h"
 #include "config/approvers.h"
 #include "config/policy_settings.h"
 
@@ -65,8 +66,8 @@ std::string configuration_text(const MembersSnapshot& snapshot) {
         "of {} approvals: {}\n{}{}",
         snapshot.configuration.epoch.value, quorum.n, quorum.f, quorum.q, table(rows),
         settings_text(snapshot.configuration),
-        static_cast<unsigned>(state_format_under(snapshot.cluster, snapshot.configuration)), timer_lines(snapshot),
-        snapshot.configuration.approvals_needed(), snapshot.configuration.approvers.size(),
+        static_cast<unsigned>(client::state_format_under(snapshot.cluster, snapshot.configuration)),
+        timer_lines(snapshot), snapshot.configuration.approvals_needed(), snapshot.configuration.approvers.size(),
         approver_names(snapshot.configuration), member_approvers_line(snapshot),
         snapshot.configuration.policy ? policy_text(*snapshot.configuration.policy) : "");
 }
@@ -110,10 +111,10 @@ struct PendingChanges {
 
 // Prints the known members even if the cluster does not respond.
 Answer<Exit> show_members(const Globals& globals) {
-    ApproverClient approver = TRY(ApproverClient::open(globals));
+    ApproverClient approver = TRY(open_approver(globals));
     MembersSnapshot snapshot = approver.query_members();
     TRY(check_key_is_known(snapshot));
-    const Answer<void> queried = approver.query_proposals(snapshot);
+    const Answer<void> queried = approver.query_proposals(snapshot).map_error(failure_of_read);
     const bool is_denied = !queried && queried.error().exit == Exit::not_allowed;
     PendingChanges pending;
     pending.add_membership_changes(approver, snapshot);
@@ -139,7 +140,7 @@ Answer<Exit> show_members(const Globals& globals) {
 }
 
 Answer<Exit> export_members(const Globals& globals, const std::string& file) {
-    ApproverClient approver = TRY(ApproverClient::open(globals));
+    ApproverClient approver = TRY(open_approver(globals));
     const MembersSnapshot snapshot = approver.query_members();
     TRY(check_key_is_known(snapshot));
     const std::size_t confirmed = confirming(snapshot.cluster, snapshot.members).size();

@@ -534,7 +534,8 @@ bool is_pending_as_epoch(const MembersSnapshot& snapshot, const consensus::Actio
     consensus::Configuration next = snapshot.configuration.successor();
     next.expires = {};
     next.actions = actions;
-    return std::ranges::any_of(snapshot.proposals, [&](const auto& each) { return is_same_change(each.roster, next); });
+    return std::ranges::any_of(snapshot.proposals,
+                               [&](const auto& each) { return client::is_same_change(each.roster, next); });
 }
 
 Answer<bool> needs_epoch(ApproverClient& approver, const MembersSnapshot& snapshot, const consensus::Actions& actions) {
@@ -574,11 +575,11 @@ Answer<Exit> propose_operations(const Globals& globals, const ProposedOperations
         return refuse_input("nothing to propose: a compaction needs a revision of at least 1");
     }
     const std::vector<kvstore::Action> on_records = TRY(record_actions_of(operations));
-    ApproverClient approver = TRY(ApproverClient::open(globals));
+    ApproverClient approver = TRY(open_approver(globals));
     consensus::Actions on_clients;
     std::string left;
     if (operations.words.actions != consensus::Actions()) {
-        const MembersSnapshot snapshot = TRY(approver.query());
+        const MembersSnapshot snapshot = TRY(approver.query().map_error(failure_of_read));
         const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
         on_clients = TRY(actions_with_organizations(operations.words, clients));
         left = remaining_access(clients, on_clients.clients, operations.revoked);

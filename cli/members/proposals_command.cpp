@@ -45,7 +45,7 @@ Answer<void> print_proposals(const Globals& globals, const ProposalsOptions& opt
 
 Answer<Exit> show_proposals(const Globals& globals, const ProposalsOptions& options) {
     using namespace std::chrono_literals;
-    ApproverClient approver = TRY(ApproverClient::open(globals));
+    ApproverClient approver = TRY(open_approver(globals));
     TRY(require_shared_records(approver.client()));
     client::ProposalFeed feed(approver.client());
     const client::ProposalFilter below{

@@ -1,12 +1,13 @@
-#include "cli/members/change_request.h"
+#include "client/membership/change_request.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "cli/members/awaited_replica.h"
-#include "cli/members/change_risks.h"
 #include "cli/members/change_text.h"
-#include "cli/members/member_status.h"
+#include "cli/terminal/replica_numbers.h"
+#include "client/membership/change_risks.h"
+#include "client/membership/member_status.h"
 #include "config/assemble.h"
 #include "config/epochs.h"
 #include "crypto/identity.h"
@@ -34,8 +35,9 @@ class CliMembershipChangeRequest : public testing::Test {
         return config::assemble_cluster(all, {}).value();
     }
     [[nodiscard]] consensus::Configuration now() const { return cluster_.membership().configuration(); }
-    [[nodiscard]] auto granted() const {
-        return next_configuration(cluster_, now(), now().approvers, cluster_.timers, request_);
+    [[nodiscard]] Answer<std::optional<consensus::Configuration>> granted() const {
+        return next_configuration(cluster_, now(), now().approvers, cluster_.timers, request_)
+            .map_error([this](const client::ChangeRefusal& each) { return failure_of_change(cluster_, each); });
     }
     [[nodiscard]] consensus::Configuration next() const { return granted().value().value(); }
     [[nodiscard]] std::string refusal() const { return granted() ? "" : granted().error().message; }
@@ -48,7 +50,7 @@ class CliMembershipChangeRequest : public testing::Test {
     }
 
     config::Cluster cluster_ = founded_by(4);
-    ChangeRequest request_;
+    client::ChangeRequest request_;
 };
 
 TEST_F(CliMembershipChangeRequest,
@@ -147,7 +149,7 @@ TEST_F(CliMembershipChangeRequest, requesting_a_membership_change_that_is_alread
 
 TEST_F(CliMembershipChangeRequest, missing_approvals_of_a_membership_change_are_not_reported_as_a_replica_problem) {
     const auto problem_in = [](const char* json) {
-        return member_status_of({consensus::ReplicaId(0), true, json, ""}).problem;
+        return client::member_status_of({consensus::ReplicaId(0), true, json, ""}).problem;
     };
     EXPECT_EQ(problem_in(R"({"change":{"waits_for":[],"problem":"it has 2 of 3 approvals"}})"), "");
     EXPECT_EQ(problem_in(R"({"change":{"waits_for":[0],"problem":"the disk is full"}})"), "the disk is full");
@@ -155,7 +157,7 @@ TEST_F(CliMembershipChangeRequest, missing_approvals_of_a_membership_change_are_
 
 TEST_F(CliMembershipChangeRequest, a_cluster_setting_reported_by_only_one_replica_is_ignored) {
     const auto said = [](std::uint16_t number, const char* json) {
-        return member_status_of({consensus::ReplicaId(number), true, json, ""});
+        return client::member_status_of({consensus::ReplicaId(number), true, json, ""});
     };
     std::vector<MemberStatus> members{said(0, R"({"settings":{"window":3}})"), said(1, R"({"settings":7,"epoch":1})"),
                                       said(2, "[]")};
@@ -167,7 +169,8 @@ TEST_F(CliMembershipChangeRequest, a_cluster_setting_reported_by_only_one_replic
 
 TEST(CliLearnerProgress, learner_catch_up_progress_is_shown_in_bytes_and_a_malformed_status_is_escaped_or_ignored) {
     const auto awaited = [](const std::string& learner) {
-        return awaited_learner(member_status_of({consensus::ReplicaId(0), true, R"({"learner":)" + learner + "}", ""}));
+        return awaited_learner(
+            client::member_status_of({consensus::ReplicaId(0), true, R"({"learner":)" + learner + "}", ""}));
     };
     EXPECT_EQ(awaited(R"({"reason":"copying","bytes":2048,"bytes_left":5})").why,
               "is copying the state, 2.0 KiB received, about 5 B left");
@@ -188,7 +191,7 @@ TEST_F(CliMembershipChangeRequest, fault_tolerance_after_a_membership_change_acc
     request_.replace = {{0_id, party(9)}};
     request_.move = {{1_id, party(10).address.value()}};
     const auto spare = [&](const health::Faults& faulty) {
-        return tolerance_after(cluster_.fault_model, now(), next(), faulty).spare;
+        return client::tolerance_after(cluster_.fault_model, now(), next(), faulty).spare;
     };
     EXPECT_EQ(spare({{0_id, FaultKind::convicted}, {1_id, FaultKind::missing}, {6_id, FaultKind::missing}}), 1);
     EXPECT_EQ(spare({{1_id, FaultKind::convicted}}), 0);
@@ -201,11 +204,11 @@ TEST_F(CliMembershipChangeRequest,
        a_membership_change_warns_if_too_few_remaining_approvers_have_proven_possession_of_their_keys) {
     request_.replace = {{2_id, party(9)}};
     const auto key = [](std::uint8_t number) { return party(number).admin_key.value(); };
-    EXPECT_EQ(unproven_approvers_warning(now(), next(), {key(0)}, {}), "");
-    EXPECT_EQ(unproven_approvers_warning(now(), next(), {key(0), key(1), key(3)}, {}), "");
-    EXPECT_THAT(unproven_approvers_warning(now(), next(), {key(0), key(1), key(2)}, {}),
+    EXPECT_EQ(client::unproven_approvers_warning(now(), next(), {key(0)}, {}), "");
+    EXPECT_EQ(client::unproven_approvers_warning(now(), next(), {key(0), key(1), key(3)}, {}), "");
+    EXPECT_THAT(client::unproven_approvers_warning(now(), next(), {key(0), key(1), key(2)}, {}),
                 HasSubstr("not shown: org-3-admin, org-9-admin"));
-    EXPECT_EQ(unproven_approvers_warning(now(), next(), {key(0), key(1), key(2)}, {key(9)}), "");
+    EXPECT_EQ(client::unproven_approvers_warning(now(), next(), {key(0), key(1), key(2)}, {key(9)}), "");
 }
 
 }  // namespace

@@ -1,13 +1,13 @@
-#include "cli/members/timer_request.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "cli/members/change_arguments.h"
-#include "cli/members/member_status.h"
+#include "client/membership/member_status.h"
 
 namespace loyal::cli {
 namespace {
+
+using client::MemberStatus;
 
 Answer<ChangeRequest> request_to_set(std::vector<std::string> words) {
     ChangeArguments arguments;

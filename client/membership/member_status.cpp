@@ -1,19 +1,20 @@
-#include "cli/members/member_status.h"
+#include "client/membership/member_status.h"
 
 #include <algorithm>
 
-#include "cli/members/change_request.h"
-#include "cli/terminal/output.h"
+#include "base/safe_text.h"
+#include "base/text/numbers.h"
+#include "client/membership/change_request.h"
 #include "consensus/membership.h"
 #include "health/reported_status.h"
 
-namespace loyal::cli {
+namespace loyal::client {
 namespace {
 
 constexpr std::size_t problem_bytes_max = 300;
 
 std::string reported_problem(const std::string& text) {
-    return printable(view_of(text.substr(0, problem_bytes_max)), TextForm::plain);
+    return terminal_safe(text.substr(0, problem_bytes_max), Lines::escaped);
 }
 
 void read_learner_status(const health::ReportedStatus::Learner& learner, MemberStatus& status) {
@@ -59,7 +60,20 @@ std::uint64_t reported_setting(const std::vector<MemberStatus>& members, const c
 
 }  // namespace
 
-MemberStatus member_status_of(const client::ReplicaStatus& answer) {
+std::optional<std::uint64_t> timer_value_of(const consensus::TimerSetting& setting, const std::string& text) {
+    if (setting.kind == consensus::TimerSetting::Kind::integer) {
+        return parse_number<std::uint64_t>(text);
+    }
+    consensus::Timers timers;
+    timers.adaptive = text == "adaptive";
+    const std::optional<double> threshold = parse_number<double>(text);
+    timers.phi_threshold = threshold.value_or(0);
+    const bool is_valid = setting.kind == consensus::TimerSetting::Kind::detector ? timers.adaptive || text == "fixed"
+                                                                                  : threshold.has_value();
+    return is_valid ? std::optional(setting.get(timers)) : std::nullopt;
+}
+
+MemberStatus member_status_of(const ReplicaStatus& answer) {
     const health::ReportedStatus reported = health::parse_status(answer);
     MemberStatus status;
     status.number = reported.id;
@@ -85,9 +99,10 @@ MemberStatus member_status_of(const client::ReplicaStatus& answer) {
     return status;
 }
 
-ReplicaNumbers confirming(const config::Cluster& cluster, const std::vector<MemberStatus>& members) {
+std::vector<consensus::MemberNumber> confirming(const config::Cluster& cluster,
+                                                const std::vector<MemberStatus>& members) {
     const consensus::Membership membership = cluster.membership();
-    ReplicaNumbers numbers;
+    std::vector<consensus::MemberNumber> numbers;
     for (const MemberStatus& member : members) {
         if (member.reachable && cluster.replica(member.number) != nullptr && member.epoch == membership.epoch().value &&
             member.executed >= membership.first_block().height.value) {
@@ -131,4 +146,4 @@ consensus::Timers timers_in_force(const config::Cluster& cluster, const std::vec
     return timers;
 }
 
-}  // namespace loyal::cli
+}  // namespace loyal::client

@@ -1,17 +1,16 @@
-// Judges a membership change against the cluster's present condition: which members are faulty, and which approvers are
-// known to hold their keys.
+// Evaluates a membership change against the cluster's present condition: which members are faulty, and which approvers
+// are known to hold their keys.
 #pragma once
 
 #include <set>
 
-#include "cli/terminal/replica_numbers.h"
 #include "config/cluster.h"
 #include "health/cluster_health.h"
 
-namespace loyal::cli {
+namespace loyal::client {
 
 struct RemainingTolerance {
-    std::vector<MemberNumber> faulty;  // The faulty replicas that the change keeps.
+    std::vector<consensus::MemberNumber> faulty;  // The faulty replicas that the change keeps.
     int spare = 0;  // The further faults that the cluster will tolerate. Negative if it will already have too many.
 };
 [[nodiscard]] RemainingTolerance tolerance_after(consensus::FaultModel model, const consensus::Configuration& now,
@@ -28,4 +27,4 @@ struct RemainingTolerance {
                                                      const std::set<crypto::PublicKey>& signers,
                                                      const std::set<crypto::PublicKey>& held);
 
-}  // namespace loyal::cli
+}  // namespace loyal::client

@@ -6,13 +6,10 @@
 #include <map>
 #include <optional>
 
-#include "cli/members/timer_request.h"
-#include "cli/terminal/failure.h"
-#include "cli/terminal/replica_numbers.h"
 #include "config/cluster.h"
 #include "config/description.h"
 
-namespace loyal::cli {
+namespace loyal::client {
 
 // Describes a numeric setting that must be the same on all replicas, such as the checkpoint interval. Such settings are
 // stored with the member list in the cluster configuration (Configuration).
@@ -24,13 +21,25 @@ inline constexpr std::array<AgreedSetting, 3> agreed_settings{
     {{"window", &consensus::Configuration::window},
      {"checkpoint_interval", &consensus::Configuration::checkpoint_interval},
      {"history_revisions", &consensus::Configuration::history_revisions}}};
+inline constexpr const char* state_format_setting = "state_format";
+
+// A requested change of the timers (protocol rule G18).
+struct TimerRequest {
+    enum class Reset : std::uint8_t {
+        none,
+        to_defaults,  // timers=default: the timers that the request does not name get their built-in defaults.
+        to_file,      // timers=file: each replica uses its cluster.toml again.
+    };
+    Reset reset = Reset::none;
+    std::map<std::string, std::uint64_t> values;  // By name, as the integers of consensus::TimerSetting.
+};
 
 // A membership change as requested by the user. The integers in `replace`, `remove` and `move` are replica IDs.
 struct ChangeRequest {
-    std::vector<std::pair<MemberNumber, config::Description>> replace;
+    std::vector<std::pair<consensus::MemberNumber, config::Description>> replace;
     std::vector<config::Description> add;
-    std::vector<MemberNumber> remove;
-    std::vector<std::pair<MemberNumber, consensus::Address>> move;
+    std::vector<consensus::MemberNumber> remove;
+    std::vector<std::pair<consensus::MemberNumber, consensus::Address>> move;
     // New values for cluster-wide settings, by name. The valid names are "window", "checkpoint_interval",
     // "history_revisions", "state_format" and "approvals".
     std::map<std::string, std::uint64_t> settings;
@@ -43,6 +52,30 @@ struct ChangeRequest {
     bool fewer_faults = false;
     bool keep_permissions = false;  // True if the former approvers stay clients.
 };
+
+// Why a request cannot be proposed. The error states the problem, and `cause` lets the caller add a remedy.
+struct ChangeRefusal {
+    enum class Cause : std::uint8_t {
+        other,
+        unknown_replica,
+        next_key_of_other_member,  // The description has the next key of `replica`.
+        next_key_of_no_member,
+        not_a_replica,
+        former_key,
+        approvals_out_of_range,
+        not_governed,
+        too_few_replicas,
+        fewer_faults,
+        format_downgrade,
+        erase_in_format_2,
+        no_permissions_to_keep,
+    };
+    Cause cause = Cause::other;
+    Error error;
+    consensus::MemberNumber replica = {};
+};
+template <class T>
+using ChangeResult = tl::expected<T, ChangeRefusal>;
 
 // Applies a membership change request to the current configuration `now`, and returns the resulting configuration.
 // Returns nullopt if the request would change nothing. The caller must set the result's expiry time, and keep
@@ -58,7 +91,7 @@ struct ChangeRequest {
 // - If the number of required approvals was a quorum of the approvers, it is adjusted to a quorum of the new approvers.
 // - If a replacement replica comes without an admin key, the old replica's approver stays. The replacement is assumed
 //   to belong to the same organization.
-[[nodiscard]] Answer<std::optional<consensus::Configuration>> next_configuration(
+[[nodiscard]] ChangeResult<std::optional<consensus::Configuration>> next_configuration(
     const config::Cluster& cluster, const consensus::Configuration& now, const std::vector<consensus::Approver>& active,
     const consensus::Timers& timers, const ChangeRequest& request);
 
@@ -68,7 +101,8 @@ struct ChangeRequest {
 // - Two replicas have the same name or port.
 // - Two approvers (admins that may approve membership changes) have the same name.
 // - The cluster is governed, and one approval would be enough for later changes.
-[[nodiscard]] Answer<void> check_members_differ(const config::Cluster& cluster, const consensus::Configuration& next);
+[[nodiscard]] ChangeResult<void> check_members_differ(const config::Cluster& cluster,
+                                                      const consensus::Configuration& next);
 // Returns the names of those `approvers` that `next` drops, other than the ones whose permissions governance ends in
 // any case: an organization's admin, and the approvers of a cluster that becomes governed.
 [[nodiscard]] std::vector<std::string> former_approvers(const std::vector<consensus::Approver>& approvers,
@@ -77,4 +111,13 @@ struct ChangeRequest {
 // Returns true if two proposed configurations are equal apart from their expiry times.
 [[nodiscard]] bool is_same_change(consensus::Configuration a, const consensus::Configuration& b);
 
-}  // namespace loyal::cli
+// Returns the change of timers that fulfills the request, or nullopt if none is needed. `in_force` are the timers that
+// the replicas run with, and `are_agreed` is true if those come from an earlier membership change.
+[[nodiscard]] std::optional<consensus::TimerChange> timer_change_of(const TimerRequest& request,
+                                                                    const consensus::Timers& in_force, bool are_agreed);
+// Returns the format that the state has under the configuration `configuration`, which is the current or a proposed
+// one.
+[[nodiscard]] consensus::StateFormat state_format_under(const config::Cluster& cluster,
+                                                        const consensus::Configuration& configuration);
+
+}  // namespace loyal::client

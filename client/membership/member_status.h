@@ -4,15 +4,14 @@
 
 #include <map>
 
-#include "cli/terminal/replica_numbers.h"
 #include "client/client.h"
 #include "config/learner_reason.h"
 #include "consensus/configuration.h"
 
-namespace loyal::cli {
+namespace loyal::client {
 
 struct MemberStatus {
-    MemberNumber number = {};  // The replica ID.
+    consensus::MemberNumber number = {};  // The replica ID.
     bool reachable = false;
     bool denied = false;             // True if the replica rejected the client's key.
     bool removes_approvers = false;  // True if the active feature version removes a former approver's client.
@@ -26,10 +25,15 @@ struct MemberStatus {
     std::string problem;  // Why the replica is not ready for the pending change, escaped for printing on a terminal.
 };
 
-[[nodiscard]] MemberStatus member_status_of(const client::ReplicaStatus& answer);
+// Parses a timer's value as users write it and replicas report it. Returns nullopt if it is malformed. The range is not
+// checked.
+[[nodiscard]] std::optional<std::uint64_t> timer_value_of(const consensus::TimerSetting& setting,
+                                                          const std::string& text);
+[[nodiscard]] MemberStatus member_status_of(const ReplicaStatus& answer);
 // Returns the IDs of the members that have completed the latest membership change. A member has done so if it reports
 // that it uses the new configuration and has executed all blocks committed under the old one.
-[[nodiscard]] ReplicaNumbers confirming(const config::Cluster& cluster, const std::vector<MemberStatus>& members);
+[[nodiscard]] std::vector<consensus::MemberNumber> confirming(const config::Cluster& cluster,
+                                                              const std::vector<MemberStatus>& members);
 // Returns true if enough members report that a change removes the clients of former approvers (protocol rule G27).
 [[nodiscard]] bool removes_former_approvers(const config::Cluster& cluster, const std::vector<MemberStatus>& members);
 // Returns the configuration (members and settings) that the cluster is running with.
@@ -43,4 +47,4 @@ struct MemberStatus {
 [[nodiscard]] consensus::Timers timers_in_force(const config::Cluster& cluster,
                                                 const std::vector<MemberStatus>& members);
 
-}  // namespace loyal::cli
+}  // namespace loyal::client

@@ -1,4 +1,4 @@
-#include "cli/members/change_risks.h"
+#include "client/membership/change_risks.h"
 
 #include <algorithm>
 
@@ -8,7 +8,7 @@
 #include "client/client.h"
 #include "crypto/identity.h"
 
-namespace loyal::cli {
+namespace loyal::client {
 
 RemainingTolerance tolerance_after(consensus::FaultModel model, const consensus::Configuration& now,
                                    const consensus::Configuration& next, const health::Faults& faulty) {
@@ -32,7 +32,7 @@ RemainingTolerance tolerance_after(consensus::FaultModel model, const consensus:
 std::set<crypto::PublicKey> approver_keys_here(const config::Cluster& cluster, const consensus::Configuration& next) {
     std::set<crypto::PublicKey> keys;
     for (const consensus::Approver& each : next.approvers) {
-        for (const auto& path : {client::key_path_for(cluster, each.name), std::filesystem::path(each.name + ".key")}) {
+        for (const auto& path : {key_path_for(cluster, each.name), std::filesystem::path(each.name + ".key")}) {
             if (const auto file = crypto::read_key_file(path); file && file->identity.public_key() == each.key) {
                 keys.insert(each.key);
             }
@@ -67,4 +67,4 @@ std::string unproven_approvers_warning(const consensus::Configuration& now, cons
         next.approvals_needed(), next.approvers.size(), proven, fmt::join(unproven, ", "));
 }
 
-}  // namespace loyal::cli
+}  // namespace loyal::client

@@ -1,4 +1,4 @@
-#include "cli/members/change_request.h"
+#include "client/membership/change_request.h"
 
 #include <algorithm>
 #include <cctype>
@@ -6,18 +6,29 @@
 
 #include <fmt/format.h>
 
-#include "cli/members/conversion_request.h"
-#include "cli/terminal/replica_numbers.h"
 #include "config/approvers.h"
 #include "config/assemble.h"
 #include "config/epochs.h"
 #include "config/policy_settings.h"
 #include "config/validate.h"
+#include "consensus/membership.h"
 #include "kvstore/operation/former_approvers.h"
 #include "kvstore/operation/governed_clients.h"
 
-namespace loyal::cli {
+namespace loyal::client {
 namespace {
+
+using consensus::MemberNumber;
+using consensus::StateFormat;
+using Cause = ChangeRefusal::Cause;
+
+tl::unexpected<ChangeRefusal> refuse_change(Cause cause, std::string why, MemberNumber replica = {}) {
+    return tl::unexpected(ChangeRefusal{cause, {Errc::invalid_argument, std::move(why)}, replica});
+}
+
+ChangeRefusal refusal_of_error(const Error& error) {
+    return {Cause::other, error};
+}
 
 class ConfigurationDraft {
  public:
@@ -34,7 +45,7 @@ class ConfigurationDraft {
             (!approvers_of_members_.empty() || std::any_of(now.approvers.begin(), now.approvers.end(), is_admin));
     }
 
-    [[nodiscard]] Answer<consensus::Configuration> write() {
+    [[nodiscard]] ChangeResult<consensus::Configuration> write() {
         for (const auto& [number, description] : request_.replace) {
             TRY(replace(number, description));
         }
@@ -59,20 +70,19 @@ class ConfigurationDraft {
     }
 
  private:
-    [[nodiscard]] Answer<consensus::Member*> take(MemberNumber number) {
+    [[nodiscard]] ChangeResult<consensus::Member*> take(MemberNumber number) {
         if (!named_.insert(number).second) {
-            return refuse_input(fmt::format("replica {} appears more than once in this change", number));
+            return refuse_change(Cause::other, fmt::format("replica {} appears more than once in this change", number));
         }
         const auto found = std::find_if(next_.members.begin(), next_.members.end(),
                                         [number](const auto& each) { return each.number == number; });
         if (found == next_.members.end()) {
-            return refuse_input(
-                fmt::format("there is no replica {}; the replica IDs are {}", number, span_of(numbers_of(cluster_))));
+            return refuse_change(Cause::unknown_replica, fmt::format("there is no replica {}", number));
         }
         return &*found;
     }
 
-    [[nodiscard]] Answer<void> replace(MemberNumber number, const config::Description& description) {
+    [[nodiscard]] ChangeResult<void> replace(MemberNumber number, const config::Description& description) {
         consensus::Member& member = *TRY(take(number));
         if (member.key == description.key) {
             return {};
@@ -90,7 +100,7 @@ class ConfigurationDraft {
         return {};
     }
 
-    [[nodiscard]] Answer<void> move(MemberNumber number, const consensus::Address& address) {
+    [[nodiscard]] ChangeResult<void> move(MemberNumber number, const consensus::Address& address) {
         consensus::Member& member = *TRY(take(number));
         const config::ReplicaEntry at = config::entry_of(cluster_, member);
         if (address != consensus::Address{at.advertise, at.peer_port, at.client_port, at.http_port}) {
@@ -99,7 +109,7 @@ class ConfigurationDraft {
         return {};
     }
 
-    [[nodiscard]] Answer<void> remove(MemberNumber number) {
+    [[nodiscard]] ChangeResult<void> remove(MemberNumber number) {
         if (now_.member(number) != nullptr || number >= now_.unused_number) {
             remove_admin_of(*TRY(take(number)));
             std::erase_if(next_.members, [number](const auto& each) { return each.number == number; });
@@ -107,7 +117,7 @@ class ConfigurationDraft {
         return {};
     }
 
-    [[nodiscard]] Answer<void> add(const config::Description& description) {
+    [[nodiscard]] ChangeResult<void> add(const config::Description& description) {
         if (now_.member(description.key) == nullptr) {
             next_.members.push_back(TRY(learner_of(MemberNumber{next_.unused_number++}, description)));
             add_admin_of(description);
@@ -115,24 +125,23 @@ class ConfigurationDraft {
         return {};
     }
 
-    [[nodiscard]] Answer<consensus::Member> learner_of(MemberNumber number,
-                                                       const config::Description& description) const {
+    [[nodiscard]] ChangeResult<consensus::Member> learner_of(MemberNumber number,
+                                                             const config::Description& description) const {
         if (description.previous_key) {
             const consensus::Member* holder = now_.member(*description.previous_key);
-            return refuse_input(holder != nullptr
-                                    ? fmt::format("the file describes the next key of replica {0}; to rotate that key, "
-                                                  "run: loyal members replace {0} FILE",
-                                                  holder->number)
-                                    : "the file describes the next key of a replica that is not a member; to add a new "
-                                      "replica, use a description from `loyal key new`");
+            return holder != nullptr
+                       ? refuse_change(Cause::next_key_of_other_member,
+                                       fmt::format("the file describes the next key of replica {}", holder->number),
+                                       holder->id())
+                       : refuse_change(Cause::next_key_of_no_member,
+                                       "the file describes the next key of a replica that is not a member");
         }
         if (!description.address) {
-            return refuse_input(fmt::format(
-                "{} is a client, not a replica; create a replica's description with `loyal key new NAME --host HOST`",
-                description.name));
+            return refuse_change(Cause::not_a_replica, description.name + " is a client, not a replica");
         }
         if (const consensus::Member* member = next_.member(description.key)) {
-            return refuse_input(fmt::format("{} is already a member, as replica {}", description.name, member->number));
+            return refuse_change(
+                Cause::other, fmt::format("{} is already a member, as replica {}", description.name, member->number));
         }
         return consensus::Member{number, description.name, description.key, *description.address};
     }
@@ -152,7 +161,7 @@ class ConfigurationDraft {
         }
     }
 
-    [[nodiscard]] Answer<void> update_approvers() {
+    [[nodiscard]] ChangeResult<void> update_approvers() {
         next_.approvers = request_.approvers.value_or(next_.approvers);
         std::sort(next_.approvers.begin(), next_.approvers.end(),
                   [](const auto& a, const auto& b) { return a.key < b.key; });
@@ -164,17 +173,16 @@ class ConfigurationDraft {
             approvals = given->second;
         }
         if (approvals == 0 || approvals > next_.approvers.size()) {
-            return refuse_input(
-                fmt::format("later changes would need {} approvals from {} approvers, but the number must be from 1 to "
-                            "the number of approvers; set it in the same change with `loyal members change --set "
-                            "approvals=N`, or keep the current approvers with --keep-approvers",
-                            approvals, next_.approvers.size()));
+            return refuse_change(Cause::approvals_out_of_range,
+                                 fmt::format("later changes would need {} approvals from {} approvers, but the number "
+                                             "must be from 1 to the number of approvers",
+                                             approvals, next_.approvers.size()));
         }
         next_.approvals = static_cast<std::uint8_t>(approvals);
         return {};
     }
 
-    [[nodiscard]] Answer<void> update_policy() {
+    [[nodiscard]] ChangeResult<void> update_policy() {
         if (!next_.policy && request_.governs) {
             next_.policy.emplace();
             for (const consensus::Approver& approver : next_.approvers) {
@@ -183,9 +191,9 @@ class ConfigurationDraft {
         }
         if (!next_.policy) {
             return request_.policy_settings.empty()
-                       ? Answer<void>()
-                       : refuse_input(request_.policy_settings.front() +
-                                      ": only a governed cluster has this setting; add governed=true");
+                       ? ChangeResult<void>()
+                       : refuse_change(Cause::not_governed,
+                                       request_.policy_settings.front() + ": only a governed cluster has this setting");
         }
         for (const std::string& approver : added_admins_) {
             config::add_organization_of(*next_.policy, approver);
@@ -197,7 +205,7 @@ class ConfigurationDraft {
         for (consensus::Organization& each : next_.policy->organizations) {
             each.admin = successor_of_admin(each).value_or(each.admin);
         }
-        return config::apply_policy_settings(*next_.policy, request_.policy_settings).map_error(failure_of);
+        return config::apply_policy_settings(*next_.policy, request_.policy_settings).map_error(refusal_of_error);
     }
 
     // If the admin is no longer an approver, returns the only new approver that has the organization's name.
@@ -225,23 +233,32 @@ class ConfigurationDraft {
     bool approvers_follow_ = false;
 };
 
-Answer<void> check_tolerance(consensus::FaultModel model, std::size_t now, std::size_t next, bool fewer_faults) {
+ChangeResult<void> check_tolerance(consensus::FaultModel model, std::size_t now, std::size_t next, bool fewer_faults) {
     const std::size_t least = model == consensus::FaultModel::byzantine ? 4 : 3;
     if (next < now && next < least) {
-        return refuse(Exit::negative, "too_few",
-                      fmt::format("only {} replicas would remain, but tolerating a fault requires {}; replace the "
-                                  "replica instead, or add another one first",
-                                  next, least));
+        return refuse_change(
+            Cause::too_few_replicas,
+            fmt::format("only {} replicas would remain, but tolerating a fault requires {}", next, least));
     }
     const std::size_t before = consensus::Quorum::of(model, now).f, after = consensus::Quorum::of(model, next).f;
     if (after < before && !fewer_faults) {
-        return refuse(
-            Exit::negative, "fewer_faults",
-            fmt::format(
-                "{} replicas would tolerate {} faulty instead of the current {}; use --fewer-faults to accept this",
-                next, after, before));
+        return refuse_change(
+            Cause::fewer_faults,
+            fmt::format("{} replicas would tolerate {} faulty instead of the current {}", next, after, before));
     }
     return {};
+}
+
+// Returns true if reaching the format number `wanted` takes a conversion (protocol rule G19).
+ChangeResult<bool> needs_conversion(const config::Cluster& cluster, std::uint64_t wanted) {
+    const auto now = static_cast<std::uint64_t>(cluster.membership().state_formats().newest());
+    if (wanted != 2 && wanted != 3) {
+        return refuse_change(Cause::other, fmt::format("there is no state format {}; the formats are 2 and 3", wanted));
+    }
+    if (wanted < now) {
+        return refuse_change(Cause::format_downgrade, "the state cannot be converted back to format 2");
+    }
+    return wanted > now;
 }
 
 std::string canonical_host(std::string host) {
@@ -252,11 +269,11 @@ std::string canonical_host(std::string host) {
 
 }  // namespace
 
-Answer<std::optional<consensus::Configuration>> next_configuration(const config::Cluster& cluster,
-                                                                   const consensus::Configuration& now,
-                                                                   const std::vector<consensus::Approver>& active,
-                                                                   const consensus::Timers& timers,
-                                                                   const ChangeRequest& request) {
+ChangeResult<std::optional<consensus::Configuration>> next_configuration(const config::Cluster& cluster,
+                                                                         const consensus::Configuration& now,
+                                                                         const std::vector<consensus::Approver>& active,
+                                                                         const consensus::Timers& timers,
+                                                                         const ChangeRequest& request) {
     consensus::Configuration unchanged = now.successor();
     unchanged.approvers = active;
     consensus::Configuration next = TRY(ConfigurationDraft(cluster, now, unchanged, request).write());
@@ -264,35 +281,33 @@ Answer<std::optional<consensus::Configuration>> next_configuration(const config:
     if (const auto format = request.settings.find(state_format_setting); format != request.settings.end()) {
         next.starts_tree = TRY(needs_conversion(cluster, format->second));
     }
-    if (next.actions.erase && state_format_under(cluster, now) != consensus::StateFormat::tree) {
-        return refuse_input(
-            "--erase requires state format 3; convert the cluster with `loyal members set state_format=3`");
+    if (next.actions.erase && state_format_under(cluster, now) != StateFormat::tree) {
+        return refuse_change(Cause::erase_in_format_2, "an erasure requires state format 3");
     }
     if (next == unchanged) {
         return std::optional<consensus::Configuration>();
     }
     if (request.keep_permissions && former_approvers(active, now, next).empty()) {
-        return refuse_input(
-            "--keep-permissions: this change removes no approver that could keep its permissions, which the admin of "
-            "a governed organization never does; omit the option");
+        return refuse_change(Cause::no_permissions_to_keep,
+                             "this change removes no approver that could keep its permissions, which the admin of a "
+                             "governed organization never does");
     }
     next.expires = consensus::Hlc(0, request.keep_permissions ? kvstore::keeps_permissions_counter : std::uint16_t{0});
     TRY(check_tolerance(cluster.fault_model, now.members.size(), next.members.size(), request.fewer_faults));
     TRY(check_members_differ(cluster, next));
-    TRY(consensus::check_successor(cluster.fault_model, now, next).map_error(failure_of));
+    TRY(consensus::check_successor(cluster.fault_model, now, next).map_error(refusal_of_error));
     return std::optional(next);
 }
 
-Answer<void> check_members_differ(const config::Cluster& cluster, const consensus::Configuration& next) {
+ChangeResult<void> check_members_differ(const config::Cluster& cluster, const consensus::Configuration& next) {
     const consensus::Membership membership = cluster.membership();
     std::map<std::string, std::uint16_t> taken;
     for (const consensus::Member& member : next.members) {
         const config::ReplicaEntry entry = config::entry_of(cluster, member);
         if (membership.configuration().member(member.key) == nullptr && membership.was_ever_member(member.key)) {
-            return refuse_input(
-                fmt::format("the key of {} belonged to a former member and cannot be reused; generate a new one with "
-                            "`loyal key new`",
-                            entry.stem()));
+            return refuse_change(
+                Cause::former_key,
+                fmt::format("the key of {} belonged to a former member and cannot be reused", entry.stem()));
         }
         std::vector<std::string> own{"the name " + entry.stem()};
         for (const std::uint16_t port : {entry.peer_port, entry.client_port, entry.http_port}) {
@@ -300,18 +315,19 @@ Answer<void> check_members_differ(const config::Cluster& cluster, const consensu
         }
         for (const std::string& what : own) {
             if (const auto [other, is_free] = taken.emplace(what, member.number); !is_free) {
-                return refuse_input(
-                    fmt::format("replicas {} and {} would both have {}", other->second, member.number, what));
+                return refuse_change(Cause::other, fmt::format("replicas {} and {} would both have {}", other->second,
+                                                               member.number, what));
             }
         }
     }
     std::set<std::string> names;
     for (const consensus::Approver& approver : next.approvers) {
         if (!names.insert(approver.name).second) {
-            return refuse_input("two approvers would have the name " + approver.name);
+            return refuse_change(Cause::other, "two approvers would have the name " + approver.name);
         }
     }
-    return next.policy ? config::check_governed_approvals(next.approvals).map_error(failure_of) : Answer<void>();
+    return next.policy ? config::check_governed_approvals(next.approvals).map_error(refusal_of_error)
+                       : ChangeResult<void>();
 }
 
 std::vector<std::string> former_approvers(const std::vector<consensus::Approver>& approvers,
@@ -332,4 +348,26 @@ bool is_same_change(consensus::Configuration a, const consensus::Configuration& 
     return keeps_alike && a == b;
 }
 
-}  // namespace loyal::cli
+std::optional<consensus::TimerChange> timer_change_of(const TimerRequest& request, const consensus::Timers& in_force,
+                                                      bool are_agreed) {
+    if (request.reset == TimerRequest::Reset::to_file) {
+        return are_agreed ? std::optional(consensus::TimerChange{}) : std::nullopt;
+    }
+    if (request.reset == TimerRequest::Reset::none && request.values.empty()) {
+        return std::nullopt;
+    }
+    consensus::Timers next = request.reset == TimerRequest::Reset::to_defaults ? consensus::Timers() : in_force;
+    for (const consensus::TimerSetting& setting : consensus::timer_settings) {
+        // A value that is kept is also set again, which rounds the file's phi_threshold to thousandths.
+        const auto given = request.values.find(setting.name);
+        setting.set(next, given != request.values.end() ? given->second : setting.get(next));
+    }
+    return are_agreed && next == in_force ? std::nullopt : std::optional(consensus::TimerChange{next});
+}
+
+StateFormat state_format_under(const config::Cluster& cluster, const consensus::Configuration& configuration) {
+    return configuration.starts_tree ? StateFormat::tree
+                                     : cluster.membership().in(configuration.epoch).state_formats().newest();
+}
+
+}  // namespace loyal::client

@@ -1,14 +1,14 @@
-// The client that `loyal members` uses to inspect membership changes and to propose, approve or withdraw them.
+// Inspects membership changes, and proposes, approves or withdraws them. The functions block.
 #pragma once
 
-#include "cli/members/member_status.h"
-#include "cli/terminal/connection.h"
+#include "client/membership/member_status.h"
+#include "client/recipes/answer.h"
 #include "config/address_overrides.h"
 #include "consensus/governance.h"
 #include "health/cluster_health.h"
 #include "net/epoch_fetcher.h"
 
-namespace loyal::cli {
+namespace loyal::client {
 
 // A snapshot of the cluster's membership, the status of its members and the pending membership changes.
 struct MembersSnapshot {
@@ -33,27 +33,22 @@ enum class QueryTimeout : std::uint8_t {
 
 class ApproverClient {
  public:
-    // Creates a client with the key of client "admin", unless --as, --key or LOYAL_KEY selects another key.
-    [[nodiscard]] static Answer<ApproverClient> open(const Globals& globals);
+    [[nodiscard]] static Result<ApproverClient> open(ClientOptions options);
 
-    [[nodiscard]] client::Client& client() { return *client_; }
+    [[nodiscard]] Client& client() { return *client_; }
     [[nodiscard]] const crypto::PublicKey& key() const { return options_.identity->public_key(); }
 
     // Requests the status of every member and returns a snapshot of the cluster, leaving out the pending membership
     // changes. This needs neither admin permission nor a quorum.
     [[nodiscard]] MembersSnapshot query_members();
-    // Reads the pending membership changes from the cluster and adds them to the snapshot `snapshot`. Fails with exit
-    // code 1 if the replicas run a release that does not support membership changes.
+    // Reads the pending membership changes from the cluster and adds them to `snapshot`.
     [[nodiscard]] Answer<void> query_proposals(MembersSnapshot& snapshot, QueryTimeout timeout = QueryTimeout::full);
     // Returns a complete snapshot of the cluster: the status of every member and the pending membership changes.
     [[nodiscard]] Answer<MembersSnapshot> query(QueryTimeout timeout = QueryTimeout::full);
 
-    // These three functions propose, approve or withdraw the membership change that leads to the configuration `next`.
-    // Each returns the status code of the cluster's response (see kvstore/state/governor.h). If that code is `denied`
-    // or `invalid`, the function fails instead.
-    [[nodiscard]] Answer<kvstore::Status> propose(const consensus::Configuration& next);
-    [[nodiscard]] Answer<kvstore::Status> approve(const consensus::Configuration& next);
-    [[nodiscard]] Answer<kvstore::Status> withdraw(const consensus::Configuration& next);
+    // Proposes, approves or withdraws the membership change that leads to the configuration `next`.
+    // kvstore/state/governor.h lists the statuses of the result. Fails if the approval cannot be signed.
+    [[nodiscard]] Result<WriteResult> send_step(kvstore::MembersStep::Kind kind, const consensus::Configuration& next);
 
     // Requests the status of the replica at the address in `entry`. The replica need not be a member yet, so this also
     // works for a learner.
@@ -70,27 +65,14 @@ class ApproverClient {
     void trust_change(const consensus::Configuration& next);
 
  private:
-    ApproverClient(client::ClientOptions options, std::shared_ptr<const crypto::Signer> signer,
-                   std::unique_ptr<client::Client> client)
-        : options_(std::move(options)), signer_(std::move(signer)), client_(std::move(client)) {}
-    [[nodiscard]] Answer<kvstore::Status> take_step(kvstore::MembersStep::Kind kind,
-                                                    const consensus::Configuration& next);
+    ApproverClient(ClientOptions options, std::unique_ptr<Client> client)
+        : options_(std::move(options)), client_(std::move(client)) {}
 
-    client::ClientOptions options_;
-    // The private key with which the calling thread signs. It is thread-safe, and shared with the client library.
-    std::shared_ptr<const crypto::Signer> signer_;
-    std::unique_ptr<client::Client> client_;
+    ClientOptions options_;
+    std::unique_ptr<Client> client_;
 };
 
-// Fails with exit code 1 and the code "upgrade_needed" unless the cluster has state format 3. Sends one request through
-// consensus.
-[[nodiscard]] Answer<void> require_shared_records(client::Client& client);
-
-// Returns the failure (exit code 5) for a key that may not approve membership changes. The message lists the approvers.
-[[nodiscard]] tl::unexpected<Failure> refuse_no_approver(const consensus::Configuration& configuration);
-// Lists the possible causes of Status::no_client for these actions. The replicas do not say which one applies.
-[[nodiscard]] std::string why_inapplicable(const consensus::Actions& actions);
 // Returns the timestamp `ms` milliseconds from now, by the local clock.
 [[nodiscard]] consensus::Hlc hlc_in(std::uint64_t ms);
 
-}  // namespace loyal::cli
+}  // namespace loyal::client
