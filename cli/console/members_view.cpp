@@ -26,8 +26,7 @@ Json change_card(const ApproverClient& approver, const MembersSnapshot& snapshot
     change["warnings"] =
         warnings_of_change(snapshot.cluster.fault_model, snapshot.configuration, proposal.roster, snapshot.faulty);
     const bool is_approver = snapshot.configuration.approver(approver.key()) != nullptr;
-    const bool has_approved = std::ranges::any_of(
-        proposal.approvals, [&](const consensus::Approval& approval) { return approval.key == approver.key(); });
+    const bool has_approved = client::has_approved(proposal, approver.key());
     const auto line = [&](const std::string& verb, bool with_own_key) {
         return commands.as_approver("members " + verb + " " + proposal.roster.id().hex(), with_own_key);
     };

@@ -28,18 +28,6 @@ namespace {
 
 constexpr std::size_t change_id_digits_min = 4;
 
-bool has_approved(const consensus::Proposal& proposal, const crypto::PublicKey& key) {
-    return std::any_of(proposal.approvals.begin(), proposal.approvals.end(),
-                       [&](const auto& each) { return each.key == key; });
-}
-
-// Returns the first pending proposal equivalent to `next`, so that all approvers converge on one, or null if none is.
-const consensus::Proposal* same_change_in(const MembersSnapshot& snapshot, const consensus::Configuration& next) {
-    const auto found = std::find_if(snapshot.proposals.begin(), snapshot.proposals.end(),
-                                    [&](const auto& each) { return client::is_same_change(each.roster, next); });
-    return found == snapshot.proposals.end() ? nullptr : &*found;
-}
-
 tl::unexpected<Failure> refuse_second_change(const std::string& which) {
     return refuse(Exit::negative, "another_change",
                   which +
@@ -116,7 +104,8 @@ void note_competing_changes(const MembersSnapshot& snapshot, const consensus::Co
                             const crypto::PublicKey& own) {
     std::vector<std::string> ids;
     for (const consensus::Proposal& each : snapshot.proposals) {
-        const bool is_replaced = each.author == own && has_approved(each, own) && snapshot.proposal(next) == nullptr;
+        const bool is_replaced =
+            each.author == own && client::has_approved(each, own) && snapshot.proposal(next) == nullptr;
         if (is_replaced) {
             print_error(fmt::format("note: this proposal replaces your earlier change {}, which loses your approval\n",
                                     change_id(each.roster)));
@@ -247,7 +236,7 @@ Answer<consensus::Configuration> submit_change(ApproverClient& approver, const c
                       "the membership has just changed; check `loyal members` and try again");
     }
     const auto snapshot = approver.query(QueryTimeout::brief);
-    const consensus::Proposal* first = snapshot ? same_change_in(*snapshot, next) : nullptr;
+    const consensus::Proposal* first = snapshot ? snapshot->same_change(next) : nullptr;
     if (first != nullptr && first->roster != next) {
         TRY(take_step(approver, ChangeStep::withdraw, next));
         TRY(take_step(approver, ChangeStep::approve, first->roster));
@@ -294,16 +283,6 @@ Answer<ChosenChange> choose_change(ApproverClient& approver, const std::string& 
     return chosen;
 }
 
-// Returns the epoch that the completed change with the ID prefix `id` started, if there is such a change.
-std::optional<consensus::Epoch> epoch_made_by(const consensus::Membership& membership, const std::string& id) {
-    for (const auto& epoch_certificate : membership.handovers) {
-        if (!id.empty() && epoch_certificate->decision.roster.id().hex().starts_with(id)) {
-            return epoch_certificate->decision.roster.epoch;
-        }
-    }
-    return std::nullopt;
-}
-
 Answer<void> check_change_id(const std::string& id) {
     if (!id.empty() &&
         (id.size() < change_id_digits_min || id.find_first_not_of("0123456789abcdef") != std::string::npos)) {
@@ -328,7 +307,7 @@ tl::unexpected<Failure> refuse_unknown_change(const std::string& id) {
 // Explains why no pending change has this ID.
 Answer<Exit> refuse_ended_change(const Globals& globals, ApproverClient& approver, const ChosenChange& chosen,
                                  const std::string& id) {
-    if (epoch_made_by(chosen.snapshot.cluster.membership(), id)) {
+    if (chosen.snapshot.epoch_made_by(id)) {
         return refuse_decided_change();
     }
     const std::optional<ProposalRecord> past = TRY(find_past_proposal(globals, approver.client(), id));
@@ -418,11 +397,11 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
         return follow_change(approver, snapshot.configuration, snapshot.configuration, waiting, {}, snapshot.faulty);
     }
     crypto::PublicKey author = approver.key();
-    if (const consensus::Proposal* same = same_change_in(snapshot, *next)) {
+    if (const consensus::Proposal* same = snapshot.same_change(*next)) {
         author = same->author;
         next = same->roster;
         warn_of_risks(snapshot, *next, approver.key());
-        if (!same->approved && !has_approved(*same, approver.key())) {
+        if (!same->approved && !client::has_approved(*same, approver.key())) {
             TRY(check_permissions_end(snapshot, active, *next));
             TRY(await_client_ports(approver, snapshot, *next, waiting, arguments.no_wait));
             TRY(take_step(approver, ChangeStep::approve, *next));
@@ -468,7 +447,7 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
     const std::optional<consensus::Proposal>& proposal = chosen.change;
     if (!proposal) {
         const consensus::Membership membership = snapshot.cluster.membership();
-        if (const auto made = epoch_made_by(membership, choice.id); made && !chosen.record) {
+        if (const auto made = snapshot.epoch_made_by(choice.id); made && !chosen.record) {
             return follow_change(approver, membership.configuration(made->minus(1)), membership.configuration(*made),
                                  waiting_of(globals, choice.no_wait, choice.skips_client_ports));
         }
@@ -494,12 +473,13 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
     warn_of_lost_permissions(clients, snapshot.configuration, next);
     warn_of_risks(snapshot, next, approver.key());
     const std::string text = show_change(globals, approver, snapshot, next, proposer);
-    const bool approves = !proposal->approved && !has_approved(*proposal, approver.key());
+    const bool approves = !proposal->approved && !client::has_approved(*proposal, approver.key());
     if (approves) {
         TRY(client::check_members_differ(snapshot.cluster, next)
                 .map_error(std::bind_front(failure_of_change, snapshot.cluster)));
         TRY(check_permissions_end(snapshot, active, next));
-        print_error(has_approved(*proposal, proposal->author) ? "" : "note: the proposer has withdrawn its approval\n");
+        print_error(
+            client::has_approved(*proposal, proposal->author) ? "" : "note: the proposer has withdrawn its approval\n");
         TRY(confirm_approval(globals, choice, next.id().hex(), text));
     }
     const Waiting waiting = waiting_of(globals, choice.no_wait, choice.skips_client_ports);
@@ -540,7 +520,7 @@ Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice)
     const std::string id = change_id(proposal->roster);
     const kvstore::Status status = TRY(take_step(approver, ChangeStep::withdraw, proposal->roster));
     const MembersSnapshot after = TRY(approver.query().map_error(failure_of_read));
-    if (status == kvstore::Status::exists || epoch_made_by(after.cluster.membership(), id)) {
+    if (status == kvstore::Status::exists || after.epoch_made_by(id)) {
         return refuse_decided_change();
     }
     const consensus::Proposal* left = after.proposal(proposal->roster);

@@ -534,8 +534,7 @@ bool is_pending_as_epoch(const MembersSnapshot& snapshot, const consensus::Actio
     consensus::Configuration next = snapshot.configuration.successor();
     next.expires = {};
     next.actions = actions;
-    return std::ranges::any_of(snapshot.proposals,
-                               [&](const auto& each) { return client::is_same_change(each.roster, next); });
+    return snapshot.same_change(next) != nullptr;
 }
 
 Answer<bool> needs_epoch(ApproverClient& approver, const MembersSnapshot& snapshot, const consensus::Actions& actions) {

@@ -6,6 +6,7 @@
 #include <boost/asio/io_context.hpp>
 
 #include "client/client_signer.h"
+#include "client/membership/change_request.h"
 #include "client/proposals/proposal_records.h"
 #include "config/epochs.h"
 #include "crypto/identity.h"
@@ -49,9 +50,28 @@ health::Faults faulty_members(const config::Cluster& cluster, const std::vector<
 }  // namespace
 
 const consensus::Proposal* MembersSnapshot::proposal(const consensus::Configuration& next) const {
-    const auto found =
-        std::find_if(proposals.begin(), proposals.end(), [&](const auto& each) { return each.roster == next; });
+    const auto found = std::ranges::find(proposals, next, &consensus::Proposal::roster);
     return found == proposals.end() ? nullptr : &*found;
+}
+
+const consensus::Proposal* MembersSnapshot::same_change(const consensus::Configuration& next) const {
+    const auto found =
+        std::ranges::find_if(proposals, [&](const auto& each) { return is_same_change(each.roster, next); });
+    return found == proposals.end() ? nullptr : &*found;
+}
+
+std::optional<consensus::Epoch> MembersSnapshot::epoch_made_by(const std::string& id) const {
+    const consensus::Membership membership = cluster.membership();
+    for (const auto& epoch_certificate : membership.handovers) {
+        if (!id.empty() && epoch_certificate->decision.roster.id().hex().starts_with(id)) {
+            return epoch_certificate->decision.roster.epoch;
+        }
+    }
+    return std::nullopt;
+}
+
+bool has_approved(const consensus::Proposal& proposal, const crypto::PublicKey& key) {
+    return std::ranges::contains(proposal.approvals, key, &consensus::Approval::key);
 }
 
 Result<ApproverClient> ApproverClient::open(ClientOptions options) {

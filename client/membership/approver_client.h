@@ -23,7 +23,14 @@ struct MembersSnapshot {
 
     // Returns the pending proposal to change the cluster configuration to `next`, or null if there is none.
     [[nodiscard]] const consensus::Proposal* proposal(const consensus::Configuration& next) const;
+    // Returns the first pending proposal that differs from `next` at most in its expiry time, so that all approvers
+    // converge on one, or null if there is none.
+    [[nodiscard]] const consensus::Proposal* same_change(const consensus::Configuration& next) const;
+    // Returns the epoch that a completed change started, if the ID of such a change begins with `id`.
+    [[nodiscard]] std::optional<consensus::Epoch> epoch_made_by(const std::string& id) const;
 };
+
+[[nodiscard]] bool has_approved(const consensus::Proposal& proposal, const crypto::PublicKey& key);
 
 // Selects the timeout for reading the pending membership changes from the cluster.
 enum class QueryTimeout : std::uint8_t {
