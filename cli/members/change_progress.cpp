@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <thread>
+#include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -48,32 +49,30 @@ class ChangeFollower {
  public:
     ChangeFollower(ApproverClient& approver, const consensus::Configuration& now, const consensus::Configuration& next,
                    const Waiting& waiting, const Proposer& proposer, const health::Faults& faulty)
-        : approver_(approver), now_(now), next_(next), waiting_(waiting) {
+        : approver_(approver), now_(now), next_(next), waiting_(waiting), poller_(waiting) {
         progress_.proposer = proposer;
         progress_.faulty = faulty;
     }
 
     [[nodiscard]] Answer<Exit> follow() {
         using namespace std::chrono_literals;
-        const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
         auto reasons_due = std::chrono::steady_clock::now() + 2s;
-        for (auto pause = 50ms;; pause = std::min(pause + 10ms, 1000ms)) {
+        for (;; poller_.pause()) {
             TRY(poll());
             if (progress_.state == "done") {
                 return finish();
             }
             const auto time = std::chrono::steady_clock::now();
-            const bool stops = !blocker_.empty() || interrupted || output_is_closed() || time >= waiting_.deadline;
+            const bool stops = !blocker_.empty() || poller_.must_stop();
             // Print the reasons for waiting only every 2 s, or before returning. A healthy learner passes through
             // several reasons within moments, and showing the remedy for each would mislead.
             if (stops || progress_.waits_for.empty() || time >= reasons_due) {
-                print_new(awaited_lines(progress_), printed_reasons_);
+                poller_.print_new(awaited_lines(progress_), printed_reasons_);
                 reasons_due = time + 2s;
             }
             if (stops) {
                 return stop_waiting();
             }
-            std::this_thread::sleep_for(pause);
         }
     }
 
@@ -105,10 +104,11 @@ class ChangeFollower {
         const consensus::Proposal* proposal = snapshot.proposal(next_);
         if (proposal == nullptr) {
             const bool lost = !snapshot.proposals.empty() && snapshot.proposals.front().approved;
-            return over(lost ? "change " + change_id(snapshot.proposals.front().roster) + " was approved instead" +
-                                   discards_others
-                        : next_.expires < client::hlc_in(0) ? "it expired"
-                                                            : "it was withdrawn");
+            return refuse_change_over(change_id(next_), lost
+                                                            ? "change " + change_id(snapshot.proposals.front().roster) +
+                                                                  " was approved instead" + discards_others
+                                                        : next_.expires < client::hlc_in(0) ? "it expired"
+                                                                                            : "it was withdrawn");
         }
         const health::Faults planned = progress_.faulty;  // Members seem faulty while they switch epochs.
         progress_ = progress_of(approver_, snapshot, *proposal);
@@ -123,7 +123,8 @@ class ChangeFollower {
     [[nodiscard]] Answer<void> take_new_epoch(const MembersSnapshot& snapshot, bool serves, bool is_locked_out) {
         const consensus::Membership membership = snapshot.cluster.membership();
         if (membership.configuration(next_.epoch).id() != next_.id()) {
-            return over(std::string("another change took effect first") + discards_others);
+            return refuse_change_over(change_id(next_),
+                                      std::string("another change took effect first") + discards_others);
         }
         if (now_ != next_) {
             const consensus::EpochCertificate& epoch_certificate = *membership.handovers[next_.epoch.value - 1];
@@ -140,7 +141,7 @@ class ChangeFollower {
         // A key that is locked out may never see the confirmations, which matter only before a replica is shut down.
         const bool is_done =
             is_locked_out ? is_confirmed_ || removed_replicas_text(now_, next_).empty() : serves && is_confirmed_;
-        if (is_done && waiting_.checks_client_ports && !is_locked_out && snapshot.configuration.epoch == next_.epoch &&
+        if (is_done && !waiting_.skips_client_ports && !is_locked_out && snapshot.configuration.epoch == next_.epoch &&
             next_.epoch.value > 0) {
             progress_.waits_for =
                 unreachable_new_members(approver_, snapshot, membership.configuration(next_.epoch.minus(1)));
@@ -156,23 +157,7 @@ class ChangeFollower {
         return {};
     }
 
-    [[nodiscard]] tl::unexpected<Failure> over(const std::string& why) const {
-        return refuse(Exit::negative, "change_over",
-                      fmt::format("change {} was not applied: {}", change_id(next_), why));
-    }
-
-    void print_progress_lines(const std::vector<std::string>& lines) { print_new(lines, printed_lines_); }
-
-    // Prints the lines that were not part of the previous update.
-    void print_new(const std::vector<std::string>& lines, std::vector<std::string>& previous) const {
-        for (const std::string& line : lines) {
-            if (waiting_.format != OutputFormat::json && std::ranges::find(previous, line) == previous.end()) {
-                print(line + "\n");
-            }
-        }
-        previous = lines;
-        (void)std::fflush(stdout);
-    }
+    void print_progress_lines(const std::vector<std::string>& lines) { poller_.print_new(lines, printed_lines_); }
 
     void print_document() {
         if (waiting_.format == OutputFormat::json) {
@@ -224,6 +209,7 @@ class ChangeFollower {
     ApproverClient& approver_;
     const consensus::Configuration &now_, &next_;
     const Waiting& waiting_;
+    ChangePoller poller_;
     ChangeProgress progress_;
     bool is_confirmed_ = false;  // True if a quorum of the new epoch has confirmed the change.
     std::vector<std::string> printed_lines_, printed_reasons_;
@@ -315,14 +301,39 @@ Json change_json(const config::Cluster& cluster, const consensus::Configuration&
     return document;
 }
 
-Waiting waiting_of(const Globals& globals, bool no_wait, bool skips_client_ports) {
-    Waiting waiting{globals.format};
-    waiting.checks_client_ports = !skips_client_ports;
-    if (no_wait || !globals.timeout.empty()) {
+Waiting waiting_of(const Globals& globals, const WaitOptions& options) {
+    Waiting waiting{options, globals.format};
+    if (options.no_wait || !globals.timeout.empty()) {
         waiting.deadline =
-            std::chrono::steady_clock::now() + std::chrono::milliseconds(no_wait ? 0 : globals.timeout_or(0));
+            std::chrono::steady_clock::now() + std::chrono::milliseconds(options.no_wait ? 0 : globals.timeout_or(0));
     }
     return waiting;
+}
+
+ChangePoller::ChangePoller(const Waiting& waiting)
+    : waiting_(waiting), interrupted_(catch_interrupt(SecondInterrupt::ends_program)) {}
+
+void ChangePoller::print_new(const std::vector<std::string>& lines, std::vector<std::string>& previous) const {
+    for (const std::string& line : lines) {
+        if (waiting_.format != OutputFormat::json && !std::ranges::contains(previous, line)) {
+            print(line + "\n");
+        }
+    }
+    previous = lines;
+    (void)std::fflush(stdout);
+}
+
+bool ChangePoller::must_stop() const {
+    return interrupted_ || output_is_closed() || waiting_.is_late();
+}
+
+void ChangePoller::pause() {
+    using namespace std::chrono_literals;
+    std::this_thread::sleep_for(std::exchange(pause_, std::min(pause_ + 10ms, 1000ms)));
+}
+
+tl::unexpected<Failure> refuse_change_over(const std::string& id, const std::string& why) {
+    return refuse(Exit::negative, "change_over", fmt::format("change {} was not applied: {}", id, why));
 }
 
 Answer<Exit> follow_change(ApproverClient& approver, const consensus::Configuration& now,

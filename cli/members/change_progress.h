@@ -1,6 +1,7 @@
 // Reports the progress of a membership change and waits for it to complete.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 
 #include "cli/members/approver.h"
@@ -39,13 +40,39 @@ struct ChangeProgress {
 [[nodiscard]] Json change_json(const config::Cluster& cluster, const consensus::Configuration& now,
                                const consensus::Configuration& next, const ChangeProgress& progress);
 
-// The output format and deadline to use while waiting for a membership change.
-struct Waiting {
+// The options of every command that waits for a change.
+struct WaitOptions {
+    bool no_wait = false;
+    bool skips_client_ports = false;  // See client_ports.h.
+};
+
+struct Waiting : WaitOptions {
     OutputFormat format = OutputFormat::simple;
     std::chrono::steady_clock::time_point deadline = std::chrono::steady_clock::time_point::max();
-    bool checks_client_ports = true;  // See client_ports.h.
+
+    [[nodiscard]] bool is_late() const { return std::chrono::steady_clock::now() >= deadline; }
 };
-[[nodiscard]] Waiting waiting_of(const Globals& globals, bool no_wait, bool skips_client_ports = false);
+// Starts the time that --timeout allows.
+[[nodiscard]] Waiting waiting_of(const Globals& globals, const WaitOptions& options);
+
+// Paces the polling of a pending change of either kind, and catches Ctrl-C. In each round, the caller reads the change,
+// calls print_new(), and then pause() unless must_stop().
+class ChangePoller {
+ public:
+    explicit ChangePoller(const Waiting& waiting);
+
+    // Prints the lines that are not in `previous`, unless the output is JSON, and then replaces `previous`.
+    void print_new(const std::vector<std::string>& lines, std::vector<std::string>& previous) const;
+    [[nodiscard]] bool must_stop() const;
+    void pause();
+
+ private:
+    const Waiting& waiting_;
+    const std::atomic<bool>& interrupted_;
+    std::chrono::milliseconds pause_{50};
+};
+[[nodiscard]] tl::unexpected<Failure> refuse_change_over(const std::string& id, const std::string& why);
+
 // Waits for the membership change from the configuration `now` to `next` to complete, and prints its progress. The
 // change is complete when a quorum of the new members confirms it. If `now` and `next` are equal, it waits for a quorum
 // to confirm the current configuration.

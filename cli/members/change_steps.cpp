@@ -374,7 +374,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
 }
 
 Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& arguments, ApproverClient& approver) {
-    Waiting waiting = waiting_of(globals, arguments.no_wait, arguments.skips_client_ports);
+    Waiting waiting = waiting_of(globals, arguments);
     const std::uint64_t lifetime_ms = TRY(lifetime_ms_of(arguments));
     ChangeRequest request = TRY(read_change_request(arguments.words));
     const MembersSnapshot snapshot = TRY(approver.query().map_error(failure_of_read));
@@ -393,7 +393,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
                   ? ""
                   : fmt::format("nothing to change: epoch {} already has the requested configuration\n",
                                 snapshot.configuration.epoch.value));
-        waiting.checks_client_ports &= request.replace.size() + request.add.size() + request.move.size() > 0;
+        waiting.skips_client_ports |= request.replace.empty() && request.add.empty() && request.move.empty();
         return follow_change(approver, snapshot.configuration, snapshot.configuration, waiting, {}, snapshot.faulty);
     }
     crypto::PublicKey author = approver.key();
@@ -403,7 +403,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
         warn_of_risks(snapshot, *next, approver.key());
         if (!same->approved && !client::has_approved(*same, approver.key())) {
             TRY(check_permissions_end(snapshot, active, *next));
-            TRY(await_client_ports(approver, snapshot, *next, waiting, arguments.no_wait));
+            TRY(await_client_ports(approver, snapshot, *next, waiting));
             TRY(take_step(approver, ChangeStep::approve, *next));
         }
     } else if (approved != nullptr) {
@@ -416,7 +416,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
             TRY(check_conversion_space(snapshot.members, *next));
         }
         warn_of_risks(snapshot, *next, approver.key());
-        TRY(await_client_ports(approver, snapshot, *next, waiting, arguments.no_wait));
+        TRY(await_client_ports(approver, snapshot, *next, waiting));
         next->expires = consensus::Hlc(client::hlc_in(lifetime_ms).wall_ms(), next->expires.counter());
         Answer<consensus::Configuration> proposed = submit_change(approver, *next, author);
         if (proposed || proposed.error().exit == Exit::maybe_applied) {
@@ -449,7 +449,7 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
         const consensus::Membership membership = snapshot.cluster.membership();
         if (const auto made = snapshot.epoch_made_by(choice.id); made && !chosen.record) {
             return follow_change(approver, membership.configuration(made->minus(1)), membership.configuration(*made),
-                                 waiting_of(globals, choice.no_wait, choice.skips_client_ports));
+                                 waiting_of(globals, choice));
         }
         const auto record =
             TRY(chosen.record ? chosen.record : find_past_proposal(globals, approver.client(), choice.id));
@@ -465,8 +465,8 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
     const Proposer proposer = proposer_with(snapshot.configuration, proposal->author);
     if (choice.only_waits) {
         show_change(globals, approver, snapshot, next, proposer);
-        return follow_change(approver, snapshot.configuration, next,
-                             waiting_of(globals, choice.no_wait, choice.skips_client_ports), proposer, snapshot.faulty);
+        return follow_change(approver, snapshot.configuration, next, waiting_of(globals, choice), proposer,
+                             snapshot.faulty);
     }
     const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
     const auto active = TRY(check_active_approver(snapshot.configuration, clients, approver.key()));
@@ -482,9 +482,9 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
             client::has_approved(*proposal, proposal->author) ? "" : "note: the proposer has withdrawn its approval\n");
         TRY(confirm_approval(globals, choice, next.id().hex(), text));
     }
-    const Waiting waiting = waiting_of(globals, choice.no_wait, choice.skips_client_ports);
+    const Waiting waiting = waiting_of(globals, choice);
     if (approves) {
-        TRY(await_client_ports(approver, snapshot, next, waiting, choice.no_wait));
+        TRY(await_client_ports(approver, snapshot, next, waiting));
         TRY(take_step(approver, ChangeStep::approve, next));
     }
     TRY(start_local_learners(snapshot.cluster, next));

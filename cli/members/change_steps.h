@@ -9,11 +9,9 @@
 
 namespace loyal::cli {
 
-struct ProposeArguments {
+struct ProposeArguments : WaitOptions {
     ChangeArguments words;
     std::string within = "24h";  // --within: how long the proposal stays open before it expires.
-    bool no_wait = false;
-    bool skips_client_ports = false;
     bool unproven_approvers = false;
 };
 
@@ -26,14 +24,12 @@ struct ProposeArguments {
 [[nodiscard]] Answer<std::uint64_t> lifetime_ms_of(const ProposeArguments& arguments);
 
 // The arguments of `loyal members approve`, `wait` and `withdraw`, and of the subcommands of `loyal proposals`.
-struct ChangeChoice {
+struct ChangeChoice : WaitOptions {
     // The ID of the change, or a prefix of it. Without `yes`, it may be empty if only one change is pending.
     std::string id;
     bool yes = false;
-    bool repeat = false;  // --repeat: with `yes`, a put is approved even if the key has had its value.
-    bool narrow = false;  // --narrow: with `yes`, a revocation succeeds even if another grant gives the access.
-    bool no_wait = false;
-    bool skips_client_ports = false;
+    bool repeat = false;      // --repeat: with `yes`, a put is approved even if the key has had its value.
+    bool narrow = false;      // --narrow: with `yes`, a revocation succeeds even if another grant gives the access.
     bool only_waits = false;  // If true, approve_change() follows the change without approving it.
 };
 

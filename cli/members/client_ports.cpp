@@ -93,24 +93,24 @@ ClientPortFindings check_client_ports(const ApproverClient& approver, const Memb
 // A change may be proposed before its machines exist, if other approvers follow. A script may also approve with
 // --no-wait or --timeout, and start the learner afterwards.
 Answer<void> await_client_ports(ApproverClient& approver, const MembersSnapshot& snapshot,
-                                const consensus::Configuration& next, const Waiting& waiting, bool no_wait) {
+                                const consensus::Configuration& next, const Waiting& waiting) {
     const consensus::Proposal* pending = snapshot.proposal(next);
     const bool is_pending = pending != nullptr;
     const bool is_last = (is_pending ? pending->approvals.size() : 0) + 1 >= snapshot.configuration.approvals_needed();
-    for (std::string shown; waiting.checks_client_ports;) {
+    for (std::string shown; !waiting.skips_client_ports;) {
         const ClientPortFindings findings = check_client_ports(approver, snapshot, next);
         if (findings.problems.empty() || (is_pending && !may_need_approval(approver, next))) {
             break;
         }
         const std::string text = fmt::format("{}", fmt::join(findings.problems, "\n"));
-        const bool is_late = std::chrono::steady_clock::now() >= waiting.deadline;
+        const bool is_late = waiting.is_late();
         if ((!is_pending && !is_last) || (is_late && !findings.is_blocked)) {
             print_error("warning: approving although " + text + "\n");
             break;
         }
         const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
         // Even --no-wait checks twice, because the learner may have started between two probes.
-        const bool gives_up = is_late && (!no_wait || !shown.empty());
+        const bool gives_up = is_late && (!waiting.no_wait || !shown.empty());
         if (std::exchange(shown, text) != text && !is_late) {
             print_error(fmt::format("waiting to approve: {}. {}\n", text, skip_client_ports_hint));
         }

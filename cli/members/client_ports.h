@@ -11,8 +11,7 @@ inline constexpr const char* skip_client_ports_hint =
 
 // Waits until the caller may approve `next`. Fails with exit code 1 if it may not by the deadline, or on Ctrl-C.
 [[nodiscard]] Answer<void> await_client_ports(ApproverClient& approver, const MembersSnapshot& snapshot,
-                                              const consensus::Configuration& next, const Waiting& waiting,
-                                              bool no_wait);
+                                              const consensus::Configuration& next, const Waiting& waiting);
 // Returns the members that have been added or moved since `before` and do not respond, by replica ID.
 [[nodiscard]] std::map<MemberNumber, AwaitedReplica> unreachable_new_members(const ApproverClient& approver,
                                                                              const MembersSnapshot& snapshot,

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <thread>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -12,8 +11,6 @@
 #include "cli/cluster/known_clients.h"
 #include "cli/members/change_text.h"
 #include "cli/members/rule_steps.h"
-#include "cli/terminal/broken_pipe.h"
-#include "cli/terminal/interrupt.h"
 #include "cli/terminal/keyring_option.h"
 #include "client/proposals/proposal_feed.h"
 #include "client/proposals/proposal_steps.h"
@@ -240,25 +237,18 @@ Json proposal_document(ApproverClient& approver, const ProposalFormatter& format
 
 Answer<Exit> follow_proposal(ApproverClient& approver, const ProposalFormatter& formatter, ProposalRecord record,
                              const Waiting& waiting) {
-    using namespace std::chrono_literals;
-    const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
-    std::string last_printed, line = formatter.progress(record);
-    for (auto pause = 50ms;; pause = std::min(pause + 10ms, 1000ms)) {
-        if (waiting.format != OutputFormat::json && std::exchange(last_printed, line) != line) {
-            print(line + "\n");
-            (void)std::fflush(stdout);
-        }
-        if (record.state != ProposalState::proposed || interrupted || output_is_closed() ||
-            std::chrono::steady_clock::now() >= waiting.deadline) {
-            break;
-        }
-        std::this_thread::sleep_for(pause);
+    ChangePoller poller(waiting);
+    std::vector<std::string> printed;
+    poller.print_new({formatter.progress(record)}, printed);
+    while (record.state == ProposalState::proposed && !poller.must_stop()) {
+        poller.pause();
         const Answer<ProposalRecord> latest = latest_state_of(approver.client(), record);
         if (!latest && latest.error().exit != Exit::not_applied) {
             return tl::unexpected(latest.error());
         }
         record = latest.value_or(record);
-        line = latest ? formatter.progress(record) : "the cluster is not responding; still waiting";
+        poller.print_new({latest ? formatter.progress(record) : "the cluster is not responding; still waiting"},
+                         printed);
     }
     if (record.state != ProposalState::proposed && record.state != ProposalState::done) {
         if (record.content &&
@@ -268,15 +258,13 @@ Answer<Exit> follow_proposal(ApproverClient& approver, const ProposalFormatter& 
             print_error(
                 "note: if the change had all its approvals for a time, it may have deleted or erased some data\n");
         }
-        return refuse(
-            Exit::negative, "change_over",
-            fmt::format(
-                "change {} was not applied: it {}", record.id(),
-                record.state == ProposalState::expired    ? "expired"
-                : record.state == ProposalState::rejected ? "was rejected"
-                : record.state == ProposalState::withdrawn
-                    ? "was withdrawn"
-                    : "is stale; check that no other change has had the same effect, and then propose it again"));
+        return refuse_change_over(
+            record.id(),
+            record.state == ProposalState::expired    ? "it expired"
+            : record.state == ProposalState::rejected ? "it was rejected"
+            : record.state == ProposalState::withdrawn
+                ? "it was withdrawn"
+                : "it is stale; check that no other change has had the same effect, and then propose it again");
     }
     if (waiting.format == OutputFormat::json) {
         print_json(proposal_document(approver, formatter, record));
@@ -568,7 +556,7 @@ ProposalFormatter formatter_for(const Globals& globals, const client::Client& cl
 }
 
 Answer<Exit> propose_operations(const Globals& globals, const ProposedOperations& operations) {
-    const Waiting waiting = waiting_of(globals, operations.no_wait);
+    const Waiting waiting = waiting_of(globals, operations);
     const std::uint64_t lifetime_ms = TRY(lifetime_ms_of(operations));
     if (operations.on_records.empty() && operations.words.actions == consensus::Actions()) {
         return refuse_input("nothing to propose: a compaction needs a revision of at least 1");
@@ -624,7 +612,7 @@ Answer<Exit> approve_proposal(const Globals& globals, const ChangeChoice& choice
     } else if (record.state == ProposalState::stale) {
         latest = TRY(latest_state_of(approver.client(), record));  // It may have been executed while it was listed.
     }
-    return unless_access_remains(follow_proposal(approver, formatter, latest, waiting_of(globals, choice.no_wait)),
+    return unless_access_remains(follow_proposal(approver, formatter, latest, waiting_of(globals, choice)),
                                  choice.yes ? left : "");
 }
 
@@ -633,7 +621,7 @@ Answer<Exit> await_proposal(const Globals& globals, const ChangeChoice& choice, 
     const ProposalFormatter formatter = formatter_for(globals, approver.client(), list.rules);
     const ProposalRecord latest = TRY(latest_state_of(approver.client(), record));
     print(globals.format == OutputFormat::json ? "" : formatter.text(latest));
-    return follow_proposal(approver, formatter, latest, waiting_of(globals, choice.no_wait));
+    return follow_proposal(approver, formatter, latest, waiting_of(globals, choice));
 }
 
 Answer<Exit> withdraw_proposal(const Globals& globals, ApproverClient& approver, const ProposalRecord& record) {

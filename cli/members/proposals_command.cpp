@@ -107,7 +107,9 @@ void add_decisions(CLI::App& group, CommandContext& context) {
                   "proposes or approves");
     add_no_wait(command, choice->no_wait);
     when_chosen(command, context, [&context, choice] {
-        return approve_change(context.globals, {.id = choice->id, .no_wait = choice->no_wait, .only_waits = true});
+        ChangeChoice awaited = *choice;
+        awaited.only_waits = true;
+        return approve_change(context.globals, awaited);
     });
 }
 
