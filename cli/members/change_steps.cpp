@@ -3,11 +3,9 @@
 #include <algorithm>
 #include <cstdio>
 #include <functional>
-#include <iostream>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <nlohmann/json.hpp>
 
 #include "base/duration.h"
 #include "cli/cluster/known_clients.h"
@@ -16,7 +14,6 @@
 #include "cli/members/client_ports.h"
 #include "cli/members/conversion_request.h"
 #include "cli/members/departure_text.h"
-#include "cli/members/proposal_steps.h"
 #include "client/membership/change_risks.h"
 #include "client/proposals/proposal_steps.h"
 #include "config/assemble.h"
@@ -25,8 +22,6 @@
 
 namespace loyal::cli {
 namespace {
-
-constexpr std::size_t change_id_digits_min = 4;
 
 tl::unexpected<Failure> refuse_second_change(const std::string& which) {
     return refuse(Exit::negative, "another_change",
@@ -247,114 +242,7 @@ Answer<consensus::Configuration> submit_change(ApproverClient& approver, const c
                                          : refuse_second_change("another change");
 }
 
-struct ChosenChange {
-    MembersSnapshot snapshot;
-    ProposalList list = {};
-    // At most one of these is set: a pending membership change, or a listed proposal that starts no epoch.
-    std::optional<consensus::Proposal> change = {};
-    std::optional<ProposalRecord> record = {};
-};
-
-// Finds the change whose ID starts with `id`. Fails if several match.
-Answer<ChosenChange> choose_change(ApproverClient& approver, const std::string& id) {
-    ChosenChange chosen{approver.query_members()};
-    // A party to a rule need not be allowed to read the membership changes.
-    const Answer<void> queried = approver.query_proposals(chosen.snapshot).map_error(failure_of_read);
-    TRY(!queried && queried.error().exit == Exit::not_allowed ? Answer<void>() : queried);
-    chosen.list = TRY(list_proposals(approver.client(), {.id = id}).map_error(failure_of_read));
-    TRY(chosen.list.reads_changes ? Answer<void>() : queried);
-    std::vector<std::string> ids;
-    for (const consensus::Proposal& proposal : chosen.snapshot.proposals) {
-        if (proposal.roster.id().hex().starts_with(id)) {
-            ids.push_back(proposal.roster.id().hex());
-            chosen.change = proposal;
-        }
-    }
-    for (const ProposalRecord& record : chosen.list.records) {
-        if (id.empty() ? record.state == ProposalState::proposed : record.full_id().starts_with(id)) {
-            ids.push_back(record.full_id());
-            chosen.record = record;
-        }
-    }
-    if (ids.size() > 1) {
-        return refuse_input(fmt::format("more than one pending change matches; specify one of {} (see `loyal members`)",
-                                        fmt::join(ids, ", ")));
-    }
-    return chosen;
-}
-
-Answer<void> check_change_id(const std::string& id) {
-    if (!id.empty() &&
-        (id.size() < change_id_digits_min || id.find_first_not_of("0123456789abcdef") != std::string::npos)) {
-        return refuse_input(
-            fmt::format("\"{}\" is not a valid change ID; use at least the first {} lowercase hexadecimal digits of "
-                        "the ID that `loyal members` shows",
-                        id, change_id_digits_min));
-    }
-    return {};
-}
-
-tl::unexpected<Failure> refuse_unknown_change(const std::string& id) {
-    return refuse(
-        Exit::negative, "not_found",
-        id.empty()
-            ? "no membership change or other proposal is pending"
-            : fmt::format("change {} is not pending: it was withdrawn, has expired, or never existed, or it ended "
-                          "before the retained history. Check whether it took effect before you propose it again",
-                          id));
-}
-
-// Explains why no pending change has this ID.
-Answer<Exit> refuse_ended_change(const Globals& globals, ApproverClient& approver, const ChosenChange& chosen,
-                                 const std::string& id) {
-    if (chosen.snapshot.epoch_made_by(id)) {
-        return refuse_decided_change();
-    }
-    const std::optional<ProposalRecord> past = TRY(find_past_proposal(globals, approver.client(), id));
-    return past && past->state == ProposalState::done ? refuse_decided_change() : refuse_unknown_change(id);
-}
-
 }  // namespace
-
-Answer<void> confirm_approval(const Globals& globals, const ChangeChoice& choice, const std::string& id,
-                              const std::string& text) {
-    if (choice.yes) {
-        return {};
-    }
-    if (!input_is_terminal()) {
-        return refuse_input(fmt::format(
-            "nothing was approved: standard input is not a terminal, so confirm with `loyal members approve {} --yes`",
-            id));
-    }
-    print_error(globals.format == OutputFormat::json ? text : "");
-    print_error("Approve this change? Type \"yes\": ");
-    std::string typed;
-    if (!std::getline(std::cin, typed) || typed != "yes") {
-        return refuse(Exit::negative, "declined", "nothing was approved");
-    }
-    return {};
-}
-
-Exit report_withdrawal(const Globals& globals, const std::string& id, ProposalState state,
-                       const std::vector<std::string>& approvers) {
-    if (globals.format == OutputFormat::json) {
-        print_json({{"change", id}, {"state", state_name(state)}});
-    } else if (state == ProposalState::withdrawn) {
-        print(fmt::format("change {} is withdrawn\n", id));
-    } else if (state != ProposalState::proposed) {
-        print(fmt::format("change {} no longer has your approval, and is {}\n", id, state_name(state)));
-    } else {
-        print(fmt::format("change {} no longer has your approval, and stays pending with the approval of {}\n", id,
-                          fmt::join(approvers, ", ")));
-    }
-    return Exit::done;
-}
-
-tl::unexpected<Failure> refuse_decided_change() {
-    return refuse(
-        Exit::negative, "too_late",
-        "that change is already decided and cannot be withdrawn or rejected; propose another change to undo it");
-}
 
 Answer<std::uint64_t> lifetime_ms_of(const ProposeArguments& arguments) {
     const auto within_ms = parse_duration_ms(arguments.within, limits::proposal_ms_max);
@@ -432,54 +320,30 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
     return follow_change(approver, snapshot.configuration, *next, waiting, proposer, snapshot.faulty);
 }
 
-Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) {
-    TRY(check_change_id(choice.id));
-    if (choice.yes && choice.id.size() < client::short_id_digits) {
-        return refuse_input(
-            fmt::format("nothing was approved: --yes needs the ID of the change that you reviewed, with at least {} "
-                        "digits, because a proposer can prepare two changes that share fewer. Run `loyal members "
-                        "approve ID --yes` with the ID that `loyal members` or `loyal proposals` shows",
-                        client::short_id_digits));
-    }
-    ApproverClient approver = TRY(open_approver(globals));
-    const ChosenChange chosen = TRY(choose_change(approver, choice.id));
-    const MembersSnapshot& snapshot = chosen.snapshot;
-    const std::optional<consensus::Proposal>& proposal = chosen.change;
-    if (!proposal) {
-        const consensus::Membership membership = snapshot.cluster.membership();
-        if (const auto made = snapshot.epoch_made_by(choice.id); made && !chosen.record) {
-            return follow_change(approver, membership.configuration(made->minus(1)), membership.configuration(*made),
-                                 waiting_of(globals, choice));
-        }
-        const auto record =
-            TRY(chosen.record ? chosen.record : find_past_proposal(globals, approver.client(), choice.id));
-        if (record && (choice.only_waits || record->executed_before.value != 0)) {
-            return await_proposal(globals, choice, approver, chosen.list, *record);
-        }
-        const bool is_over =
-            !record || record->state == ProposalState::withdrawn || record->state == ProposalState::expired;
-        return is_over ? refuse_unknown_change(choice.id)
-                       : approve_proposal(globals, choice, approver, chosen.list, *record);
-    }
-    const consensus::Configuration& next = proposal->roster;
-    const Proposer proposer = proposer_with(snapshot.configuration, proposal->author);
-    if (choice.only_waits) {
-        show_change(globals, approver, snapshot, next, proposer);
-        return follow_change(approver, snapshot.configuration, next, waiting_of(globals, choice), proposer,
-                             snapshot.faulty);
-    }
+Answer<Exit> await_change(const Globals& globals, const ChangeChoice& choice, ApproverClient& approver,
+                          const MembersSnapshot& snapshot, const consensus::Proposal& proposal) {
+    const Proposer proposer = proposer_with(snapshot.configuration, proposal.author);
+    show_change(globals, approver, snapshot, proposal.roster, proposer);
+    return follow_change(approver, snapshot.configuration, proposal.roster, waiting_of(globals, choice), proposer,
+                         snapshot.faulty);
+}
+
+Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice, ApproverClient& approver,
+                            const MembersSnapshot& snapshot, const consensus::Proposal& proposal) {
+    const consensus::Configuration& next = proposal.roster;
+    const Proposer proposer = proposer_with(snapshot.configuration, proposal.author);
     const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
     const auto active = TRY(check_active_approver(snapshot.configuration, clients, approver.key()));
     warn_of_lost_permissions(clients, snapshot.configuration, next);
     warn_of_risks(snapshot, next, approver.key());
     const std::string text = show_change(globals, approver, snapshot, next, proposer);
-    const bool approves = !proposal->approved && !client::has_approved(*proposal, approver.key());
+    const bool approves = !proposal.approved && !client::has_approved(proposal, approver.key());
     if (approves) {
         TRY(client::check_members_differ(snapshot.cluster, next)
                 .map_error(std::bind_front(failure_of_change, snapshot.cluster)));
         TRY(check_permissions_end(snapshot, active, next));
         print_error(
-            client::has_approved(*proposal, proposal->author) ? "" : "note: the proposer has withdrawn its approval\n");
+            client::has_approved(proposal, proposal.author) ? "" : "note: the proposer has withdrawn its approval\n");
         TRY(confirm_approval(globals, choice, next.id().hex(), text));
     }
     const Waiting waiting = waiting_of(globals, choice);
@@ -491,42 +355,17 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) 
     return follow_change(approver, snapshot.configuration, next, waiting, proposer, snapshot.faulty);
 }
 
-Answer<Exit> reject_change(const Globals& globals, const ChangeChoice& choice) {
-    TRY(check_change_id(choice.id));
-    ApproverClient approver = TRY(open_approver(globals));
-    const ChosenChange chosen = TRY(choose_change(approver, choice.id));
-    if (chosen.record) {
-        return reject_proposal(globals, approver, chosen.list, *chosen.record);
-    }
-    if (chosen.change) {
-        return refuse_input(
-            "a membership change cannot be rejected; it expires unless it gets its approvals, and `loyal members "
-            "withdraw` removes yours");
-    }
-    return refuse_ended_change(globals, approver, chosen, choice.id);
-}
-
-Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice) {
-    TRY(check_change_id(choice.id));
-    ApproverClient approver = TRY(open_approver(globals));
-    const ChosenChange chosen = TRY(choose_change(approver, choice.id));
-    if (chosen.record) {
-        return withdraw_proposal(globals, approver, *chosen.record);
-    }
-    const std::optional<consensus::Proposal>& proposal = chosen.change;
-    if (!proposal) {
-        return refuse_ended_change(globals, approver, chosen, choice.id);
-    }
-    const std::string id = change_id(proposal->roster);
-    const kvstore::Status status = TRY(take_step(approver, ChangeStep::withdraw, proposal->roster));
+Answer<Exit> withdraw_change(const Globals& globals, ApproverClient& approver, const consensus::Proposal& proposal) {
+    const std::string id = change_id(proposal.roster);
+    const kvstore::Status status = TRY(take_step(approver, ChangeStep::withdraw, proposal.roster));
     const MembersSnapshot after = TRY(approver.query().map_error(failure_of_read));
     if (status == kvstore::Status::exists || after.epoch_made_by(id)) {
         return refuse_decided_change();
     }
-    const consensus::Proposal* left = after.proposal(proposal->roster);
+    const consensus::Proposal* left = after.proposal(proposal.roster);
     if (left == nullptr) {
         std::set<crypto::PublicKey> unwanted;
-        for (const consensus::Member& member : proposal->roster.members_not_in(after.configuration)) {
+        for (const consensus::Member& member : proposal.roster.members_not_in(after.configuration)) {
             if (std::none_of(after.proposals.begin(), after.proposals.end(),
                              [&](const auto& each) { return each.roster.member(member.key) != nullptr; })) {
                 unwanted.insert(member.key);
@@ -538,11 +377,11 @@ Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice)
                       fmt::format("withdrawals {} of {}: change {} is already approved, and continues until enough "
                                   "other approvers run: loyal members withdraw {}",
                                   left->withdrawals.size(), after.configuration.approvals_needed(), id,
-                                  proposal->roster.id().hex()));
+                                  proposal.roster.id().hex()));
     }
-    return left != nullptr ? report_withdrawal(globals, id, ProposalState::proposed,
+    return left != nullptr ? report_withdrawal(globals, id, client::ProposalState::proposed,
                                                progress_of(approver, after, *left).approved_by)
-                           : report_withdrawal(globals, id, ProposalState::withdrawn, {});
+                           : report_withdrawal(globals, id, client::ProposalState::withdrawn, {});
 }
 
 }  // namespace loyal::cli

@@ -354,7 +354,7 @@ void add_members_commands(CLI::App& app, CommandContext& context) {
     add_yes(command, *choice);
     add_skip_client_ports(command, choice->skips_client_ports);
     add_no_wait(command, choice->no_wait);
-    when_chosen(command, context, [&context, choice] { return approve_change(context.globals, *choice); });
+    runs_on_change(command, context, ChangeCommand::approve, choice);
 
     command = add_command(*group, "wait",
                           "Wait for a membership change or another proposal\n"
@@ -363,11 +363,7 @@ void add_members_commands(CLI::App& app, CommandContext& context) {
     command->add_option("id", choice->id, "ID of the change, or at least its first 4 digits")->required();
     add_skip_client_ports(command, choice->skips_client_ports);
     add_no_wait(command, choice->no_wait);
-    when_chosen(command, context, [&context, choice] {
-        ChangeChoice awaited = *choice;
-        awaited.only_waits = true;
-        return approve_change(context.globals, awaited);
-    });
+    runs_on_change(command, context, ChangeCommand::wait, choice);
 
     command = add_command(*group, "withdraw",
                           "Retract your approval of a change\n"
@@ -375,7 +371,7 @@ void add_members_commands(CLI::App& app, CommandContext& context) {
                           "change takes as many approvers as approving it did",
                           "loyal members withdraw 5d1f07be9c2a4410e3b86f02d97c51a8 --as org-a-admin");
     command->add_option("id", choice->id, which);
-    when_chosen(command, context, [&context, choice] { return withdraw_change(context.globals, *choice); });
+    runs_on_change(command, context, ChangeCommand::withdraw, choice);
 
     auto file = std::make_shared<std::string>();
     command = add_command(*group, "export",

@@ -32,4 +32,10 @@ void add_no_wait(CLI::App* command, bool& no_wait) {
         (command->get_parent()->get_name() == "members" ? "members" : "proposals") + " wait ID` resumes waiting.");
 }
 
+void runs_on_change(CLI::App* command, CommandContext& context, ChangeCommand which,
+                    const std::shared_ptr<ChangeChoice>& choice) {
+    when_chosen(command, context,
+                [&context, which, choice] { return run_change_command(context.globals, which, *choice); });
+}
+
 }  // namespace loyal::cli

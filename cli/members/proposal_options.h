@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cli/command.h"
-#include "cli/members/change_steps.h"
+#include "cli/members/change_driver.h"
 
 namespace loyal::cli {
 
@@ -11,5 +11,7 @@ void add_within(CLI::App* command, std::string& within);
 void add_yes(CLI::App* command, ChangeChoice& choice);
 // Adds --no-wait, and explains the exit codes in the help text.
 void add_no_wait(CLI::App* command, bool& no_wait);
+void runs_on_change(CLI::App* command, CommandContext& context, ChangeCommand which,
+                    const std::shared_ptr<ChangeChoice>& choice);
 
 }  // namespace loyal::cli

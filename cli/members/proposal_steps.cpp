@@ -12,7 +12,6 @@
 #include "cli/members/change_text.h"
 #include "cli/members/rule_steps.h"
 #include "cli/terminal/keyring_option.h"
-#include "client/proposals/proposal_feed.h"
 #include "client/proposals/proposal_steps.h"
 #include "crypto/encrypted_value.h"
 #include "kvstore/operation/rights.h"
@@ -665,31 +664,6 @@ Answer<Exit> reject_proposal(const Globals& globals, ApproverClient& approver, c
         print(formatter.text(step.record) + formatter.progress(step.record) + "\n");
     }
     return Exit::done;
-}
-
-Answer<std::optional<ProposalRecord>> find_past_proposal(const Globals& globals, client::Client& client,
-                                                         const std::string& id) {
-    std::optional<ProposalRecord> found;
-    const Answer<void> supported = id.empty() ? Answer<void>() : require_shared_records(client);
-    if (id.empty() || (!supported && supported.error().exit != Exit::not_applied)) {
-        return found;
-    }
-    TRY(supported);
-    const kvstore::RuleBook rules = TRY(read_prefix_rules(client).map_error(failure_of_read));
-    found = TRY(find_proposal(client, rules, id).map_error(failure_of_read));
-    if (found) {
-        return found;
-    }
-    // If the ID is short, or the proposal's rule has been removed, only a search of the whole history finds it.
-    const ProposalList past = TRY(client::ProposalFeed(client)
-                                      .start(true, globals.timeout_or(default_timeout_ms), {id})
-                                      .map_error(failure_of_read));
-    for (const ProposalRecord& record : past.records) {
-        if (record.ended.value != 0) {
-            found = record;
-        }
-    }
-    return found;
 }
 
 }  // namespace loyal::cli

@@ -21,20 +21,16 @@ struct ProposedOperations : ProposeArguments {
 // instead. Falls back to a membership change in state format 2.
 [[nodiscard]] Answer<Exit> propose_operations(const Globals& globals, const ProposedOperations& operations);
 
+// These four functions are the steps of change_driver.h.
 [[nodiscard]] Answer<Exit> approve_proposal(const Globals& globals, const ChangeChoice& choice,
                                             ApproverClient& approver, const ProposalList& list,
                                             const ProposalRecord& record);
-// Shows the proposal, and waits for its outcome without approving it.
 [[nodiscard]] Answer<Exit> await_proposal(const Globals& globals, const ChangeChoice& choice, ApproverClient& approver,
                                           const ProposalList& list, const ProposalRecord& record);
 [[nodiscard]] Answer<Exit> withdraw_proposal(const Globals& globals, ApproverClient& approver,
                                              const ProposalRecord& record);
 [[nodiscard]] Answer<Exit> reject_proposal(const Globals& globals, ApproverClient& approver, const ProposalList& list,
                                            const ProposalRecord& record);
-
-// Returns the latest proposal whose ID starts with `id`, if the retained history has one that the client may read.
-[[nodiscard]] Answer<std::optional<ProposalRecord>> find_past_proposal(const Globals& globals, client::Client& client,
-                                                                       const std::string& id);
 
 // Returns a formatter for the client's current configuration. Without a usable --keyring, values stay encrypted.
 [[nodiscard]] ProposalFormatter formatter_for(const Globals& globals, const client::Client& client,

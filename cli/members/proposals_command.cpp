@@ -90,27 +90,23 @@ void add_decisions(CLI::App& group, CommandContext& context) {
     CLI::App* command = add("approve", "Approve a proposal\nIt shows the proposal, and asks for confirmation");
     add_yes(command, *choice);
     add_no_wait(command, choice->no_wait);
-    when_chosen(command, context, [&context, choice] { return approve_change(context.globals, *choice); });
+    runs_on_change(command, context, ChangeCommand::approve, choice);
 
     command = add("reject",
                   "Reject a proposal\nThis is final for your party, and replaces its approval. The proposal ends once "
                   "it can no longer get its approvals");
-    when_chosen(command, context, [&context, choice] { return reject_change(context.globals, *choice); });
+    runs_on_change(command, context, ChangeCommand::reject, choice);
 
     command = add("withdraw",
                   "Retract your party's approval of a proposal\nThis is final for your party. The proposal is canceled "
                   "once it has no approvals left, or too few parties remain to approve it");
-    when_chosen(command, context, [&context, choice] { return withdraw_change(context.globals, *choice); });
+    runs_on_change(command, context, ChangeCommand::withdraw, choice);
 
     command = add("wait",
                   "Wait for the outcome of a proposal\nIf the proposal has ended, it shows the outcome. It never "
                   "proposes or approves");
     add_no_wait(command, choice->no_wait);
-    when_chosen(command, context, [&context, choice] {
-        ChangeChoice awaited = *choice;
-        awaited.only_waits = true;
-        return approve_change(context.globals, awaited);
-    });
+    runs_on_change(command, context, ChangeCommand::wait, choice);
 }
 
 }  // namespace
