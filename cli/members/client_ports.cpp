@@ -88,34 +88,55 @@ ClientPortFindings check_client_ports(const ApproverClient& approver, const Memb
     return findings;
 }
 
+// The circumstances of a check that has found a problem.
+struct PortCheck {
+    bool others_approve_later = false;  // True for a new proposal that needs further approvals.
+    bool is_late = false;               // True after the deadline.
+    bool is_blocked = false;            // See ClientPortFindings.
+    bool is_first_of_no_wait = false;
+};
+enum class PortDecision : std::uint8_t { approve, wait, check_again, refuse };
+
+PortDecision decide_on_port_problem(const PortCheck& check) {
+    if (check.others_approve_later) {
+        return PortDecision::approve;  // A change may be proposed before its machines exist.
+    }
+    if (!check.is_late) {
+        return PortDecision::wait;
+    }
+    if (!check.is_blocked) {
+        return PortDecision::approve;  // A script may approve with --no-wait or --timeout, and then start the learner.
+    }
+    // Even --no-wait checks twice, because the learner may have started between two probes.
+    return check.is_first_of_no_wait ? PortDecision::check_again : PortDecision::refuse;
+}
+
 }  // namespace
 
-// A change may be proposed before its machines exist, if other approvers follow. A script may also approve with
-// --no-wait or --timeout, and start the learner afterwards.
 Answer<void> await_client_ports(ApproverClient& approver, const MembersSnapshot& snapshot,
                                 const consensus::Configuration& next, const Waiting& waiting) {
-    const consensus::Proposal* pending = snapshot.proposal(next);
-    const bool is_pending = pending != nullptr;
-    const bool is_last = (is_pending ? pending->approvals.size() : 0) + 1 >= snapshot.configuration.approvals_needed();
-    for (std::string shown; !waiting.skips_client_ports;) {
+    const bool is_pending = snapshot.proposal(next) != nullptr;
+    for (std::string previous; !waiting.skips_client_ports;) {
         const ClientPortFindings findings = check_client_ports(approver, snapshot, next);
         if (findings.problems.empty() || (is_pending && !may_need_approval(approver, next))) {
             break;
         }
         const std::string text = fmt::format("{}", fmt::join(findings.problems, "\n"));
-        const bool is_late = waiting.is_late();
-        if ((!is_pending && !is_last) || (is_late && !findings.is_blocked)) {
+        const PortDecision decision = decide_on_port_problem(
+            {.others_approve_later = !is_pending && snapshot.configuration.approvals_needed() > 1,
+             .is_late = waiting.is_late(),
+             .is_blocked = findings.is_blocked,
+             .is_first_of_no_wait = waiting.no_wait && previous.empty()});
+        if (decision == PortDecision::approve) {
             print_error("warning: approving although " + text + "\n");
             break;
         }
         const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
-        // Even --no-wait checks twice, because the learner may have started between two probes.
-        const bool gives_up = is_late && (!waiting.no_wait || !shown.empty());
-        if (std::exchange(shown, text) != text && !is_late) {
+        if (std::exchange(previous, text) != text && decision == PortDecision::wait) {
             print_error(fmt::format("waiting to approve: {}. {}\n", text, skip_client_ports_hint));
         }
         std::this_thread::sleep_for(port_retry_pause);
-        if (gives_up || interrupted) {
+        if (decision == PortDecision::refuse || interrupted) {
             return refuse(Exit::negative, "client_port",
                           fmt::format("nothing was approved: {}. {}", text, skip_client_ports_hint));
         }
