@@ -82,6 +82,31 @@ const char* obstacle_code(kvstore::Status status) {
                                                   : "comparison_failed";
 }
 
+enum class ErasureScope : std::uint8_t { write_once, any_rule, no_record, depends_on_journals };
+
+// Returns the narrowest scope with which the erasure can succeed. `rule` is null if the key has none, and `journals` is
+// null until they have been read.
+ErasureScope erasure_scope(const kvstore::RecordErasure& erasure, const kvstore::PrefixRule* rule,
+                           const kvstore::JournalList* journals) {
+    const bool exists = erasure.revision.value != 0;
+    if (erasure.any_revision) {
+        return ErasureScope::any_rule;
+    }
+    if (exists && rule != nullptr && rule->has(kvstore::seal_write_once)) {
+        return ErasureScope::write_once;
+    }
+    if (journals == nullptr) {
+        return ErasureScope::depends_on_journals;
+    }
+    if (journals->covering(erasure.key) != nullptr) {
+        return ErasureScope::any_rule;
+    }
+    if (!exists) {
+        return ErasureScope::no_record;
+    }
+    return rule != nullptr && rule->has(kvstore::seal_creator_only) ? ErasureScope::any_rule : ErasureScope::write_once;
+}
+
 }  // namespace
 
 Answer<kvstore::JournalList> read_journaled_prefixes(client::Client& client) {
@@ -100,17 +125,15 @@ Answer<kvstore::JournalList> read_journaled_prefixes(client::Client& client) {
 Answer<void> complete_erasure(client::Client& client, kvstore::RecordErasure& erasure) {
     const kvstore::RuleBook rules = TRY(read_prefix_rules(client).map_error(failure_of_read));
     const kvstore::PrefixRule* rule = rules.covering(erasure.key);
-    const bool names_record = erasure.revision.value != 0;
-    if (erasure.any_revision || (names_record && rule != nullptr && rule->has(kvstore::seal_write_once))) {
-        erasure.any_rule = erasure.any_revision;
-        return {};
+    ErasureScope scope = erasure_scope(erasure, rule, nullptr);
+    if (scope == ErasureScope::depends_on_journals) {
+        const kvstore::JournalList journals = TRY(read_journaled_prefixes(client));
+        scope = erasure_scope(erasure, rule, &journals);
     }
-    const kvstore::JournalList journals = TRY(read_journaled_prefixes(client));
-    const bool is_journaled = journals.covering(erasure.key) != nullptr;
-    if (!names_record && !is_journaled) {
+    if (scope == ErasureScope::no_record) {
         return refuse(Exit::negative, "not_found", "key not found: " + shown_key(text_of(erasure.key)));
     }
-    erasure.any_rule = is_journaled || (rule != nullptr && rule->has(kvstore::seal_creator_only));
+    erasure.any_rule = scope == ErasureScope::any_rule;
     return {};
 }
 

@@ -1,4 +1,4 @@
-// Completes, describes and judges the actions of a proposal that set rules or erase records.
+// Completes, describes and explains the actions of a proposal that set rules or erase records.
 #pragma once
 
 #include "cli/terminal/failure.h"
