@@ -260,14 +260,17 @@ std::vector<std::string> progress_lines(const consensus::Configuration& now, con
     return lines;
 }
 
-std::string change_text(const MembersSnapshot& snapshot, const consensus::Configuration& next) {
+std::string change_text(const MembersSnapshot& snapshot, const consensus::Configuration& next,
+                        const std::vector<std::string>& departures, const Proposer& proposer) {
     const consensus::Configuration& now = snapshot.configuration;
-    return fmt::format(
-        "change {} of epoch {}, open until {}:\n  {}\n{}", change_id(next), now.epoch.value,
-        rfc3339(next.expires.wall_ms()), fmt::join(differences(snapshot.cluster, now, next, snapshot.faulty), "\n  "),
-        now.epoch.value > 0
-            ? ""
-            : "  after this change, these settings override every copy of cluster.toml: " + settings_text(next) + "\n");
+    std::vector<std::string> lines = differences(snapshot.cluster, now, next, snapshot.faulty);
+    if (now.epoch.value == 0) {
+        lines.push_back("after this change, these settings override every copy of cluster.toml: " +
+                        settings_text(next));
+    }
+    lines.append_range(departures);
+    return fmt::format("change {} of epoch {}, open until {}:\n  {}\n{}", change_id(next), now.epoch.value,
+                       rfc3339(next.expires.wall_ms()), fmt::join(lines, "\n  "), proposer_line(now, proposer));
 }
 
 Json change_json(const config::Cluster& cluster, const consensus::Configuration& now,

@@ -35,8 +35,9 @@ struct ChangeProgress {
                                                       const consensus::Configuration& next,
                                                       const ChangeProgress& progress);
 // Describes the membership change from the current configuration to `next`. A heading gives the change's ID, epoch and
-// expiry time, and one line follows for each difference.
-[[nodiscard]] std::string change_text(const MembersSnapshot& snapshot, const consensus::Configuration& next);
+// expiry time, and one line follows for each difference, each of `departures` and the proposer.
+[[nodiscard]] std::string change_text(const MembersSnapshot& snapshot, const consensus::Configuration& next,
+                                      const std::vector<std::string>& departures, const Proposer& proposer);
 [[nodiscard]] Json change_json(const config::Cluster& cluster, const consensus::Configuration& now,
                                const consensus::Configuration& next, const ChangeProgress& progress);
 

@@ -152,11 +152,8 @@ std::string show_change(const Globals& globals, ApproverClient& approver, const 
         print_error(fmt::format("warning: the local cluster file has {}, but the replicas run with {}\n", local,
                                 consensus::timers_unlike(snapshot.timers, snapshot.cluster.timers)));
     }
-    std::string text = change_text(snapshot, next);
-    for (const std::string& line : departure_lines(approver.client(), snapshot, next, proposer.organization)) {
-        text += "  " + line + "\n";
-    }
-    text += proposer_line(snapshot.configuration, proposer);
+    std::string text = change_text(snapshot, next,
+                                   departure_lines(approver.client(), snapshot, next, proposer.organization), proposer);
     if (globals.format != OutputFormat::json) {
         print(text);
         (void)std::fflush(stdout);

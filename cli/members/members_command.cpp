@@ -84,11 +84,7 @@ struct PendingChanges {
                 departure_lines(approver.client(), snapshot, proposal.roster, progress.proposer.organization);
             documents.push_back(change_json(snapshot.cluster, snapshot.configuration, proposal.roster, progress));
             documents.back()["leaves_behind"] = departures;
-            text += "\n" + change_text(snapshot, proposal.roster);
-            for (const std::string& line : departures) {
-                text += "  " + line + "\n";
-            }
-            text += fmt::format("{}{}\n", proposer_line(snapshot.configuration, progress.proposer),
+            text += fmt::format("\n{}{}\n", change_text(snapshot, proposal.roster, departures, progress.proposer),
                                 fmt::join(progress_lines(snapshot.configuration, proposal.roster, progress), "\n"));
         }
     }
