@@ -189,7 +189,7 @@ Answer<config::Cluster> load_checked_cluster(const std::filesystem::path& path) 
 Answer<config::Description> check_described(const config::Cluster& cluster, const std::string& file) {
     const config::Description described = TRY(config::load_description(file).map_error(input_failure_of));
     const auto is_client = [&cluster](const std::string& name, const crypto::PublicKey& key, std::uint8_t rights) {
-        return std::any_of(cluster.clients.begin(), cluster.clients.end(), [&](const auto& each) {
+        return std::ranges::any_of(cluster.clients, [&](const auto& each) {
             return each.name == name && each.public_key == key && (each.rights & rights) == rights;
         });
     };
@@ -201,7 +201,7 @@ Answer<config::Description> check_described(const config::Cluster& cluster, cons
     const auto& founders = cluster.founded().replicas;
     const bool fits = described.is_client()
                           ? is_client(described.name, described.key, 0)
-                          : std::any_of(founders.begin(), founders.end(), is_it) &&
+                          : std::ranges::any_of(founders, is_it) &&
                                 (!described.admin_key || is_client(config::admin_name_of(described.name),
                                                                    *described.admin_key, config::right_admin));
     if (!fits) {

@@ -34,7 +34,7 @@ struct AuthOptions {
 };
 
 Answer<Connection> connect_as_admin(const Globals& globals) {
-    return connect(globals, {.fallback_key = "admin", .timeout_ms = default_timeout_ms, .fail_fast = true});
+    return connect(globals, {.fallback_key = "admin"});
 }
 
 tl::unexpected<Failure> refuse_beyond_organization(const std::string& note = "") {
@@ -70,9 +70,7 @@ Answer<void> check_name_is_unreserved(client::Client& client, const std::string&
 }
 
 Answer<client::WriteResult> change(client::Client& client, kvstore::Operation operation) {
-    if (const Result<void> checked = kvstore::check_operation(operation); !checked) {
-        return refuse_input(checked.error().message);
-    }
+    TRY(kvstore::check_operation(operation).map_error(failure_of));
     const bool is_revocation = std::holds_alternative<kvstore::RightRevoke>(operation);
     const bool needs_policy = kvstore::feature_version_of(operation) >= consensus::feature_version_organization_limits;
     const auto* added = std::get_if<kvstore::ClientAdd>(&operation);
@@ -242,7 +240,7 @@ Answer<void> check_prefix_is_own(client::Client& client, const Bytes& prefix) {
     const auto administers = [&](const kvstore::ClientRecord& each) {
         return kvstore::may(each, {prefix, std::nullopt}, kvstore::right_admin);
     };
-    return std::any_of(clients.begin(), clients.end(), administers) ? Answer<void>() : refuse_beyond_organization();
+    return std::ranges::any_of(clients, administers) ? Answer<void>() : refuse_beyond_organization();
 }
 
 Answer<Exit> add_client(const Globals& globals, const AuthOptions& options) {
@@ -263,9 +261,8 @@ Answer<Exit> add_client(const Globals& globals, const AuthOptions& options) {
     }
     Connection connection = TRY(connect_as_admin(globals));
     const kvstore::RightGrant grant{options.client, prefix, rights};
-    if (const Result<void> checked = rights == 0 ? Result<void>() : kvstore::check_operation(grant); !checked) {
-        return refuse_input(checked.error().message);  // fail early, so the client is not added without its permissions
-    }
+    // Fail early, so that the client is not added without its permissions.
+    TRY(rights == 0 ? Answer<void>() : kvstore::check_operation(grant).map_error(failure_of));
     if (rights != 0 && prefix.size() > limits::key_bytes_max) {
         // Send any request, so that the client learns whether the state was converted to a format with long keys.
         TRY(known_clients(*connection.client));

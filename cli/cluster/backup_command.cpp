@@ -30,8 +30,6 @@ namespace loyal::cli {
 namespace {
 
 namespace fs = std::filesystem;
-// Default timeout for each request to a replica.
-constexpr std::uint64_t backup_timeout_ms = 5'000;
 
 struct BackupArguments {
     std::string file;
@@ -193,8 +191,7 @@ Answer<Exit> run_backup(const Globals& globals, const BackupArguments& arguments
         (void)initialize_backup_metrics(arguments.metrics_file);
     }
     options.recipients = TRY(recipients_of(arguments.encrypt_to));
-    const Connection connection =
-        TRY(connect(globals, {.fallback_key = "admin", .timeout_ms = backup_timeout_ms, .fail_fast = true}));
+    const Connection connection = TRY(connect(globals, {.fallback_key = "admin"}));
     std::optional<backup::BackupDirectory> directory;
     if (!arguments.directory.empty()) {
         directory = TRY(backup::BackupDirectory::open(arguments.directory, connection.cluster.cluster_id)

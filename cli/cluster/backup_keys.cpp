@@ -49,7 +49,7 @@ Answer<std::vector<crypto::PublicKey>> recipients_of(const std::vector<std::stri
     std::vector<crypto::PublicKey> recipients;
     for (const std::string& argument : arguments) {
         const crypto::PublicKey key = TRY(recipient_of(argument));
-        if (std::find(recipients.begin(), recipients.end(), key) == recipients.end()) {
+        if (!std::ranges::contains(recipients, key)) {
             recipients.push_back(key);
         }
     }

@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <map>
 #include <memory>
 
 #include <fmt/format.h>
@@ -400,7 +399,7 @@ Answer<Exit> logs(const Globals& globals, const LogArguments& arguments) {
     const config::Cluster cluster =
         TRY(load_cluster_of(cluster_directory_of(globals, arguments.second.empty() ? "" : arguments.first)));
     const std::vector<config::DirectoryReplica> all = config::replicas_of_directory(cluster);
-    const auto replica = std::find_if(all.begin(), all.end(), [&number](const auto& each) {
+    const auto replica = std::ranges::find_if(all, [&number](const auto& each) {
         return std::to_string(each.entry.id) == number || each.entry.stem() == number;
     });
     if (replica == all.end()) {

@@ -1,6 +1,5 @@
 #include "cli/cluster/grants.h"
 
-#include <algorithm>
 #include <set>
 
 #include <fmt/format.h>

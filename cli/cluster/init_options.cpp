@@ -35,16 +35,16 @@ Answer<config::ClientRequest> parse_client(const std::string& text) {
 }  // namespace
 
 bool InitArguments::any() const {
-    return std::any_of(given.begin(), given.end(), [](const CLI::Option* option) { return option->count() > 0; });
+    return std::ranges::any_of(given, [](const CLI::Option* option) { return option->count() > 0; });
 }
 
 bool InitArguments::has(const char* name) const {
-    return std::any_of(given.begin(), given.end(),
-                       [name](const CLI::Option* option) { return option->check_name(name) && option->count() > 0; });
+    return std::ranges::any_of(
+        given, [name](const CLI::Option* option) { return option->check_name(name) && option->count() > 0; });
 }
 
 bool InitArguments::model_selects_crash_mode() const {
-    return std::any_of(given.begin(), given.end(), [](const CLI::Option* option) {
+    return std::ranges::any_of(given, [](const CLI::Option* option) {
         return option->check_name("--fault-model") && option->count() > 0 &&
                config::parse_fault_model(option->results().front())->crash_mode.has_value();
     });
@@ -153,8 +153,7 @@ void add_init_options(CLI::App* command, InitArguments& init) {
             ->type_name("NAME=PERMS")
             ->allow_extra_args(false),
         add_fewer_faults(command, init.fewer_faults)};
-    const std::vector<CLI::Option*> rules = add_rule_options(command, options);
-    init.given.insert(init.given.end(), rules.begin(), rules.end());
+    init.given.append_range(add_rule_options(command, options));
 }
 
 CLI::Option* add_ssh_options(CLI::App* command, SshArguments& arguments, const std::string& help) {

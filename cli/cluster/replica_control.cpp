@@ -200,8 +200,8 @@ void Starting::request_status(client::Client& client) {
             replica.role = replica.files.standing == DirectoryStanding::learner ? "newcomer" : "leaver";
             continue;
         }
-        const auto answer = std::find_if(answers.begin(), answers.end(),
-                                         [&entry](const auto& each) { return each.replica.value == entry.id; });
+        const auto answer =
+            std::ranges::find_if(answers, [&entry](const auto& each) { return each.replica.value == entry.id; });
         if (answer == answers.end() || replica.dead || !answer->reachable) {
             continue;
         }
@@ -212,7 +212,7 @@ void Starting::request_status(client::Client& client) {
 }
 
 bool Starting::all_settled() const {
-    return std::all_of(replicas_.begin(), replicas_.end(), [](const auto& each) { return !each.role.empty(); });
+    return std::ranges::all_of(replicas_, [](const auto& each) { return !each.role.empty(); });
 }
 
 bool Starting::all_connected() const {
@@ -226,15 +226,13 @@ bool Starting::all_connected() const {
 }
 
 std::size_t Starting::living() const {
-    return static_cast<std::size_t>(
-        std::count_if(replicas_.begin(), replicas_.end(), [](const auto& each) { return !each.dead; }));
+    return static_cast<std::size_t>(std::ranges::count(replicas_, false, &Replica::dead));
 }
 
 Answer<void> Starting::wait() {
     const std::size_t quorum = cluster_.membership().quorum().q;
-    const auto members = std::count_if(replicas_.begin(), replicas_.end(), [](const auto& each) {
-        return each.files.standing == DirectoryStanding::member;
-    });
+    const auto members = std::ranges::count_if(
+        replicas_, [](const auto& each) { return each.files.standing == DirectoryStanding::member; });
     result_.quorum_possible = static_cast<std::size_t>(members) >= quorum;
     const std::uint64_t timeout_ms = globals_.timeout_or(up_timeout_ms);
     auto client = sign_in(cluster_, key_path_of(globals_, cluster_, "default"), timeout_ms, false);
@@ -253,9 +251,8 @@ Answer<void> Starting::wait() {
     // thread.
     const auto read = std::make_shared<std::promise<client::ReadResult>>();
     std::future<client::ReadResult> answer = read->get_future();
-    kvstore::Range range;
-    range.begin = bytes_of("up");
-    (*client)->read(range, [read](const client::ReadResult& result) { read->set_value(result); });
+    (*client)->read(kvstore::Range{.begin = bytes_of("up")},
+                    [read](const client::ReadResult& result) { read->set_value(result); });
 
     auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms);
     while (Clock::now() < deadline && interrupt_signal() == 0) {
@@ -295,14 +292,13 @@ Answer<void> Starting::wait() {
 
 UpResult Starting::take_result() {
     for (const Replica& replica : replicas_) {
-        ReplicaLine line;
+        ReplicaLine& line = result_.replicas.emplace_back();
         line.entry = replica.files.entry;
         if (!replica.dead) {
             line.pid = replica.process ? replica.process->pid() : replica.remote_pid;
         }
         line.state = replica.role.empty() ? "starting" : replica.role;
         line.stopped_for_good = replica.stopped_for_good;
-        result_.replicas.push_back(std::move(line));
     }
     return std::move(result_);
 }
@@ -364,14 +360,13 @@ std::string not_started_here(const std::string& name, std::int64_t pid) {
 Answer<DirectoryReplicas> select_replicas(const config::Cluster& cluster, const std::vector<MemberNumber>& only) {
     DirectoryReplicas all = config::replicas_of_directory(cluster);
     for (const MemberNumber id : only) {
-        if (std::none_of(all.begin(), all.end(), [id](const auto& each) { return each.entry.id == id; })) {
+        if (std::ranges::none_of(all, [id](const auto& each) { return each.entry.id == id; })) {
             return refuse_input(fmt::format("--only: there is no replica {}; the replica IDs are {}", id,
                                             span_of(numbers_of(cluster))));
         }
     }
-    std::erase_if(all, [&only](const auto& each) {
-        return !only.empty() && std::find(only.begin(), only.end(), each.entry.id) == only.end();
-    });
+    std::erase_if(
+        all, [&only](const auto& each) { return !only.empty() && !std::ranges::contains(only, each.entry.number()); });
     return all;
 }
 

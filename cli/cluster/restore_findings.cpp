@@ -119,7 +119,7 @@ class RestoreChanges {
             for (const consensus::Approver& each : former.approvers) {
                 // An organization's admin is removed as soon as it no longer approves.
                 const bool manages = former.policy && former.policy->managed_by(each.name) != nullptr;
-                if (!manages && std::ranges::count(parameters_.member_admins, each.name) == 0) {
+                if (!manages && !std::ranges::contains(parameters_.member_admins, each.name)) {
                     changes_.push_back({"approver_kept",
                                         fmt::format("the former approver {} may keep its permissions", each.name),
                                         each.name});
@@ -131,14 +131,14 @@ class RestoreChanges {
     void compare_client(const config::ClientEntry& client) {
         const auto old = findings_.old_clients.find(config::client_id_of(client.public_key));
         const bool is_known = old != findings_.old_clients.end();
-        const bool is_admin = std::ranges::count(parameters_.member_admins, client.name) > 0;
+        const bool is_admin = std::ranges::contains(parameters_.member_admins, client.name);
         if (is_known && old->second.name != client.name) {
             changes_.push_back(
                 {"client_renamed",
                  fmt::format("the client {} has the key of the old client {}", client.name, old->second.name),
                  client.name});
         }
-        if (!is_admin && (!is_known || std::ranges::count(parameters_.added_clients, client.name) > 0)) {
+        if (!is_admin && (!is_known || std::ranges::contains(parameters_.added_clients, client.name))) {
             changes_.push_back(
                 {"client_added",
                  fmt::format("the restorer added the client {} ({}), with the key {}", client.name,

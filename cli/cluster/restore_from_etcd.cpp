@@ -41,8 +41,7 @@ std::vector<std::string> auth_commands_for(const backup::EtcdUsers& etcd, const 
             "# Add the --key of an organization's admin. A permission beyond its prefixes needs `loyal propose`.");
     }
     for (const backup::EtcdUser& user : etcd.users) {
-        const bool is_taken =
-            std::ranges::find(made.clients, user.name, &config::ClientEntry::name) != made.clients.end();
+        const bool is_taken = std::ranges::contains(made.clients, user.name, &config::ClientEntry::name);
         const bool is_commented = is_taken || !crypto::is_valid_key_name(user.name);
         const std::string name = is_commented ? "NAME" : user.name, comment = is_commented ? "# " : "";
         if (is_commented) {

@@ -54,9 +54,8 @@ std::vector<kvstore::QuotaUse> agreed_quotas(const health::ReportedStatuses& rep
     std::vector<kvstore::QuotaUse> agreed;
     for (auto& [holder, by_limit] : usages) {
         // A replica that lags may still report an earlier limit.
-        auto& [limit, used] = *std::max_element(by_limit.begin(), by_limit.end(), [](const auto& a, const auto& b) {
-            return a.second.size() < b.second.size();
-        });
+        auto& [limit, used] = *std::ranges::max_element(
+            by_limit, [](const auto& a, const auto& b) { return a.second.size() < b.second.size(); });
         if (used.size() >= needed) {
             std::sort(used.begin(), used.end(), std::greater<>());
             agreed.push_back({holder.first, holder.second, used[needed - 1], limit,

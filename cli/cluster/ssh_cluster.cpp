@@ -1,7 +1,7 @@
 #include "cli/cluster/ssh_cluster.h"
 
 #include <algorithm>
-#include <map>
+#include <ranges>
 
 #include <fmt/format.h>
 
@@ -53,10 +53,7 @@ Answer<void> hand_over(const config::Cluster& cluster, const std::vector<RemoteR
 // Fails if the replicas that were just started must be stopped again.
 Answer<void> check_started(const UpResult& result, const config::SshLayout& layout, bool is_new) {
     if (std::ssize(result.deaths) > std::ranges::count(result.replicas, true, &ReplicaLine::stopped_for_good)) {
-        std::string text;
-        for (const std::string& death : result.deaths) {
-            text += death;
-        }
+        std::string text = result.deaths | std::views::join | std::ranges::to<std::string>();
         text.pop_back();
         return refuse(Exit::negative, "replica_died", text);
     }

@@ -18,8 +18,8 @@ Answer<Exit> show_status(const Globals& globals) {
     const std::vector<client::ReplicaStatus> answers =
         globals.timeout.empty() ? connection.client->poll_status_sync(status_timeout_ms)
                                 : connection.client->status_sync(globals.timeout_or(status_timeout_ms));
-    const bool any = std::any_of(answers.begin(), answers.end(), [](const auto& answer) { return answer.reachable; });
-    const bool denied = std::any_of(answers.begin(), answers.end(), [](const auto& answer) { return answer.denied; });
+    const bool any = std::ranges::any_of(answers, [](const auto& answer) { return answer.reachable; });
+    const bool denied = std::ranges::any_of(answers, [](const auto& answer) { return answer.denied; });
     if (!any && denied) {
         return refuse(Exit::not_allowed, "not_allowed",
                       "the replicas do not recognize this client's key; use --as or --key to select another key");

@@ -86,17 +86,13 @@ Json content_json(const crypto::Keyring& keyring, ByteView key, Bytes value) {
 }
 
 Json history_entry_json(const kvstore::Item& item, const kvstore::Range& range, const crypto::Keyring& keyring) {
-    Json approvers = Json::array();
-    for (const std::string& approver : item.seal.approvers) {
-        approvers.push_back(display_text(approver));
-    }
     return {{"revision", item.revision.value},
             {"version", item.version},
             {"at_ms", item.timestamp.wall_ms()},
             {"author", display_text(item.author)},
             {"organization", display_text(item.seal.organization)},
             {"rules", kvstore::rule_names(item.seal.flags)},
-            {"approvers", std::move(approvers)},
+            {"approvers", display_lines(item.seal.approvers)},
             {"erased", item.seal.has(kvstore::seal_erased)},
             {"lease", item.lease.value == 0 ? Json() : Json(std::to_string(item.lease.value))},
             {"content", item.version == 0 ? Json{{"kind", "deleted"}}

@@ -94,8 +94,8 @@ void KeyWatches::cancel_idle() {
 
 KeyWatches::Watches::iterator KeyWatches::start(const Bytes& prefix) {
     if (watches_.size() == open_watches_max) {
-        cancel(std::min_element(watches_.begin(), watches_.end(),
-                                [](const auto& a, const auto& b) { return a.second.polled < b.second.polled; }));
+        cancel(std::ranges::min_element(
+            watches_, [](const auto& a, const auto& b) { return a.second.polled < b.second.polled; }));
     }
     client::WatchOptions options;
     options.begin = prefix;

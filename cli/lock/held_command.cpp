@@ -112,9 +112,7 @@ std::vector<std::string> environment_with(const EnvironmentVariables& variables)
     std::vector<std::string> all;
     for (char** entry = ::environ; *entry != nullptr; ++entry) {
         const std::string_view text = *entry;
-        const bool replaced = std::any_of(variables.begin(), variables.end(),
-                                          [&](const auto& variable) { return text.starts_with(variable.first + "="); });
-        if (!replaced) {
+        if (std::ranges::none_of(variables, [&](const auto& each) { return text.starts_with(each.first + "="); })) {
             all.emplace_back(text);
         }
     }

@@ -152,12 +152,11 @@ Answer<consensus::Approver> read_approver(const std::string& word, const consens
         }
         return consensus::Approver{description.name, description.key};
     }
-    const auto has_name = [&word](const auto& each) { return each.name == word; };
-    const auto approver = std::find_if(configuration.approvers.begin(), configuration.approvers.end(), has_name);
+    const auto approver = std::ranges::find(configuration.approvers, word, &consensus::Approver::name);
     if (approver != configuration.approvers.end()) {
         return *approver;
     }
-    const auto client = std::find_if(clients.begin(), clients.end(), has_name);
+    const auto client = std::ranges::find(clients, word, &kvstore::ClientRecord::name);
     if (client == clients.end()) {
         return refuse_input(
             fmt::format("approvers: \"{}\" is neither a registered client (see `loyal auth list`) nor a description "
@@ -168,8 +167,7 @@ Answer<consensus::Approver> read_approver(const std::string& word, const consens
 }
 
 Answer<std::string> organization_of_client(const std::string& name, const std::vector<kvstore::ClientRecord>& clients) {
-    const auto client =
-        std::find_if(clients.begin(), clients.end(), [&](const auto& each) { return each.name == name; });
+    const auto client = std::ranges::find(clients, name, &kvstore::ClientRecord::name);
     if (client == clients.end()) {
         return refuse_input(
             fmt::format("`loyal auth list` shows no client {}; if it belongs to another organization, "
@@ -250,8 +248,8 @@ Answer<void> complete_change_request(ChangeRequest& request, const ChangeArgumen
             request.replace.emplace_back(number, TRY(learners.describe(number)));
         }
     }
-    const auto from_files = std::count_if(request.add.begin(), request.add.end(),
-                                          [&](const auto& each) { return configuration.member(each.key) == nullptr; });
+    const auto from_files =
+        std::ranges::count_if(request.add, [&](const auto& each) { return configuration.member(each.key) == nullptr; });
     auto number = static_cast<std::uint16_t>(configuration.unused_number + from_files);
     for (std::size_t i = 0; i < words.add_here; ++i) {
         request.add.push_back(TRY(learners.describe(MemberNumber{number++})));

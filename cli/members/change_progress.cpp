@@ -250,7 +250,7 @@ std::vector<std::string> progress_lines(const consensus::Configuration& now, con
     if (progress.withdrawals > 0) {
         lines.push_back(fmt::format("withdrawals {} of {}", progress.withdrawals, now.approvals_needed()));
     }
-    std::ranges::move(awaited_lines(progress), std::back_inserter(lines));
+    lines.append_range(awaited_lines(progress));
     if (!progress.ready.empty()) {
         lines.push_back("ready: " + list_of(progress.ready));
     }

@@ -37,9 +37,8 @@ Answer<std::vector<consensus::Approver>> check_active_approver(const consensus::
                                                                const std::vector<kvstore::ClientRecord>& clients,
                                                                const crypto::PublicKey& own) {
     const auto operator_with = [&clients](const crypto::PublicKey& key) {
-        return std::find_if(clients.begin(), clients.end(), [&](const auto& each) {
-            return each.key == key && kvstore::is_operator_or_approver(each);
-        });
+        return std::ranges::find_if(
+            clients, [&](const auto& each) { return each.key == key && kvstore::is_operator_or_approver(each); });
     };
     std::vector<consensus::Approver> active = configuration.approvers;
     if (!configuration
@@ -49,7 +48,7 @@ Answer<std::vector<consensus::Approver>> check_active_approver(const consensus::
     if (active.empty() && configuration.approvals == 0 && operator_with(own) != clients.end()) {
         active.push_back({operator_with(own)->name, own});
     }
-    if (std::none_of(active.begin(), active.end(), [&](const auto& each) { return each.key == own; })) {
+    if (std::ranges::none_of(active, [&](const auto& each) { return each.key == own; })) {
         return refuse_no_approver(configuration);
     }
     return active;
@@ -119,7 +118,7 @@ void warn_of_risks(const MembersSnapshot& snapshot, const consensus::Configurati
     std::vector<std::string> warnings =
         warnings_of_change(snapshot.cluster.fault_model, snapshot.configuration, next, snapshot.faulty);
     if (next.starts_tree) {
-        std::ranges::move(conversion_warnings(snapshot.cluster, snapshot.members), std::back_inserter(warnings));
+        warnings.append_range(conversion_warnings(snapshot.cluster, snapshot.members));
     }
     std::set<crypto::PublicKey> signers{own};
     if (const consensus::Proposal* pending = snapshot.proposal(next)) {
@@ -363,8 +362,8 @@ Answer<Exit> withdraw_change(const Globals& globals, ApproverClient& approver, c
     if (left == nullptr) {
         std::set<crypto::PublicKey> unwanted;
         for (const consensus::Member& member : proposal.roster.members_not_in(after.configuration)) {
-            if (std::none_of(after.proposals.begin(), after.proposals.end(),
-                             [&](const auto& each) { return each.roster.member(member.key) != nullptr; })) {
+            if (std::ranges::none_of(after.proposals,
+                                     [&](const auto& each) { return each.roster.member(member.key) != nullptr; })) {
                 unwanted.insert(member.key);
             }
         }

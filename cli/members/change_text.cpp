@@ -75,9 +75,8 @@ void add_approver_differences(std::vector<std::string>& lines, const consensus::
 
 const consensus::Approver* admin_of(const consensus::Configuration& configuration, const std::string& organization) {
     const consensus::Organization* found = configuration.policy ? configuration.policy->named(organization) : nullptr;
-    const auto admin =
-        std::find_if(configuration.approvers.begin(), configuration.approvers.end(),
-                     [found](const auto& each) { return found != nullptr && each.name == found->admin; });
+    const auto admin = std::ranges::find_if(
+        configuration.approvers, [found](const auto& each) { return found != nullptr && each.name == found->admin; });
     return admin == configuration.approvers.end() ? nullptr : &*admin;
 }
 
@@ -208,9 +207,9 @@ std::vector<std::string> differences(const config::Cluster& cluster, const conse
     }
     add_approver_differences(lines, now, next);
     if (next.policy) {
-        std::ranges::move(policy_differences(now.policy, *next.policy), std::back_inserter(lines));
+        lines.append_range(policy_differences(now.policy, *next.policy));
         add_admin_key_differences(lines, now, next);
-        std::ranges::move(action_lines(next.actions, *next.policy, audience), std::back_inserter(lines));
+        lines.append_range(action_lines(next.actions, *next.policy, audience));
     }
     if (next.actions != consensus::Actions() && next.members == now.members) {
         return lines;  // An operation from `loyal propose` does not affect fault tolerance.

@@ -39,7 +39,7 @@ void add_departing_clients(std::vector<std::string>& lines, const consensus::Org
 void add_affected_rules(std::vector<std::string>& lines, const std::string& leaving, const kvstore::RuleBook& book,
                         const consensus::Policy& next) {
     for (const kvstore::PrefixRule& rule : book.rules) {
-        if (!rule.clients.empty() || std::ranges::count(rule.parties, leaving) == 0) {
+        if (!rule.clients.empty() || !std::ranges::contains(rule.parties, leaving)) {
             continue;
         }
         const auto remaining =

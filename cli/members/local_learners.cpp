@@ -65,7 +65,7 @@ Answer<config::Description> LocalLearners::describe(MemberNumber number) {
     const auto is_here = [&](const config::ReplicaEntry& each) {
         return std::filesystem::exists(cluster_.replica_key_path(each.id), ignored);
     };
-    if (std::none_of(cluster_.replicas.begin(), cluster_.replicas.end(), is_here) || !has_only_local_hosts(cluster_)) {
+    if (std::ranges::none_of(cluster_.replicas, is_here) || !has_only_local_hosts(cluster_)) {
         return refuse_input(
             "a new replica can be created automatically only if the whole cluster runs from this directory; run `loyal "
             "key new NAME --host HOST` on the new machine and pass the public description file that it writes");

@@ -24,9 +24,8 @@ namespace loyal::cli {
 namespace {
 
 Answer<void> check_key_is_known(const MembersSnapshot& snapshot) {
-    const auto& all = snapshot.members;
-    if (std::none_of(all.begin(), all.end(), [](const auto& each) { return each.reachable; }) &&
-        std::any_of(all.begin(), all.end(), [](const auto& each) { return each.denied; })) {
+    if (std::ranges::none_of(snapshot.members, &MemberStatus::reachable) &&
+        std::ranges::any_of(snapshot.members, &MemberStatus::denied)) {
         return refuse(Exit::not_allowed, "not_allowed",
                       "the replicas do not recognize this client's key; use --as or --key to select another key");
     }
@@ -55,9 +54,8 @@ std::string configuration_text(const MembersSnapshot& snapshot) {
     const consensus::Quorum quorum = snapshot.cluster.membership().quorum();
     std::vector<std::vector<std::string>> rows{{"ID", "NAME", "ADDRESS", "KEY", "ANSWERS"}};
     for (const config::ReplicaEntry& each : snapshot.cluster.replicas) {
-        const bool answers = std::any_of(snapshot.members.begin(), snapshot.members.end(), [&](const auto& reported) {
-            return reported.number == each.id && reported.reachable;
-        });
+        const bool answers = std::ranges::any_of(
+            snapshot.members, [&](const auto& reported) { return reported.number == each.id && reported.reachable; });
         rows.push_back({std::to_string(each.id), each.stem(), peer_address_of(each), key_prefix(each.public_key),
                         answers ? "yes" : "no"});
     }

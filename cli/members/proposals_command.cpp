@@ -1,5 +1,4 @@
 // `loyal proposals` (approve, reject, withdraw, wait): lists, watches and decides the proposals that start no epoch.
-#include <cstdio>
 #include <thread>
 
 #include <CLI/CLI.hpp>

@@ -6,7 +6,6 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
-#include "base/safe_text.h"
 #include "cli/data/transfer_progress.h"
 #include "cli/members/proposal_options.h"
 #include "cli/members/proposal_steps.h"

@@ -110,8 +110,8 @@ Answer<void> ApproverClient::query_proposals(MembersSnapshot& snapshot, QueryTim
         }
         governance = std::move(*decoded);
         if (governance.epoch() >= client_->cluster().membership().epoch() &&
-            std::none_of(governance.proposals.begin(), governance.proposals.end(),
-                         [](const auto& each) { return each.roster.expires < hlc_in(0); })) {
+            std::ranges::none_of(governance.proposals,
+                                 [](const auto& each) { return each.roster.expires < hlc_in(0); })) {
             break;
         }
     }

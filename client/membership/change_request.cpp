@@ -40,9 +40,8 @@ class ConfigurationDraft {
           next_(std::move(unchanged)),
           approvers_of_members_(config::approvers_of_members(cluster.membership(), now)) {
         const auto is_admin = [](const auto& each) { return each.name.ends_with(config::admin_name_of("")); };
-        approvers_follow_ =
-            !request.keep_approvers && !request.approvers &&
-            (!approvers_of_members_.empty() || std::any_of(now.approvers.begin(), now.approvers.end(), is_admin));
+        approvers_follow_ = !request.keep_approvers && !request.approvers &&
+                            (!approvers_of_members_.empty() || std::ranges::any_of(now.approvers, is_admin));
     }
 
     [[nodiscard]] ChangeResult<consensus::Configuration> write() {
@@ -74,8 +73,8 @@ class ConfigurationDraft {
         if (!named_.insert(number).second) {
             return refuse_change(Cause::other, fmt::format("replica {} appears more than once in this change", number));
         }
-        const auto found = std::find_if(next_.members.begin(), next_.members.end(),
-                                        [number](const auto& each) { return each.number == number; });
+        const auto found =
+            std::ranges::find_if(next_.members, [number](const auto& each) { return each.number == number; });
         if (found == next_.members.end()) {
             return refuse_change(Cause::unknown_replica, fmt::format("there is no replica {}", number));
         }
@@ -163,8 +162,7 @@ class ConfigurationDraft {
 
     [[nodiscard]] ChangeResult<void> update_approvers() {
         next_.approvers = request_.approvers.value_or(next_.approvers);
-        std::sort(next_.approvers.begin(), next_.approvers.end(),
-                  [](const auto& a, const auto& b) { return a.key < b.key; });
+        std::ranges::sort(next_.approvers, std::less(), &consensus::Approver::key);
         const auto usual = [this](const consensus::Configuration& configuration) {
             return config::usual_approvals(cluster_.fault_model, configuration.approvers.size());
         };
