@@ -32,7 +32,7 @@ struct AssembleArguments {
 };
 
 // Formats the cluster ID in groups of eight digits, so that people can compare it by reading it aloud.
-std::string spoken(const crypto::Digest& id) {
+std::string grouped_hex(const crypto::Digest& id) {
     std::string text;
     for (std::size_t at = 0; at < id.bytes.size(); at += 4) {
         text += (at == 0 ? "" : " ") + to_hex(id.view().subspan(at, 4));
@@ -118,7 +118,7 @@ Answer<Exit> assemble(const Globals& globals, const AssembleArguments& arguments
             "warning: membership changes need the approval of every admin key; if one key is lost, the membership can "
             "never be changed\n");
     }
-    print_charter(globals, cluster, {{"file", file.string()}}, "wrote " + file.string());
+    print_cluster_summary(globals, cluster, {{"file", file.string()}}, "wrote " + file.string());
     return Exit::done;
 }
 
@@ -171,8 +171,8 @@ Answer<Exit> check_cluster_file(const Globals& globals, const CheckArguments& ar
             "does\n");
     }
     more["restored"] = !cluster.genesis_state.is_zero();
-    print_charter(globals, cluster, more,
-                  holder + "compare the cluster ID with the other organizations: it must be the same for all");
+    print_cluster_summary(globals, cluster, more,
+                          holder + "compare the cluster ID with the other organizations: it must be the same for all");
     return Exit::done;
 }
 
@@ -214,7 +214,8 @@ Answer<config::Description> check_described(const config::Cluster& cluster, cons
     return described;
 }
 
-void print_charter(const Globals& globals, const config::Cluster& cluster, const Json& more, const std::string& last) {
+void print_cluster_summary(const Globals& globals, const config::Cluster& cluster, const Json& more,
+                           const std::string& last) {
     const consensus::Membership membership = cluster.membership();
     const consensus::Quorum quorum = membership.quorum();
     const consensus::Configuration& configuration = membership.configuration();
@@ -263,7 +264,7 @@ void print_charter(const Globals& globals, const config::Cluster& cluster, const
     print(cluster.experiments
               ? "experiments are allowed: any admin key can make any replica crash or behave maliciously\n"
               : "");
-    print(fmt::format("cluster {}\n{}\n", spoken(cluster.cluster_id), last));
+    print(fmt::format("cluster {}\n{}\n", grouped_hex(cluster.cluster_id), last));
 }
 
 void add_assemble_commands(CLI::App& cluster, CommandContext& context) {

@@ -16,6 +16,7 @@ void add_assemble_commands(CLI::App& cluster, CommandContext& context);
 [[nodiscard]] Answer<config::Description> check_described(const config::Cluster& cluster, const std::string& file);
 // Prints everything that an organization should review before it starts its replica in this cluster, followed by the
 // fields `more` in JSON, or by the text `last`.
-void print_charter(const Globals& globals, const config::Cluster& cluster, const Json& more, const std::string& last);
+void print_cluster_summary(const Globals& globals, const config::Cluster& cluster, const Json& more,
+                           const std::string& last);
 
 }  // namespace loyal::cli

@@ -19,7 +19,7 @@ namespace loyal::cli {
 
 namespace {
 
-constexpr int gateway_patience_ms = 10'000, gateway_look_ms = 10;
+constexpr int gateway_timeout_ms = 10'000, gateway_poll_ms = 10;
 
 std::string last_line_of(const config::Cluster& cluster, const std::string& kind) {
     const std::vector<std::string> lines = config::last_lines(config::gateway_file(cluster, kind), 1);
@@ -111,8 +111,8 @@ Answer<GatewayLine> bring_gateway_up(const config::Cluster& cluster, const Globa
     if (!process) {
         process = TRY(start_gateway_with(cluster, options, key_path_of(globals, cluster, "default")));
     }
-    for (int waited = 0; waited < gateway_patience_ms && !process->wait_for_end(gateway_look_ms);
-         waited += gateway_look_ms) {
+    for (int waited = 0; waited < gateway_timeout_ms && !process->wait_for_end(gateway_poll_ms);
+         waited += gateway_poll_ms) {
         if (std::string url = last_line_of(cluster, "url"); !url.empty()) {
             return GatewayLine{process->pid(), std::move(url)};
         }
@@ -137,7 +137,7 @@ Answer<std::optional<GatewayLine>> bring_gateway_down(const config::Cluster& clu
         if (!process->signal(signal) && errno == EPERM) {
             return refuse(Exit::internal, "system", no_permission_to_stop("the gateway", process->pid()));
         }
-        if (process->wait_for_end(gateway_patience_ms)) {
+        if (process->wait_for_end(gateway_timeout_ms)) {
             return GatewayLine{process->pid(), last_line_of(cluster, "url")};
         }
     }

@@ -84,7 +84,7 @@ Json json_of_log(const kvstore::LogInspection& log) {
     return found;
 }
 
-Json look_at_records(std::unique_ptr<kvstore::LogRecords> records, const config::Cluster& cluster, Json found) {
+Json inspect_records(std::unique_ptr<kvstore::LogRecords> records, const config::Cluster& cluster, Json found) {
     const auto log =
         kvstore::inspect_log(std::move(records), cluster.membership().context, cluster.membership().grid());
     if (!log) {
@@ -98,13 +98,13 @@ Json look_at_records(std::unique_ptr<kvstore::LogRecords> records, const config:
     return all;
 }
 
-Json look_at_log(const fs::path& directory, const config::Cluster& cluster) {
+Json inspect_log_directory(const fs::path& directory, const config::Cluster& cluster) {
     Json found{{"damage", Json::array()}};
     if (kvstore::has_released_log(directory)) {
         const auto tables = kvstore::StoreLogRecords::tables();
         report_structure_damage({directory, tables, {}}, found);
         const auto store = kvstore::open_read_only(directory, tables);
-        return store ? look_at_records(std::make_unique<kvstore::StoreLogRecords>(**store), cluster, std::move(found))
+        return store ? inspect_records(std::make_unique<kvstore::StoreLogRecords>(**store), cluster, std::move(found))
                      : found;
     }
     kvstore::FileLogRecords::Options options;
@@ -114,7 +114,7 @@ Json look_at_log(const fs::path& directory, const config::Cluster& cluster) {
         found["damage"].push_back(files.error().message);
         return found;
     }
-    return look_at_records(std::move(*files), cluster, std::move(found));
+    return inspect_records(std::move(*files), cluster, std::move(found));
 }
 
 void add_damage(Json& found, std::string line) {
@@ -175,7 +175,7 @@ void scrub(kvstore::Store& store, const config::Cluster& cluster, Json& found) {
     }
 }
 
-Json look_at_state(const fs::path& directory, const config::Cluster& cluster) {
+Json inspect_state(const fs::path& directory, const config::Cluster& cluster) {
     Json found{{"folder", directory.filename().string()}, {"damage", Json::array()}};
     const consensus::StateFormats formats = cluster.membership().state_formats();
     const auto tables = kvstore::StateMachine::state_tables(formats.newest());
@@ -210,7 +210,7 @@ Answer<Json> inspect_in_child(const std::function<Json()>& look) {
 
 // ---- The data directory
 
-Answer<config::DataDirIdentity> birth_in(const config::Cluster& cluster, const fs::path& data) {
+Answer<config::DataDirIdentity> identity_in(const config::Cluster& cluster, const fs::path& data) {
     const auto birth = config::read_birth(data);
     if (!birth) {
         return refuse(Exit::integrity, "damaged", birth.error().message);
@@ -223,7 +223,7 @@ Answer<config::DataDirIdentity> birth_in(const config::Cluster& cluster, const f
 }
 
 // Checks the directory's epoch-change certificates, and advances `cluster` to the directory's epoch if that is newer.
-Json look_at_epochs(config::Cluster& cluster, const fs::path& data) {
+Json inspect_epochs(config::Cluster& cluster, const fs::path& data) {
     Json found{{"epoch", 0}, {"damage", Json::array()}};
     if (const auto own = config::with_epochs_of(cluster.founded(), config::epochs_file(data))) {
         found["epoch"] = own->membership().epoch().value;
@@ -258,12 +258,12 @@ Answer<Json> inspect_directory(const config::Cluster& cluster, const fs::path& d
     const bool has_state = state && fs::exists(*state / "data.mdb", error);
     Json document{{"log", Json{{"damage", Json::array()}}}, {"state", Json{{"damage", Json::array()}}}};
     if (has_log) {
-        document["log"] = TRY(inspect_in_child([&] { return look_at_log(data / "log", cluster); }));
+        document["log"] = TRY(inspect_in_child([&] { return inspect_log_directory(data / "log", cluster); }));
     } else if (opened) {
         document["log"] = missing("the consensus log is missing although this replica has run before");
     }
     if (has_state) {
-        document["state"] = TRY(inspect_in_child([&] { return look_at_state(*state, cluster); }));
+        document["state"] = TRY(inspect_in_child([&] { return inspect_state(*state, cluster); }));
     } else if (opened) {
         document["state"] = missing(state ? "the active state database is missing although this replica has run before"
                                           : "the file `state`, which names the active state database, is missing or "
@@ -316,7 +316,7 @@ Answer<Exit> inspect(const Globals& globals, const fs::path& data) {
             fmt::format("{} is not a replica's data directory: it has no identity file (`birth`)", data.string()));
     }
     config::Cluster cluster = TRY(cluster_of_data(globals, data));
-    const config::DataDirIdentity birth = TRY(birth_in(cluster, data));
+    const config::DataDirIdentity birth = TRY(identity_in(cluster, data));
     const auto lock = kvstore::DataLock::acquire(data);
     if (!lock) {
         return lock.error().code == Errc::conflict
@@ -325,7 +325,7 @@ Answer<Exit> inspect(const Globals& globals, const fs::path& data) {
                    : tl::unexpected<Failure>(failure_of(lock.error()));
     }
     TRY(kvstore::check_lmdb_formats(data).map_error(failure_of));
-    const Json members = look_at_epochs(cluster, data);
+    const Json members = inspect_epochs(cluster, data);
     const auto replica = backup::id_of(birth, cluster.membership());
     Json document = TRY(inspect_directory(cluster, data));
     document["members"] = members;

@@ -34,8 +34,8 @@ namespace {
 using config::ProcessHandle;
 using Clock = std::chrono::steady_clock;
 constexpr std::uint64_t up_timeout_ms = 30'000;
-constexpr std::uint64_t look_ms = 200;  // How long a replica may take to respond to a status request.
-constexpr std::size_t last_words = 8;   // Number of log lines shown for a replica that exited.
+constexpr std::uint64_t startup_status_ms = 200;  // How long a replica may take to respond to a status request.
+constexpr std::size_t exit_log_lines = 8;         // Number of log lines shown for a replica that exited.
 // How long to wait for the last connections between replicas. A replica redials at least once per second.
 constexpr std::chrono::seconds connections_wait{2};
 
@@ -71,9 +71,9 @@ void keep_local_replicas(DirectoryReplicas& replicas) {
 }
 
 // Starts replicas for `cluster up` and monitors them, together with the ones that were already running.
-class Starting {
+class ReplicaStartup {
  public:
-    Starting(const config::Cluster& cluster, const Globals& globals) : cluster_(cluster), globals_(globals) {}
+    ReplicaStartup(const config::Cluster& cluster, const Globals& globals) : cluster_(cluster), globals_(globals) {}
 
     Answer<void> start(const DirectoryReplicas& wanted);
     void watch(const config::RemoteReplica& remote);
@@ -98,7 +98,7 @@ class Starting {
 
     // Returns nullopt while the replica is running.
     static Answer<std::optional<config::ProcessExit>> exit_of(Replica& replica);
-    Answer<void> look_for_deaths();
+    Answer<void> detect_exits();
     void pause() const;
     void request_status(client::Client& client);
     [[nodiscard]] bool all_settled() const;
@@ -111,7 +111,7 @@ class Starting {
     UpResult result_;
 };
 
-Answer<void> Starting::start(const DirectoryReplicas& wanted) {
+Answer<void> ReplicaStartup::start(const DirectoryReplicas& wanted) {
     const std::filesystem::path loyald = TRY(config::find_program("loyald").map_error(failure_of));
     for (const config::DirectoryReplica& files : wanted) {
         if (std::optional<ProcessHandle> running = config::find_replica(cluster_, files)) {
@@ -124,12 +124,12 @@ Answer<void> Starting::start(const DirectoryReplicas& wanted) {
     return {};
 }
 
-void Starting::watch(const config::RemoteReplica& remote) {
+void ReplicaStartup::watch(const config::RemoteReplica& remote) {
     replicas_.push_back({config::in_directory(cluster_, *cluster_.replica(remote.id())), {}, false, false, ""});
     replicas_.back().remote = &remote;
 }
 
-Answer<std::optional<config::ProcessExit>> Starting::exit_of(Replica& replica) {
+Answer<std::optional<config::ProcessExit>> ReplicaStartup::exit_of(Replica& replica) {
     if (replica.remote != nullptr) {
         const config::RemoteProcess process = TRY(replica.remote->process().map_error(failure_of));
         replica.remote_pid = process.pid;
@@ -142,7 +142,7 @@ Answer<std::optional<config::ProcessExit>> Starting::exit_of(Replica& replica) {
     return replica.ours ? replica.process->reap() : config::ProcessExit{std::nullopt, "exit status unknown"};
 }
 
-Answer<void> Starting::look_for_deaths() {
+Answer<void> ReplicaStartup::detect_exits() {
     for (Replica& replica : replicas_) {
         if (replica.dead) {
             continue;
@@ -170,8 +170,8 @@ Answer<void> Starting::look_for_deaths() {
         std::string text =
             fmt::format("replica {} died while starting ({}); last lines of {}:\n", replica.files.entry.id, how,
                         remote != nullptr ? "its log on host " + remote->host() : replica.files.log.string());
-        for (const std::string& line : remote != nullptr ? remote->last_log_lines(last_words)
-                                                         : config::last_lines(replica.files.log, last_words)) {
+        for (const std::string& line : remote != nullptr ? remote->last_log_lines(exit_log_lines)
+                                                         : config::last_lines(replica.files.log, exit_log_lines)) {
             text += "  " + line + "\n";
         }
         result_.deaths.push_back(text);
@@ -180,7 +180,7 @@ Answer<void> Starting::look_for_deaths() {
 }
 
 // Sleeps for 20 ms, or until a replica exits.
-void Starting::pause() const {
+void ReplicaStartup::pause() const {
     std::vector<pollfd> entries;
     for (const Replica& replica : replicas_) {
         if (!replica.dead && replica.process) {
@@ -190,8 +190,8 @@ void Starting::pause() const {
     (void)::poll(entries.data(), entries.size(), 20);
 }
 
-void Starting::request_status(client::Client& client) {
-    const std::vector<client::ReplicaStatus> answers = client.poll_status_sync(look_ms);
+void ReplicaStartup::request_status(client::Client& client) {
+    const std::vector<client::ReplicaStatus> answers = client.poll_status_sync(startup_status_ms);
     const config::Cluster now = client.cluster();
     for (Replica& replica : replicas_) {
         const config::ReplicaEntry& entry = replica.files.entry;
@@ -211,11 +211,11 @@ void Starting::request_status(client::Client& client) {
     }
 }
 
-bool Starting::all_settled() const {
+bool ReplicaStartup::all_settled() const {
     return std::ranges::all_of(replicas_, [](const auto& each) { return !each.role.empty(); });
 }
 
-bool Starting::all_connected() const {
+bool ReplicaStartup::all_connected() const {
     std::vector<std::uint64_t> counts;
     for (const Replica& replica : replicas_) {
         if (!replica.dead && replica.connections) {
@@ -225,11 +225,11 @@ bool Starting::all_connected() const {
     return counts.empty() || std::ranges::min(counts) >= counts.size() - 1;
 }
 
-std::size_t Starting::living() const {
+std::size_t ReplicaStartup::living() const {
     return static_cast<std::size_t>(std::ranges::count(replicas_, false, &Replica::dead));
 }
 
-Answer<void> Starting::wait() {
+Answer<void> ReplicaStartup::wait() {
     const std::size_t quorum = cluster_.membership().quorum().q;
     const auto members = std::ranges::count_if(
         replicas_, [](const auto& each) { return each.files.standing == DirectoryStanding::member; });
@@ -243,7 +243,7 @@ Answer<void> Starting::wait() {
         const auto deadline = Clock::now() + std::chrono::seconds(2);
         while (Clock::now() < deadline && living() > 0) {
             pause();
-            TRY(look_for_deaths());
+            TRY(detect_exits());
         }
         return {};
     }
@@ -256,7 +256,7 @@ Answer<void> Starting::wait() {
 
     auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms);
     while (Clock::now() < deadline && interrupt_signal() == 0) {
-        TRY(look_for_deaths());
+        TRY(detect_exits());
         if (!result_.serving && answer.valid() &&
             answer.wait_for(std::chrono::seconds(0)) == std::future_status::ready) {
             const client::ReadResult got = answer.get();
@@ -270,7 +270,7 @@ Answer<void> Starting::wait() {
         }
         request_status(**client);
         pause();
-        TRY(look_for_deaths());
+        TRY(detect_exits());
         if (replicas_.front().remote != nullptr && living() < std::min(quorum, replicas_.size())) {
             break;
         }
@@ -290,7 +290,7 @@ Answer<void> Starting::wait() {
     return {};
 }
 
-UpResult Starting::take_result() {
+UpResult ReplicaStartup::take_result() {
     for (const Replica& replica : replicas_) {
         ReplicaLine& line = result_.replicas.emplace_back();
         line.entry = replica.files.entry;
@@ -387,7 +387,7 @@ Answer<UpResult> bring_up(const config::Cluster& cluster, const Globals& globals
                       list_of(only)));
     }
     const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
-    Starting starting(cluster, globals);
+    ReplicaStartup starting(cluster, globals);
     TRY(starting.start(wanted));
     TRY(starting.wait());
     return starting.take_result();
@@ -395,7 +395,7 @@ Answer<UpResult> bring_up(const config::Cluster& cluster, const Globals& globals
 
 Answer<UpResult> await_remote_replicas(const config::Cluster& cluster, const Globals& globals,
                                        std::span<const config::RemoteReplica> replicas) {
-    Starting starting(cluster, globals);
+    ReplicaStartup starting(cluster, globals);
     for (const config::RemoteReplica& replica : replicas) {
         starting.watch(replica);
     }

@@ -41,7 +41,7 @@ struct RestoreArguments {
     EtcdArguments etcd;
 };
 
-void settle_as(const config::Cluster& old, const InitArguments& given, config::InitOptions& init) {
+void inherit_settings(const config::Cluster& old, const InitArguments& given, config::InitOptions& init) {
     init.timers = old.timers;
     if (!given.has("--checkpoint-interval")) {
         init.checkpoint_interval = old.checkpoint_interval;
@@ -216,7 +216,7 @@ Answer<Exit> restore_file(const Globals& globals, const RestoreArguments& argume
     options.init = arguments.init.options;
     options.members = TRY(described_members(arguments));
     options.settle = [&arguments](const backup::BackupFacts& from, config::InitOptions& init) {
-        settle_as(from.cluster, arguments.init, init);
+        inherit_settings(from.cluster, arguments.init, init);
     };
     options.on_progress = [&progress](double fraction) {
         if (progress.due()) {
@@ -368,7 +368,7 @@ Answer<Exit> restore_directories(const Globals& globals, const RestoreArguments&
     options.init = arguments.init.options;
     options.members = TRY(described_members(arguments));
     options.settle = [&arguments](const config::Cluster& old, config::InitOptions& init) {
-        settle_as(old, arguments.init, init);
+        inherit_settings(old, arguments.init, init);
     };
     options.new_clients = arguments.new_clients;
     options.ungoverned = arguments.ungoverned;

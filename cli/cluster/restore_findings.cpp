@@ -218,7 +218,7 @@ void print_restore_findings(const Globals& globals, const config::Cluster& made,
         }
         print("\n");
     }
-    print_charter(globals, made, document, text);
+    print_cluster_summary(globals, made, document, text);
 }
 
 }  // namespace loyal::cli

@@ -33,14 +33,14 @@ Answer<std::vector<RemoteReplica>> selected_hosts(const config::Cluster& cluster
     return hosts;
 }
 
-// A new replica's data directory stays on this machine until hand_over(). From then on, a host without the directory
-// has lost it, and its replica must not start as a new one.
+// A new replica's data directory stays on this machine until commit_installation(). From then on, a host without the
+// directory has lost it, and its replica must not start as a new one.
 bool has_never_run(const config::Cluster& cluster, const RemoteReplica& replica) {
     return config::read_birth(cluster.data_path(replica.id())).has_value();
 }
 
 // Makes the hosts keep their directories. The local ones go first, so that no replica is ever initialized twice.
-Answer<void> hand_over(const config::Cluster& cluster, const std::vector<RemoteReplica>& hosts) {
+Answer<void> commit_installation(const config::Cluster& cluster, const std::vector<RemoteReplica>& hosts) {
     for (const RemoteReplica& host : hosts) {
         TRY(config::remove_data_directory(cluster.data_path(host.id())).map_error(failure_of));
     }
@@ -91,7 +91,7 @@ Answer<UpResult> install_and_start(const config::Cluster& cluster, const config:
     const bool is_new = has_never_run(cluster, hosts.front());
     // A replica may vote as soon as it starts, so its data must then last as long as the cluster.
     if (on_failure == OnFailure::cluster_stays) {
-        TRY(hand_over(cluster, hosts));
+        TRY(commit_installation(cluster, hosts));
     }
     for (const RemoteReplica& host : hosts) {
         if (!stop && !TRY(host.process().map_error(failure_of)).pid) {
@@ -104,7 +104,7 @@ Answer<UpResult> install_and_start(const config::Cluster& cluster, const config:
         return refuse_interrupted("interrupted");
     }
     TRY(check_started(result, layout, is_new));
-    TRY(hand_over(cluster, hosts));
+    TRY(commit_installation(cluster, hosts));
     return result;
 }
 

@@ -28,7 +28,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr milliseconds look_every(20);
+constexpr milliseconds lock_poll_interval(20);
 
 struct LockOptions {
     std::string name;
@@ -113,7 +113,7 @@ void print_held(const Globals& globals, const client::Lock& queue, const LockOpt
 // Holds the lock until it is lost or a signal interrupts the process.
 Answer<Exit> hold(client::Lock& lock, const std::atomic<bool>& interrupted) {
     while (!interrupted && lock.state() == client::Lock::State::held) {
-        std::this_thread::sleep_for(look_every);
+        std::this_thread::sleep_for(lock_poll_interval);
     }
     const std::optional<std::string> loss = release_lock(lock);
     return loss ? refuse(Exit::negative, "lock_lost", "the lock was lost: " + *loss) : Answer<Exit>(Exit::done);
@@ -246,7 +246,7 @@ void print_leader(const Globals& globals, const LockOptions& options, const kvst
     }
 }
 
-Answer<Exit> who_leads(const Globals& globals, const LockOptions& options) {
+Answer<Exit> show_leader(const Globals& globals, const LockOptions& options) {
     TRY(check_lock_name(options.name));
     Connection connection = TRY(connect(globals));
     if (!options.observe) {
@@ -283,7 +283,7 @@ Answer<Exit> elect(const Globals& globals, LockOptions options, const ValueArgum
     if (value.is_given() || !options.command.empty()) {
         return refuse_input("--query and --observe are read-only and cannot be combined with a value or a command");
     }
-    return who_leads(globals, options);
+    return show_leader(globals, options);
 }
 
 void add_shared(CLI::App* command, const std::shared_ptr<LockOptions>& options) {
