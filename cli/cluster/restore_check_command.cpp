@@ -163,7 +163,7 @@ class RestoreChecker {
             const config::Description member = TRY(check_described(made_, file));
             const std::string admin = config::admin_name_of(member.name);
             if (member.admin_key.has_value() !=
-                (std::ranges::contains(reproduction_.parameters().member_admins, admin))) {
+                std::ranges::contains(reproduction_.parameters().member_admins, admin)) {
                 return refuse(Exit::integrity, "not_authentic",
                               fmt::format("the restore and {} disagree on whether {} is that member's admin; do not "
                                           "start the new cluster",
