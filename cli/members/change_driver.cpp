@@ -119,8 +119,7 @@ Answer<Exit> run_change_command(const Globals& globals, ChangeCommand command, c
             case ChangeCommand::reject:
                 return refuse_input(
                     "a membership change cannot be rejected; it expires unless it gets its approvals, and `loyal "
-                    "members "
-                    "withdraw` removes yours");
+                    "members withdraw` removes yours");
         }
     }
     const bool cancels = command == ChangeCommand::withdraw || command == ChangeCommand::reject;

@@ -50,7 +50,7 @@ health::Faults faulty_members(const config::Cluster& cluster, const std::vector<
 }  // namespace
 
 const consensus::Proposal* MembersSnapshot::proposal(const consensus::Configuration& next) const {
-    const auto found = std::ranges::find(proposals, next, &consensus::Proposal::roster);
+    const auto found = std::ranges::find_if(proposals, [&](const auto& each) { return each.roster == next; });
     return found == proposals.end() ? nullptr : &*found;
 }
 
