@@ -8,7 +8,7 @@ namespace {
 
 MemberStatus member_with_disk(std::uint16_t number, std::uint64_t state_mib, std::uint64_t free_mib) {
     MemberStatus status;
-    status.number = MemberNumber{number};
+    status.number = consensus::MemberNumber{number};
     status.reachable = true;
     status.state_bytes = state_mib << 20U;
     status.free_bytes = free_mib << 20U;
