@@ -73,7 +73,7 @@ TEST(CliConsensusTimerChange, current_timer_values_are_accepted_only_if_enough_r
     const MemberStatus hostile = reporting(R"({"timers": {"heartbeat_ms": 400, "detector": [], "tenure_ms": -1}})");
     consensus::Timers expected;
     expected.phi_threshold = 6.5;
-    EXPECT_EQ(timers_in_force(cluster, {correct, hostile, correct}), expected);
+    EXPECT_EQ(client::timers_in_force(cluster, {correct, hostile, correct}), expected);
 }
 
 }  // namespace
