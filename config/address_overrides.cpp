@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "base/text/numbers.h"
+#include "base/text/split.h"
 #include "config/validate.h"
 #include "net/ports.h"
 
@@ -102,9 +103,8 @@ bool AddressOverride::applies_to(const Cluster& cluster) const {
 Result<AddressOverrides> AddressOverrides::parse(const std::vector<std::string>& texts) {
     AddressOverrides parsed;
     for (const std::string_view list : texts) {
-        for (std::size_t begin = 0, end = 0; begin < list.size(); begin = end + 1) {
-            end = std::min(list.find(',', begin), list.size());
-            const std::string_view text = without_blanks(list.substr(begin, end - begin));
+        for (const std::string_view part : split_list(list)) {
+            const std::string_view text = without_blanks(part);
             if (text.empty()) {
                 continue;
             }

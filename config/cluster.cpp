@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/text/split.h"
 #include "consensus/membership.h"
 
 namespace loyal::config {
@@ -81,10 +82,8 @@ Result<std::uint8_t> parse_rights(std::string_view text) {
         return rights;
     }
     std::uint8_t rights = 0;
-    std::string_view rest = text;
-    while (true) {
-        const auto comma = rest.find(',');
-        const auto bit = right_of(rest.substr(0, comma));
+    for (const std::string_view name : split_list(text)) {
+        const auto bit = right_of(name);
         if (bit == 0) {
             return fail(Errc::invalid_argument,
                         "the permissions are read, write and admin, and the roles auditor and backup, separated by "
@@ -92,11 +91,8 @@ Result<std::uint8_t> parse_rights(std::string_view text) {
                             std::string(text) + "\"");
         }
         rights = static_cast<std::uint8_t>(rights | bit);
-        if (comma == std::string_view::npos) {
-            return rights;
-        }
-        rest.remove_prefix(comma + 1);
     }
+    return rights;
 }
 
 std::vector<std::string> names_of_rights(std::uint8_t rights) {

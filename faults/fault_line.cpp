@@ -6,6 +6,7 @@
 #include "base/duration.h"
 #include "base/edit_distance.h"
 #include "base/text/numbers.h"
+#include "base/text/split.h"
 #include "faults/fault.h"
 #include "faults/notation.h"
 #include "faults/traitors/behaviours.h"
@@ -367,9 +368,7 @@ Result<std::uint64_t> parse_duration_ms(std::string_view text) {
 Result<std::vector<std::uint16_t>> parse_ids(std::string_view text, std::size_t replicas, std::string_view expected,
                                              const std::string& there_are) {
     std::vector<std::uint16_t> ids;
-    while (true) {
-        const std::size_t comma = std::min(text.find(','), text.size());
-        const std::string_view word = text.substr(0, comma);
+    for (const std::string_view word : split_list(text)) {
         const auto id = parse_number<std::uint16_t>(word);
         if (!id) {
             return refuse(quoted(word) + " is not a replica ID; " + std::string(expected));
@@ -381,12 +380,9 @@ Result<std::vector<std::uint16_t>> parse_ids(std::string_view text, std::size_t 
             return refuse("replica " + std::to_string(*id) + " is listed twice");
         }
         ids.push_back(*id);
-        if (comma == text.size()) {
-            std::sort(ids.begin(), ids.end());
-            return ids;
-        }
-        text.remove_prefix(comma + 1);
     }
+    std::ranges::sort(ids);
+    return ids;
 }
 
 }  // namespace loyal::faults

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/daemon.h"
+#include "base/text/split.h"
 #include "crypto/identity.h"
 #include "faults/traitor_file.h"
 #include "kvstore/state/state_machine.h"
@@ -36,18 +37,6 @@ std::uint64_t system_clock_ms() {
 
 tl::unexpected<Error> refuse_order(std::string message) {
     return fail(Errc::invalid_argument, std::move(message));
-}
-
-std::vector<std::string_view> between_commas(std::string_view text) {
-    std::vector<std::string_view> words;
-    while (true) {
-        const std::size_t comma = std::min(text.find(','), text.size());
-        words.push_back(text.substr(0, comma));
-        if (comma == text.size()) {
-            return words;
-        }
-        text.remove_prefix(comma + 1);
-    }
 }
 
 std::vector<std::uint16_t> numbers_of(const config::Cluster& cluster) {
@@ -79,7 +68,7 @@ Result<void> add_accomplices(const faults::Fault& fault, const Host& host, fault
         if (!has(faults::Lies{{behaviour}}, faults::Special::needs_keys)) {
             continue;
         }
-        for (const std::string_view word : between_commas(behaviour.argument)) {
+        for (const std::string_view word : split_list(behaviour.argument)) {
             const auto id = static_cast<std::size_t>(std::strtoul(std::string(word).c_str(), nullptr, 10));
             const config::ReplicaEntry* accomplice = host.cluster().replica(static_cast<std::uint16_t>(id));
             if (accomplice == nullptr || id == host.entry().id) {

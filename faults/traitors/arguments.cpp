@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/text/numbers.h"
+#include "base/text/split.h"
 #include "faults/fault.h"
 
 namespace loyal::faults {
@@ -13,21 +14,9 @@ namespace {
 using consensus::ClientId;
 using consensus::ReplicaIndex;
 
-std::vector<std::string_view> between_commas(std::string_view text) {
-    std::vector<std::string_view> words;
-    while (true) {
-        const std::size_t comma = text.find(',');
-        words.push_back(text.substr(0, comma));
-        if (comma == std::string_view::npos) {
-            return words;
-        }
-        text.remove_prefix(comma + 1);
-    }
-}
-
 Result<std::set<ReplicaIndex>> parse_ids(std::string_view text) {
     std::set<ReplicaIndex> ids;
-    for (const std::string_view word : between_commas(text)) {
+    for (const std::string_view word : split_list(text)) {
         const auto number = parse_number<std::uint16_t>(word);
         const bool canonical = !word.empty() && (word.size() == 1 || word.front() != '0');
         if (!number || !canonical) {
@@ -57,7 +46,7 @@ Result<void> check_ids(const std::string& argument) {
 }
 
 Result<void> check_clients(const std::string& argument) {
-    const auto words = between_commas(argument);
+    const auto words = split_list(argument);
     if (std::any_of(words.begin(), words.end(), [](std::string_view word) { return word.empty(); })) {
         return fail(Errc::invalid_argument,
                     faults::quoted(argument) +
@@ -156,7 +145,7 @@ Result<ClientSet> ClientSet::parse(const FaultContext& context, const std::strin
         return clients;
     }
     clients.all_ = false;
-    for (const std::string_view word : between_commas(argument)) {
+    for (const std::string_view word : split_list(argument)) {
         auto named = TRY(clients_named(context, word));
         clients.some_.merge(named);
     }
