@@ -8,11 +8,11 @@
 #include <utility>
 
 #include "base/daemon.h"
+#include "base/daemon/clocks.h"
 #include "base/text/split.h"
 #include "crypto/identity.h"
 #include "faults/traitor_file.h"
 #include "kvstore/state/state_machine.h"
-#include "replica/clock.h"
 #include "replica/faults/bit_rot.h"
 #include "replica/faults/lasting_fault.h"
 #include "replica/faults/process_faults.h"
@@ -28,12 +28,6 @@ using std::chrono::milliseconds;
 constexpr milliseconds answer_leaves_after{50};
 // With a shorter uptime, an operator could not reach the replica to clear the fault.
 constexpr std::uint64_t crash_every_ms_min = 200;
-
-// Injected clock faults do not affect this clock, so its readings are comparable between replicas.
-std::uint64_t system_clock_ms() {
-    const auto now = std::chrono::system_clock::now().time_since_epoch();
-    return static_cast<std::uint64_t>(std::chrono::duration_cast<milliseconds>(now).count());
-}
 
 tl::unexpected<Error> refuse_order(std::string message) {
     return fail(Errc::invalid_argument, std::move(message));

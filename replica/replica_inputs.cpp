@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/daemon/clocks.h"
 #include "base/fast_paths.h"
 #include "base/limits.h"
 #include "replica/old_clients.h"

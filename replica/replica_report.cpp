@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/daemon/clocks.h"
 #include "kvstore/operation/principals.h"
 #include "kvstore/state/state_machine.h"
 #include "replica/health.h"
@@ -16,11 +17,6 @@ namespace {
 // If a committed block is not executed within this time, the executor or the disk is stuck.
 constexpr std::chrono::seconds stuck_after{5};
 constexpr std::chrono::seconds compare_settings_every{1}, take_pace_every{1};
-
-std::uint64_t ms_since(std::chrono::steady_clock::time_point time) {
-    const auto passed = std::chrono::steady_clock::now() - time;
-    return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(passed).count());
-}
 
 void report_clones(const PeerTransport& peers, const EpochTransition& transition, Alarms& alarms) {
     const auto now = std::chrono::steady_clock::now();

@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/daemon/clocks.h"
 #include "config/log_quota.h"
 #include "kvstore/store/disk_calls.h"
 #include "kvstore/store/map_size.h"
-#include "replica/clock.h"
 #include "replica/disk/fatal_of.h"
 
 namespace loyal::replica {

@@ -9,6 +9,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/daemon/clocks.h"
 #include "base/files.h"
 #include "config/data_directory.h"
 #include "config/directory_feature_version.h"
@@ -21,11 +22,6 @@ namespace loyal::replica {
 namespace {
 
 namespace fs = std::filesystem;
-
-std::uint64_t ms_after(std::chrono::steady_clock::time_point begun) {
-    const auto took = std::chrono::steady_clock::now() - begun;
-    return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(took).count());
-}
 
 // Returns an absolute path without a trailing slash, so that parent_path() is the directory above: "data", "data/".
 fs::path whole_path(const fs::path& given) {
@@ -172,7 +168,7 @@ StartResult<OpenedData> open_data_directory(const config::Cluster& cluster, cons
     for (const char* mark : {"opened", "running"}) {
         TRY(set_mark(path, mark));
     }
-    data.opened_in_ms = ms_after(begun);
+    data.opened_in_ms = ms_since(begun);
     return data;
 }
 
@@ -218,7 +214,7 @@ StartResult<void> reopen_data_directory(const config::Cluster& cluster, OpenedDa
         data.log.reset();
         TRY(recover_log_and_state(cluster, data));
     }
-    data.opened_in_ms = ms_after(begun);
+    data.opened_in_ms = ms_since(begun);
     return {};
 }
 

@@ -5,15 +5,12 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "base/daemon/clocks.h"
+
 namespace loyal::replica {
 namespace {
 
 using Json = nlohmann::ordered_json;
-
-std::uint64_t now_us() {
-    const auto now = std::chrono::steady_clock::now().time_since_epoch();
-    return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(now).count());
-}
 
 Json json_of(Json to, const faults::LinkFault& fault, const LinkFaultCounters& counters) {
     return Json{{"to", std::move(to)},   {"fault", to_string(fault)},   {"frames", counters.frames},
@@ -44,7 +41,7 @@ void FaultyLinks::send(consensus::ReplicaIndex to, SharedBytes frame) {
         leave_(to, std::move(frame));
         return;
     }
-    const std::uint64_t now = now_us();
+    const std::uint64_t now = monotonic_us();
     // The size is given as 0, because the connection applies the rate limit.
     let_pass(peers_[to.value].depart(now, 0), now, frame->size(), [this, to, frame] {
         if (!peers_[to.value].in_force().cut) {
@@ -74,7 +71,7 @@ FaultyLinks::Delay FaultyLinks::pass(Direction& direction, ClientLinkId id, std:
     }
     // `go_on` may close the connection, so it is called only after the counters are updated.
     const LinkFaultCounters before = found->second.counters();
-    const std::uint64_t now = now_us();
+    const std::uint64_t now = monotonic_us();
     const std::vector<std::uint64_t> moments = found->second.depart(now, bytes);
     const LinkFaultCounters& after = found->second.counters();
     direction.counters.frames += after.frames - before.frames;
@@ -124,7 +121,7 @@ void FaultyLinks::arm() {
 }
 
 void FaultyLinks::let_go(bool all) {
-    const std::uint64_t now = now_us();
+    const std::uint64_t now = monotonic_us();
     while (!held_.empty() && (all || held_.top().at_us <= now)) {
         const Held next = held_.top();
         held_.pop();

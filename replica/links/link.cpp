@@ -10,6 +10,7 @@
 #include <boost/asio/write.hpp>
 #include <utility>
 
+#include "base/daemon/clocks.h"
 #include "base/limits.h"
 #include "net/vanished.h"
 
@@ -34,11 +35,6 @@ constexpr int looks_per_silence = 6;
 // up to `rate_lateness_max`.
 constexpr std::uint64_t rate_writes_per_s = 100;
 constexpr std::chrono::milliseconds rate_lateness_max{20};
-
-std::uint64_t link_clock_us() {
-    const auto now = std::chrono::steady_clock::now().time_since_epoch();
-    return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(now).count());
-}
 
 }  // namespace
 
@@ -169,7 +165,7 @@ void Link::read() {
         return;
     }
     if (std::exchange(has_stalled_, false) || (read_at_us_ != 0 && times_blocked_ != payer_.account->times_blocked)) {
-        receiver_.was_paused_for(link_clock_us() - read_at_us_);
+        receiver_.was_paused_for(monotonic_us() - read_at_us_);
     }
     reading_ = true;
     if (receives_large_) {
@@ -200,7 +196,7 @@ void Link::on_read(std::size_t bytes) {
     keepalive_.read_bytes();
     payer_.account->spend(received_byte_cost * static_cast<std::int64_t>(bytes));
     unread_ = ByteView(read_buffer_.get(), bytes);
-    read_at_us_ = link_clock_us();
+    read_at_us_ = monotonic_us();
     times_blocked_ = payer_.account->times_blocked;
     scheduler_.post_and_serve([this] { continue_input(); });
 }

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "base/daemon.h"
+#include "base/daemon/clocks.h"
 #include "base/text/phrases.h"
 #include "base/thread_name.h"
 #include "replica/operations/audit_entries.h"
@@ -32,11 +33,6 @@ constexpr std::size_t audit_text_bytes_max = 256;  // Maximum length of a reason
 constexpr std::chrono::milliseconds audit_pause{20};
 // At shutdown, the writer thread is abandoned when it has made no progress for this long.
 constexpr std::chrono::seconds audit_stall{3};
-
-std::uint64_t wall_ms_now() {
-    const auto now = std::chrono::system_clock::now().time_since_epoch();
-    return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count());
-}
 
 AuditFields caller_fields(const std::string& event, const AuditLog::Caller& caller) {
     AuditFields fields{{"event", event}};
@@ -62,13 +58,13 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
 
     void add(AuditEntry entry) {
         const bool is_essential = entry.is_essential;
-        push({std::move(entry), wall_ms_now()}, queued_entry_bytes, is_essential, 1, 0);
+        push({std::move(entry), system_clock_ms()}, queued_entry_bytes, is_essential, 1, 0);
     }
     void add(AuditedBlock block) {
         const std::size_t bytes = block.bytes(), entries = block.writes.size() + (block.results ? 1 : 0);
         const bool is_essential = block.is_essential();
         const std::uint64_t height = block.height.value;
-        push({std::move(block), wall_ms_now()}, bytes, is_essential, entries, height);
+        push({std::move(block), system_clock_ms()}, bytes, is_essential, entries, height);
     }
     // Switches to a new file. The counts of suppressed entries so far are still written to the old file.
     void go_on_in(AuditFile file) {
@@ -192,7 +188,7 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
             for (const auto& [source, count] : budget->take_suppressed()) {
                 AuditFields fields{{"event", "suppressed"}, {"entries", count}};
                 fields[field] = source.empty() ? AuditFields() : AuditFields(source);
-                queue_.push_back({AuditEntry{std::move(fields), false}, wall_ms_now()});
+                queue_.push_back({AuditEntry{std::move(fields), false}, system_clock_ms()});
                 queued_.add(1, 0);
             }
         }
@@ -285,7 +281,7 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
 
     void flush(bool reports_loss) {
         if (unreported_.entries > 0 && (reports_loss || !lines_.empty())) {
-            lines_.push_back(line_of(unreported_.fields(), wall_ms_now()));
+            lines_.push_back(line_of(unreported_.fields(), system_clock_ms()));
         }
         if (lines_.empty()) {
             return;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/daemon/clocks.h"
 #include "base/fast_paths.h"
 #include "base/limits.h"
 #include "base/thread_name.h"
@@ -202,8 +203,7 @@ void Executor::abandon() {
 }
 
 std::uint64_t Executor::monotonic_us() const {
-    const auto now = std::chrono::steady_clock::now().time_since_epoch();
-    return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(now).count());
+    return loyal::monotonic_us();
 }
 
 void Executor::state_corrupt(const Error& error) {
