@@ -8,15 +8,12 @@
 #include "config/epochs.h"
 #include "net/ports.h"
 #include "replica/disk/key_erasure.h"
+#include "replica/disk/start_error.h"
 
 namespace loyal::replica {
 namespace {
 
 namespace fs = std::filesystem;
-
-tl::unexpected<StartError> refuse_start(FatalCode code, std::string message) {
-    return tl::unexpected<StartError>(StartError{code, std::move(message)});
-}
 
 std::string retired_text(const fs::path& key) {
     return "the key " + key.string() +
@@ -39,7 +36,7 @@ StartResult<std::string> stem_of(const config::Cluster& cluster, const HostOptio
     }
     if (!options.id) {
         return options.key.empty()
-                   ? refuse_start(FatalCode::config, "specify which replica to run with --key, --id or --join")
+                   ? refuse(FatalCode::config, "specify which replica to run with --key, --id or --join")
                    : StartResult<std::string>("");
     }
     const auto id = static_cast<std::uint16_t>(*options.id);
@@ -49,11 +46,10 @@ StartResult<std::string> stem_of(const config::Cluster& cluster, const HostOptio
     if (id == *options.id && !options.key.empty() && !options.data.empty()) {
         return "";  // Its data directory may list members that cluster.toml does not.
     }
-    return refuse_start(FatalCode::config, "--id " + std::to_string(*options.id) + " is not a replica in " +
-                                               (cluster.directory / "cluster.toml").string() +
-                                               "; its replica IDs range from " +
-                                               std::to_string(cluster.replicas.front().id) + " to " +
-                                               std::to_string(cluster.replicas.back().id));
+    return refuse(FatalCode::config, "--id " + std::to_string(*options.id) + " is not a replica in " +
+                                         (cluster.directory / "cluster.toml").string() +
+                                         "; its replica IDs range from " + std::to_string(cluster.replicas.front().id) +
+                                         " to " + std::to_string(cluster.replicas.back().id));
 }
 
 StartResult<std::optional<config::Description>> read_description(const fs::path& path) {
@@ -62,10 +58,10 @@ StartResult<std::optional<config::Description>> read_description(const fs::path&
     }
     auto description = config::load_description(path);
     if (!description) {
-        return refuse_start(FatalCode::config, "--join: " + description.error().message);
+        return refuse(FatalCode::config, "--join: " + description.error().message);
     }
     if (description->is_client()) {
-        return refuse_start(FatalCode::config, "--join: " + path.string() + " describes a client, not a replica");
+        return refuse(FatalCode::config, "--join: " + path.string() + " describes a client, not a replica");
     }
     return std::move(*description);
 }
@@ -79,11 +75,11 @@ StartResult<Host> Host::find(const config::Cluster& cluster, const HostOptions& 
     std::string stem = TRY(stem_of(cluster, options, description));
     const fs::path key_path = options.key.empty() ? cluster.directory / "keys" / (stem + ".key") : options.key;
     if (is_erased_key(key_path)) {
-        return refuse_start(FatalCode::retired, retired_text(key_path));
+        return refuse(FatalCode::retired, retired_text(key_path));
     }
     auto key = crypto::read_key_file(key_path);
     if (!key) {
-        return refuse_start(FatalCode::key, key.error().message);
+        return refuse(FatalCode::key, key.error().message);
     }
 
     Host host(cluster, std::move(key->identity));
@@ -115,9 +111,9 @@ StartResult<void> Host::read_epochs() {
     kept_ = kept.epoch();
     auto both = config::with_epoch_certificates(cluster_, kept.epoch_certificates_from({}), {.all = true});
     if (!both) {
-        return refuse_start(FatalCode::data_foreign, data_.string() +
-                                                         " does not match the cluster file: " + both.error().message +
-                                                         "; start with the cluster's original cluster.toml");
+        return refuse(FatalCode::data_foreign, data_.string() +
+                                                   " does not match the cluster file: " + both.error().message +
+                                                   "; start with the cluster's original cluster.toml");
     }
     cluster_ = std::move(*both);
     return {};
@@ -129,38 +125,38 @@ StartResult<void> Host::check_claims(const HostOptions& options) const {
     std::error_code error;
     if (fs::exists(data_ / "retired", error)) {
         const bool was_removed = member && cluster_.membership().configuration().member(key_.public_key()) == nullptr;
-        return refuse_start(
+        return refuse(
             FatalCode::retired,
             retired_text(key_path_) + (was_removed ? ". Warning: the key file is not erased; erase it manually" : ""));
     }
     if (options.id && (member ? member->number != *options.id : !description_)) {
-        return refuse_start(FatalCode::key, key + " does not match the key that " +
-                                                (cluster_.directory / "cluster.toml").string() + " lists for replica " +
-                                                std::to_string(*options.id) + "; check --key and --id");
+        return refuse(FatalCode::key, key + " does not match the key that " +
+                                          (cluster_.directory / "cluster.toml").string() + " lists for replica " +
+                                          std::to_string(*options.id) + "; check --key and --id");
     }
     if (!member && !description_) {
-        return refuse_start(FatalCode::key, key + " does not belong to any member listed in the cluster file or in " +
-                                                data_.string() +
-                                                "; to start a new replica, or one that joined later and has lost its "
-                                                "data directory, use --join with its description file");
+        return refuse(FatalCode::key, key + " does not belong to any member listed in the cluster file or in " +
+                                          data_.string() +
+                                          "; to start a new replica, or one that joined later and has lost its "
+                                          "data directory, use --join with its description file");
     }
     if (!member && description_->key != key_.public_key() &&
         !(next_key_ && description_->key == next_key_->public_key())) {
-        return refuse_start(FatalCode::key, key + " does not match the key that " + options.join.string() +
-                                                " describes; check --key and --join");
+        return refuse(FatalCode::key, key + " does not match the key that " + options.join.string() +
+                                          " describes; check --key and --join");
     }
     if (!member && !description_->address && !last_as(*description_->previous_key)) {
-        return refuse_start(FatalCode::config,
-                            options.join.string() +
-                                " has no address, and the replica whose key it replaces is not in the cluster file; " +
-                                "use a cluster file written by `loyal members export`");
+        return refuse(FatalCode::config,
+                      options.join.string() +
+                          " has no address, and the replica whose key it replaces is not in the cluster file; " +
+                          "use a cluster file written by `loyal members export`");
     }
     // No epoch-change certificate names a founding member's data directory, so a new directory would be mistaken for
     // its original one.
     if (description_ && cluster_.membership().founders->member(key_.public_key()) != nullptr) {
-        return refuse_start(FatalCode::config, "--join is only for replicas that are added later, but " + key +
-                                                   " belongs to an initial member in cluster.toml; start without "
-                                                   "--join (run --init first if this replica has never run)");
+        return refuse(FatalCode::config, "--join is only for replicas that are added later, but " + key +
+                                             " belongs to an initial member in cluster.toml; start without "
+                                             "--join (run --init first if this replica has never run)");
     }
     return {};
 }
