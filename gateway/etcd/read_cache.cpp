@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "crypto/encrypted_value.h"
+#include "client/placeholders.h"
 #include "gateway/etcd/translation.h"
 
 namespace loyal::gateway {
@@ -45,12 +45,6 @@ bool is_cacheable(const kvstore::Range& range) {
     const kvstore::Selection selection = range.selection.value_or(kvstore::Selection());
     return !range.reverse && !range.keys_only && !range.count_only && !range.at && !range.history &&
            selection.order == kvstore::SortBy::key && holds_all(selection.created) && holds_all(selection.modified);
-}
-
-// A placeholder must not be cached, because a read of that key alone has to fail with the cause.
-bool has_placeholder(const kvstore::RangeResult& result) {
-    return std::any_of(result.items.begin(), result.items.end(),
-                       [](const kvstore::Item& item) { return crypto::is_undecryptable_placeholder(item.value); });
 }
 
 std::int64_t cost_of(const EncodedRange& result) {
@@ -123,8 +117,9 @@ void ReadCache::schedule_probe(const PrefixPtr& prefix) {
 void ReadCache::read_from_cluster(Read read) {
     auto take = [this, prefix = covering(read.range), range = read.range, done = std::move(read.done)](
                     const client::Answer<EncodedRange>& result, const kvstore::RangeResult& plain) {
+        // A placeholder must not be cached, because a read of that key alone has to fail with the cause.
         if (!result || plain.items.size() > cached_list_keys_max || result->bytes() >= bytes_max_ / 2 ||
-            !is_cacheable(range) || has_placeholder(plain)) {
+            !is_cacheable(range) || client::holds_placeholder(plain)) {
             return done(result);
         }
         if (prefix && prefix->content) {
