@@ -3,19 +3,14 @@
 #include <array>
 #include <charconv>
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include "faults/fault.h"
 #include "faults/traitor_file.h"
 
 namespace loyal::faults {
 namespace {
-
-std::string joined(const std::vector<std::uint16_t>& ids) {
-    std::string text;
-    for (const std::uint16_t id : ids) {
-        text += (text.empty() ? "" : ",") + std::to_string(id);
-    }
-    return text;
-}
 
 struct Printer {
     std::string operator()(const Mend& mend) const {
@@ -45,7 +40,7 @@ struct Printer {
                (links.requests     ? "requests"
                 : links.clients    ? "clients"
                 : links.to.empty() ? "all"
-                                   : joined(links.to)) +
+                                   : fmt::to_string(fmt::join(links.to, ","))) +
                (fault.empty() ? "" : " " + fault);
     }
     std::string operator()(const Clock& clock) const {

@@ -5,6 +5,9 @@
 #include <numeric>
 #include <utility>
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include "faults/notation.h"
 
 namespace loyal::faults {
@@ -152,14 +155,6 @@ Result<std::vector<Order>> parse_machine_order(Machine::Kind kind, std::string_v
     return one_order(std::move(who), Machine{kind});
 }
 
-std::string listed(const std::vector<std::uint16_t>& ids, const char* between) {
-    std::string text;
-    for (const std::uint16_t id : ids) {
-        text += (text.empty() ? "" : between) + std::to_string(id);
-    }
-    return text;
-}
-
 // Formats a duration in the largest unit that divides it exactly.
 std::string duration_text(std::int64_t ms) {
     constexpr std::array<std::pair<const char*, std::int64_t>, 3> units{
@@ -258,7 +253,7 @@ std::string in_words(const Who& who) {
     }
     return who.ids.empty()       ? "all replicas"
            : who.ids.size() == 1 ? "replica " + std::to_string(who.ids.front())
-                                 : "replicas " + listed(who.ids, ", ");
+                                 : fmt::format("replicas {}", fmt::join(who.ids, ", "));
 }
 
 std::string in_words(const Fault& fault) {
@@ -289,7 +284,7 @@ std::string in_words(const Order& order) {
         return "network: " + in_words(order.who) + " -> " +
                (links->clients      ? "clients"
                 : links->to.empty() ? "all"
-                                    : listed(links->to, ",")) +
+                                    : fmt::to_string(fmt::join(links->to, ","))) +
                " " + what;
     }
     return fault == Fault(Mend{Mend::Part::links}) ? "network: healed" : in_words(order.who) + ": " + in_words(fault);
@@ -301,7 +296,7 @@ std::string in_words(const std::vector<Order>& orders) {
     }
     std::string groups;
     for (const Order& order : orders) {
-        groups += (groups.empty() ? "" : " | ") + listed(order.who.ids, ",");
+        groups += fmt::format("{}{}", groups.empty() ? "" : " | ", fmt::join(order.who.ids, ","));
     }
     return "network: partition " + groups;
 }
