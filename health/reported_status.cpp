@@ -194,7 +194,6 @@ void parse_peers(Value json, ReportedStatus& status) {
     }
     status.silent_peers = parse_ids(json["silent_peers"]);
     status.convicted = parse_ids(json["convicted"]);
-    status.accusations = json["accusations"].count();
     status.conviction_proofs = parse_hex_strings(json["conviction_proofs"], limits::replicas_max);
     for (const auto& [id, phi] : json["suspicion"].numbered_fields<std::uint16_t>()) {
         status.suspicion[MemberNumber{id}] = phi.number();

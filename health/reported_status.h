@@ -105,7 +105,6 @@ struct ReportedStatus {
     Count connections;
     std::optional<ReplicaIds> works_with;
     ReplicaIds silent_peers, convicted;
-    Count accusations;
     std::vector<Bytes> conviction_proofs;                     // Neither decoded nor verified.
     std::map<MemberNumber, std::optional<double>> suspicion;  // The value of phi, which is nullopt if it is infinite.
     std::map<MemberNumber, Peer> peers;
