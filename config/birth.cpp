@@ -83,17 +83,13 @@ Result<void> write_birth_file(const std::filesystem::path& data, const DataDirId
     return write_new_file(data / birth_name, view_of(render_birth(birth, feature_version)), 0600);
 }
 
-Result<void> write_birth(const std::filesystem::path& data, const DataDirIdentity& birth) {
-    return write_birth_with_feature_version(data, birth, 0);
-}
-
 std::uint8_t initial_directory_feature_version(const Cluster& cluster) {
     const bool is_tree = cluster.first_state_format() == consensus::StateFormat::tree;
     return is_tree ? consensus::feature_version_newest : std::uint8_t{0};
 }
 
-Result<void> write_birth_with_feature_version(const std::filesystem::path& data, const DataDirIdentity& birth,
-                                              std::uint8_t feature_version) {
+Result<void> write_birth(const std::filesystem::path& data, const DataDirIdentity& birth,
+                         std::uint8_t feature_version) {
     std::error_code error;
     if (!std::filesystem::exists(std::filesystem::symlink_status(data, error))) {
         TRY(make_directory(data, 0700));

@@ -20,7 +20,8 @@ struct DataDirIdentity {
 };
 // Writes the identity file (named `birth`) into the data directory `data`, and creates that directory with mode 0700 if
 // it is missing. Fails with Errc::conflict if the directory is not empty, so it never overwrites anything.
-[[nodiscard]] Result<void> write_birth(const std::filesystem::path& data, const DataDirIdentity& birth);
+[[nodiscard]] Result<void> write_birth(const std::filesystem::path& data, const DataDirIdentity& birth,
+                                       std::uint8_t feature_version = 0);
 // Checks that the identity file in `data` matches `expected`. Fails with Errc::not_found if the directory or the file
 // is missing, Errc::conflict if it belongs to another cluster or replica, and Errc::corrupted if the file is corrupt.
 [[nodiscard]] Result<void> check_birth(const std::filesystem::path& data, const DataDirIdentity& expected);

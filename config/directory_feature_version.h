@@ -12,7 +12,6 @@
 namespace loyal::config {
 
 struct Cluster;
-struct DataDirIdentity;
 
 // Returns the cluster feature version that is recorded in the data directory's identity file, or 0 if none is recorded.
 // Fails if the identity file is missing or corrupt.
@@ -25,9 +24,5 @@ struct DataDirIdentity;
 // if the cluster was created in state format 3, and otherwise 0 (none). An older loyald cannot see state format 3 in
 // cluster.toml, but it refuses a directory with a newer feature version.
 [[nodiscard]] std::uint8_t initial_directory_feature_version(const Cluster& cluster);
-// Initializes a missing or empty data directory by writing its identity file, which is named `birth`. Unlike
-// write_birth() (cluster.h), it records `feature_version` from the start.
-[[nodiscard]] Result<void> write_birth_with_feature_version(const std::filesystem::path& data,
-                                                            const DataDirIdentity& birth, std::uint8_t feature_version);
 
 }  // namespace loyal::config

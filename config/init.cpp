@@ -13,6 +13,7 @@
 #include "base/files.h"
 #include "base/limits.h"
 #include "base/rename.h"
+#include "config/birth.h"
 #include "config/cluster.h"
 #include "config/data_directory.h"
 #include "config/directory_feature_version.h"
@@ -357,7 +358,7 @@ class Initializer {
         for (const auto& replica : cluster_.replicas) {
             const auto path = cluster_.data_path(replica.id);
             TRY(make_directory_if_missing(path, 0700));
-            TRY(write_birth_with_feature_version(path, {cluster_.cluster_id, replica.id}, feature_version));
+            TRY(write_birth(path, {cluster_.cluster_id, replica.id}, feature_version));
             undo_.add(path / "birth");
         }
         TRY(fill_data());

@@ -11,6 +11,7 @@
 
 #include "base/daemon/clocks.h"
 #include "base/files.h"
+#include "config/birth.h"
 #include "config/data_directory.h"
 #include "config/directory_feature_version.h"
 #include "consensus/membership.h"
@@ -128,8 +129,7 @@ StartResult<std::vector<std::string>> prepare_data_directory(const config::Clust
             break;
         case StartPlan::Step::initialize:
             TRY(make_directory_if_missing(path));
-            TRY(or_refuse(config::write_birth_with_feature_version(path, birth,
-                                                                   config::initial_directory_feature_version(cluster)),
+            TRY(or_refuse(config::write_birth(path, birth, config::initial_directory_feature_version(cluster)),
                           FatalCode::data_foreign));
             break;
         case StartPlan::Step::recover: {
