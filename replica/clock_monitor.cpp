@@ -95,7 +95,7 @@ std::int64_t ClockMonitor::cluster_ahead_us() const {
 // Only a member has peers to stay in step with.
 void ClockMonitor::save() {
     const SlewedClock& clock = clock_.slewed();
-    if (!node_.state().is_guest() && (!saved_ || clock.has_left(*saved_))) {
+    if (!node_.state().is_non_voter() && (!saved_ || clock.has_left(*saved_))) {
         saved_ = clock.record();
         file_.keep(*saved_);
     }

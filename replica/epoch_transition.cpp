@@ -145,7 +145,8 @@ void EpochTransition::poll() {
         const ClockView clock = node_.clock_view();
         const bool is_measuring =
             clock.verdict == ClockVerdict::unknown && clock.probes < probes_per_member * clock.peers.size();
-        const bool awaits_clock = node_.state().is_guest() && (is_measuring || has_wrong_clock(clock, cluster_.timers));
+        const bool awaits_clock =
+            node_.state().is_non_voter() && (is_measuring || has_wrong_clock(clock, cluster_.timers));
         node_.prepare({next_key, silent_address() == nullptr && !awaits_clock ? change_.id : crypto::Digest()});
     }
 }
@@ -205,7 +206,7 @@ bool EpochTransition::is_own(const config::ReplicaEntry& entry) const {
 const config::ReplicaEntry* EpochTransition::silent_address() const {
     const auto silent = std::find_if(change_.elsewhere.begin(), change_.elsewhere.end(), [this](const auto& entry) {
         if (is_own(entry)) {
-            return !node_.state().is_guest() && !change_.listens;
+            return !node_.state().is_non_voter() && !change_.listens;
         }
         const auto key = epochs_.who_is_at(peers_address(entry));
         return key != entry.public_key && key != cluster_.replica(entry.id)->public_key;

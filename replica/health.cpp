@@ -43,8 +43,8 @@ std::string of_replicas(std::size_t some, const Report& report) {
 // Returns the number of other replicas that participate in consensus.
 std::size_t participating_peers(const Report& report) {
     std::size_t count = 0;
-    for (std::size_t i = 0; i < report.peers.words.size(); ++i) {
-        const PeerWord& peer = report.peers.words[i];
+    for (std::size_t i = 0; i < report.peers.statuses.size(); ++i) {
+        const PeerStatus& peer = report.peers.statuses[i];
         count +=
             !report.is_self(i) && !peer.silent && peer.refused.empty() && peer.part != consensus::Part::none ? 1 : 0;
     }
@@ -56,8 +56,8 @@ std::size_t participating_peers(const Report& report) {
 // directory and vote, and mounting its volume would then roll it back.
 std::string unless_too_many_lost(const Report& report, std::string remedy) {
     std::size_t lost = 0;
-    for (std::size_t i = 0; i < report.peers.words.size(); ++i) {
-        lost += (report.is_self(i) ? report.core.amnesiac : report.peers.words[i].amnesiac) ? 1 : 0;
+    for (std::size_t i = 0; i < report.peers.statuses.size(); ++i) {
+        lost += (report.is_self(i) ? report.core.amnesiac : report.peers.statuses[i].amnesiac) ? 1 : 0;
     }
     if (lost + report.quorum <= report.replicas) {
         return remedy;
@@ -180,12 +180,12 @@ void not_executing(const Report& report, Reasons& reasons) {
 // ---- Interaction with the other replicas
 
 std::size_t refused_peers(const Report& report) {
-    return static_cast<std::size_t>(std::count_if(report.peers.words.begin(), report.peers.words.end(),
-                                                  [](const PeerWord& peer) { return !peer.refused.empty(); }));
+    return static_cast<std::size_t>(std::count_if(report.peers.statuses.begin(), report.peers.statuses.end(),
+                                                  [](const PeerStatus& peer) { return !peer.refused.empty(); }));
 }
 
 void settings_differ(const Report& report, Reasons& reasons) {
-    for (const PeerWord& peer : report.peers.words) {
+    for (const PeerStatus& peer : report.peers.statuses) {
         if (!peer.refused.empty()) {
             const char* effect =
                 peer.must_upgrade ? ", so its messages are ignored" : ", so the two ignore each other's messages";
@@ -243,10 +243,10 @@ bool is_apart(const Report& report) {
 }
 
 // Returns "; WHAT 1 3", listing the peers for which `is_true` holds, or an empty string if there are none.
-std::string others_text(const Report& report, const char* what, bool (*is_true)(const PeerWord&)) {
+std::string others_text(const Report& report, const char* what, bool (*is_true)(const PeerStatus&)) {
     std::string text;
-    for (std::size_t i = 0; i < report.peers.words.size(); ++i) {
-        if (!report.is_self(i) && is_true(report.peers.words[i])) {
+    for (std::size_t i = 0; i < report.peers.statuses.size(); ++i) {
+        if (!report.is_self(i) && is_true(report.peers.statuses[i])) {
             text += (text.empty() ? std::string("; ") + what : "") + " " + report.label_of(i);
         }
     }
@@ -255,7 +255,7 @@ std::string others_text(const Report& report, const char* what, bool (*is_true)(
 
 // A replica is not told that its peers have banned it.
 const char* connection_remedy(const Report& report) {
-    if (std::ranges::any_of(report.peers.words, &PeerWord::must_upgrade)) {
+    if (std::ranges::any_of(report.peers.statuses, &PeerStatus::must_upgrade)) {
         return "restart the replicas that run a release before 0.6.0 with this release, and start those that are down";
     }
     if (refused_peers(report) > 0) {
@@ -467,7 +467,7 @@ Reason reason_of(const std::string& name, const std::string& text) {
                                            : Reason{name, known->hinders, text, std::string(known->remedy)};
 }
 
-const char* refusal_remedy(const PeerWord& peer) {
+const char* refusal_remedy(const PeerStatus& peer) {
     return peer.must_upgrade ? "stop all replicas of that release and start them with this one; or, if the old release "
                                "is 0.2.0 or later and no "
                                "quorum has run 0.6.0 or later yet, start the old release again on the upgraded replicas"

@@ -38,7 +38,7 @@ struct Reason {
 // Converts an alarm into a health reason, adding its impact and remedy if they are known.
 [[nodiscard]] Reason reason_of(const std::string& name, const std::string& text);
 // Returns what the operator should do about a peer whose messages this replica refuses.
-[[nodiscard]] const char* refusal_remedy(const PeerWord& peer);
+[[nodiscard]] const char* refusal_remedy(const PeerStatus& peer);
 // Returns the IDs of the connected replicas with which this replica forms a quorum that can commit, including its own
 // ID. The list is empty if there is no such quorum. Returns nullopt shortly after startup, when that is not known yet.
 [[nodiscard]] std::optional<std::vector<std::size_t>> works_with(const Report& report);

@@ -28,8 +28,8 @@ std::optional<LearnerStatus> learner_disk_problem(const Report& report) {
 std::optional<LearnerStatus> learner_peer_problem(const Report& report) {
     std::size_t reachable = 0, differing = 0;
     std::string missing;
-    for (std::size_t i = 0; i < report.peers.words.size(); ++i) {
-        const PeerWord& peer = report.peers.words[i];
+    for (std::size_t i = 0; i < report.peers.statuses.size(); ++i) {
+        const PeerStatus& peer = report.peers.statuses[i];
         if (!peer.refused.empty() && ++differing > report.replicas - report.quorum) {
             return LearnerStatus{LearnerReason::settings, peer.refused};
         }

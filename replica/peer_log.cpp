@@ -61,15 +61,15 @@ void PeerLog::learner(const LearnerStatus& status) {
 }
 
 void PeerLog::check_settings() {
-    const std::vector<PeerWord> peers = node_.peers_view().words;
+    const std::vector<PeerStatus> peers = node_.peers_view().statuses;
     for (consensus::ReplicaIndex index; index.value < peers.size(); index = index.next()) {
-        const PeerWord& word = peers[index.value];
+        const PeerStatus& status = peers[index.value];
         const std::string peer = std::to_string(transition_.id_of(index));
-        if (word.refused.empty() && !word.silent) {
+        if (status.refused.empty() && !status.silent) {
             settings_refused_.well(peer);
-        } else if (!word.refused.empty() &&
-                   settings_refused_.is_new(peer, word.refused, RefusalLogLimiter::Clock::now())) {
-            spdlog::warn("event=peer_refused peer={} why=\"{}: {}\"", peer, word.refused, refusal_remedy(word));
+        } else if (!status.refused.empty() &&
+                   settings_refused_.is_new(peer, status.refused, RefusalLogLimiter::Clock::now())) {
+            spdlog::warn("event=peer_refused peer={} why=\"{}: {}\"", peer, status.refused, refusal_remedy(status));
         }
     }
 }

@@ -151,8 +151,8 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
     const auto epochs_handler = [this](ByteView query, const std::string& from) {
         return transition_.answer(query, from);
     };
-    peers_.answer_strangers(epochs_handler);
-    clients_.answer_strangers(epochs_handler);
+    peers_.serve_epoch_requests(epochs_handler);
+    clients_.serve_epoch_requests(epochs_handler);
     progress_.at = std::chrono::steady_clock::now();
     progress_.committed = node_.core_state().committed.height;
 }

@@ -255,7 +255,7 @@ void Replica::on_client_result(const consensus::ClientId& client, VerifyResult&&
         link->exempt_from_pause(false);
     }
     if (auto* envelope = std::get_if<EnvelopeVerified>(&result.outcome)) {
-        if (node_.state().is_guest()) {
+        if (node_.state().is_non_voter()) {
             return;  // A learner or removed member serves no client operations (G9, G10).
         }
         stage_times_.checked((*envelope)->digest, result.arrived, result.begun);
@@ -270,7 +270,7 @@ void Replica::on_client_result(const consensus::ClientId& client, VerifyResult&&
 }
 
 void Replica::on_client_request(LinkId link, const consensus::ClientId& client, wire::ClientMessage&& request) {
-    if (node_.state().is_guest() && !is_from_operator(request)) {
+    if (node_.state().is_non_voter() && !is_from_operator(request)) {
         return;
     }
     const auto refusal = refusal_of_old_client(request, node_.state().self);

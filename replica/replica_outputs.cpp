@@ -96,7 +96,7 @@ bool Replica::knows_current_clients() const {
     const consensus::Core& core = node_.core();
     const bool has_caught_up = node_.executed_height() >= data_.recovered.voting.prep.block.height ||
                                core.is_executed(core.read_target().block);
-    return node_.state().is_guest() || (core.serving() && has_caught_up);
+    return node_.state().is_non_voter() || (core.serving() && has_caught_up);
 }
 
 // A backup replica's event loop can afford an occasional slow sync, because the others still form a quorum. A blocked

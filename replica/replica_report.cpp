@@ -64,7 +64,7 @@ void Replica::watch_progress() {
         progress_.settings_compared_at = now;
         peer_log_.check_settings();
         report_clones(peers_, transition_, alarms_);
-        if (node_.state().is_guest() && !node_.state().has_left()) {
+        if (node_.state().is_non_voter() && !node_.state().has_left()) {
             peer_log_.learner(learner_status(report()));
         }
     }
@@ -106,7 +106,7 @@ Report Replica::report() const {
         r.numbers.push_back(member.number());
     }
     r.epoch = membership_.epoch().value;
-    r.guest = node_.state().has_left() ? "leaver" : node_.state().is_guest() ? "newcomer" : "";
+    r.guest = node_.state().has_left() ? "leaver" : node_.state().is_non_voter() ? "newcomer" : "";
     r.change = transition_.report();
     r.window = cluster_.window;
     r.checkpoint_interval = cluster_.checkpoint_interval;

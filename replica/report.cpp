@@ -136,8 +136,8 @@ Json commit_certificates_json(const Report& report) {
 
 Json silent_peers_json(const Report& report) {
     Json json = Json::array();
-    for (std::size_t i = 0; i < report.peers.words.size(); ++i) {
-        if (!report.is_self(i) && report.peers.words[i].silent) {
+    for (std::size_t i = 0; i < report.peers.statuses.size(); ++i) {
+        if (!report.is_self(i) && report.peers.statuses[i].silent) {
             json.push_back(report.id_of(i));
         }
     }

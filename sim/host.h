@@ -98,7 +98,7 @@ class Host final : private ReplicaWorld {
     [[nodiscard]] std::uint32_t epoch() const { return membership.epoch().value; }
     [[nodiscard]] bool is_correct() const { return !is_traitor && !is_twin && !lies; }
     [[nodiscard]] bool is_deceived() const { return record.put_back || record.diverged; }
-    [[nodiscard]] bool is_member() const { return up() && !process.node().state().is_guest(); }
+    [[nodiscard]] bool is_member() const { return up() && !process.node().state().is_non_voter(); }
     [[nodiscard]] bool is_amnesiac() const { return up() && process.node().core_state().amnesiac; }
     [[nodiscard]] bool has_own_address() const { return address == number; }
     // These two functions convert between a peer's public key and the replica index under which this host currently

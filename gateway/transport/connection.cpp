@@ -175,7 +175,7 @@ void Connection::received(std::string_view bytes) {
             return;
         }
         slot_->progressed();  // Only once, so that a trickle of bytes does not protect the connection.
-        protocol_ = bytes.starts_with(http2_mark) ? speak_grpc(line_) : speak_json(line_);
+        protocol_ = bytes.starts_with(http2_mark) ? make_grpc_protocol(line_) : make_json_protocol(line_);
     }
     protocol_->receive(bytes);
     wake();

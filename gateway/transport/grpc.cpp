@@ -224,7 +224,7 @@ class Grpc final : public Protocol {
 
 }  // namespace
 
-std::unique_ptr<Protocol> speak_grpc(Line line) {
+std::unique_ptr<Protocol> make_grpc_protocol(Line line) {
     return std::make_unique<Grpc>(std::move(line));
 }
 

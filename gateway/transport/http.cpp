@@ -529,7 +529,7 @@ class Http final : public Protocol {
 
 }  // namespace
 
-std::unique_ptr<Protocol> speak_json(Line line) {
+std::unique_ptr<Protocol> make_json_protocol(Line line) {
     return std::make_unique<Http>(std::move(line));
 }
 

@@ -51,8 +51,8 @@ struct Line {
 
 // The first bytes of the HTTP/2 connection preface. No HTTP/1 request starts with them.
 inline constexpr std::string_view http2_mark = "PRI ";
-[[nodiscard]] std::unique_ptr<Protocol> speak_grpc(Line line);
-[[nodiscard]] std::unique_ptr<Protocol> speak_json(Line line);
+[[nodiscard]] std::unique_ptr<Protocol> make_grpc_protocol(Line line);
+[[nodiscard]] std::unique_ptr<Protocol> make_json_protocol(Line line);
 
 // ---- Definitions that both protocols use
 

@@ -36,8 +36,8 @@ FaultyLinks::FaultyLinks(boost::asio::io_context& loop, std::vector<std::uint16_
 }
 
 void FaultyLinks::send(consensus::ReplicaIndex to, SharedBytes frame) {
-    const bool is_guest = to.value >= peers_.size();
-    if (is_guest || (peers_[to.value].in_force().none() && held_.empty())) {
+    const bool is_non_voter = to.value >= peers_.size();
+    if (is_non_voter || (peers_[to.value].in_force().none() && held_.empty())) {
         leave_(to, std::move(frame));
         return;
     }

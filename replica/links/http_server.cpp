@@ -50,13 +50,13 @@ struct HttpServer::State {
         : loop(io), answer(std::move(on_get)), admission(std::move(its_admission)) {}
 
     [[nodiscard]] std::shared_ptr<const HttpAccess> access() const {
-        return admission.access ? admission.access() : for_anybody;
+        return admission.access ? admission.access() : without_login;
     }
 
     asio::io_context& loop;
     std::function<HttpAnswer(const std::string&)> answer;
     HttpAdmission admission;
-    const std::shared_ptr<const HttpAccess> for_anybody = std::make_shared<const HttpAccess>();
+    const std::shared_ptr<const HttpAccess> without_login = std::make_shared<const HttpAccess>();
     std::shared_ptr<Listener> listener;
     ConnectionSlots slots{http_connections_max, http_connections_max};
     std::multiset<asio::ip::address> connections;

@@ -61,7 +61,7 @@ class LinkSet {
     // A callback that builds the response to an unauthenticated request (`request`) for the certificates of past
     // membership changes.
     using EpochsHandler = std::function<Bytes(ByteView request, const std::string& from_host)>;
-    void answer_strangers(EpochsHandler epochs_handler) { epochs_handler_ = std::move(epochs_handler); }
+    void serve_epoch_requests(EpochsHandler epochs_handler) { epochs_handler_ = std::move(epochs_handler); }
     // Closes all listening sockets except the first one that was opened.
     void stop_listening_elsewhere();
     void stop();

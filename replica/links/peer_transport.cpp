@@ -46,7 +46,7 @@ PeerTransport::PeerTransport(asio::io_context& loop, Scheduler& scheduler, const
       options_(options) {
     const consensus::Membership membership = cluster.membership();
     for (const crypto::PublicKey& key : membership.leavers) {
-        guests_.push_back(
+        non_voters_.push_back(
             config::entry_of(cluster, *membership.configuration(membership.epoch().minus(1)).member(key)));
     }
     first_learner_ = membership.first_learner();
@@ -67,7 +67,7 @@ const config::ReplicaEntry* PeerTransport::entry_of(ReplicaIndex peer) const {
     if (peer.value < members) {
         return &cluster_.replicas[peer.value];
     }
-    return peer.value - members < guests_.size() ? &guests_[peer.value - members] : nullptr;
+    return peer.value - members < non_voters_.size() ? &non_voters_[peer.value - members] : nullptr;
 }
 
 const crypto::PublicKey& PeerTransport::key_of(ReplicaIndex id) const {
@@ -101,8 +101,8 @@ void PeerTransport::set_learners(const std::vector<config::ReplicaEntry>& learne
         }
     }
     std::erase_if(ids_, [first](const auto& each) { return each.second >= first; });
-    guests_.resize(first_learner_ - cluster_.replicas.size());
-    guests_.insert(guests_.end(), learners.begin(), learners.end());
+    non_voters_.resize(first_learner_ - cluster_.replicas.size());
+    non_voters_.insert(non_voters_.end(), learners.begin(), learners.end());
     for (ReplicaIndex id = first; entry_of(id) != nullptr; id = id.next()) {
         // A key that was just removed cannot be a learner, and will never send READY. A learner at this replica's own
         // address is this replica's next key.

@@ -145,7 +145,7 @@ class PeerTransport final : public LinkSet {
     std::map<crypto::PublicKey, consensus::ReplicaIndex> ids_;
     // The replicas that do not vote (removed members and learners), in order of replica index. Their indexes come after
     // those of the members.
-    std::vector<config::ReplicaEntry> guests_;
+    std::vector<config::ReplicaEntry> non_voters_;
     std::size_t first_learner_ = 0;
     std::deque<Peer> peers_;
     std::mt19937 jitter_{std::random_device{}()};

@@ -233,7 +233,7 @@ void ClientRequests::relayed(consensus::ReplicaIndex from, crypto::Verified<cons
 
 // Every member tracks a READY like a pending client write, so the primary cannot suppress it (G4).
 bool ClientRequests::wants_relayed(const consensus::Envelope& envelope) const {
-    return is_primary() || (!state_.is_guest() && kvstore::ready_in(envelope));
+    return is_primary() || (!state_.is_non_voter() && kvstore::ready_in(envelope));
 }
 
 // A check that the executor has queued cannot be evicted, so each party has a fixed limit.

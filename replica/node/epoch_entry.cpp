@@ -59,12 +59,12 @@ consensus::ReplicaIndex replica_index_in(const consensus::Membership& membership
 consensus::Recovered in_epoch(consensus::Recovered recovered, const consensus::Membership& membership,
                               const NodeOptions& options) {
     const consensus::View first = consensus::first_view_of(membership.epoch());
-    const bool is_guest = options.core.self.value >= membership.replicas.size();
-    if (recovered.voting.entered >= first && !is_guest) {
+    const bool is_non_voter = options.core.self.value >= membership.replicas.size();
+    if (recovered.voting.entered >= first && !is_non_voter) {
         return recovered;
     }
     bool amnesiac = recovered.voting.amnesiac || !recovered.votes_lost.empty();
-    if (is_guest) {
+    if (is_non_voter) {
         recovered.votes_lost.clear();  // the log has written that itself
     } else if (!amnesiac && is_other_directory(membership, options, consensus::epoch_of(recovered.voting.entered)) &&
                consensus::RuleSet(options.core.rules_off).has("G8-folder")) {
@@ -76,7 +76,7 @@ consensus::Recovered in_epoch(consensus::Recovered recovered, const consensus::M
     recovered.lock_certificate.reset();
     recovered.new_view.reset();
     recovered.view_change.reset();
-    recovered.new_in_epoch = !is_guest;
+    recovered.new_in_epoch = !is_non_voter;
     return recovered;
 }
 

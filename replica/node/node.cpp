@@ -127,7 +127,7 @@ void Node::on(consensus::Persist& effect) {
 
 void Node::on(consensus::Send& effect) {
     if (auto* beat = std::get_if<consensus::Heartbeat>(&effect.message)) {
-        reports_.speak(*beat, core_->serving() && !log_waits_, clients_.refuses_writes(), monotonic_ms_);
+        reports_.fill_heartbeat(*beat, core_->serving() && !log_waits_, clients_.refuses_writes(), monotonic_ms_);
     }
     peers_.submit(std::move(effect));
 }
@@ -203,7 +203,7 @@ void Node::tick() {
     clients_.tick(monotonic_ms_);
     tick_reconfiguration();
     // A learner waits for a block, so that it does not use up its first probes before it is connected.
-    if (!state_.is_guest() ||
+    if (!state_.is_non_voter() ||
         (!state_.has_left() && core_->state().committed.height > state_.membership.first_block().height)) {
         compare_clocks();
     }
@@ -293,7 +293,7 @@ void Node::peer_up(consensus::ReplicaIndex peer) {
     if (peer.value < state_.quorum.n) {
         reports_.link_up(peer);
     }
-    if (!state_.is_guest()) {
+    if (!state_.is_non_voter()) {
         send_echo(peer);
     }
 }
@@ -316,7 +316,7 @@ void Node::send_echo(consensus::ReplicaIndex peer) {
 bool Node::on_epoch_entry_message(consensus::ReplicaIndex from,
                                   const crypto::Verified<consensus::PeerMessage>& message) {
     const bool is_echo = std::holds_alternative<consensus::Echo>(*message);
-    if (state_.is_guest()) {
+    if (state_.is_non_voter()) {
         return is_echo;
     }
     if (const auto* recover = std::get_if<consensus::Recover>(&*message); recover != nullptr && recover->nonce == 0) {
@@ -350,7 +350,7 @@ void Node::tick_reconfiguration() {
     if (state_.checking_epoch_entry && monotonic_ms_ % timers.heartbeat_ms < timers.tick_ms) {
         peers_.submit({std::nullopt, consensus::Recover{0}, {}});
     }
-    if (auto ready = reconfiguration_.tick(monotonic_ms_, core_->serving()); ready && !state_.is_guest()) {
+    if (auto ready = reconfiguration_.tick(monotonic_ms_, core_->serving()); ready && !state_.is_non_voter()) {
         clients_.relayed(
             state_.self,
             consensus::MessageVerifier::relayed(verifier_.own(consensus::Relay{std::move(*ready)})).value());
@@ -374,7 +374,7 @@ bool Node::on_clock_message(consensus::ReplicaIndex from, const consensus::PeerM
     }
     if (const auto* answer = std::get_if<consensus::ClockAnswer>(&message)) {
         if (const auto elapsed_us = clocks_.answered(from, *answer, port_.wall_us());
-            elapsed_us && !state_.is_guest()) {
+            elapsed_us && !state_.is_non_voter()) {
             peers_.quorum_first().round_trip(from, *elapsed_us);
             step(consensus::RoundTrip{from, *elapsed_us});
         }

@@ -48,8 +48,8 @@ struct NodeState {
         const auto& off = options.core.rules_off;
         return std::find(off.begin(), off.end(), rule) != off.end();
     }
-    [[nodiscard]] bool is_guest() const { return self.value >= quorum.n; }
-    [[nodiscard]] bool has_left() const { return is_guest() && self.value < membership.first_learner(); }
+    [[nodiscard]] bool is_non_voter() const { return self.value >= quorum.n; }
+    [[nodiscard]] bool has_left() const { return is_non_voter() && self.value < membership.first_learner(); }
     // Returns the approved membership change of the current epoch, or null if there is none.
     [[nodiscard]] const consensus::Proposal* change() const {
         return governance && governance->epoch() == membership.epoch() ? governance->approved() : nullptr;

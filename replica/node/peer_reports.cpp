@@ -94,7 +94,7 @@ bool PeerReports::take(ReplicaIndex from, const consensus::PeerMessage& message,
         return true;  // An echo of our own messages is valid regardless of the peer's settings (A1).
     }
     const auto* beat = std::get_if<Heartbeat>(&message);
-    if (beat != nullptr && !state_.is_guest()) {  // The heartbeats that a non-voter gets hold only a height.
+    if (beat != nullptr && !state_.is_non_voter()) {  // The heartbeats that a non-voter gets hold only a height.
         check_release(peer, *beat);
     }
     if (peer.is_refused()) {
@@ -126,7 +126,7 @@ consensus::Height PeerReports::committed() const {
     return heights[state_.quorum.w - 1];
 }
 
-void PeerReports::speak(Heartbeat& own, bool serving, bool refuses_writes, std::uint64_t now_ms) {
+void PeerReports::fill_heartbeat(Heartbeat& own, bool serving, bool refuses_writes, std::uint64_t now_ms) {
     // `part` cannot say that a replica is both full and not voting, and release 0.6.0 would take a new value for
     // voting. The sender's own bit in `hears`, which has no other meaning, therefore says that it is full.
     own.hears = refuses_writes ? consensus::bit_of(state_.self.value) : 0;
@@ -196,15 +196,15 @@ PeersView PeerReports::view(std::uint64_t now_ms) const {
     PeersView view;
     for (std::size_t i = 0; i < peers_.size(); ++i) {
         const Peer& peer = peers_[i];
-        PeerWord& word = view.words.emplace_back();
-        word.silent = !peer.is_refused() && !works(i, now_ms);
-        word.part = works(i, now_ms) ? static_cast<Part>(peer.last_heartbeat.part) : Part::untold;
+        PeerStatus& status = view.statuses.emplace_back();
+        status.silent = !peer.is_refused() && !works(i, now_ms);
+        status.part = works(i, now_ms) ? static_cast<Part>(peer.last_heartbeat.part) : Part::untold;
         const consensus::MemberNumber id = state_.membership.id_of(ReplicaIndex(static_cast<std::uint16_t>(i)));
-        word.refused =
+        status.refused =
             peer.must_upgrade ? "replica " + std::to_string(id) + " reports a release older than 0.6.0" : peer.mismatch;
-        word.unlike = peer.unlike;
-        word.must_upgrade = peer.must_upgrade;
-        word.amnesiac = is_recent(peer.recover_at_ms, now_ms) && word.part != Part::whole;
+        status.unlike = peer.unlike;
+        status.must_upgrade = peer.must_upgrade;
+        status.amnesiac = is_recent(peer.recover_at_ms, now_ms) && status.part != Part::whole;
     }
     view.committed = committed();
     view.circle = circle_;

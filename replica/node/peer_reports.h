@@ -31,7 +31,7 @@ namespace loyal::replica {
                                                                 std::uint64_t history_revisions,
                                                                 consensus::StateFormat format);
 
-struct PeerWord {
+struct PeerStatus {
     // True if no heartbeat has arrived from this peer recently. A peer whose messages are dropped does not count as
     // silent.
     bool silent = true;
@@ -48,7 +48,7 @@ struct PeerWord {
 };
 
 struct PeersView {
-    std::vector<PeerWord> words;  // Status of each peer, by replica index. The entry for this replica is unused.
+    std::vector<PeerStatus> statuses;  // By replica index. The entry for this replica is unused.
     // The cluster's committed block height according to the peers: the highest height that at least f + 1 of them
     // report having reached, so that one of those reports is correct. In the crash fault model, one report is enough.
     consensus::Height committed;
@@ -73,7 +73,7 @@ class PeerReports {
     // Fills in this replica's status in its outgoing heartbeat `own`. `serving` must be true if the replica can take
     // part in consensus. That requires an intact key-value state, an intact record of its past votes, and a log that it
     // can write to.
-    void speak(consensus::Heartbeat& own, bool serving, bool refuses_writes, std::uint64_t now_ms);
+    void fill_heartbeat(consensus::Heartbeat& own, bool serving, bool refuses_writes, std::uint64_t now_ms);
     // Counts the peers whose recent heartbeat says that their own disk makes them refuse writes.
     [[nodiscard]] std::size_t count_full_peers(std::uint64_t now_ms);
     // Returns the settings that this replica sends to a peer on each new connection, for comparison.

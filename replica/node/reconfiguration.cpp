@@ -48,7 +48,7 @@ std::optional<consensus::Envelope> Reconfiguration::tick(std::uint64_t now_ms, b
 void Reconfiguration::send_executed_height() {
     const consensus::Membership& membership = state_.membership;
     std::size_t from = 0, to = state_.has_left() ? state_.quorum.n : 0;
-    if (!state_.is_guest()) {
+    if (!state_.is_non_voter()) {
         from = state_.quorum.n;
         to = membership.first_learner() + state_.learners().size();
     }
@@ -62,7 +62,7 @@ void Reconfiguration::send_executed_height() {
 // Returns true if this replica hears a quorum, and is near the height that the quorum had a moment ago. Any message
 // counts: a busy primary sends proposals in place of heartbeats.
 bool Reconfiguration::keeps_up(std::uint64_t now_ms) {
-    std::size_t reachable = state_.is_guest() ? 0 : 1;
+    std::size_t reachable = state_.is_non_voter() ? 0 : 1;
     for (std::size_t member = 0; member < state_.quorum.n; ++member) {
         reachable += reports_.receives_from(member, now_ms) ? 1 : 0;
     }

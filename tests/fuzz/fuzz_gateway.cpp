@@ -48,7 +48,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     BufferBudget buffers(1024, {});  // Small enough for inputs to cause evictions.
     Turns turns;
     bool is_woken = false;
-    const auto protocol = (bytes.starts_with(http2_mark) ? speak_grpc : speak_json)(
+    const auto protocol = (bytes.starts_with(http2_mark) ? make_grpc_protocol : make_json_protocol)(
         {routes, buffers, turns.open(), "", [&is_woken] { is_woken = true; }, [] {}});
     for (const std::string_view piece : {bytes.substr(0, size / 2), bytes.substr(size / 2)}) {
         protocol->receive(piece);

@@ -29,7 +29,7 @@ class GrpcClient {
         std::optional<std::uint32_t> reset;
     };
 
-    explicit GrpcClient(const Line& line) : server(speak_grpc(line)), turns_(line.lane->turns()) {
+    explicit GrpcClient(const Line& line) : server(make_grpc_protocol(line)), turns_(line.lane->turns()) {
         nghttp2_session_callbacks* callbacks = nullptr;
         nghttp2_session_callbacks_new(&callbacks);
         nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);

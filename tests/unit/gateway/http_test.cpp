@@ -21,7 +21,7 @@ class GatewayHttp : public TransportRig {
                     "\r\n\r\n" + body);
     }
     std::string send(const std::string& bytes) {
-        server_ = speak_json(line());
+        server_ = make_json_protocol(line());
         server_->receive(bytes);
         return read();
     }

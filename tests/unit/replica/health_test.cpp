@@ -26,8 +26,8 @@ Report well() {
     report.core.committed.height = consensus::Height(10);
     report.peers.committed = consensus::Height(10);
     report.peers.circle = 0b1111;
-    report.peers.words.resize(4);
-    for (PeerWord& peer : report.peers.words) {
+    report.peers.statuses.resize(4);
+    for (PeerStatus& peer : report.peers.statuses) {
         peer.silent = false;
         peer.part = Part::whole;
     }
@@ -108,15 +108,15 @@ const std::vector<Case>& cases() {
          [](Report& report) { report.peers.full_peers = 2; }},
         {"settings", Hinders::nothing, "replica 0 has window 4, this replica has 8, so the two ignore each other",
          "copy the correct cluster.toml",
-         [](Report& report) { report.peers.words[0].refused = "replica 0 has window 4, this replica has 8"; }},
+         [](Report& report) { report.peers.statuses[0].refused = "replica 0 has window 4, this replica has 8"; }},
         {"settings", Hinders::nothing, "replica 0 reports a release older than 0.6.0, so its messages are ignored",
          "start them with this one",
          [](Report& report) {
-             report.peers.words[0].refused = "replica 0 reports a release older than 0.6.0";
-             report.peers.words[0].must_upgrade = true;
+             report.peers.statuses[0].refused = "replica 0 reports a release older than 0.6.0";
+             report.peers.statuses[0].must_upgrade = true;
          }},
         {"timers", Hinders::nothing, "replica 0 has tenure_ms 4, this replica has 8", "use the same timer settings",
-         [](Report& report) { report.peers.words[0].unlike = "replica 0 has tenure_ms 4, this replica has 8"; }},
+         [](Report& report) { report.peers.statuses[0].unlike = "replica 0 has tenure_ms 4, this replica has 8"; }},
         {"bans", Hinders::nothing, "replica 3 is banned for another 8 s", "clear its injected fault",
          [](Report& report) {
              report.bans_ms = {{3_id, 7'100}};
@@ -273,7 +273,7 @@ TEST(ReplicaHealthReport, data_loss_alarms_do_not_promise_automatic_recovery_if_
     Report report = well();
     report.core.amnesiac = true;
     report.core.state_lost = "corrupt";
-    report.peers.words[0].silent = true;
+    report.peers.statuses[0].silent = true;
     const std::vector<Reason> reasons = reasons_of(report);
     ASSERT_EQ(reasons.size(), 2U);
     for (const Reason& reason : reasons) {
@@ -285,11 +285,11 @@ TEST(ReplicaHealthReport, data_loss_alarms_do_not_promise_automatic_recovery_if_
 TEST(ReplicaHealthReport, advises_mounting_the_volumes_when_too_many_replicas_have_lost_their_data) {
     Report report = well();
     report.peers.apart_ms = 7'500;
-    report.peers.words[0].amnesiac = true;
+    report.peers.statuses[0].amnesiac = true;
     EXPECT_THAT(reasons_of(report).at(0).remedy, HasSubstr("check the other replicas")) << "one can recover";
     for (const bool is_amnesiac : {false, true}) {
         report.core.amnesiac = is_amnesiac;
-        report.peers.words[1].amnesiac = !is_amnesiac;
+        report.peers.statuses[1].amnesiac = !is_amnesiac;
         const Reason reason = reasons_of(report).at(0);
         EXPECT_THAT(reason.remedy, HasSubstr("2 of 4 replicas have lost their data, too many to recover"));
         EXPECT_THAT(reason.remedy, HasSubstr("mount the volumes"));
@@ -321,8 +321,8 @@ TEST(ReplicaHealthReport, a_long_pending_request_does_not_make_a_replica_unhealt
 TEST(ReplicaHealthReport, an_isolated_replica_names_the_missing_peers) {
     Report report = well();
     report.peers.apart_ms = 7'500;
-    report.peers.words[0].silent = true;
-    report.peers.words[1].part = report.peers.words[3].part = Part::none;
+    report.peers.statuses[0].silent = true;
+    report.peers.statuses[1].part = report.peers.statuses[3].part = Part::none;
     EXPECT_THAT(reasons_of(report).at(0).text,
                 HasSubstr("; no heartbeat from replicas: 0; replicas not participating: 1 3"));
     report.core.amnesiac = true;
@@ -331,8 +331,8 @@ TEST(ReplicaHealthReport, an_isolated_replica_names_the_missing_peers) {
 
 TEST(ReplicaHealthReport, the_alarm_for_a_quorum_lost_to_mismatched_settings_advises_fixing_cluster_toml) {
     Report report = well();
-    report.peers.words[0].refused = "replica 0 has window 4, this replica has 8";
-    report.peers.words[1].refused = "replica 1 has window 4, this replica has 8";
+    report.peers.statuses[0].refused = "replica 0 has window 4, this replica has 8";
+    report.peers.statuses[1].refused = "replica 1 has window 4, this replica has 8";
     const std::vector<Reason> reasons = reasons_of(report);
     ASSERT_EQ(reasons.size(), 3U);
     EXPECT_EQ(reasons[0].name, "links");

@@ -15,11 +15,11 @@ TEST(LearnerStatusTest, a_learner_with_several_problems_reports_the_one_with_the
     report.guest = "newcomer";
     report.replicas = 4;
     report.quorum = 3;
-    report.peers.words.resize(4);
-    for (PeerWord& peer : report.peers.words) {
+    report.peers.statuses.resize(4);
+    for (PeerStatus& peer : report.peers.statuses) {
         peer.silent = false;
     }
-    report.peers.words[3].refused = "one member's settings differ";
+    report.peers.statuses[3].refused = "one member's settings differ";
     report.change = ChangeReport{"id", 0, {1_id}, "", true};
     const auto field = [&](const char* name) { return nlohmann::json::parse(status_json(report))["learner"][name]; };
     EXPECT_EQ(field("reason"), "ready");
@@ -44,10 +44,10 @@ TEST(LearnerStatusTest, a_learner_with_several_problems_reports_the_one_with_the
     EXPECT_EQ(field("reason"), "transfer_failed");
     report.clock.outside_by_us = report.clock.offset_us = 30'000'000;
     EXPECT_EQ(field("reason"), "clock");
-    report.peers.words[1].silent = true;
+    report.peers.statuses[1].silent = true;
     EXPECT_EQ(field("reason"), "peer_port");
     EXPECT_EQ(field("detail"), "missing: 1, 3");
-    report.peers.words[2].refused = "a second member's settings differ";
+    report.peers.statuses[2].refused = "a second member's settings differ";
     EXPECT_EQ(field("reason"), "settings");
     report.long_disk_call = LongDiskCall();
     report.long_disk_call->is_pending = true;

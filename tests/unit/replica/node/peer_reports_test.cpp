@@ -41,7 +41,7 @@ TEST(PeerStatusAndSettings, replicas_with_equal_settings_report_a_working_quorum
         const PeersView view = node->peers_view();
         EXPECT_EQ(view.circle, 0b1111U);
         EXPECT_FALSE(view.apart_ms);
-        EXPECT_EQ(view.words[node == world.nodes[0] ? 1 : 0].part, Part::whole);
+        EXPECT_EQ(view.statuses[node == world.nodes[0] ? 1 : 0].part, Part::whole);
     }
 }
 
@@ -59,11 +59,11 @@ TEST(PeerStatusAndSettings, a_reconnected_peer_is_not_listed_as_working_until_it
 TEST(PeerStatusAndSettings, a_peer_with_different_settings_is_refused_and_the_others_continue) {
     World world(4, consensus::FaultModel::byzantine, {}, revisions({100'000, 100'000, 1'000, 100'000}));
     world.link_all();
-    EXPECT_EQ(world.nodes[0]->peers_view().words[2].refused,
+    EXPECT_EQ(world.nodes[0]->peers_view().statuses[2].refused,
               "replica 2 has history_revisions 1000, this replica has 100000");
-    EXPECT_EQ(world.nodes[2]->peers_view().words[3].refused,
+    EXPECT_EQ(world.nodes[2]->peers_view().statuses[3].refused,
               "replica 3 has history_revisions 100000, this replica has 1000");
-    EXPECT_EQ(world.nodes[0]->peers_view().words[3].refused, "");
+    EXPECT_EQ(world.nodes[0]->peers_view().statuses[3].refused, "");
     EXPECT_TRUE(writes(world, 0, 1));
     EXPECT_FALSE(writes(world, 2, 2)) << "it would compute another state";
     world.tick(60);
@@ -92,7 +92,7 @@ TEST(PeerStatusAndSettings, a_working_primary_that_claims_to_be_inactive_cannot_
     world.tick(60);
     for (std::size_t i = 1; i < 4; ++i) {
         EXPECT_EQ(world.nodes[i]->state().primary, replica(0));
-        EXPECT_EQ(world.nodes[i]->peers_view().words[0].part, Part::none);
+        EXPECT_EQ(world.nodes[i]->peers_view().statuses[0].part, Part::none);
         EXPECT_EQ(world.nodes[i]->peers_view().circle, 0b1111U);
         EXPECT_FALSE(world.nodes[i]->peers_view().apart_ms);
     }
@@ -105,7 +105,7 @@ TEST(PeerStatusAndSettings, a_peer_whose_log_disk_is_full_is_reported_as_not_vot
     world.nodes[2]->log_waits(true);
     world.tick(60);
     EXPECT_EQ(world.nodes[1]->peers_view().circle, 0b1011U);
-    EXPECT_EQ(world.nodes[1]->peers_view().words[2].part, Part::none);
+    EXPECT_EQ(world.nodes[1]->peers_view().statuses[2].part, Part::none);
     world.nodes[3]->log_waits(true);
     world.tick(60);
     EXPECT_TRUE(world.nodes[1]->peers_view().apart_ms);
@@ -119,7 +119,7 @@ TEST(PeerStatusAndSettings, an_old_release_that_sends_no_settings_is_accepted) {
     settings[2].clear();
     World world(4, consensus::FaultModel::byzantine, {}, settings);
     world.link_all();
-    EXPECT_EQ(world.nodes[0]->peers_view().words[2].refused, "");
+    EXPECT_EQ(world.nodes[0]->peers_view().statuses[2].refused, "");
     EXPECT_TRUE(writes(world, 2, 1));
 }
 
@@ -137,12 +137,12 @@ struct Alone {
     bool hear(std::size_t from, const consensus::PeerMessage& message) {
         return words->take(replica(from), message, now_ms);
     }
-    Heartbeat speak(bool serving = true, bool refuses_writes = false) {
+    Heartbeat fill_heartbeat(bool serving = true, bool refuses_writes = false) {
         Heartbeat own;
-        words->speak(own, serving, refuses_writes, now_ms);
+        words->fill_heartbeat(own, serving, refuses_writes, now_ms);
         return own;
     }
-    [[nodiscard]] PeerWord of(std::size_t peer) const { return words->view(now_ms).words[peer]; }
+    [[nodiscard]] PeerStatus of(std::size_t peer) const { return words->view(now_ms).statuses[peer]; }
 
     test::Cluster cluster{4};
     std::unique_ptr<NodeState> state;
@@ -165,7 +165,7 @@ TEST(PeerStatusAndSettings, a_refused_peer_is_accepted_after_it_corrects_its_set
     EXPECT_TRUE(alone.hear(2, heartbeat_of(newest)));
     EXPECT_TRUE(alone.hear(2, wrong)) << "it may hold a vote that this replica forgot";
     EXPECT_FALSE(alone.hear(2, heartbeat_of(newest)));
-    EXPECT_EQ(alone.speak().hears & consensus::bit_of(2), 0U);
+    EXPECT_EQ(alone.fill_heartbeat().hears & consensus::bit_of(2), 0U);
     EXPECT_TRUE(alone.hear(3, heartbeat_of(newest))) << "nobody else is cut off by it";
     EXPECT_TRUE(alone.hear(2, right));
     EXPECT_TRUE(alone.hear(2, heartbeat_of(newest)));
@@ -189,7 +189,7 @@ TEST(PeerStatusAndSettings, a_peer_is_refused_while_its_latest_heartbeat_reports
     for (const std::uint8_t version : {std::uint8_t{0}, consensus::feature_version_lease_time}) {
         EXPECT_FALSE(alone.hear(0, heartbeat_of(version)));
         EXPECT_FALSE(alone.hear(0, consensus::Recover{1}));
-        EXPECT_EQ(alone.speak().hears & consensus::bit_of(0), 0U);
+        EXPECT_EQ(alone.fill_heartbeat().hears & consensus::bit_of(0), 0U);
         EXPECT_EQ(alone.of(0).refused, "replica 0 reports a release older than 0.6.0");
         EXPECT_TRUE(alone.of(0).must_upgrade);
         EXPECT_TRUE(alone.hear(0, heartbeat_of(consensus::feature_version_oldest_made)));
@@ -230,16 +230,16 @@ TEST(PeerStatusAndSettings, a_peer_with_different_timer_settings_is_still_accept
 
 TEST(PeerStatusAndSettings, a_heartbeat_reports_reachable_peers_and_participation) {
     Alone alone;
-    EXPECT_EQ(alone.speak().hears, 0U);
+    EXPECT_EQ(alone.fill_heartbeat().hears, 0U);
     EXPECT_TRUE(alone.hear(0, heartbeat_of(newest)));
     EXPECT_TRUE(alone.hear(3, heartbeat_of(newest)));
-    EXPECT_EQ(alone.speak().hears, 0b1001U);
-    EXPECT_EQ(alone.speak().part, static_cast<std::uint32_t>(Part::whole));
-    EXPECT_EQ(alone.speak(true, true).part, static_cast<std::uint32_t>(Part::refuses_writes));
-    EXPECT_EQ(alone.speak(false, true).part, static_cast<std::uint32_t>(Part::none));
+    EXPECT_EQ(alone.fill_heartbeat().hears, 0b1001U);
+    EXPECT_EQ(alone.fill_heartbeat().part, static_cast<std::uint32_t>(Part::whole));
+    EXPECT_EQ(alone.fill_heartbeat(true, true).part, static_cast<std::uint32_t>(Part::refuses_writes));
+    EXPECT_EQ(alone.fill_heartbeat(false, true).part, static_cast<std::uint32_t>(Part::none));
     alone.now_ms += 60'000;
     EXPECT_TRUE(alone.of(0).silent);
-    EXPECT_EQ(alone.speak().hears, 0U);
+    EXPECT_EQ(alone.fill_heartbeat().hears, 0U);
 }
 
 TEST(PeerStatusAndSettings, a_replica_far_behind_f_plus_one_peers_reports_not_participating) {
@@ -247,9 +247,9 @@ TEST(PeerStatusAndSettings, a_replica_far_behind_f_plus_one_peers_reports_not_pa
     Heartbeat ahead = heartbeat_of(newest);
     ahead.committed = consensus::Height(1'000);
     EXPECT_TRUE(alone.hear(0, ahead));
-    EXPECT_EQ(alone.speak().part, static_cast<std::uint32_t>(Part::whole)) << "one may lie";
+    EXPECT_EQ(alone.fill_heartbeat().part, static_cast<std::uint32_t>(Part::whole)) << "one may lie";
     EXPECT_TRUE(alone.hear(2, ahead));
-    EXPECT_EQ(alone.speak().part, static_cast<std::uint32_t>(Part::none));
+    EXPECT_EQ(alone.fill_heartbeat().part, static_cast<std::uint32_t>(Part::none));
 }
 
 Heartbeat beat(Part part) {
@@ -275,7 +275,7 @@ TEST(PeerStatusAndSettings, the_list_of_working_replicas_stays_empty_during_star
         for (const std::size_t peer : peers) {
             EXPECT_TRUE(alone.hear(peer, beat(Part::whole)));
         }
-        (void)alone.speak();
+        (void)alone.fill_heartbeat();
         EXPECT_FALSE(alone.words->view(now_ms).apart_ms);
         return alone.words->view(now_ms).circle;
     };
@@ -290,7 +290,7 @@ TEST(PeerStatusAndSettings, a_peer_that_sends_clock_probes_but_no_heartbeats_is_
     for (const std::size_t peer : {0U, 2U, 3U}) {
         EXPECT_TRUE(alone.hear(peer, beat(Part::refuses_writes)));
     }
-    (void)alone.speak();
+    (void)alone.fill_heartbeat();
     EXPECT_EQ(alone.words->view(alone.now_ms).circle, 0b1111U);
     EXPECT_EQ(alone.of(3).part, Part::refuses_writes);
     for (int second = 0; second < 5; ++second) {
@@ -298,7 +298,7 @@ TEST(PeerStatusAndSettings, a_peer_that_sends_clock_probes_but_no_heartbeats_is_
         EXPECT_TRUE(alone.hear(0, beat(Part::whole)));
         EXPECT_TRUE(alone.hear(2, beat(Part::whole)));
         EXPECT_TRUE(alone.hear(3, consensus::ClockProbe()));
-        (void)alone.speak();
+        (void)alone.fill_heartbeat();
     }
     EXPECT_EQ(alone.words->view(alone.now_ms).circle, 0b0111U);
     EXPECT_TRUE(alone.of(3).silent);
@@ -310,10 +310,10 @@ TEST(PeerStatusAndSettings, quorum_loss_is_reported_for_a_non_voting_primary_onl
     Alone alone;
     EXPECT_TRUE(alone.hear(0, beat(Part::none)));
     EXPECT_TRUE(alone.hear(2, beat(Part::whole)));
-    (void)alone.speak();
+    (void)alone.fill_heartbeat();
     EXPECT_TRUE(alone.words->view(alone.now_ms).apart_ms);
     EXPECT_TRUE(alone.hear(3, beat(Part::whole)));
-    (void)alone.speak();
+    (void)alone.fill_heartbeat();
     EXPECT_FALSE(alone.words->view(alone.now_ms).apart_ms);
 }
 
@@ -321,14 +321,14 @@ TEST(PeerStatusAndSettings, an_outage_is_timed_from_the_loss_of_the_quorum) {
     Alone alone;
     EXPECT_TRUE(alone.hear(0, beat(Part::whole)));
     EXPECT_TRUE(alone.hear(2, beat(Part::whole)));
-    (void)alone.speak();
+    (void)alone.fill_heartbeat();
     EXPECT_FALSE(alone.words->view(alone.now_ms).apart_ms);
     EXPECT_TRUE(alone.hear(2, beat(Part::none)));
-    (void)alone.speak();
+    (void)alone.fill_heartbeat();
     EXPECT_EQ(alone.words->view(alone.now_ms + 700).apart_ms, 700U);
     EXPECT_EQ(alone.words->view(alone.now_ms).circle, 0b0111U) << "the last one";
     EXPECT_TRUE(alone.hear(2, beat(Part::whole)));
-    (void)alone.speak();
+    (void)alone.fill_heartbeat();
     EXPECT_FALSE(alone.words->view(alone.now_ms).apart_ms);
 }
 
