@@ -94,13 +94,13 @@ void halted(const Report& report, Reasons& reasons) {
 }
 
 void no_member(const Report& report, Reasons& reasons) {
-    if (report.guest == "newcomer") {
+    if (report.role == MemberRole::learner) {
         const LearnerStatus status = learner_status(report);
         const std::string_view remedy = config::describe(status.reason).remedy;
         reasons.push_back({"newcomer", Hinders::part,
                            "this replica is a learner and not a member yet; it " + cause_of(status),
                            std::string(remedy.empty() ? "`loyal members` shows the progress" : remedy)});
-    } else if (!report.guest.empty()) {
+    } else if (report.role == MemberRole::removed) {
         reasons.push_back({"leaver", Hinders::part, "this replica was removed from the cluster",
                            "it exits automatically once a quorum of the new members has caught up"});
     }
@@ -269,7 +269,7 @@ const char* connection_remedy(const Report& report) {
 
 // The reason "quorum" is omitted if another reason already explains why this replica is not in a working quorum.
 void no_quorum(const Report& report, Reasons& reasons) {
-    if (!report.guest.empty()) {
+    if (report.role != MemberRole::voter) {
         return;
     }
     const std::size_t refused = refused_peers(report);

@@ -106,7 +106,9 @@ Report Replica::report() const {
         r.numbers.push_back(member.number());
     }
     r.epoch = membership_.epoch().value;
-    r.guest = node_.state().has_left() ? "leaver" : node_.state().is_non_voter() ? "newcomer" : "";
+    r.role = node_.state().has_left()       ? MemberRole::removed
+             : node_.state().is_non_voter() ? MemberRole::learner
+                                            : MemberRole::voter;
     r.change = transition_.report();
     r.window = cluster_.window;
     r.checkpoint_interval = cluster_.checkpoint_interval;

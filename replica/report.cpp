@@ -155,7 +155,7 @@ Json change_json(const Report& report) {
 }
 
 Json learner_json(const Report& report) {
-    if (report.guest != "newcomer") {
+    if (report.role != MemberRole::learner) {
         return {};
     }
     const LearnerStatus status = learner_status(report);
@@ -339,8 +339,8 @@ std::string role_of(const Report& report) {
     if (report.core.halted) {
         return "halted";
     }
-    if (!report.guest.empty()) {
-        return report.guest;
+    if (report.role != MemberRole::voter) {
+        return report.role == MemberRole::learner ? "newcomer" : "leaver";
     }
     if (!report.core.state_lost.empty()) {
         return report.core.state_loss == consensus::StateLoss::diverged ? "diverged" : "recovering";

@@ -49,6 +49,8 @@ struct Repairs {
     std::string finding;  // Describes the latest corruption of the state.
 };
 
+enum class MemberRole : std::uint8_t { voter, learner, removed };
+
 struct Report {
     // Returns the permanent replica ID (number) that operators see, given a replica index. The per-peer lists
     // in this report are ordered by index.
@@ -56,14 +58,13 @@ struct Report {
         return index < numbers.size() ? numbers[index] : static_cast<consensus::MemberNumber>(index);
     }
     [[nodiscard]] std::string label_of(std::size_t index) const { return std::to_string(id_of(index)); }
-    [[nodiscard]] bool is_self(std::size_t index) const { return id_of(index) == id && guest.empty(); }
+    [[nodiscard]] bool is_self(std::size_t index) const { return id_of(index) == id && role == MemberRole::voter; }
 
     consensus::MemberNumber id = {};  // This replica's ID.
     std::vector<consensus::MemberNumber>
         numbers;  // The permanent replica ID (member number) of each member, by replica index.
     std::uint32_t epoch = 0;
-    // Set if this replica is not a voting member: "newcomer" for a learner, and "leaver" for a removed member.
-    std::string guest;
+    MemberRole role = MemberRole::voter;
     std::optional<ChangeReport> change;
     // The cluster settings of the current epoch: the maximum number of blocks in progress, the number of blocks between
     // checkpoints, and the number of revisions of history that are kept.

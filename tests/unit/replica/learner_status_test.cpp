@@ -12,7 +12,7 @@ namespace {
 // Each step adds a problem that takes precedence over all earlier ones.
 TEST(LearnerStatusTest, a_learner_with_several_problems_reports_the_one_with_the_highest_priority) {
     Report report;
-    report.guest = "newcomer";
+    report.role = MemberRole::learner;
     report.replicas = 4;
     report.quorum = 3;
     report.peers.statuses.resize(4);
