@@ -87,7 +87,7 @@ struct Glyph {
 };
 
 bool has_glyph(std::span<const Glyph> glyphs, GlyphKind kind) {
-    return std::ranges::find(glyphs, kind, &Glyph::kind) != glyphs.end();
+    return std::ranges::contains(glyphs, kind, &Glyph::kind);
 }
 
 void escape_within_word(std::span<Glyph> word, bool text_has_other_script) {

@@ -46,7 +46,7 @@ bool is_own_file(DirectoryKind parent, std::string_view name) {
     if (parent == DirectoryKind::log || parent == DirectoryKind::set_aside_store) {
         return of_lmdb || name == "records.new" || name == "records.doubt" || is_numbered(name, "records.");
     }
-    return std::ranges::find(data_file_names, name) != data_file_names.end();
+    return std::ranges::contains(data_file_names, name);
 }
 
 std::optional<DirectoryKind> own_directory_kind(DirectoryKind parent, std::string_view name) {
@@ -186,7 +186,7 @@ bool is_empty_but_for(const fs::path& data, std::string_view also) {
 
 bool is_volume_entry(const fs::directory_entry& entry) {
     const std::string name = entry.path().filename().string();
-    if (std::ranges::find(volume_directory_names, name) != volume_directory_names.end()) {
+    if (std::ranges::contains(volume_directory_names, name)) {
         std::error_code unknown;  // A server may deny even stat(2).
         return entry.is_directory(unknown) || unknown;
     }

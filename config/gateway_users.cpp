@@ -1,5 +1,7 @@
 #include "config/gateway_users.h"
 
+#include <algorithm>
+
 #include "base/files.h"
 #include "config/fields.h"
 #include "crypto/password_hash.h"
@@ -25,7 +27,7 @@ GatewayUser read_user(const toml::table& table, const std::filesystem::path& dir
                      fields.flag("proposals", false)};
     if (user.name.empty() || user.name.size() > user_name_bytes_max) {
         fields.refuse("name", fmt::format("expected a name of 1 to {} bytes", user_name_bytes_max));
-    } else if (std::ranges::count(earlier, user.name, &GatewayUser::name) != 0) {
+    } else if (std::ranges::contains(earlier, user.name, &GatewayUser::name)) {
         fields.refuse("name", fmt::format("{:?} is listed twice", user.name));
     }
     if (!user.password_hash.empty() && !crypto::is_password_hash(user.password_hash)) {

@@ -83,7 +83,7 @@ Result<ControlCommand> parse_control(std::string_view line, std::size_t replicas
         return NetShow{};
     }
     constexpr std::array<std::string_view, 5> devices{"fault", "net", "clock", "pause", "disk"};
-    if (std::find(devices.begin(), devices.end(), first) == devices.end()) {
+    if (!std::ranges::contains(devices, first)) {
         return refuse_line(
             "unknown command " + quoted(first) +
             "; use one of: fault, net, clock, pause, disk, trace, evidence, defragment, step-clock, activity, unban");

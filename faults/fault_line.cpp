@@ -193,7 +193,7 @@ Result<LinkFault> link_fault_of(const Words& words) {
     Words seen;
     for (const std::string_view word : words) {
         const std::string_view name = setting_of(word).name;
-        if (std::find(seen.begin(), seen.end(), name) != seen.end()) {
+        if (std::ranges::contains(seen, name)) {
             return refuse(quoted(name) + " is given twice");
         }
         seen.push_back(name);
@@ -376,7 +376,7 @@ Result<std::vector<std::uint16_t>> parse_ids(std::string_view text, std::size_t 
         if (*id >= replicas) {
             return refuse("there is no replica " + std::to_string(*id) + there_are);
         }
-        if (std::find(ids.begin(), ids.end(), *id) != ids.end()) {
+        if (std::ranges::contains(ids, *id)) {
             return refuse("replica " + std::to_string(*id) + " is listed twice");
         }
         ids.push_back(*id);

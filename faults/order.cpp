@@ -89,7 +89,7 @@ Result<std::vector<Order>> parse_partition(std::string_view text, std::size_t re
     for (const std::string& list : lists) {
         groups.push_back(TRY(parse_named(list, replicas)));
         for (const std::uint16_t id : groups.back()) {
-            if (std::find(named.begin(), named.end(), id) != named.end()) {
+            if (std::ranges::contains(named, id)) {
                 return refuse_order("replica " + std::to_string(id) + " is in two groups");
             }
             named.push_back(id);

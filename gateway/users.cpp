@@ -29,7 +29,7 @@ bool has_reliable_leases(const FileHandle& file) {
                                        OVERLAYFS_SUPER_MAGIC};
     struct statfs system {};
     return ::fstatfs(file.get(), &system) == 0 &&
-           std::ranges::count(local, static_cast<std::uint32_t>(system.f_type)) != 0;
+           std::ranges::contains(local, static_cast<std::uint32_t>(system.f_type));
 }
 
 // Linux refuses a read lease on a file that is open for writing. Only the file's owner can find that out. If a writer
@@ -150,11 +150,11 @@ Setup<void> Users::apply(Setup<UserList> loaded) {
     }
     authenticator_.set_accounts(accounts);
     for (const UserPtr& user : std::exchange(users_, std::move(next))) {
-        if (std::ranges::count(users_, user) != 0) {
+        if (std::ranges::contains(users_, user)) {
             continue;
         }
         // After Unavailable, etcd's clients open their streams again.
-        const bool stays = std::ranges::count(accounts, user->entry.name, &Account::name) != 0;
+        const bool stays = std::ranges::contains(accounts, user->entry.name, &Account::name);
         Backend& backend = *user->holder.backend;
         backend.retire(stays ? Ending{Code::unavailable, "the user has changed in the users file; repeat the call"}
                              : errors::denied.value());

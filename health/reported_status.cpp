@@ -164,9 +164,7 @@ void parse_health(Value json, ReportedStatus& status) {
 }
 
 void parse_shares(Value json, ReportedStatus& status) {
-    const auto is_among = [](const auto& words, const std::string& word) {
-        return std::find(words.begin(), words.end(), word) != words.end();
-    };
+    const auto is_among = [](const auto& words, const std::string& word) { return std::ranges::contains(words, word); };
     for (const Value entry : json["throttled"].elements(throttled_parties_max)) {
         const std::string kind = entry["kind"].text_or_empty(), resource = entry["resource"].text_or_empty();
         const auto name = parse_name(entry["name"]);

@@ -45,7 +45,7 @@ struct Dialer::Race : std::enable_shared_from_this<Race> {
         for (std::size_t i = 0; i < found.size(); ++i) {
             ErrorCode invalid;
             const Address address = boost::asio::ip::make_address(found[(i + turn) % found.size()], invalid);
-            if (!invalid && std::find(addresses.begin(), addresses.end(), address) == addresses.end()) {
+            if (!invalid && !std::ranges::contains(addresses, address)) {
                 addresses.push_back(address);
             }
         }

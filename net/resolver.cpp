@@ -41,7 +41,7 @@ Result<Resolver::Addresses> system_lookup(const std::string& host) {
     for (const addrinfo* each = list; each != nullptr && found.size() < addresses_per_name_max; each = each->ai_next) {
         std::array<char, NI_MAXHOST> text{};
         if (::getnameinfo(each->ai_addr, each->ai_addrlen, text.data(), NI_MAXHOST, nullptr, 0, NI_NUMERICHOST) == 0 &&
-            std::find(found.begin(), found.end(), text.data()) == found.end()) {
+            !std::ranges::contains(found, text.data())) {
             found.emplace_back(text.data());
         }
     }

@@ -358,7 +358,7 @@ Result<std::string> Experiments::obey(const faults::Crash& crash_fault) {
 }
 
 Result<std::string> Experiments::obey(const faults::Links& links) {
-    if (std::find(links.to.begin(), links.to.end(), own_id_) != links.to.end()) {
+    if (std::ranges::contains(links.to, own_id_)) {
         return refuse_order("replica " + std::to_string(own_id_) +
                             " has no connection to itself; specify other replicas as the target");
     }

@@ -82,7 +82,7 @@ LearnerStatus learner_status(const Report& report) {
     if (!is_added) {
         return {LearnerReason::not_added};
     }
-    if (std::ranges::count(report.change->waits_for, report.id) == 0) {
+    if (!std::ranges::contains(report.change->waits_for, report.id)) {
         return {LearnerReason::ready};
     }
     return {report.change->problem.empty() ? LearnerReason::confirming : LearnerReason::address,

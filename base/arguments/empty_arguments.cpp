@@ -37,7 +37,7 @@ void refuse_empty_and_ignored_arguments(const CLI::App& app) {
     const std::vector<CLI::App*> below = app.get_subcommands();
     for (const CLI::Option* option : app.get_options()) {
         const std::vector<std::string>& given = option->results();
-        if (std::ranges::count(given, "") > 0 && !may_be_empty(*option)) {
+        if (std::ranges::contains(given, "") && !may_be_empty(*option)) {
             throw EmptyArgument(*option);
         }
         if (!given.empty() && app.get_parent() != nullptr && !below.empty()) {

@@ -65,7 +65,7 @@ std::size_t Editor::choose_field(const Draft& draft) {
         case 1: {  // every type is equally likely
             std::vector<const FieldType*> types;
             for (const Field& field : fields) {
-                if (std::find(types.begin(), types.end(), field.type) == types.end()) {
+                if (!std::ranges::contains(types, field.type)) {
                     types.push_back(field.type);
                 }
             }

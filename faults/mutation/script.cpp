@@ -147,7 +147,7 @@ class Script final : public FaultModel {
         for (const ScriptRule& rule : rules_) {
             const auto target =
                 std::ranges::find_if(rule.targets, [&](const RuleTarget& each) { return each.kind->kind == kind; });
-            if (target == rule.targets.end() || (to && !rule.to.empty() && std::ranges::count(rule.to, *to) == 0)) {
+            if (target == rule.targets.end() || (to && !rule.to.empty() && !std::ranges::contains(rule.to, *to))) {
                 continue;
             }
             for (Copy& copy : std::exchange(copies, {})) {

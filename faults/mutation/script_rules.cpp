@@ -112,7 +112,7 @@ class RuleParser {
                 return refuse(*to, fmt::format("to: {} is sent only to {}; remove this line", (*kind)->name,
                                                to_clients_ ? "replicas" : "clients"));
             }
-            if (std::ranges::count(rule_.targets, *kind, &RuleTarget::kind) == 0) {
+            if (!std::ranges::contains(rule_.targets, *kind, &RuleTarget::kind)) {
                 rule_.targets.push_back({*kind});
             }
         }
@@ -183,7 +183,7 @@ class RuleParser {
             }
             const NamedField* field = TRY(find_field(*target.kind, path, node));
             if (const std::string_view name = edit_names.at(static_cast<std::size_t>(edit));
-                std::ranges::count(field->edits, name) == 0) {
+                !std::ranges::contains(field->edits, name)) {
                 return refuse(
                     node, fmt::format("{} does not apply to {}; use {}", name, path, fmt::join(field->edits, " or ")));
             }

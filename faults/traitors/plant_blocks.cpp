@@ -42,7 +42,7 @@ class PlantBlocks final : public FaultModel {
         }
         consensus::Blocks answer;
         for (const BlockPtr& block : planted_) {
-            if (std::find(fetch->ids.begin(), fetch->ids.end(), block->id) != fetch->ids.end()) {
+            if (std::ranges::contains(fetch->ids, block->id)) {
                 answer.blocks.push_back(block);
             }
         }

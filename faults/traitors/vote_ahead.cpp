@@ -51,7 +51,7 @@ std::vector<PeerSend> VoteAhead::to_peer(PeerSend send) {
         return one(std::move(send));
     }
     std::vector<PeerSend> sends = vote_ahead();
-    if (propose != nullptr && propose->block->id == target_->id && std::ranges::count(chosen_, send.to) != 0) {
+    if (propose != nullptr && propose->block->id == target_->id && std::ranges::contains(chosen_, send.to)) {
         sends.push_back(send);
         sends.push_back({send.to, vote_for(target_->ref(), {})});
     } else if (propose == nullptr && !std::holds_alternative<consensus::Vote>(send.message) &&

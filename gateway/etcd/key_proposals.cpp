@@ -432,7 +432,7 @@ ProposalReply<etcd::Proposal> KeyProposals::submit(const kvstore::KeyChange& cha
     const bool may_repeat = TRY(may_repeat_unseen(client_, *rule, change, after));
     if (lifetime_ms && may_repeat &&
         (after.value != 0 || rule->approvals == 1 ||
-         std::ranges::count(records, ProposalState::proposed, &ProposalRecord::state) != 0)) {
+         std::ranges::contains(records, ProposalState::proposed, &ProposalRecord::state))) {
         lifetime_ms = refuse(
             Code::failed_precondition,
             "the history is compacted and the prefix has no journal, so this may repeat a change whose key was deleted "
@@ -501,7 +501,7 @@ ProposalReply<void> KeyProposals::check_not_withdrawn(const std::vector<Proposal
         const std::string party = own_party(record, ApprovalState::withdrawn);
         // After simultaneous proposals, a party withdraws from its own one only to approve the oldest.
         const auto is_approved = [&party](const ProposalRecord& each) {
-            return each.state == ProposalState::proposed && std::ranges::count(each.parties(), party) != 0;
+            return each.state == ProposalState::proposed && std::ranges::contains(each.parties(), party);
         };
         if (!party.empty() && std::ranges::none_of(records, is_approved)) {
             withdrawn = std::max(withdrawn, record.approvals.at(party).revision);

@@ -48,7 +48,7 @@ Result<Members> Members::of(const crypto::Digest& cluster_id, const std::string&
         members.own_id_ = url == members.own_url_ ? member.id() : members.own_id_;
         members.group_.push_back(std::move(member));
     }
-    if (!urls.empty() && std::ranges::count(urls, members.own_url_) == 0) {
+    if (!urls.empty() && !std::ranges::contains(urls, members.own_url_)) {
         return fail(Errc::invalid_argument,
                     "--gateway-urls must include this gateway; pass its entry in that list as --advertise-url");
     }

@@ -28,7 +28,7 @@ namespace fs = std::filesystem;
 fs::path whole_path(const fs::path& given) {
     std::error_code error;
     fs::path path = fs::absolute(given, error);
-    if (std::find(path.begin(), path.end(), "..") == path.end()) {  // Only the kernel can resolve "link/..".
+    if (!std::ranges::contains(path, "..")) {  // Only the kernel can resolve "link/..".
         path = path.lexically_normal();
     }
     return path.has_filename() ? path : path.parent_path();

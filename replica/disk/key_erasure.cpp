@@ -55,7 +55,7 @@ Result<FileHandle> open_to_erase(const fs::path& key, std::span<const crypto::Pu
 // Also works on a read-only file, which open_to_erase() cannot examine.
 bool holds_another_key(const fs::path& key, std::span<const crypto::PublicKey> keys) {
     const auto there = crypto::read_key_file(key);
-    return there && std::ranges::find(keys, there->identity.public_key()) == keys.end();
+    return there && !std::ranges::contains(keys, there->identity.public_key());
 }
 
 // Writes in place, so that the secret's blocks are overwritten on file systems that allow it.

@@ -140,8 +140,7 @@ void FaultyLinks::set(const faults::Links& links) {
         return;
     }
     for (std::size_t id = 0; id < peers_.size(); ++id) {
-        const bool named =
-            links.to.empty() || std::find(links.to.begin(), links.to.end(), numbers_[id]) != links.to.end();
+        const bool named = links.to.empty() || std::ranges::contains(links.to, numbers_[id]);
         if (named && id != self_.value) {
             peers_[id].set(links.fault);
             impair_(consensus::ReplicaIndex(static_cast<std::uint16_t>(id)), links.fault);

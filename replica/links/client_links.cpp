@@ -61,7 +61,7 @@ Result<void> ClientLinks::listen(const config::ReplicaEntry& own, KeptPorts* kep
 bool ClientLinks::admits(const crypto::LinkPeer& caller) const {
     return caller.role == crypto::LinkRole::client &&
            (clients_->find(config::client_id_of(caller.key)) != nullptr ||
-            std::ranges::count(approvers_, caller.key, &consensus::Approver::key) > 0);
+            std::ranges::contains(approvers_, caller.key, &consensus::Approver::key));
 }
 
 consensus::Principal ClientLinks::principal_of(const consensus::ClientId& client) const {

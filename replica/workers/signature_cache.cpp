@@ -15,7 +15,7 @@ bool SignatureCache::verify(const crypto::PublicKey& key, ByteView message, cons
     const crypto::Digest entry =
         crypto::Hasher("verified").update(salt_).update(key.bytes).update(signature.bytes).update(message).finish();
     Bucket& bucket = buckets_[std::hash<crypto::Digest>()(entry) % buckets_.size()];
-    if (const std::lock_guard lock(mutex_); std::ranges::find(bucket, entry) != bucket.end()) {
+    if (const std::lock_guard lock(mutex_); std::ranges::contains(bucket, entry)) {
         return true;
     }
     if (!verifier_.verify(key, message, signature)) {
