@@ -6,6 +6,16 @@
 // Received bytes are decrypted and delivered in the turns of the connection's principal (replica/shares/scheduler.h).
 // The socket is read again only when they are used up, so a party that is above its share is held back by TCP.
 //
+// The owner calls open(), assign() and start(), and afterward flush() after each batch of send() calls. The states are:
+// 1. Handshake. Frames can be queued, but none is written.
+// 2. Established (`up_`), from Events::up on.
+// 3. Refusing (`close_after_write_`), if this side rejects the handshake and sends the reason. Input is ignored.
+// 4. Closed (`closed_`), which close() enters from any state. The queue is dropped, and Events::down follows.
+//
+// Input cycles through read(), on_read(), continue_input() and take_turn(). Between them it waits for the socket
+// (`reading_`), for its turn (`awaits_turn_`), or for the end of a stall (`has_stalled_`). Independently, output waits
+// for a write (`writing_`), or for the kernel to send what it holds (`awaits_writable_`).
+//
 // Runs on the event loop. Callbacks are invoked by the loop, never from inside a method of this class.
 #pragma once
 

@@ -7,6 +7,10 @@
 // is refused as busy. When the queue is full, so are the newest reads of the principal that occupies the most of it, in
 // reads or in bytes (consensus::Holdings).
 //
+// Each submit() leads to one call of Ready or Busy, unless drop_link() discards the read first. The call comes from
+// submit() itself, from progress() or view_entered() once the target is executed, from tick() on a timeout, or from a
+// later submit() that evicts the read.
+//
 // Single-threaded. The queue inspects the consensus core through the ReadView interface.
 #pragma once
 

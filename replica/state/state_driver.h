@@ -2,6 +2,12 @@
 // is synced, when execution must wait for a flush, and what follows from a full disk or a corrupt state. It has no
 // threads or clock of its own, so both Executor and the simulator run it.
 //
+// It is in one of three states:
+// - Collecting. execute() adds to the overlay, until freeze_if_due() freezes it and calls ExecutionPort::start_flush().
+// - Flushing. The owner calls flush() and then flushed(), which returns to collecting, or starts a larger flush if the
+//   disk was full. Meanwhile execute() continues, unless awaits_checkpoint() or is_overfull() is true.
+// - Halted, after an abandoned flush or a failure of the state. This state is final.
+//
 // Threading: flush() may run on a second thread. All other calls must be serialized, like those of the state machine.
 #pragma once
 

@@ -11,6 +11,10 @@
 //
 // Several workers can verify parts of one message at once. Each of them takes a turn of the lane like any other, so the
 // sender gets no larger share, and pays for all of them.
+//
+// submit() creates a lane if necessary. The lane waits in `turns_`, and a worker then serves it in take_turn(). After
+// the turn it waits again, rests in `resting_` first, or is removed if it is empty. A frame passes through begin(),
+// which completes most frames. One with client signatures left continues with verify_part() until finish().
 #pragma once
 
 #include <atomic>
