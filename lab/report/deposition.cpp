@@ -14,10 +14,6 @@ namespace {
 constexpr double quiet_enough_s = 0.25;
 constexpr double shortly_s = 1.5;
 
-bool is_correct(const Record& record, std::uint16_t id) {
-    return std::find(record.traitors.begin(), record.traitors.end(), id) == record.traitors.end();
-}
-
 std::uint16_t primary_of(const Record& record, std::uint64_t view) {
     return consensus::primary_of(consensus::View(view), record.n).value;
 }
@@ -47,7 +43,7 @@ bool was_down(const Record& record, std::uint16_t id, double at_s) {
 std::optional<double> phi_before(const Record& record, std::uint16_t id, double at_s) {
     std::optional<double> highest;
     for (const Sample& sample : record.samples) {
-        if (!sample.up || !is_correct(record, sample.replica) || sample.at_s > at_s || sample.at_s < at_s - shortly_s) {
+        if (!sample.up || record.is_traitor(sample.replica) || sample.at_s > at_s || sample.at_s < at_s - shortly_s) {
             continue;
         }
         const auto found = sample.suspicion.find(id);
@@ -74,7 +70,7 @@ double quiet_before(const Record& record, double at_s) {
 std::string time_out_at(const Record& record, double at_s) {
     std::map<std::uint16_t, std::string> before;
     for (const Sample& sample : record.samples) {
-        if (!sample.up || !is_correct(record, sample.replica)) {
+        if (!sample.up || record.is_traitor(sample.replica)) {
             continue;
         }
         std::string& known = before[sample.replica];
@@ -118,7 +114,7 @@ std::optional<Deposition> first_deposition(const Record& record, double from_s, 
     }
     std::optional<std::uint64_t> view;
     for (const Sample& sample : record.samples) {
-        if (!sample.up || !is_correct(record, sample.replica)) {
+        if (!sample.up || record.is_traitor(sample.replica)) {
             continue;
         }
         const std::uint64_t before = view.value_or(sample.view);

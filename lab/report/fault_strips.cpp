@@ -12,15 +12,11 @@ namespace {
 
 constexpr double step_slack_s = 1.0;  // A step is performed a little after its planned time.
 
-bool contains(const std::vector<std::uint16_t>& ids, std::uint16_t id) {
-    return std::find(ids.begin(), ids.end(), id) != ids.end();
-}
-
 // Returns true if the step targets `replica`. A role is resolved through the event that the runner recorded for the
 // step.
 bool is_about(const Record& record, const faults::Who& who, const Step& step, std::uint16_t replica) {
     if (who.role == faults::Who::Role::ids) {
-        return contains(who.ids, replica);
+        return std::ranges::contains(who.ids, replica);
     }
     return std::any_of(record.events.begin(), record.events.end(), [&](const Event& event) {
         return event.kind == Event::Kind::inject && event.replica == replica &&
@@ -120,7 +116,7 @@ void add_samples(const Record& record, std::uint16_t replica, double end_s, std:
         }
         if (!open && !fault_text.empty()) {
             const double from_s = changed_at(injections, before_s, sample.at_s);
-            open = FaultStrip{from_s, end_s, fault_text, contains(record.traitors, replica)};
+            open = FaultStrip{from_s, end_s, fault_text, record.is_traitor(replica)};
         }
         before_s = sample.at_s;
     }

@@ -130,8 +130,7 @@ std::string digests_html(const Record& record, std::uint64_t height) {
     }
     std::string text = "<div class=\"wide\"><table class=\"digests\"><thead><tr><th scope=\"col\">Height</th>";
     for (std::uint16_t id = 0; id < record.n; ++id) {
-        const bool lies = std::find(record.traitors.begin(), record.traitors.end(), id) != record.traitors.end();
-        text += fmt::format("<th scope=\"col\">Replica {}{}</th>", id, lies ? " (Byzantine)" : "");
+        text += fmt::format("<th scope=\"col\">Replica {}{}</th>", id, record.is_traitor(id) ? " (Byzantine)" : "");
     }
     text += "</tr></thead><tbody>\n";
     for (const std::uint64_t shown : heights) {

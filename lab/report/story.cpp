@@ -26,10 +26,6 @@ void append_sentence(std::string& paragraph, const std::string& sentence) {
     }
 }
 
-bool lied(const Record& record, std::uint16_t id) {
-    return std::find(record.traitors.begin(), record.traitors.end(), id) != record.traitors.end();
-}
-
 // Turns a sentence into a clause for use inside another sentence.
 std::string clause(std::string sentence) {
     while (sentence.ends_with('.')) {
@@ -185,7 +181,7 @@ std::string views(const Record& record, const Scenario& scenario) {
     }
     std::set<std::uint64_t> entered;
     for (const Sample& sample : record.samples) {
-        if (sample.up && !lied(record, sample.replica) && sample.at_s >= record.during_from_s &&
+        if (sample.up && !record.is_traitor(sample.replica) && sample.at_s >= record.during_from_s &&
             sample.view > first->from_view && sample.view % limits::views_per_epoch != 0) {
             entered.insert(sample.view);
         }
@@ -275,7 +271,7 @@ std::string evidence(const Record& record, const Verdict& verdict) {
             text,
             fmt::format(
                 "Replica {} was accused of misbehavior{}: {} {} evidence {} against it, first seen at {}{}, and {}.",
-                culprit, lied(record, culprit) ? "" : ", ALTHOUGH IT WAS A CORRECT REPLICA",
+                culprit, record.is_traitor(culprit) ? "" : ", ALTHOUGH IT WAS A CORRECT REPLICA",
                 replicas_text({conviction.holders.begin(), conviction.holders.end()}),
                 conviction.holders.size() == 1 ? "holds" : "hold", listed(kinds), seconds_text(conviction.first_s),
                 conviction.explanation.empty() ? "" : " (" + clause(readable(conviction.explanation)) + ")",
@@ -299,8 +295,9 @@ std::string evidence(const Record& record, const Verdict& verdict) {
 std::uint64_t compared_heights(const Record& record) {
     return static_cast<std::uint64_t>(
         std::count_if(record.digests.begin(), record.digests.end(), [&](const auto& entry) {
-            return std::count_if(entry.second.begin(), entry.second.end(),
-                                 [&](const auto& replica_digest) { return !lied(record, replica_digest.first); }) >= 2;
+            return std::count_if(entry.second.begin(), entry.second.end(), [&](const auto& replica_digest) {
+                       return !record.is_traitor(replica_digest.first);
+                   }) >= 2;
         }));
 }
 

@@ -136,8 +136,7 @@ Json lane_json(const Record& record, const Scenario& scenario, std::uint16_t rep
                           {"text", readable(strip.text, 120)},
                           {"lie", strip.lie}});
     }
-    const bool traitor = std::find(record.traitors.begin(), record.traitors.end(), replica) != record.traitors.end();
-    return {{"id", replica}, {"traitor", traitor}, {"segments", segments}, {"faults", strips}};
+    return {{"id", replica}, {"traitor", record.is_traitor(replica)}, {"segments", segments}, {"faults", strips}};
 }
 
 // ---- Series: buckets of equal width.

@@ -199,8 +199,7 @@ void Attachment::remove_past(Record& record) const {
             found->second -= std::min(found->second, before);
         }
     }
-    std::erase_if(record.actions,
-                  [&](const auto& each) { return !std::ranges::contains(record.traitors, each.first); });
+    std::erase_if(record.actions, [&](const auto& each) { return !record.is_traitor(each.first); });
     std::erase_if(record.evidence, [this](const EvidenceFound& each) { return old_evidence_.contains(each.id); });
     std::erase_if(record.events, [&record](const Event& event) {
         return event.kind == Event::Kind::evidence &&

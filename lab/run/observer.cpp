@@ -333,7 +333,7 @@ void Observer::add_to(Record& record) const {
         }
     }
     for (const auto& [id, costs] : shared_->costs) {
-        if (std::find(record.traitors.begin(), record.traitors.end(), id) == record.traitors.end()) {
+        if (!record.is_traitor(id)) {
             record.costs.messages += costs.messages;
             record.costs.bytes += costs.bytes;
             record.costs.signatures += costs.signatures;

@@ -49,10 +49,6 @@ double parted_at(const Record& record, const std::map<std::string, std::vector<s
     return firsts.at(1);
 }
 
-bool is_correct(const Record& record, std::uint16_t replica) {
-    return std::find(record.traitors.begin(), record.traitors.end(), replica) == record.traitors.end();
-}
-
 std::map<std::string, std::vector<std::size_t>> by_key(const Record& record) {
     std::map<std::string, std::vector<std::size_t>> keys;
     for (std::size_t i = 0; i < record.operations.size(); ++i) {
@@ -180,7 +176,7 @@ void find_thrown_away(const Record& record, Finding& finding) {
 double written_too_often_at(const Record& record, const std::string& key, std::uint64_t expected) {
     std::map<std::uint16_t, std::set<double>> heights;
     for (const Fact& fact : record.facts) {
-        if (fact.what == "wrote" && text_in(fact, "key") == key && is_correct(record, fact.who)) {
+        if (fact.what == "wrote" && text_in(fact, "key") == key && !record.is_traitor(fact.who)) {
             heights[fact.who].insert(number_in(fact, "height"));
             if (heights[fact.who].size() > expected) {
                 return fact.at_s;
@@ -207,7 +203,7 @@ Finding check_agreement(const Record& record) {
     for (const auto& [height, replicas] : record.digests) {
         std::map<std::string, std::vector<std::uint16_t>> camps;
         for (const auto& [replica, digest] : replicas) {
-            if (is_correct(record, replica) ||
+            if (!record.is_traitor(replica) ||
                 (replaced_at.contains(replica) && static_cast<double>(height) > replaced_at.at(replica))) {
                 camps[digest].push_back(replica);
             }

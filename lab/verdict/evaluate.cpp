@@ -221,7 +221,7 @@ void evaluate_halts(const Record& record, Verdict& verdict) {
 void count_costs(const Record& record, Verdict& verdict) {
     std::map<std::uint64_t, std::uint64_t> views_by_epoch;
     for (const Sample& sample : record.samples) {
-        if (sample.up && std::count(record.traitors.begin(), record.traitors.end(), sample.replica) == 0) {
+        if (sample.up && !record.is_traitor(sample.replica)) {
             std::uint64_t& highest = views_by_epoch[sample.view / limits::views_per_epoch];
             highest = std::max(highest, sample.view % limits::views_per_epoch);
         }
@@ -355,11 +355,8 @@ void expect_liveness(const Scenario& scenario, const Record& record, Verdict& ve
 
 void expect_evidence(const Scenario& scenario, const Record& record, Verdict& verdict) {
     for (const EvidenceFound& found : record.evidence) {
-        const bool traitor =
-            std::find(record.traitors.begin(), record.traitors.end(), found.culprit) != record.traitors.end();
-        const bool liar = std::find(record.traitors.begin(), record.traitors.end(), found.by) != record.traitors.end();
         // A Byzantine replica may hold forged evidence, so its evidence counts only if it verifies.
-        if (!traitor && (found.verified || !liar)) {
+        if (!record.is_traitor(found.culprit) && (found.verified || !record.is_traitor(found.by))) {
             verdict.reasons.push_back(fmt::format("replica {} is correct, but replica {} holds evidence {} against it",
                                                   found.culprit, found.by, found.kind));
         }

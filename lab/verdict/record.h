@@ -3,6 +3,7 @@
 // run, in real (CLOCK_MONOTONIC) or virtual time. All types are plain values.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -177,6 +178,7 @@ struct Record {
     bool unfinished = false;
     std::string trace_hash;  // Simulated runs only: hash of all events, which is equal for identical runs.
 
+    [[nodiscard]] bool is_traitor(std::uint16_t replica) const { return std::ranges::contains(traitors, replica); }
     // Converts a timestamp of a client operation to seconds since the start of the run.
     [[nodiscard]] double seconds_at(std::uint64_t ns) const {
         return static_cast<double>(static_cast<std::int64_t>(ns - start_ns)) / 1e9;
