@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -10,6 +9,7 @@
 
 #include "cli/terminal/output.h"
 #include "faults/trigger.h"
+#include "lab/report/text.h"
 
 namespace loyal::cli {
 namespace {
@@ -17,16 +17,9 @@ namespace {
 // Replies further apart than this belong to different requests, even if they have the same nonce.
 constexpr std::uint64_t same_request_ms = 2'000;
 
-// Returns "a", "a and b" or "a, b and c". `items` must not be empty.
-std::string list_phrase(const auto& items) {
-    return items.size() == 1
-               ? fmt::format("{}", *items.begin())
-               : fmt::format("{} and {}", fmt::join(items.begin(), std::prev(items.end()), ", "), *items.rbegin());
-}
-
 // Returns "replica 1" or "replicas 1, 2 and 3".
 std::string replicas_phrase(const ReplicaSet& ids) {
-    return ids.empty() ? "no replica" : (ids.size() == 1 ? "replica " : "replicas ") + list_phrase(ids);
+    return ids.empty() ? "no replica" : lab::replicas_text({ids.begin(), ids.end()});
 }
 
 std::string count_phrase(std::uint64_t count, std::string_view noun) {
@@ -245,8 +238,7 @@ std::vector<std::string> TraitorSection::story() const {
                  first_of(story_.outcome, first_of(progress_, "no correct replica sent a report"))};
     }
     for (std::string& line : lines) {
-        line.front() = static_cast<char>(std::toupper(static_cast<unsigned char>(line.front())));
-        line += '.';
+        line = lab::capitalized(line) + '.';
     }
     return lines;
 }

@@ -1,6 +1,5 @@
 // Chooses the charts, the axes and the notes of the two figures of a sweep (figure.h).
 #include <algorithm>
-#include <cctype>
 #include <charconv>
 #include <cmath>
 #include <map>
@@ -87,7 +86,7 @@ std::string setting_label(const std::string& path) {
     } else if (!name.empty() && !name.contains('.')) {
         name.resize(name.size() - (name.ends_with("_ms") ? 3 : 0));
         std::ranges::replace(name, '_', ' ');
-        name[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(name[0])));
+        name = capitalized(name);
     }
     return has_number ? fmt::format("{} in {} {}", name, table, path.substr(first_dot + 1, digits_end - first_dot - 1))
                       : name;
