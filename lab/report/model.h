@@ -17,16 +17,10 @@ inline constexpr std::size_t marks_max = 200;      // Maximum number of entries 
 inline constexpr std::size_t operations_max = 12;  // Maximum number of operations in the chart of one violation.
 inline constexpr std::size_t violations_max = 4;   // Maximum number of violations shown per property.
 
-// An event that is shown as a numbered mark in the timeline chart and explained in the list of events. Numbers start at
-// 1 and follow time order.
-struct Mark {
-    double at_s = 0;
-    Event::Kind kind = Event::Kind::note;
-    std::optional<std::uint16_t> replica;
-    std::string text;
-};
+// The events that are shown as numbered marks in the timeline chart and explained in the list of events. Numbers start
+// at 1 and follow time order.
 struct Marks {
-    std::vector<Mark> shown;
+    std::vector<Event> shown;
     // Number of less important events that were omitted to keep the event list within its size limit.
     std::size_t left_out = 0;
 };

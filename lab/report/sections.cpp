@@ -249,7 +249,7 @@ std::string events_html(const Marks& marks) {
         "<table class=\"events\"><thead><tr><th scope=\"col\">No.</th><th scope=\"col\">Time</th>"
         "<th scope=\"col\">What</th><th scope=\"col\"></th></tr></thead><tbody>\n";
     std::size_t number = 0;
-    for (const Mark& mark : marks.shown) {
+    for (const Event& mark : marks.shown) {
         const std::string who = mark.replica ? fmt::format("replica {}", *mark.replica) : "";
         const bool named_in_text = who.empty() || mark.text.find(who) != std::string::npos;
         text += fmt::format(

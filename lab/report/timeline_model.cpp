@@ -1,15 +1,16 @@
 // Builds the data for the report's timeline chart: replica lanes, time series and event marks on one time axis.
 #include <algorithm>
 #include <cmath>
+#include <iterator>
 #include <map>
 #include <tuple>
 
-#include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "lab/report/fault_strips.h"
 #include "lab/report/model.h"
 #include "lab/report/text.h"
+#include "lab/verdict/evidence_words.h"
 #include "lab/verdict/measures.h"
 
 namespace loyal::lab {
@@ -262,7 +263,7 @@ Json phases_json(const Record& record, const Verdict& verdict, double end_s) {
 
 Json marks_json(const Marks& marks) {
     Json list = Json::array();
-    for (const Mark& mark : marks.shown) {
+    for (const Event& mark : marks.shown) {
         list.push_back({{"at", seconds_json(mark.at_s)},
                         {"kind", name_of(mark.kind)},
                         {"replica", mark.replica ? Json(*mark.replica) : Json()},
@@ -312,31 +313,18 @@ double end_of(const Record& record, const Scenario& scenario) {
 }
 
 Marks marks_of(const Record& record) {
-    Marks marks;
-    const bool has_evidence_events = std::any_of(record.events.begin(), record.events.end(), [](const Event& event) {
-        return event.kind == Event::Kind::evidence;
-    });
-    for (const Event& event : record.events) {
-        if (event.kind != Event::Kind::phase) {
-            marks.shown.push_back({event.at_s, event.kind, event.replica, event.text});
-        }
+    Marks marks{record.events};
+    std::erase_if(marks.shown, [](const Event& event) { return event.kind == Event::Kind::phase; });
+    if (!std::ranges::contains(record.events, Event::Kind::evidence, &Event::kind)) {
+        std::ranges::transform(record.evidence, std::back_inserter(marks.shown), evidence_event);
     }
-    for (const EvidenceFound& found : record.evidence) {
-        if (!has_evidence_events) {
-            marks.shown.push_back(
-                {found.at_s, Event::Kind::evidence, found.culprit,
-                 fmt::format("replica {} holds evidence {} against replica {}", found.by, found.kind, found.culprit)});
-        }
-    }
-    const auto by_time = [](const Mark& a, const Mark& b) { return a.at_s < b.at_s; };
     if (marks.shown.size() > marks_max) {
-        std::stable_sort(marks.shown.begin(), marks.shown.end(), [](const Mark& a, const Mark& b) {
-            return std::tuple(importance_of(a.kind), a.at_s) < std::tuple(importance_of(b.kind), b.at_s);
-        });
+        std::ranges::stable_sort(marks.shown, {},
+                                 [](const Event& mark) { return std::tuple(importance_of(mark.kind), mark.at_s); });
         marks.left_out = marks.shown.size() - marks_max;
         marks.shown.resize(marks_max);
     }
-    std::stable_sort(marks.shown.begin(), marks.shown.end(), by_time);
+    std::ranges::stable_sort(marks.shown, {}, &Event::at_s);
     return marks;
 }
 

@@ -127,14 +127,8 @@ std::vector<HeldProof> proofs_of_answer(const std::string& json) {
 }
 
 EvidenceFound examine(const HeldProof& proof, std::uint16_t by, double at_s, const consensus::Membership& membership) {
-    EvidenceFound found;
-    found.at_s = at_s;
-    found.by = by;
-    found.culprit = proof.evidence.culprit.value;
-    found.kind = consensus::name_of(proof.evidence.kind);
+    EvidenceFound found = describe_evidence(proof.evidence, by, at_s);
     found.id = proof.id;
-    found.explanation = consensus::explanation_of(proof.evidence.kind);
-    found.statements = words_of(proof.evidence);
     const crypto::Ed25519Verifier signatures;
     const consensus::MessageVerifier verifier(membership, signatures);
     found.verified = consensus::check_evidence(verifier, proof.evidence).has_value();

@@ -13,6 +13,7 @@
 #include "crypto/identity.h"
 #include "health/verdict.h"
 #include "lab/run/answers.h"
+#include "lab/verdict/evidence_words.h"
 #include "lab/verdict/price.h"
 
 namespace loyal::lab {
@@ -174,8 +175,7 @@ struct Observer::Shared {
                 continue;
             }
             EvidenceFound found = examine(proof, by, at_s, membership);
-            add_event({at_s, Event::Kind::evidence, found.culprit,
-                       fmt::format("replica {} holds evidence {} against replica {}", by, found.kind, found.culprit)});
+            add_event(evidence_event(found));
             evidence.emplace(std::pair(by, proof.id), std::move(found));
         }
     }

@@ -299,18 +299,12 @@ class Recorder final : public sim::Observer {
         if (!holder) {
             return;
         }
-        EvidenceFound found;
-        found.at_s = seconds(now);
-        found.by = *holder;
-        found.culprit = evidence.culprit.value;
-        found.kind = consensus::name_of(evidence.kind);
-        found.id = to_hex(consensus::evidence_id(evidence).view());
-        found.explanation = consensus::explanation_of(evidence.kind);
+        EvidenceFound found = describe_evidence(evidence, *holder, seconds(now));
+        found.id = consensus::evidence_id(evidence).hex();
         found.verified = verified;
-        found.statements = lab::words_of(evidence);
         if (held_.insert({found.by, found.id}).second) {
-            note(found.at_s, Event::Kind::evidence, found.culprit,
-                 fmt::format("replica {} holds evidence {} against replica {}", found.by, found.kind, found.culprit));
+            record_.events.push_back(evidence_event(found));
+            show_progress(found.at_s, record_.events.back().text);
             record_.evidence.push_back(std::move(found));
         }
     }

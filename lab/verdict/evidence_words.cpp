@@ -40,8 +40,6 @@ std::string words_of(const consensus::NewView& message) {
                        words_of(message.base.block), message.view_changes.size());
 }
 
-}  // namespace
-
 std::vector<std::string> words_of(const consensus::Evidence& evidence) {
     std::vector<std::string> words;
     for (const Bytes* bytes : {&evidence.first, &evidence.second}) {
@@ -62,6 +60,23 @@ std::vector<std::string> words_of(const consensus::Evidence& evidence) {
         }
     }
     return words;
+}
+
+}  // namespace
+
+EvidenceFound describe_evidence(const consensus::Evidence& evidence, std::uint16_t by, double at_s) {
+    return {.at_s = at_s,
+            .by = by,
+            .culprit = evidence.culprit.value,
+            .kind = consensus::name_of(evidence.kind),
+            .id = {},
+            .explanation = consensus::explanation_of(evidence.kind),
+            .statements = words_of(evidence)};
+}
+
+Event evidence_event(const EvidenceFound& found) {
+    return {found.at_s, Event::Kind::evidence, found.culprit,
+            fmt::format("replica {} holds evidence {} against replica {}", found.by, found.kind, found.culprit)};
 }
 
 }  // namespace loyal::lab

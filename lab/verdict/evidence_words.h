@@ -1,15 +1,15 @@
-// Formats the signed messages in a piece of evidence as text for reports. The function is pure and thread-safe.
+// Describes a piece of evidence for the record of a run. The functions are pure and thread-safe.
 #pragma once
 
-#include <string>
-#include <vector>
-
 #include "consensus/evidence.h"
+#include "lab/verdict/record.h"
 
 namespace loyal::lab {
 
-// Describes the signed messages in a piece of evidence against a replica, one line per message. Messages that cannot be
-// decoded are omitted. It does not verify the evidence; consensus::check_evidence() does that.
-[[nodiscard]] std::vector<std::string> words_of(const consensus::Evidence& evidence);
+// Describes evidence that replica `by` holds. Signed messages that cannot be decoded are omitted. The caller fills in
+// the fields `id` and `verified`.
+[[nodiscard]] EvidenceFound describe_evidence(const consensus::Evidence& evidence, std::uint16_t by, double at_s);
+// Returns the entry of the timeline that says who holds the evidence.
+[[nodiscard]] Event evidence_event(const EvidenceFound& found);
 
 }  // namespace loyal::lab

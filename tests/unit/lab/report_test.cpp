@@ -23,6 +23,10 @@ using Json = nlohmann::ordered_json;
 using testing::HasSubstr;
 using testing::Not;
 
+std::vector<std::string> statements_in(const consensus::Evidence& evidence) {
+    return describe_evidence(evidence, 0, 0).statements;
+}
+
 std::string page_of(const Run& run) {
     return render_report(run.record, run.scenario, run.verdict);
 }
@@ -149,7 +153,7 @@ TEST(LabEvidenceDescription, the_description_shows_how_two_conflicting_proposals
     one.header.height = other.header.height = consensus::Height(57);
     one.header.envelopes = 2;
     other.header.envelopes = 1;
-    const auto proposals = words_of(consensus::evidence_of_proposals(consensus::ReplicaIndex(3), one, other));
+    const auto proposals = statements_in(consensus::evidence_of_proposals(consensus::ReplicaIndex(3), one, other));
     ASSERT_EQ(proposals.size(), 2U);
     for (const std::string& words : proposals) {
         EXPECT_THAT(words, HasSubstr("proposal: view 3, height 57, parent block 00000000…"));
@@ -161,7 +165,7 @@ TEST(LabEvidenceDescription, the_description_shows_how_two_conflicting_proposals
     vote.prep.height = consensus::Height(57);
     consensus::Vote further = vote;
     further.prep.height = consensus::Height(58);
-    const auto votes = words_of(consensus::evidence_of_votes(vote, further, {}));
+    const auto votes = statements_in(consensus::evidence_of_votes(vote, further, {}));
     ASSERT_EQ(votes.size(), 2U);
     EXPECT_THAT(votes[0] + votes[1], HasSubstr("vote in view 3: prepare height 57"));
     EXPECT_THAT(votes[0] + votes[1], HasSubstr("vote in view 3: prepare height 58"));
@@ -169,10 +173,10 @@ TEST(LabEvidenceDescription, the_description_shows_how_two_conflicting_proposals
 
 TEST(LabEvidenceDescription, undecodable_evidence_has_no_description) {
     consensus::Evidence evidence;
-    EXPECT_TRUE(words_of(evidence).empty());
+    EXPECT_TRUE(statements_in(evidence).empty());
     evidence.kind = consensus::EvidenceKind::two_votes;
     evidence.first = evidence.second = bytes_of("no vote at all");
-    EXPECT_TRUE(words_of(evidence).empty());
+    EXPECT_TRUE(statements_in(evidence).empty());
 }
 
 TEST(LabHtmlReport, explains_why_a_byzantine_replica_left_no_evidence) {
