@@ -50,9 +50,7 @@ Json histories_model(const Record& record, const Verdict& verdict) {
                             {"expect", text(operation.expect)},
                             {"out", text(operation.out)},
                             {"applied", operation.applied ? Json(*operation.applied) : Json()},
-                            {"status", operation.status == Operation::Status::ok     ? "ok"
-                                       : operation.status == Operation::Status::fail ? "fail"
-                                                                                     : "unknown"},
+                            {"status", name_of(operation.status)},
                             {"call", micros_json(record.seconds_at(operation.call_ns))},
                             {"ret", operation.status == Operation::Status::unknown || operation.ret_ns == 0
                                         ? Json()

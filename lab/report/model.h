@@ -27,7 +27,6 @@ struct Marks {
 // Returns the marks to draw on the timeline chart for a run's events and evidence. The start of a scenario phase gets
 // no mark.
 [[nodiscard]] Marks marks_of(const Record& record);
-[[nodiscard]] const char* name_of(Event::Kind kind);
 
 // Returns the data of the timeline chart: a lane per replica, fault intervals, time series, event marks, the longest
 // gap in service and the recovery time.

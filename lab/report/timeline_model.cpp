@@ -291,22 +291,6 @@ int importance_of(Event::Kind kind) {
 
 }  // namespace
 
-const char* name_of(Event::Kind kind) {
-    switch (kind) {
-        case Event::Kind::phase: return "phase";
-        case Event::Kind::inject: return "inject";
-        case Event::Kind::mend: return "mend";
-        case Event::Kind::crash: return "crash";
-        case Event::Kind::restart: return "restart";
-        case Event::Kind::view: return "view";
-        case Event::Kind::evidence: return "evidence";
-        case Event::Kind::stall: return "stall";
-        case Event::Kind::violation: return "violation";
-        case Event::Kind::note: break;
-    }
-    return "note";
-}
-
 double end_of(const Record& record, const Scenario& scenario) {
     const double end_s = measured_until_s(scenario, record);
     return end_s > 0 && std::isfinite(end_s) ? end_s : 1.0;

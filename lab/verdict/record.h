@@ -4,10 +4,12 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/traffic.h"
@@ -55,6 +57,11 @@ struct Event {
     std::optional<std::uint16_t> replica;
     std::string text;
 };
+inline constexpr std::array event_kind_names{"phase", "inject",   "mend",  "crash",     "restart",
+                                             "view",  "evidence", "stall", "violation", "note"};
+[[nodiscard]] constexpr const char* name_of(Event::Kind kind) {
+    return event_kind_names.at(std::to_underlying(kind));
+}
 
 // A timestamped change in the state of a replica or client. Each fact has a kind, named text fields and named number
 // fields. The lab adds the kinds below to those in sim/fact.h. An empty `fault` text means that the fault was cleared.
@@ -110,6 +117,10 @@ struct Operation {
     // With a fixed request rate, the time from which the operation waited for its client. It is at most `call_ns`.
     std::optional<std::uint64_t> due_ns = {};
 };
+inline constexpr std::array operation_status_names{"ok", "fail", "unknown"};
+[[nodiscard]] constexpr const char* name_of(Operation::Status status) {
+    return operation_status_names.at(std::to_underlying(status));
+}
 
 struct EvidenceFound {
     double at_s = 0;

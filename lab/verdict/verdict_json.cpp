@@ -145,15 +145,6 @@ Json json_of(const Run& run) {
                 {"cpu_costs", cpu_costs_json(run)}};
 }
 
-const char* name_of(Operation::Status status) {
-    switch (status) {
-        case Operation::Status::ok: return "ok";
-        case Operation::Status::fail: return "fail";
-        case Operation::Status::unknown: break;
-    }
-    return "unknown";
-}
-
 std::string dump(const Json& json, int indent) {
     return json.dump(indent, ' ', false, Json::error_handler_t::replace);
 }
