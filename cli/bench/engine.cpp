@@ -28,7 +28,7 @@ constexpr std::size_t loading_callers_min = 256;  // with fewer callers, preload
 
 // The result of one read or write.
 struct Ending {
-    HistoryStatus status = HistoryStatus::ok;
+    lab::Operation::Status status = lab::Operation::Status::ok;
     bool applied = true;
     std::optional<std::string> out;
     std::optional<Failure> failure;
@@ -41,7 +41,8 @@ Ending ending_of(const client::WriteResult& result) {
         return ending;
     }
     if (Answer<void> answer = check_result(result); !answer) {
-        ending.status = answer.error().exit == Exit::maybe_applied ? HistoryStatus::unknown : HistoryStatus::fail;
+        ending.status =
+            answer.error().exit == Exit::maybe_applied ? lab::Operation::Status::unknown : lab::Operation::Status::fail;
         ending.applied = false;
         ending.failure = std::move(answer.error());
     }
@@ -51,7 +52,7 @@ Ending ending_of(const client::WriteResult& result) {
 Ending ending_of(const client::ReadResult& result) {
     Ending ending;
     if (Answer<void> answer = check_result(result); !answer) {
-        ending.status = HistoryStatus::fail;
+        ending.status = lab::Operation::Status::fail;
         ending.failure = std::move(answer.error());
     } else if (!result.range.items.empty()) {
         ending.out = string_of(result.range.items.front().value);
@@ -219,8 +220,8 @@ struct BenchEngine::State : std::enable_shared_from_this<BenchEngine::State> {
         }
     }
 
-    [[nodiscard]] HistoryEntry entry_of(const Caller& caller, const Ending& ending, std::uint64_t now) const {
-        HistoryEntry entry;
+    [[nodiscard]] lab::Operation entry_of(const Caller& caller, const Ending& ending, std::uint64_t now) const {
+        lab::Operation entry;
         entry.client = caller.number;
         entry.op = name_of(caller.op);
         entry.key = key_text(plan.shape, caller.key);
@@ -229,14 +230,14 @@ struct BenchEngine::State : std::enable_shared_from_this<BenchEngine::State> {
         }
         if (caller.op == BenchOp::cas) {
             entry.expect = caller.expect;
-            if (ending.status == HistoryStatus::ok) {
+            if (ending.status == lab::Operation::Status::ok) {
                 entry.applied = ending.applied;
             }
         }
         entry.out = ending.out;
         entry.status = ending.status;
         entry.call_ns = caller.call_ns;
-        entry.return_ns = now;
+        entry.ret_ns = now;
         return entry;
     }
 
@@ -251,10 +252,10 @@ struct BenchEngine::State : std::enable_shared_from_this<BenchEngine::State> {
             return;
         }
         ++errors;
-        ++(ending.status == HistoryStatus::unknown ? tally.unknown : tally.failed);
+        ++(ending.status == lab::Operation::Status::unknown ? tally.unknown : tally.failed);
         report.last_error = ending.failure->message;
         last = ending.failure;
-        if (ending.status == HistoryStatus::unknown) {
+        if (ending.status == lab::Operation::Status::unknown) {
             caller.number += callers.size();
         }
         if (loading || ending.failure->exit == Exit::not_allowed || ending.failure->exit == Exit::usage) {

@@ -2,39 +2,20 @@
 // object that describes one single-key operation. Times are nanoseconds of CLOCK_MONOTONIC. HistoryFile is thread-safe.
 #pragma once
 
-#include <cstdint>
 #include <cstdio>
 #include <memory>
 #include <mutex>
-#include <optional>
 #include <string>
 
 #include "cli/terminal/failure.h"
+#include "lab/verdict/record.h"
 
 namespace loyal::cli {
-
-enum class HistoryStatus : std::uint8_t { ok, fail, unknown };
-
-struct HistoryEntry {
-    std::uint64_t client = 0;
-    const char* op = "put";  // "put", "get", "cas" or "del"
-    std::string key;
-    std::optional<std::string> value;   // The value that a put or compare-and-set writes.
-    std::optional<std::string> expect;  // The old value that a compare-and-set expects to find.
-    std::optional<std::string> out;     // The value that a get returned. Absent if the key was not found.
-    std::optional<bool> applied;        // For a completed compare-and-set or delete: true if it changed the key.
-    HistoryStatus status = HistoryStatus::ok;
-    std::uint64_t call_ns = 0;
-    // Time at which the operation completed, in ns. If the operation's outcome is unknown, the history file shows 0
-    // instead.
-    std::uint64_t return_ns = 0;
-};
-[[nodiscard]] std::string history_line(const HistoryEntry& entry);
 
 class HistoryFile {
  public:
     [[nodiscard]] static Answer<std::unique_ptr<HistoryFile>> create(const std::string& path);
-    void add(const HistoryEntry& entry);
+    void add(const lab::Operation& operation);
     // Flushes the history file. Fails if any write to it has failed since it was created.
     [[nodiscard]] Answer<void> close();
 

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/fast_paths.h"
+#include "lab/verdict/history_line.h"
 #include "lab/verdict/measures.h"
 #include "lab/verdict/run_class.h"
 
@@ -145,10 +146,6 @@ Json json_of(const Run& run) {
                 {"cpu_costs", cpu_costs_json(run)}};
 }
 
-std::string dump(const Json& json, int indent) {
-    return json.dump(indent, ' ', false, Json::error_handler_t::replace);
-}
-
 }  // namespace
 
 std::string verdict_json(const std::vector<Run>& runs) {
@@ -168,7 +165,7 @@ std::string verdict_json(const std::vector<Run>& runs) {
         }
         json["variants"] = std::move(variants);
     }
-    return dump(json, 2) + "\n";
+    return json.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
 }
 
 std::string history_jsonl(const std::vector<Operation>& operations) {
@@ -176,30 +173,10 @@ std::string history_jsonl(const std::vector<Operation>& operations) {
     for (const Operation& operation : operations) {
         order.push_back(&operation);
     }
-    std::stable_sort(order.begin(), order.end(),
-                     [](const Operation* a, const Operation* b) { return a->call_ns < b->call_ns; });
+    std::ranges::stable_sort(order, {}, &Operation::call_ns);
     std::string text;
     for (const Operation* operation : order) {
-        Json line = {{"client", operation->client}, {"op", operation->op}, {"key", operation->key}};
-        if (operation->expect) {
-            line["expect"] = *operation->expect;
-        }
-        if (operation->value) {
-            line["value"] = *operation->value;
-        }
-        if (operation->out) {
-            line["out"] = *operation->out;
-        }
-        if (operation->applied) {
-            line["applied"] = *operation->applied;
-        }
-        line["status"] = name_of(operation->status);
-        if (operation->due_ns) {
-            line["due"] = *operation->due_ns;
-        }
-        line["call"] = operation->call_ns;
-        line["ret"] = operation->status == Operation::Status::unknown ? 0 : operation->ret_ns;
-        text += dump(line, -1) + "\n";
+        text += history_line(*operation) + "\n";
     }
     return text;
 }

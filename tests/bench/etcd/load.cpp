@@ -214,23 +214,23 @@ class Load {
             if (callers_[i].in_flight) {
                 ++report_.by_op[static_cast<std::size_t>(callers_[i].op)].unknown;
                 report_.last_error = "an operation timed out";
-                record(i, cli::HistoryStatus::unknown);
+                record(i, lab::Operation::Status::unknown);
             }
         }
     }
 
-    void record(std::size_t number, cli::HistoryStatus status) {
+    void record(std::size_t number, lab::Operation::Status status) {
         if (history_ == nullptr) {
             return;
         }
         const Caller& caller = callers_[number];
-        cli::HistoryEntry entry;
+        lab::Operation entry;
         entry.client = number;
         entry.op = cli::name_of(caller.op);
         entry.key = cli::key_text(plan_.shape, caller.key);
         entry.status = status;
         entry.call_ns = caller.begin_ns;
-        entry.return_ns = now_ns();
+        entry.ret_ns = now_ns();
         history_->add(entry);
     }
 
@@ -340,7 +340,7 @@ class Load {
         }
         ++report_.by_op[static_cast<std::size_t>(caller.op)].failed;
         report_.last_error = error;
-        finish(number, cli::HistoryStatus::fail);
+        finish(number, lab::Operation::Status::fail);
     }
 
     // Counts the response or one watch event of a caller's operation.
@@ -350,11 +350,11 @@ class Load {
             if (const std::uint64_t now = now_ns(); now >= report_.begin_ns) {
                 report_.by_op[static_cast<std::size_t>(caller.op)].latency_ns.record(now - caller.begin_ns);
             }
-            finish(number, cli::HistoryStatus::ok);
+            finish(number, lab::Operation::Status::ok);
         }
     }
 
-    void finish(std::size_t number, cli::HistoryStatus status) {
+    void finish(std::size_t number, lab::Operation::Status status) {
         record(number, status);
         callers_[number].in_flight = false;
         if (may_begin()) {

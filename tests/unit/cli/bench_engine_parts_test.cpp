@@ -11,6 +11,7 @@
 #include "cli/bench/histogram.h"
 #include "cli/bench/history.h"
 #include "cli/bench/workload.h"
+#include "lab/verdict/history_line.h"
 
 namespace loyal::cli {
 namespace {
@@ -111,20 +112,20 @@ TEST(BenchWorkloadTest, generated_keys_and_values_are_distinct_and_have_the_conf
 }
 
 TEST(BenchHistoryFileTest, bench_writes_its_operation_history_as_json_lines_in_the_documented_format) {
-    HistoryEntry put{0, "put", "x", "1", {}, {}, {}, HistoryStatus::ok, 10, 40};
+    lab::Operation put{0, "put", "x", "1", {}, {}, {}, lab::Operation::Status::ok, 10, 40};
     EXPECT_EQ(history_line(put), R"({"client":0,"op":"put","key":"x","value":"1","status":"ok","call":10,"ret":40})");
-    HistoryEntry get{1, "get", "x", {}, {}, "1", {}, HistoryStatus::ok, 20, 30};
+    lab::Operation get{1, "get", "x", {}, {}, "1", {}, lab::Operation::Status::ok, 20, 30};
     EXPECT_EQ(history_line(get), R"({"client":1,"op":"get","key":"x","out":"1","status":"ok","call":20,"ret":30})");
     get.out.reset();
     EXPECT_EQ(history_line(get), R"({"client":1,"op":"get","key":"x","status":"ok","call":20,"ret":30})");
-    HistoryEntry cas{0, "cas", "x", "2", "1", {}, true, HistoryStatus::ok, 50, 60};
+    lab::Operation cas{0, "cas", "x", "2", "1", {}, true, lab::Operation::Status::ok, 50, 60};
     EXPECT_EQ(
         history_line(cas),
         R"({"client":0,"op":"cas","key":"x","expect":"1","value":"2","applied":true,"status":"ok","call":50,"ret":60})");
-    HistoryEntry del{0, "del", "x", {}, {}, {}, true, HistoryStatus::ok, 70, 80};
+    lab::Operation del{0, "del", "x", {}, {}, {}, true, lab::Operation::Status::ok, 70, 80};
     EXPECT_EQ(history_line(del),
               R"({"client":0,"op":"del","key":"x","applied":true,"status":"ok","call":70,"ret":80})");
-    HistoryEntry lost{1, "put", "y", "z", {}, {}, {}, HistoryStatus::unknown, 55, 99};
+    lab::Operation lost{1, "put", "y", "z", {}, {}, {}, lab::Operation::Status::unknown, 55, 99};
     EXPECT_EQ(history_line(lost),
               R"({"client":1,"op":"put","key":"y","value":"z","status":"unknown","call":55,"ret":0})");
 }
@@ -133,7 +134,7 @@ TEST(BenchHistoryFileTest, bench_reports_an_error_if_its_operation_history_file_
     EXPECT_FALSE(HistoryFile::create("/does/not/exist/h").has_value());
     auto full = HistoryFile::create("/dev/full");
     ASSERT_TRUE(full.has_value());
-    (*full)->add(HistoryEntry{});
+    (*full)->add(lab::Operation{});
     const Answer<void> closed = (*full)->close();
     ASSERT_FALSE(closed.has_value());
     EXPECT_THAT(closed.error().message, HasSubstr("/dev/full"));
