@@ -388,7 +388,7 @@ Answer<BenchReport> BenchEngine::run(const std::function<void(const BenchProgres
         }
         state.wait(end);
     }
-    const bool drained = state.drain();
+    (void)state.drain();
     const std::lock_guard lock(state.mutex);
     if (state.fatal) {
         return tl::unexpected(*state.fatal);
@@ -398,7 +398,6 @@ Answer<BenchReport> BenchEngine::run(const std::function<void(const BenchProgres
     }
     BenchReport report = state.report;
     report.seconds = static_cast<double>(std::max(now_ns(), warm) - warm) / static_cast<double>(second_ns);
-    report.drained = drained;
     return report;
 }
 

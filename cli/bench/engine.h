@@ -55,9 +55,6 @@ struct BenchReport {
     double seconds = 0.0;
     std::vector<BenchTally> by_op = std::vector<BenchTally>(bench_ops);
     std::string last_error;
-    // False if the benchmark gave up waiting for the operations that were still in flight at the end of the run. The
-    // time limit for that wait is BenchPlan::drain_ms.
-    bool drained = true;
     std::uint64_t begin_ns = 0;  // The end of the warm-up on the monotonic clock, which a history uses too.
 };
 

@@ -133,8 +133,4 @@ std::string render_report(const std::vector<Run>& runs) {
                                 {"SCRIPT", script}});
 }
 
-std::string render_report(const Record& record, const Scenario& scenario, const Verdict& verdict) {
-    return render_report({Run{scenario, record, verdict}});
-}
-
 }  // namespace loyal::lab

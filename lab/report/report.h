@@ -7,17 +7,14 @@
 #include <string>
 #include <vector>
 
-#include "lab/plan/scenario.h"
-#include "lab/verdict/record.h"
 #include "lab/verdict/verdict.h"
 
 namespace loyal::lab {
 
-// Renders the HTML report of one run. Keys, values and other data are escaped, so they may contain any bytes.
+// Renders all variants of a scenario on one page: a comparison table, followed by each run. `runs` must not be empty.
+// Keys, values and other data are escaped, so they may contain any bytes.
 // The page size is bounded however long the run was. Time series are reduced to a few hundred points, keeping their
 // peaks. Long lists are truncated, with a note of how many entries were omitted.
-[[nodiscard]] std::string render_report(const Record& record, const Scenario& scenario, const Verdict& verdict);
-// Renders all variants of a scenario on one page: a comparison table, followed by each run. `runs` must not be empty.
 [[nodiscard]] std::string render_report(const std::vector<Run>& runs);
 
 }  // namespace loyal::lab

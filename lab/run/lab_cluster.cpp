@@ -58,14 +58,8 @@ Result<std::unique_ptr<LabCluster>> LabCluster::create(const Scenario& scenario,
         return attach(scenario, options);
     }
     fs::path loyald = TRY(config::find_program("loyald"));
-    Result<fs::path> directory = options.directory;
-    if (options.directory.empty()) {
-        directory = make_scratch();
-        if (!directory) {
-            return tl::unexpected(directory.error());
-        }
-    }
-    auto janitor = TRY(Janitor::hire(*directory, options.keep));
+    const fs::path directory = TRY(make_scratch());
+    auto janitor = TRY(Janitor::hire(directory, options.keep));
     config::InitOptions init;
     init.replicas = scenario.cluster.replicas;
     init.fault_model = scenario.cluster.fault_model;
@@ -80,10 +74,9 @@ Result<std::unique_ptr<LabCluster>> LabCluster::create(const Scenario& scenario,
     for (const std::string& person : scenario.workload.people) {
         init.clients.push_back({client_name_of(person), config::right_read | config::right_write});
     }
-    config::InitReport made = TRY(config::init_cluster(*directory / "cluster", init));
+    config::InitReport made = TRY(config::init_cluster(directory / "cluster", init));
     TRY(write_settings(made.cluster, scenario.cluster));
-    std::unique_ptr<LabCluster> cluster(
-        new LabCluster(std::move(*directory), std::move(janitor), std::move(made.cluster), std::move(loyald)));
+    std::unique_ptr<LabCluster> cluster(new LabCluster(std::move(janitor), std::move(made.cluster), std::move(loyald)));
     if (!scenario.allows_fast_commits(false)) {
         const char* others = std::getenv("LOYAL_WITHOUT");
         cluster->variable_ = fmt::format("LOYAL_WITHOUT=fast-commit,{}", others != nullptr ? others : "");
@@ -102,7 +95,7 @@ Result<void> LabCluster::install_on_hosts(Placement& placement) {
 
 Result<std::unique_ptr<LabCluster>> LabCluster::attach(const Scenario& scenario, const RunOptions& options) {
     Placement& placement = *options.placement;
-    std::unique_ptr<LabCluster> cluster(new LabCluster({}, nullptr, placement.attached->cluster, {}));
+    std::unique_ptr<LabCluster> cluster(new LabCluster(nullptr, placement.attached->cluster, {}));
     cluster->attachment_ = TRY(Attachment::open(*placement.attached));
     if (!placement.hosts.empty()) {
         cluster->remote_ = std::make_unique<RemoteProcesses>(placement.hosts, true);

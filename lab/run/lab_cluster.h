@@ -37,7 +37,6 @@ class LabCluster {
     LabCluster& operator=(const LabCluster&) = delete;
 
     [[nodiscard]] const config::Cluster& cluster() const { return cluster_; }
-    [[nodiscard]] const std::filesystem::path& directory() const { return directory_; }
     // Returns null unless the cluster was already running. All clients then authenticate with the user's key.
     [[nodiscard]] const Attachment* attachment() const { return attachment_.get(); }
     // Opens a client that authenticates as `name`. The client "admin" has admin permission. The clients "default" and
@@ -78,19 +77,14 @@ class LabCluster {
     [[nodiscard]] tl::unexpected<Error> abandon(Error cause);
 
  private:
-    LabCluster(std::filesystem::path directory, std::unique_ptr<Janitor> janitor, config::Cluster cluster,
-               std::filesystem::path loyald)
-        : directory_(std::move(directory)),
-          janitor_(std::move(janitor)),
-          cluster_(std::move(cluster)),
-          loyald_(std::move(loyald)) {}
+    LabCluster(std::unique_ptr<Janitor> janitor, config::Cluster cluster, std::filesystem::path loyald)
+        : janitor_(std::move(janitor)), cluster_(std::move(cluster)), loyald_(std::move(loyald)) {}
 
     [[nodiscard]] static Result<std::unique_ptr<LabCluster>> attach(const Scenario& scenario,
                                                                     const RunOptions& options);
     [[nodiscard]] Result<void> install_on_hosts(Placement& placement);
     [[nodiscard]] std::filesystem::path saved_path(std::uint16_t id) const;
 
-    std::filesystem::path directory_;
     std::unique_ptr<Janitor> janitor_;
     config::Cluster cluster_;
     std::filesystem::path loyald_;

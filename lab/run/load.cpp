@@ -128,14 +128,8 @@ void Load::complete(std::size_t index, const Ending& ending) {
             counts_.last_ok_call_ns = std::max(counts_.last_ok_call_ns, operation.call_ns);
             learn(operation, ending);
             break;
-        case Operation::Status::fail:
-            ++counts_.failed;
-            caller.free_ns = now + refused_pause_ns;
-            break;
-        case Operation::Status::unknown:
-            ++counts_.unknown;
-            caller.client += callers_.size() + workload_.people.size();
-            break;
+        case Operation::Status::fail: caller.free_ns = now + refused_pause_ns; break;
+        case Operation::Status::unknown: caller.client += callers_.size() + workload_.people.size(); break;
     }
     operations_.push_back(std::move(operation));
     caller.busy = false;

@@ -51,7 +51,7 @@ class Load {
     [[nodiscard]] bool idle() const;
 
     struct Counts {
-        std::uint64_t ok = 0, failed = 0, unknown = 0;
+        std::uint64_t ok = 0;
         std::uint64_t last_ok_ns = 0;       // Completion time of the last successful operation, or 0 if there is none.
         std::uint64_t last_ok_call_ns = 0;  // The latest start time of any operation that has succeeded, in ns.
     };

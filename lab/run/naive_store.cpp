@@ -357,13 +357,8 @@ Result<Record> run_naive(const Scenario& scenario, const RunOptions& options) {
         while (next < scenario.steps.size() && scenario.steps[next].at_s * 1e6 <= static_cast<double>(now_us)) {
             const Step& step = scenario.steps[next++];
             if (options.progress) {
-                options.progress({step.at_s,
-                                  scenario.times.total(),
-                                  phase_at(scenario.times, step.at_s),
-                                  0,
-                                  load.counts().ok,
-                                  {},
-                                  step.text});
+                options.progress(
+                    {step.at_s, scenario.times.total(), phase_at(scenario.times, step.at_s), 0, {}, step.text});
             }
             if (const sim::ScriptedOperation* scripted = scripted_operation_of(step)) {
                 service.run_scripted(*scripted);

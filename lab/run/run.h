@@ -26,17 +26,13 @@ struct Progress {
     // and "stopping". Faults are active in "during", and "reading back" reads the final value of each key.
     std::string phase;
     double ops_per_s = 0;
-    std::uint64_t ops = 0;
     std::vector<std::string> broken;  // Descriptions of the active faults, such as "replica 0: byzantine equivocate".
     std::string news;  // Describes the latest events of the run, for the progress display. Empty if nothing happened.
 };
 
 struct RunOptions {
     std::uint64_t seed = 0;
-    // The directory in which a run on real processes creates its cluster. If empty, a new temporary directory is used.
-    // The directory is removed after the run unless `keep` is set.
-    std::filesystem::path directory;
-    bool keep = false;
+    bool keep = false;  // If true, the temporary directory of a cluster of real processes is not removed.
     // If set, real processes run on other machines. prepare_placement() must have accepted the scenario.
     Placement* placement = nullptr;
     // Optional callback that receives frequent progress reports during the run.

@@ -413,7 +413,6 @@ void ProcessRun::show(const std::string& phase) {
     progress.total_s = scenario_.times.total();
     progress.phase = phase;
     progress.ops_per_s = rate_;
-    progress.ops = ops;
     progress.broken = injector_->broken();
     progress.news = injector_->take_news();
     options_.progress(progress);

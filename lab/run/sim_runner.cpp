@@ -359,7 +359,6 @@ class Recorder final : public sim::Observer {
         progress.at_s = at_s;
         progress.total_s = scenario_.times.total();
         progress.phase = at_s < progress.total_s ? phase_at(scenario_.times, at_s) : "reading back";
-        progress.ops = answered_ok_;
         progress.ops_per_s = ops_per_s_;
         progress.broken = broken_;
         progress.news = news;

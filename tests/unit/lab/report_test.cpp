@@ -28,7 +28,7 @@ std::vector<std::string> statements_in(const consensus::Evidence& evidence) {
 }
 
 std::string page_of(const Run& run) {
-    return render_report(run.record, run.scenario, run.verdict);
+    return render_report({run});
 }
 
 std::size_t count_of(const std::string& text, const std::string& part) {
