@@ -81,16 +81,6 @@ std::string player_html(const std::vector<Run>& runs) {
     return text + "'></iframe>\n";
 }
 
-// Returns the worst outcome among the runs.
-Outcome overall(const std::vector<Run>& runs) {
-    Outcome worst = Outcome::as_expected;
-    for (const Run& run : runs) {
-        const bool worse = run.verdict.outcome == Outcome::violated || worst == Outcome::as_expected;
-        worst = worse ? run.verdict.outcome : worst;
-    }
-    return worst;
-}
-
 std::string title_of(const Scenario& scenario) {
     return !scenario.title.empty() ? scenario.title : !scenario.name.empty() ? scenario.name : "Lab run";
 }
@@ -99,7 +89,7 @@ std::string body_html(const std::vector<Run>& runs) {
     const Run& first = runs.front();
     const bool alone = runs.size() == 1;
     std::string text = fmt::format("<header>\n<p class=\"kicker\">LoyalKV lab</p>\n<h1>{} {}</h1>\n",
-                                   html(title_of(first.scenario)), badge_html(overall(runs)));
+                                   html(title_of(first.scenario)), badge_html(outcome_of(runs)));
     text += "</header>\n" + player_html(runs);
     const bool once = one_paragraph(runs);
     if (once && !first.scenario.paragraph.empty()) {

@@ -70,6 +70,11 @@ std::string html(std::string_view bytes, std::size_t bytes_max) {
     return escaped;
 }
 
+double round_step(double least) {
+    const double power = std::pow(10.0, std::floor(std::log10(least))), factor = least / power * (1 - 1e-9);
+    return power * (factor <= 1 ? 1 : factor <= 2 ? 2 : factor <= 5 ? 5 : 10);
+}
+
 std::string count_text(std::uint64_t value) {
     std::string digits = std::to_string(value);
     for (std::size_t place = digits.size(); place > 3; place -= 3) {

@@ -17,6 +17,8 @@ inline constexpr std::size_t shown_bytes_max = 300;
 // Like readable(), but also escapes HTML special characters, for use in element content and quoted attributes.
 [[nodiscard]] std::string html(std::string_view bytes, std::size_t bytes_max = shown_bytes_max);
 
+// Returns the smallest of 1, 2 and 5 times a power of ten that is at least `least`.
+[[nodiscard]] double round_step(double least);
 // Formats a number with two or three significant digits, or as a whole number if it is large: "0.82", "12.3", "1,204".
 [[nodiscard]] std::string number_text(double value);
 [[nodiscard]] std::string count_text(std::uint64_t value);  // Formats a count, for example "12,345".

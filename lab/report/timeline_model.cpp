@@ -148,14 +148,7 @@ struct Bucket {
 
 // Returns a width of 1, 2 or 5 times a power of ten that divides `end_s` into at most buckets_max buckets.
 double bucket_width(double end_s) {
-    const double least = std::max(end_s, 1e-6) / static_cast<double>(buckets_max);
-    const double power = std::pow(10.0, std::floor(std::log10(least)));
-    for (const double factor : {1.0, 2.0, 5.0}) {
-        if (factor * power >= least * (1 - 1e-9)) {
-            return factor * power;
-        }
-    }
-    return 10.0 * power;
+    return round_step(std::max(end_s, 1e-6) / static_cast<double>(buckets_max));
 }
 
 std::size_t index_of(double at_s, double width_s, std::size_t count) {

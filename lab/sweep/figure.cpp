@@ -219,11 +219,6 @@ std::string charts_svg(const Figure& figure, double width, double& y) {
 
 }  // namespace
 
-double round_step(double least) {
-    const double power = std::pow(10.0, std::floor(std::log10(least))), factor = least / power * (1 - 1e-9);
-    return power * (factor <= 1 ? 1 : factor <= 2 ? 2 : factor <= 5 ? 5 : 10);
-}
-
 std::vector<std::string> tick_texts(const std::vector<double>& numbers) {
     constexpr int decimals_max = 9;
     int decimals = 0;

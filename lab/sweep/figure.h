@@ -49,8 +49,6 @@ struct Figure {
     std::vector<std::string> notes = {};
 };
 
-// Returns the smallest of 1, 2 and 5 times a power of ten that is at least `least`.
-[[nodiscard]] double round_step(double least);
 // Formats the numbers of one axis alike: without exponents, and with as many decimals as any of them needs.
 [[nodiscard]] std::vector<std::string> tick_texts(const std::vector<double>& numbers);
 

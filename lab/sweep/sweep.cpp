@@ -15,6 +15,7 @@
 #include "base/daemon/usable_cores.h"
 #include "lab/plan/traitors.h"
 #include "lab/report/sections.h"
+#include "lab/report/text.h"
 #include "lab/run/experiment.h"
 #include "lab/run/placement.h"
 #include "lab/sweep/figure.h"
