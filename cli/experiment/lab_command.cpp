@@ -19,7 +19,6 @@
 #include "cli/experiment/lab_commands.h"
 #include "cli/experiment/lab_text.h"
 #include "cli/experiment/placement_options.h"
-#include "cli/experiment/price_command.h"
 #include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/completed_words.h"
 #include "cli/terminal/interrupt.h"

@@ -18,6 +18,7 @@ namespace loyal::cli {
 
 void add_attack_command(CLI::App& group, CommandContext& context);
 void add_live_command(CLI::App& group, CommandContext& context);
+void add_price_command(CLI::App& group, CommandContext& context);
 void add_site_command(CLI::App& group, CommandContext& context);
 void add_sweep_command(CLI::App& group, CommandContext& context);
 

@@ -1,5 +1,5 @@
-#include "cli/experiment/price_command.h"
-
+// `loyal lab price`: measures the cost of Byzantine fault tolerance by running the same workload on a crash-tolerant
+// and a Byzantine-tolerant cluster of real processes.
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -11,6 +11,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/bench/engine.h"
+#include "cli/experiment/lab_commands.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
 #include "crypto/random.h"
@@ -36,10 +37,6 @@ struct PriceOptions {
     std::size_t value_bytes = 256;
 };
 
-Failure measurement_interrupted() {
-    return {Exit::negative, "interrupted", "the measurement was interrupted; its clusters have been stopped"};
-}
-
 // Creates a fault-free cluster, measures it and removes it.
 class Measurement {
  public:
@@ -48,9 +45,8 @@ class Measurement {
         : options_(options), stop_(stop) {
         scenario_.cluster.fault_model = model;
         scenario_.cluster.replicas = replicas;
-        scenario_.cluster.timers.tenure_ms =
-            0;  // disable primary rotation, which is not part of the cost of an operation
-        side_.fault_model = model == consensus::FaultModel::byzantine ? "byzantine" : "crash";
+        scenario_.cluster.timers.tenure_ms = 0;  // A rotation of the primary is not part of the cost of an operation.
+        side_.fault_model = config::name_of(model);
         side_.n = replicas;
         side_.f = static_cast<std::uint16_t>(scenario_.cluster.quorum().f);
     }
@@ -83,25 +79,18 @@ Answer<void> Measurement::check_processes() {
         }
         return refuse(Exit::internal, "replica_died", text);
     }
-    return stop_ ? Answer<void>(tl::unexpected<Failure>(measurement_interrupted())) : Answer<void>();
+    if (stop_) {
+        return refuse(Exit::negative, "interrupted", "the measurement was interrupted; its clusters have been stopped");
+    }
+    return {};
 }
 
 Answer<void> Measurement::start() {
-    Result<std::unique_ptr<lab::LabCluster>> cluster = lab::LabCluster::create(scenario_, {});
-    if (!cluster) {
-        return tl::unexpected<Failure>(failure_of(cluster.error()));
-    }
-    cluster_ = std::move(*cluster);
+    cluster_ = TRY(lab::LabCluster::create(scenario_, {}).map_error(failure_of));
     for (std::uint16_t id = 0; id < side_.n; ++id) {
-        if (const Result<void> started = cluster_->start(id); !started) {
-            return tl::unexpected<Failure>(failure_of(started.error()));
-        }
+        TRY(cluster_->start(id).map_error(failure_of));
     }
-    Result<std::unique_ptr<client::Client>> client = cluster_->open_client("lab", price_timeout_ms);
-    if (!client) {
-        return tl::unexpected<Failure>(failure_of(client.error()));
-    }
-    client_ = std::move(*client);
+    client_ = TRY(cluster_->open_client("lab", price_timeout_ms).map_error(failure_of));
     return await_level(start_limit);
 }
 
@@ -109,9 +98,7 @@ Answer<void> Measurement::await_level(Clock::duration limit) {
     const auto deadline = Clock::now() + limit;
     std::uint64_t before = UINT64_MAX;
     while (Clock::now() < deadline) {
-        if (Answer<void> checked = check_processes(); !checked) {
-            return checked;
-        }
+        TRY(check_processes());
         std::vector<std::uint64_t> heights;
         for (const health::ReportedStatus& status : health::parse_statuses(client_->status_sync(500))) {
             if (status.is_voting() && status.executed) {
@@ -139,11 +126,8 @@ Answer<std::vector<lab::Costs>> Measurement::costs() {
             return refuse(Exit::not_applied, "unavailable",
                           fmt::format("replica {} is unreachable: {}", status.replica.value, status.why));
         }
-        const Result<lab::Costs> replica_costs = lab::costs_of_status(health::parse_status(status));
-        if (!replica_costs) {
-            return tl::unexpected<Failure>(failure_of(replica_costs.error()));
-        }
-        all.push_back(*replica_costs);
+        const lab::Costs counters = TRY(lab::costs_of_status(health::parse_status(status)).map_error(failure_of));
+        all.push_back(counters);
     }
     return all;
 }
@@ -151,17 +135,10 @@ Answer<std::vector<lab::Costs>> Measurement::costs() {
 Answer<void> Measurement::measure_idle() {
     TRY(await_level(level_limit));
     const auto begin = Clock::now();
-    const Answer<std::vector<lab::Costs>> before = costs();
+    const std::vector<lab::Costs> before = TRY(costs());
     std::this_thread::sleep_for(std::chrono::duration<double>(options_.idle_seconds));
-    const Answer<std::vector<lab::Costs>> after = costs();
-    if (!before || !after) {
-        return tl::unexpected<Failure>(before ? after.error() : before.error());
-    }
-    const Result<lab::Costs> spent = lab::costs_between(*before, *after);
-    if (!spent) {
-        return tl::unexpected<Failure>(failure_of(spent.error()));
-    }
-    side_.idle = *spent;
+    const std::vector<lab::Costs> after = TRY(costs());
+    side_.idle = TRY(lab::costs_between(before, after).map_error(failure_of));
     side_.idle_seconds = std::chrono::duration<double>(Clock::now() - begin).count();
     return check_processes();
 }
@@ -183,12 +160,8 @@ Answer<void> Measurement::measure_load(double seconds, bool counts,
         return level;
     }
     const std::vector<lab::Costs> after = TRY(costs());
-    const Result<lab::Costs> spent = lab::costs_between(before, after);
-    if (!spent) {
-        return tl::unexpected<Failure>(failure_of(spent.error()));
-    }
+    side_.busy = TRY(lab::costs_between(before, after).map_error(failure_of));
     const BenchTally& puts = report.by_op[static_cast<std::size_t>(BenchOp::put)];
-    side_.busy = *spent;
     side_.seconds = report.seconds;
     side_.operations = puts.latency_ns.count();
     side_.errors = puts.failed + puts.unknown;
@@ -206,26 +179,14 @@ Answer<lab::PriceSide> Measurement::run(ProgressLine& progress) {
                          now.seconds, options_.seconds, now.answered));
     };
     show("starting");
-    Answer<void> done = start();
-    if (done) {
-        show("warming up");
-        done = measure_load(warm_up_s, false, [](const BenchProgress&) {});
-    }
-    if (done) {
-        show("idle");
-        done = measure_idle();
-    }
-    if (done) {
-        done = measure_load(options_.seconds, true, loaded);
-    }
-    if (done) {
-        done = check_processes();
-    }
-    if (client_ != nullptr) {
-        client_->close();
-    }
-    cluster_.reset();
-    return done ? Answer<lab::PriceSide>(side_) : tl::unexpected<Failure>(done.error());
+    TRY(start());
+    show("warming up");
+    TRY(measure_load(warm_up_s, false, [](const BenchProgress&) {}));
+    show("idle");
+    TRY(measure_idle());
+    TRY(measure_load(options_.seconds, true, loaded));
+    TRY(check_processes());
+    return side_;
 }
 
 std::string price_text(const lab::Price& price, const PriceOptions& options) {
@@ -259,10 +220,8 @@ Answer<Exit> price(const Globals& globals, const PriceOptions& options) {
     measured.value_bytes = options.value_bytes;
     {
         ProgressLine progress;
-        lab::PriceSide crash = TRY(Measurement(consensus::FaultModel::crash, 3, options, stop).run(progress));
-        lab::PriceSide byzantine = TRY(Measurement(consensus::FaultModel::byzantine, 4, options, stop).run(progress));
-        measured.crash = std::move(crash);
-        measured.byzantine = std::move(byzantine);
+        measured.crash = TRY(Measurement(consensus::FaultModel::crash, 3, options, stop).run(progress));
+        measured.byzantine = TRY(Measurement(consensus::FaultModel::byzantine, 4, options, stop).run(progress));
     }
     if (globals.format == OutputFormat::json) {
         print_json(lab::price_document(measured));
@@ -274,9 +233,9 @@ Answer<Exit> price(const Globals& globals, const PriceOptions& options) {
 
 }  // namespace
 
-void add_price_command(CLI::App& lab, CommandContext& context) {
+void add_price_command(CLI::App& group, CommandContext& context) {
     auto options = std::make_shared<PriceOptions>();
-    CLI::App* command = add_command(lab, "price",
+    CLI::App* command = add_command(group, "price",
                                     "Measure the cost of Byzantine fault tolerance\n"
                                     "It runs the same workload on 3 crash-tolerant and 4 Byzantine-tolerant replicas",
                                     "loyal lab price\n  loyal lab price --seconds 20 --clients 128 -w json");

@@ -23,10 +23,6 @@ using sim::Failures;
 constexpr std::array timings{sim::Timing::synchronous, sim::Timing::partial, sim::Timing::asynchronous};
 constexpr std::array failure_models{Failures::crash_stop, Failures::crash_recovery, Failures::byzantine};
 
-std::optional<double> median(std::vector<double> values) {
-    return values.empty() ? std::nullopt : std::optional(percentile(values, 50));
-}
-
 std::optional<double> per(std::uint64_t what, std::uint64_t operations) {
     return operations == 0 ? std::nullopt
                            : std::optional<double>(static_cast<double>(what) / static_cast<double>(operations));
@@ -77,18 +73,14 @@ MatrixCell measure_cell(sim::Timing timing, Failures failures, const MatrixOptio
     cell.crashes = report.totals.crashes;
     cell.convictions = report.totals.accusations;
     cell.virtual_s = static_cast<double>(report.totals.virtual_us) / 1'000'000;
-    cell.recovery_median_ms = median(std::move(recoveries_ms));
+    if (!recoveries_ms.empty()) {
+        cell.recovery_median_ms = percentile(recoveries_ms, 50);
+    }
     return cell;
 }
 
 std::string number(const std::optional<double>& value, int digits) {
     return value ? fmt::format("{:.{}f}", *value, digits) : "-";
-}
-
-const MatrixCell* find_row(const Matrix& matrix, sim::Timing timing) {
-    const auto found = std::find_if(matrix.cells.begin(), matrix.cells.end(),
-                                    [timing](const MatrixCell& cell) { return cell.timing == timing; });
-    return found == matrix.cells.end() ? nullptr : &*found;
 }
 
 std::string explanation(const Matrix& matrix) {
@@ -103,7 +95,7 @@ std::string explanation(const Matrix& matrix) {
     }
     std::string text = violations == 0 ? "Safety held in every run, under every timing model.\n"
                                        : fmt::format("Safety was violated in {} runs.\n", violations);
-    if (find_row(matrix, sim::Timing::asynchronous) != nullptr && runs != 0) {
+    if (runs != 0) {
         text += fmt::format(
             "asynchronous: the adversary eventually delivers every message, but delays those needed for a decision "
             "until\n"

@@ -1,5 +1,6 @@
 #include "lab/verdict/price.h"
 
+#include <algorithm>
 #include <cmath>
 
 #include <fmt/format.h>
@@ -71,20 +72,6 @@ Json side_json(const Price& price, const PriceSide& side, double PriceRow::*valu
             {"p99_ms", price_rounded(side.p99_ms)},
             {"per_operation", each},
             {"idle_per_second", idle}};
-}
-
-// Returns a phrase such as "2.8 times the messages", or "" if the row has no ratio.
-std::string times(const PriceRow& made, const char* what) {
-    return made.ratio ? fmt::format("{:.1f} times the {}", *made.ratio, what) : "";
-}
-
-const PriceRow* find(const std::vector<PriceRow>& rows, std::string_view name) {
-    for (const PriceRow& made : rows) {
-        if (!made.idle && made.name == name) {
-            return &made;
-        }
-    }
-    return nullptr;
 }
 
 }  // namespace
@@ -167,26 +154,26 @@ Json price_document(const Price& price) {
 
 std::string price_sentence(const Price& price) {
     const std::vector<PriceRow> rows = price_rows(price);
+    // The costs per operation precede those of an idle cluster, which have the same names.
+    const auto named = [&rows](const char* name) {
+        return *std::ranges::find(rows, std::string(name), &PriceRow::name);
+    };
     std::vector<std::string> parts;
     for (const auto& [name, what] : {std::pair("messages", "messages"), std::pair("bytes", "bytes"),
                                      std::pair("syncs", "syncs"), std::pair("p50_ms", "median latency")}) {
-        const PriceRow* found = find(rows, name);
-        if (found != nullptr && found->ratio) {
-            parts.push_back(times(*found, what));
+        if (const std::optional<double> ratio = named(name).ratio) {
+            parts.push_back(fmt::format("{:.1f} times the {}", *ratio, what));
         }
     }
-    const PriceRow* made = find(rows, "signatures");
-    const PriceRow* checked = find(rows, "verifications");
-    parts.push_back(fmt::format("{} signatures and {} verifications instead of {} and {}", figure_text(made->byzantine),
-                                figure_text(checked->byzantine), figure_text(made->crash),
-                                figure_text(checked->crash)));
-    const PriceRow* rate = find(rows, "ops_per_s");
+    const PriceRow made = named("signatures"), checked = named("verifications");
+    parts.push_back(fmt::format("{} signatures and {} verifications instead of {} and {}", figure_text(made.byzantine),
+                                figure_text(checked.byzantine), figure_text(made.crash), figure_text(checked.crash)));
     return fmt::format(
         "Tolerating {} Byzantine {} instead of {} crashed {} takes {} replicas instead of {}. Each operation costs {}. "
         "Throughput is {:.0f} % of the crash-tolerant cluster's.",
         price.byzantine.f, price.byzantine.f == 1 ? "replica" : "replicas", price.crash.f,
         price.crash.f == 1 ? "replica" : "replicas", price.byzantine.n, price.crash.n, listed(parts),
-        100 * rate->ratio.value_or(0));
+        100 * named("ops_per_s").ratio.value_or(0));
 }
 
 }  // namespace loyal::lab
