@@ -3,7 +3,6 @@
 
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
-#include <nlohmann/json.hpp>
 
 #include "cli/command.h"
 #include "cli/experiment/fault_warning.h"
@@ -12,8 +11,6 @@
 #include "faults/control.h"
 
 namespace loyal::cli {
-
-using Json = nlohmann::ordered_json;
 
 namespace {
 
@@ -35,24 +32,10 @@ Answer<Exit> send_device_command(const Globals& globals, const char* device, con
     }
     Operator admin = TRY(Operator::open(globals));
     const auto ids = TRY(admin.ids_of(replicas));
-    std::vector<Order> orders;
-    for (const MemberNumber id : ids) {
-        orders.push_back({id, line});
-    }
     const bool pauses = std::string_view(device) == "pause";
     const std::string pause_warning = pauses ? fault_warning(admin, ids) : "";
-    const std::vector<AdminResponse> responses = TRY(admin.give(orders));
-    Json list = Json::array();
-    std::string text;
-    for (const AdminResponse& each : responses) {
-        list.push_back(Json{{"id", each.replica}, {device, each.answer}});
-        text += fmt::format("replica {}: {}\n", each.replica, each.answer);
-    }
-    if (globals.format == OutputFormat::json) {
-        print_json(Json{{"replicas", list}});
-    } else {
-        print(text);
-    }
+    const std::vector<AdminResponse> responses = TRY(admin.give(orders_to(ids, line)));
+    print_admin_responses(globals, responses, "replicas", device);
     const auto* fault = std::get_if<faults::Fault>(&*command);
     if (fault != nullptr && !std::holds_alternative<faults::Mend>(*fault)) {
         print_error(pauses ? pause_warning : fault_warning(admin));

@@ -69,8 +69,7 @@ Answer<void> check_named(const faults::Fault& fault, MemberNumber traitor, const
             }
         }
         const auto& all = faults::behaviours();
-        const auto info =
-            std::find_if(all.begin(), all.end(), [&](const auto& each) { return each.name == behaviour.name; });
+        const auto info = std::ranges::find(all, behaviour.name, &faults::BehaviourInfo::name);
         if (info == all.end() || info->argument != "IDS") {
             continue;
         }
@@ -84,11 +83,6 @@ Answer<void> check_named(const faults::Fault& fault, MemberNumber traitor, const
         }
     }
     return {};
-}
-
-bool is_faulty(const std::string& fault) {
-    const std::string first = fault.substr(0, fault.find("; "));
-    return first.starts_with("byzantine") || first.starts_with("crash");
 }
 
 // Prints a note if a behavior has no effect yet, because none of the replicas that got it is the primary.
@@ -112,10 +106,11 @@ void note_inactive_behaviours(const Operator& admin, const faults::Lies& lies, c
 }
 
 // A faulty primary is usually replaced, so `primary none` may clear a different replica than the user intended.
-void note_remaining_faults(Operator& admin) {
-    for (const auto& [id, fault] : admin.faults_in_force()) {
-        if (is_faulty(fault)) {
-            print_error(fmt::format("note: replica {0} is still faulty; clear it with `loyal fault clear {0}`\n", id));
+void note_remaining_faults(const Operator& admin) {
+    for (const health::ReportedStatus& status : health::parse_statuses(admin.poll_status())) {
+        if (status.fault && (status.fault->starts_with("byzantine") || status.fault->starts_with("crash"))) {
+            print_error(
+                fmt::format("note: replica {0} is still faulty; clear it with `loyal fault clear {0}`\n", status.id));
         }
     }
 }
@@ -137,20 +132,6 @@ ReplicaNumbers skip_crashed_replicas(const Operator& admin) {
         }
     }
     return ids;
-}
-
-void print_admin_responses(const Globals& globals, const std::vector<AdminResponse>& responses) {
-    Json list = Json::array();
-    std::string text;
-    for (const AdminResponse& each : responses) {
-        list.push_back(Json{{"id", each.replica}, {"fault", each.answer}});
-        text += fmt::format("replica {}: {}\n", each.replica, each.answer);
-    }
-    if (globals.format == OutputFormat::json) {
-        print_json(Json{{"faults", list}});
-    } else {
-        print(text);
-    }
 }
 
 Answer<Exit> set_fault(const Globals& globals, const FaultOptions& options) {
@@ -175,7 +156,7 @@ Answer<Exit> set_fault(const Globals& globals, const FaultOptions& options) {
     }
     const std::vector<AdminResponse> responses = TRY(admin.give(orders, ends_all ? Reach::whoever : Reach::patient));
     admin.lift_bans(ids);  // The behavior that earned a ban has been cleared or replaced.
-    print_admin_responses(globals, responses);
+    print_admin_responses(globals, responses, "faults", "fault");
     TRY(finish_output());
     if (const auto* lies = std::get_if<faults::Lies>(&fault)) {
         note_inactive_behaviours(admin, *lies, options, ids);
@@ -207,7 +188,7 @@ Answer<Exit> clear_faults(const Globals& globals, const FaultOptions& options) {
         }
     }
     admin.lift_bans(ids);
-    print_admin_responses(globals, lines);
+    print_admin_responses(globals, lines, "faults", "fault");
     return done_except(admin);
 }
 

@@ -53,12 +53,8 @@ void print_faults(const Globals& globals, const NetFaults& faults) {
 }
 
 // Fetches the active network faults of all connections of the replicas in `senders`.
-Answer<NetFaults> query_faults(Operator& control, const std::vector<MemberNumber>& senders, Reach reach) {
-    std::vector<Order> admin_commands;
-    for (const MemberNumber id : senders) {
-        admin_commands.push_back({id, "net show"});
-    }
-    const std::vector<AdminResponse> responses = TRY(control.give(admin_commands, reach));
+Answer<NetFaults> query_faults(Operator& control, const std::vector<MemberNumber>& senders) {
+    const std::vector<AdminResponse> responses = TRY(control.give(orders_to(senders, "net show")));
     NetFaults all;
     for (const AdminResponse& each : responses) {
         auto faults = faults_of_answer(each.replica, each.answer);
@@ -87,7 +83,7 @@ Answer<Exit> change_links(const Globals& globals, const Links& links_of, const C
             senders.push_back(link.from);
         }
     }
-    const NetFaults before = TRY(query_faults(control, senders, Reach::all));
+    const NetFaults before = TRY(query_faults(control, senders));
     NetFaults after;
     for (const NetLink& link : links) {
         const auto found = before.find(link);
@@ -105,15 +101,10 @@ Answer<Exit> change_links(const Globals& globals, const Links& links_of, const C
 
 Answer<Exit> show(const Globals& globals) {
     Operator control = TRY(Operator::open(globals));
-    const auto everybody = control.ids_of("all");
-    std::vector<Order> admin_commands;
-    for (const MemberNumber id : *everybody) {
-        admin_commands.push_back({id, "net show"});
-    }
     // Do not wait for a replica that is down; it has no connections to show.
     Json list = Json::array();
     std::vector<std::vector<std::string>> rows = {{"LINK", "FAULT", "FRAMES", "LOST", "DELAYED", "DUPLICATED"}};
-    for (const Order& admin_command : admin_commands) {
+    for (const Order& admin_command : orders_to(control.replicas(), "net show")) {
         const Answer<std::vector<AdminResponse>> responses = control.give({admin_command});
         if (!responses) {
             if (responses.error().exit != Exit::not_applied) {
@@ -156,12 +147,8 @@ Answer<Exit> show(const Globals& globals) {
 
 Answer<Exit> heal_all(const Globals& globals) {
     Operator control = TRY(Operator::open(globals));
-    std::vector<Order> orders;
-    const auto everybody = control.ids_of("all");
-    for (const MemberNumber id : *everybody) {
-        orders.push_back({id, "net heal"});
-    }
-    const std::vector<AdminResponse> responses = TRY(control.give(orders, Reach::whoever));
+    const std::vector<AdminResponse> responses =
+        TRY(control.give(orders_to(control.replicas(), "net heal"), Reach::whoever));
     std::vector<MemberNumber> healed;
     for (const AdminResponse& each : responses) {
         healed.push_back(each.replica);
@@ -192,11 +179,8 @@ Answer<Exit> heal(const Globals& globals, const NetOptions& options) {
 }
 
 Answer<std::uint64_t> parse_delay(const std::string& text) {
-    const auto ms = faults::parse_duration_ms(text);
-    if (!ms) {
-        return refuse_input(ms.error().message);
-    }
-    return *ms;
+    return faults::parse_duration_ms(text).map_error(
+        [](const Error& error) { return refuse_input(error.message).value(); });
 }
 
 Links between(const std::shared_ptr<NetOptions>& options) {
@@ -245,13 +229,8 @@ void add_delay(CLI::App& group, CommandContext& context) {
                         "Maximum random delay added on top, such as 5ms (up to 10m; default: none)");
     when_chosen(command, context, [&context, options] {
         return change_links(context.globals, between(options), [options](faults::LinkFault& fault) -> Answer<void> {
-            const auto delay = parse_delay(options->value);
-            const auto jitter = options->jitter.empty() ? Answer<std::uint64_t>(0) : parse_delay(options->jitter);
-            if (!delay || !jitter) {
-                return tl::unexpected<Failure>(!delay ? delay.error() : jitter.error());
-            }
-            fault.delay_ms = *delay;
-            fault.jitter_ms = *jitter;
+            fault.delay_ms = TRY(parse_delay(options->value));
+            fault.jitter_ms = TRY(options->jitter.empty() ? Answer<std::uint64_t>(0) : parse_delay(options->jitter));
             return {};
         });
     });

@@ -8,8 +8,10 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <nlohmann/json.hpp>
 
 #include "base/text/numbers.h"
+#include "cli/terminal/output.h"
 #include "cli/terminal/shell_quote.h"
 #include "consensus/membership.h"
 #include "faults/control.h"
@@ -23,14 +25,6 @@ namespace {
 using Clock = std::chrono::steady_clock;
 constexpr std::uint64_t status_look_ms = 2'000, epoch_look_ms = 250;
 constexpr std::chrono::milliseconds look_again_after{100};
-
-std::vector<MemberNumber> targets_of(const std::vector<Order>& orders) {
-    std::set<MemberNumber> ids;
-    for (const Order& order : orders) {
-        ids.insert(order.replica);
-    }
-    return {ids.begin(), ids.end()};
-}
 
 tl::unexpected<Failure> refuse_unreachable(const std::map<MemberNumber, std::string>& unreachable,
                                            const std::string& consequence) {
@@ -93,6 +87,29 @@ tl::unexpected<Failure> refuse_without_experiments(const config::Cluster& cluste
 
 }  // namespace
 
+std::vector<Order> orders_to(const ReplicaNumbers& ids, const std::string& line) {
+    std::vector<Order> orders;
+    for (const MemberNumber id : ids) {
+        orders.push_back({id, line});
+    }
+    return orders;
+}
+
+void print_admin_responses(const Globals& globals, const std::vector<AdminResponse>& responses, const char* list,
+                           const char* field) {
+    Json entries = Json::array();
+    std::string text;
+    for (const AdminResponse& each : responses) {
+        entries.push_back(Json{{"id", each.replica}, {field, each.answer}});
+        text += fmt::format("replica {}: {}\n", each.replica, each.answer);
+    }
+    if (globals.format == OutputFormat::json) {
+        print_json(Json{{list, entries}});
+    } else {
+        print(text);
+    }
+}
+
 Answer<std::vector<MemberNumber>> parse_replicas(const std::string& text, const ReplicaNumbers& replicas) {
     if (text == "all") {
         return replicas;
@@ -105,7 +122,7 @@ Answer<std::vector<MemberNumber>> parse_replicas(const std::string& text, const 
         if (!id) {
             return refuse_input(fmt::format("\"{}\" is not a replica ID; give IDs such as 0 or 0,2, or all", word));
         }
-        if (std::find(ids.begin(), ids.end(), *id) != ids.end()) {
+        if (std::ranges::contains(ids, MemberNumber{*id})) {
             return refuse_input(fmt::format("replica {} is listed twice", *id));
         }
         ids.push_back(MemberNumber{*id});
@@ -116,7 +133,7 @@ Answer<std::vector<MemberNumber>> parse_replicas(const std::string& text, const 
                                         replicas.size(), span_of(replicas)));
     }
     for (const MemberNumber id : ids) {
-        if (std::find(replicas.begin(), replicas.end(), id) == replicas.end()) {
+        if (!std::ranges::contains(replicas, id)) {
             return refuse_input(fmt::format("there is no replica {}; this cluster has {}", id, span_of(replicas)));
         }
     }
@@ -150,12 +167,10 @@ Answer<Operator> Operator::open(const Globals& globals) {
     const std::filesystem::path path = cluster_path_of(globals.cluster);
     if (std::error_code ignored; !std::filesystem::exists(path, ignored)) {
         // Replace the usual error message, whose suggested command would create a cluster without --experiments.
-        Failure failure = input_failure_of({Errc::not_found, ""});
-        failure.message = fmt::format(
+        return refuse_input(fmt::format(
             "there is no cluster at {}; select one with --cluster DIR (or LOYAL_CLUSTER), or create one with `loyal "
             "cluster up {} --experiments --base-port 0`",
-            path.string(), shell_quoted((path.extension() == ".toml" ? path.parent_path() / "." : path).string()));
-        return tl::unexpected(std::move(failure));
+            path.string(), shell_quoted((path.extension() == ".toml" ? path.parent_path() / "." : path).string())));
     }
     Connection connection =
         TRY(connect(globals, {.fallback_key = "admin", .timeout_ms = default_timeout_ms, .fail_fast = true}));
@@ -217,12 +232,11 @@ Answer<void> Operator::check(const std::vector<Order>& orders) const {
 // `crash-recovery` fault restarts by itself.
 void Operator::look_who_answers(const std::vector<Order>& orders, Reach reach) {
     const auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms_);
-    const std::vector<MemberNumber> targets = targets_of(orders);
     for (;;) {
         unreachable_.clear();
         responding_.clear();
         for (const client::ReplicaStatus& status : poll_status()) {
-            const bool meant = std::find(targets.begin(), targets.end(), status.replica.value) != targets.end();
+            const bool meant = std::ranges::contains(orders, from_public_id(status.replica), &Order::replica);
             if (status.reachable) {
                 responding_.push_back(from_public_id(status.replica));
             } else if (meant && !status.denied) {
@@ -261,7 +275,7 @@ Answer<std::vector<AdminResponse>> Operator::give(const std::vector<Order>& orde
         waiting.emplace_back(order, send_admin_command(*connection_.client, order));
     }
     std::vector<AdminResponse> responses;
-    std::vector<std::pair<Order, Error>> failed;
+    std::optional<std::pair<Order, Error>> failed;
     std::ranges::for_each(waiting, [](const auto& each) { each.second.wait(); });
     const auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms_);
     for (auto& [order, answer] : waiting) {
@@ -273,24 +287,14 @@ Answer<std::vector<AdminResponse>> Operator::give(const std::vector<Order>& orde
         }
         if (response) {
             responses.push_back({order.replica, std::move(*response)});
-        } else {
-            failed.emplace_back(order, response.error());
+        } else if (!failed) {
+            failed.emplace(order, response.error());
         }
     }
-    if (!failed.empty()) {
-        return tl::unexpected<Failure>(failure_of_order(failed.front().first, failed.front().second, responses));
+    if (failed) {
+        return tl::unexpected<Failure>(failure_of_order(failed->first, failed->second, responses));
     }
     return responses;
-}
-
-std::map<MemberNumber, std::string> Operator::faults_in_force() {
-    std::map<MemberNumber, std::string> faults;
-    for (const health::ReportedStatus& status : health::parse_statuses(poll_status())) {
-        if (status.fault) {
-            faults[status.id] = *status.fault;
-        }
-    }
-    return faults;
 }
 
 }  // namespace loyal::cli

@@ -25,6 +25,12 @@ struct AdminResponse {
     std::string answer;
 };
 
+// Returns the same admin command for each of the replicas `ids`.
+[[nodiscard]] std::vector<Order> orders_to(const ReplicaNumbers& ids, const std::string& line);
+// Prints one line per response, or the JSON object {LIST: [{"id", FIELD}, ...]}.
+void print_admin_responses(const Globals& globals, const std::vector<AdminResponse>& responses, const char* list,
+                           const char* field);
+
 // Specifies what to do if some of the replicas that should receive an admin command are unreachable.
 enum class Reach : std::uint8_t {
     all,  // If any target replica is unreachable, fail immediately and send no admin command at all.
@@ -64,8 +70,6 @@ class Operator {
     // (Reach::whoever). The result maps each replica ID to the reason.
     [[nodiscard]] const std::map<MemberNumber, std::string>& unreachable() const { return unreachable_; }
     [[nodiscard]] std::vector<client::ReplicaStatus> poll_status() const;
-    // Returns the injected faults that each replica reports as active, by replica ID. Unreachable replicas are omitted.
-    [[nodiscard]] std::map<MemberNumber, std::string> faults_in_force();
 
  private:
     Operator(Connection connection, std::uint64_t timeout_ms)
