@@ -98,29 +98,27 @@ Answer<Exit> run_attack(const Globals& globals, const AttackArguments& arguments
     if (!arguments.out.empty()) {
         TRY(make_out_directory(arguments.out));
     }
-    const auto report =
-        arguments.replay.empty() ? search_with_progress(arguments, json) : replay_attack_file(arguments.replay);
-    if (!report) {
-        return tl::unexpected<Failure>(input_failure_of(report.error()));
-    }
-    const std::filesystem::path directory = arguments.out.empty() ? "loyal-lab/" + report->name : arguments.out;
+    const lab::AttackReport report =
+        TRY((arguments.replay.empty() ? search_with_progress(arguments, json) : replay_attack_file(arguments.replay))
+                .map_error(input_failure_of));
+    const std::filesystem::path directory = arguments.out.empty() ? "loyal-lab/" + report.name : arguments.out;
     // The files come first, because printing kills the process if the output has no reader.
-    const Answer<void> saved = report->found ? save_attack(*report, directory, arguments) : Answer<void>();
-    print(json ? report->json : fmt::format("{}\n", fmt::join(report->lines, "\n")));
+    const Answer<void> saved = report.found ? save_attack(report, directory, arguments) : Answer<void>();
+    print(json ? report.json : fmt::format("{}\n", fmt::join(report.lines, "\n")));
     TRY(saved);
     TRY(finish_output());
-    if (!report->warning.empty()) {
-        print_error(report->warning + "\n");
+    if (!report.warning.empty()) {
+        print_error(report.warning + "\n");
     }
-    if (report->found && !json) {
+    if (report.found && !json) {
         print_error("\n");
-        if (report->files.size() > 1) {
+        if (report.files.size() > 1) {
             print_error(fmt::format("Watch it:  {}\n", (directory / "player.html").string()));
         }
         print_error(fmt::format("Replay it: loyal lab attack --replay {}\n",
                                 shell_quoted((directory / "attack.json").string())));
     }
-    return report->found ? Exit::done : Exit::negative;
+    return report.found ? Exit::done : Exit::negative;
 }
 
 }  // namespace

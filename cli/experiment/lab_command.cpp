@@ -140,9 +140,7 @@ Answer<void> store(const fs::path& directory, const std::string& scenario_toml, 
         files.emplace_back(file_of(directory, "history", "jsonl", i), lab::history_jsonl(runs[i].record.operations));
     }
     for (const auto& [path, text] : files) {
-        if (auto written = write_private_text(path, text); !written) {
-            return written;
-        }
+        TRY(write_private_text(path, text));
     }
     return {};
 }
@@ -198,9 +196,8 @@ Result<lab::Run> run_variant(const lab::Scenario& variant, lab::Runner runner, c
 }
 
 Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& arguments) {
-    const auto as_input = [](const Error& error) { return input_failure_of(error); };
-    const std::string text = TRY(text_to_run(arguments).map_error(as_input));
-    const lab::Scenario scenario = TRY(lab::parse_scenario(text, arguments.scenario).map_error(as_input));
+    const std::string text = TRY(text_to_run(arguments).map_error(input_failure_of));
+    const lab::Scenario scenario = TRY(lab::parse_scenario(text, arguments.scenario).map_error(input_failure_of));
     const std::vector<lab::Scenario> variants = scenario.runs();
     std::vector<lab::Runner> runners;
     for (const lab::Scenario& variant : variants) {
@@ -215,7 +212,7 @@ Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& argumen
     // An interrupted run must finish its cleanup, so that no replica process or fault is left behind.
     const std::atomic<bool>& stop = catch_interrupt(SecondInterrupt::is_ignored);
     if (placement) {
-        TRY(lab::prepare_placement(*placement, variants, &stop).map_error(as_input));
+        TRY(lab::prepare_placement(*placement, variants, &stop).map_error(input_failure_of));
     }
     const fs::path directory = arguments.out.empty() ? fs::path("loyal-lab") / scenario.name : fs::path(arguments.out);
     TRY(make_out_directory(directory));
@@ -268,26 +265,24 @@ Answer<Exit> list_scenarios(const Globals& globals) {
     Json list = Json::array();
     std::vector<std::vector<std::string>> rows = {{"NAME", "N", "MODEL", "RUNS", "TITLE"}};
     for (const lab::ShippedScenario& shipped : lab::shipped_scenarios()) {
-        const Result<lab::Scenario> scenario = lab::parse_scenario(shipped.text, std::string(shipped.name) + ".toml");
-        if (!scenario) {
-            return tl::unexpected<Failure>(failure_of(scenario.error()));
-        }
-        const std::vector<lab::Scenario> runs = scenario->runs();
+        const lab::Scenario scenario =
+            TRY(lab::parse_scenario(shipped.text, std::string(shipped.name) + ".toml").map_error(failure_of));
+        const std::vector<lab::Scenario> runs = scenario.runs();
         const lab::Scenario& first = runs.front();
         const std::string runners = !first.runs_simulated ? "real" : !first.runs_real ? "sim" : "real, sim";
         rows.push_back(
             {std::string(shipped.name), std::to_string(first.cluster.replicas), model_text(first), runners,
-             scenario->title + (scenario->waits_for.empty() ? "" : " (waits for " + scenario->waits_for + ")")});
+             scenario.title + (scenario.waits_for.empty() ? "" : " (waits for " + scenario.waits_for + ")")});
         list.push_back(Json{{"name", shipped.name},
                             {"n", first.cluster.replicas},
                             {"fault_model", model_text(first)},
-                            {"title", scenario->title},
-                            {"paragraph", scenario->paragraph},
-                            {"expected", scenario->expect.text},
+                            {"title", scenario.title},
+                            {"paragraph", scenario.paragraph},
+                            {"expected", scenario.expect.text},
                             {"real", first.runs_real},
                             {"sim", first.runs_simulated},
-                            {"variants", scenario->variants.size()},
-                            {"waits_for", scenario->waits_for.empty() ? Json() : Json(scenario->waits_for)}});
+                            {"variants", scenario.variants.size()},
+                            {"waits_for", scenario.waits_for.empty() ? Json() : Json(scenario.waits_for)}});
     }
     if (globals.format == OutputFormat::json) {
         print_json(list);
@@ -316,12 +311,10 @@ Answer<std::string> read_text(const fs::path& path, std::uintmax_t bytes_max) {
 Answer<Exit> report_again(const fs::path& directory) {
     constexpr std::uintmax_t scenario_bytes_max = 1U << 20U, record_bytes_max = 1U << 30U;
     std::string text = TRY(read_text(directory / "scenario.toml", scenario_bytes_max));
-    const Result<lab::Scenario> scenario = lab::parse_scenario(text, (directory / "scenario.toml").string());
-    if (!scenario) {
-        return tl::unexpected<Failure>(input_failure_of(scenario.error()));
-    }
+    const lab::Scenario scenario =
+        TRY(lab::parse_scenario(text, (directory / "scenario.toml").string()).map_error(input_failure_of));
     std::vector<lab::Run> runs;
-    const std::vector<lab::Scenario> variants = scenario->runs();
+    const std::vector<lab::Scenario> variants = scenario.runs();
     for (std::size_t i = 0; i < variants.size(); ++i) {
         const fs::path path = file_of(directory, "record", "json", i);
         const std::string stored = TRY(read_text(path, record_bytes_max));

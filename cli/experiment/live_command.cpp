@@ -68,14 +68,13 @@ Answer<void> check_no_cluster(const CLI::App& program, const Globals& globals) {
 }
 
 Answer<Exit> serve_live(const Globals& globals, LiveArguments arguments) {
-    const auto as_input = [](const Error& error) { return input_failure_of(error); };
     if (!arguments.live.name.empty()) {
-        arguments.live.text = TRY(lab::scenario_text(arguments.live.name).map_error(as_input));
+        arguments.live.text = TRY(lab::scenario_text(arguments.live.name).map_error(input_failure_of));
     }
-    const auto live = TRY(lab::Live::open(arguments.live).map_error(as_input));
+    const auto live = TRY(lab::Live::open(arguments.live).map_error(input_failure_of));
     const auto post = [&live](const std::string& path, const std::string& body) { return live->post(path, body); };
     const lab::WebOptions web{.command = "loyal lab live", .page = lab::Live::page(), .port = arguments.port};
-    const auto server = TRY(lab::WebServer::listen(web, post).map_error(as_input));
+    const auto server = TRY(lab::WebServer::listen(web, post).map_error(input_failure_of));
     const std::atomic<bool>& stop = catch_interrupt(SecondInterrupt::is_ignored);
     const BrokenPipeAsError broken_pipe;
     if (globals.format == OutputFormat::json) {
