@@ -5,38 +5,15 @@ namespace loyal::lab {
 namespace {
 
 Ending ending_of(const client::WriteResult& result) {
-    Ending ending;
-    switch (result.certainty) {
-        case client::Certainty::not_applied: ending.status = Operation::Status::fail; break;
-        case client::Certainty::maybe_applied: ending.status = Operation::Status::unknown; break;
-        case client::Certainty::done:
-            switch (result.outcome.status) {
-                case kvstore::Status::ok:
-                    ending.status = Operation::Status::ok;
-                    ending.applied = true;
-                    break;
-                case kvstore::Status::not_found:
-                case kvstore::Status::mismatch: ending.status = Operation::Status::ok; break;
-                case kvstore::Status::invalid:
-                case kvstore::Status::expired:
-                case kvstore::Status::beyond_horizon:
-                case kvstore::Status::window:
-                case kvstore::Status::no_session:
-                case kvstore::Status::denied:
-                case kvstore::Status::too_large:
-                case kvstore::Status::compacted:
-                case kvstore::Status::future_revision:
-                case kvstore::Status::no_lease:
-                case kvstore::Status::fenced:
-                case kvstore::Status::no_lock:
-                case kvstore::Status::exhausted:
-                case kvstore::Status::no_client:
-                case kvstore::Status::exists:
-                case kvstore::Status::last_operator: ending.status = Operation::Status::fail; break;
-            }
-            break;
+    if (result.certainty != client::Certainty::done) {
+        return {result.certainty == client::Certainty::not_applied ? Operation::Status::fail
+                                                                   : Operation::Status::unknown};
     }
-    return ending;
+    const kvstore::Status status = result.outcome.status;
+    if (status == kvstore::Status::not_found || status == kvstore::Status::mismatch) {
+        return {Operation::Status::ok, false};
+    }
+    return status == kvstore::Status::ok ? Ending{Operation::Status::ok, true} : Ending{Operation::Status::fail};
 }
 
 // A read has no effect, so a read without a response counts as failed rather than unknown.

@@ -19,8 +19,8 @@ namespace loyal::lab {
 // The result of one operation.
 struct Ending {
     Operation::Status status = Operation::Status::unknown;
-    bool applied = false;            // For a delete or compare-and-set: true if the operation changed the key.
-    std::optional<std::string> out;  // The value that the operation read, if it was a get.
+    bool applied = false;                 // For a delete or compare-and-set: true if the operation changed the key.
+    std::optional<std::string> out = {};  // The value that the operation read, if it was a get.
 };
 
 // An asynchronous interface to a key-value store, against which the lab runs its workload. In each function, `caller`

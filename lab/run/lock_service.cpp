@@ -8,13 +8,6 @@ namespace {
 
 constexpr std::uint64_t poll_ms = 5;
 
-Ending ending_with(Operation::Status status, bool applied) {
-    Ending ending;
-    ending.status = status;
-    ending.applied = applied;
-    return ending;
-}
-
 bool is_done(const client::WriteResult& result) {
     return result.certainty == client::Certainty::done && result.outcome.status == kvstore::Status::ok;
 }
@@ -80,7 +73,7 @@ Ending LockService::run(const Section& section) {
     client::Client& client = cluster_.client(section.caller);
     const client::WriteResult granted = client.write_sync(kvstore::LeaseGrant{workload_.lock_ttl_ms});
     if (!is_done(granted)) {
-        return ending_with(Operation::Status::fail, false);
+        return {Operation::Status::fail, false};
     }
     const kvstore::LeaseId lease(kvstore::decode_count(granted.outcome.result).value_or(0));
     const Ending ending = hold(client, section, lease);
@@ -119,18 +112,18 @@ std::uint64_t LockService::acquire(client::Client& client, const Bytes& name, kv
 Ending LockService::hold(client::Client& client, const Section& section, kvstore::LeaseId lease) {
     const std::uint64_t token = acquire(client, section.lock, lease);
     if (token == 0) {
-        return ending_with(Operation::Status::fail, false);
+        return {Operation::Status::fail, false};
     }
     kvstore::Range range;
     range.begin = section.key;
     const client::ReadResult read = client.read_sync(std::move(range));
     if (!read.ok) {
-        return ending_with(Operation::Status::fail, false);
+        return {Operation::Status::fail, false};
     }
     const std::optional<Bytes> value =
         read.range.items.empty() ? std::nullopt : std::optional(read.range.items.front().value);
     if (value != section.expect) {
-        return ending_with(Operation::Status::ok, false);
+        return {Operation::Status::ok, false};
     }
     pause_if_requested();
     kvstore::Put put{section.key, section.value};
@@ -139,9 +132,9 @@ Ending LockService::hold(client::Client& client, const Section& section, kvstore
     }
     const client::WriteResult written = client.write_sync(std::move(put));
     if (written.certainty == client::Certainty::maybe_applied) {
-        return ending_with(Operation::Status::unknown, true);
+        return {Operation::Status::unknown, true};
     }
-    return is_done(written) ? ending_with(Operation::Status::ok, true) : ending_with(Operation::Status::fail, false);
+    return is_done(written) ? Ending{Operation::Status::ok, true} : Ending{Operation::Status::fail, false};
 }
 
 }  // namespace loyal::lab
