@@ -4,6 +4,7 @@
 #include <atomic>
 #include <chrono>
 #include <memory>
+#include <ranges>
 #include <thread>
 
 #include <fmt/format.h>
@@ -102,6 +103,11 @@ Answer<std::vector<std::filesystem::path>> keys_of(const Globals& globals, const
 }
 
 using BenchClients = std::vector<std::unique_ptr<client::Client>>;
+
+std::vector<client::Client*> pointers_to(const BenchClients& clients) {
+    return clients | std::views::transform([](const auto& each) { return each.get(); }) |
+           std::ranges::to<std::vector>();
+}
 
 // If the handshakes take longer than `patience`, the run begins anyway, and reports any failures.
 void await_handshakes(const BenchClients& clients, std::chrono::milliseconds patience) {
@@ -224,15 +230,10 @@ struct Outcome {
 
 Answer<Outcome> run_plan(const BenchPlan& plan, const BenchArguments& arguments, const BenchClients& clients,
                          HistoryFile* history) {
-    std::vector<client::Client*> pointers;
-    pointers.reserve(clients.size());
-    for (const auto& client : clients) {
-        pointers.push_back(client.get());
-    }
     if (!is_generated_prefix(plan.shape.prefix)) {
         TRY(check_no_other_keys(plan.shape, *clients.front()));
     }
-    BenchEngine engine(plan, pointers, history);
+    BenchEngine engine(plan, pointers_to(clients), history);
     ProgressLine progress;
     // Ctrl-C stops the run early, and the report is still printed.
     const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
@@ -270,14 +271,11 @@ Answer<Exit> bench_watches(const Globals& globals, const BenchArguments& argumen
     const crypto::Keyring keyring = TRY(keyring_of(globals));
     const BenchClients clients = TRY(open_bench_clients(globals, cluster, keyring, keys, arguments.threads));
     const BenchClients writer = TRY(open_bench_clients(globals, cluster, keyring, {keys.front()}, 1));
-    std::vector<client::Client*> watchers;
-    for (const auto& client : clients) {
-        watchers.push_back(client.get());
-    }
     ProgressLine progress;
     const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
     const WatchBenchReport report = TRY(run_watch_bench(
-        plan, watchers, *writer.front(), [&progress](const std::string& text) { progress.show(text); }, interrupted));
+        plan, pointers_to(clients), *writer.front(), [&progress](const std::string& text) { progress.show(text); },
+        interrupted));
     print(globals.format == OutputFormat::json ? watch_bench_json(plan, report) : watch_bench_text(plan, report));
     if (report.lost + report.repeated + report.disordered + report.strange > 0) {
         return refuse(

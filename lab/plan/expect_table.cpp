@@ -1,6 +1,7 @@
 #include "lab/plan/expect_table.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -38,15 +39,12 @@ void read_expectation(const toml::table& table, Scenario& scenario, std::optiona
     TomlFields fields(table, "[expect]", error, names);
     read_bounds(fields, expect, error);
     for (const std::string& word : fields.texts("violated")) {
-        bool known = false;
-        for (const Property property :
-             {Property::agreement, Property::linearizable, Property::durable, Property::once, Property::live}) {
-            if (word == name_of(property)) {
-                known = true;
-                expect.violated.push_back(property);
-            }
-        }
-        if (!known) {
+        constexpr std::array known{Property::agreement, Property::linearizable, Property::durable, Property::once,
+                                   Property::live};
+        const auto found = std::ranges::find_if(known, [&word](Property each) { return word == name_of(each); });
+        if (found != known.end()) {
+            expect.violated.push_back(*found);
+        } else {
             fields.refuse(
                 "violated",
                 fmt::format("unknown property \"{}\"; expected one of: agreement, linearizable, durable, once, live",
@@ -80,7 +78,7 @@ void read_expectation(const toml::table& table, Scenario& scenario, std::optiona
     expect.text = fields.text("text", "");
     const std::vector<std::uint16_t> traitors = scenario.traitors();
     for (const std::uint16_t id : expect.against) {
-        if (std::find(traitors.begin(), traitors.end(), id) == traitors.end()) {
+        if (!std::ranges::contains(traitors, id)) {
             fields.refuse("against",
                           fmt::format("replica {} is never Byzantine, so there can be no evidence against it", id));
         }
@@ -96,10 +94,7 @@ std::string expectation_in_words(const Scenario& scenario) {
     if (expect.violated.empty()) {
         parts.emplace_back("agreement, linearizability and durability hold");
     } else {
-        std::vector<std::string> names;
-        for (const Property property : expect.violated) {
-            names.emplace_back(name_of(property));
-        }
+        const auto names = expect.violated | std::views::transform([](Property each) { return name_of(each); });
         parts.push_back(fmt::format("a property is violated ({})", fmt::join(names, " or ")));
     }
     if (expect.stalls) {

@@ -29,8 +29,7 @@ std::string close_names(const std::string& name) {
 
 Result<std::string> scenario_text(const std::string& name_or_path) {
     const auto& all = shipped_scenarios();
-    const auto found =
-        std::find_if(all.begin(), all.end(), [&](const ShippedScenario& each) { return each.name == name_or_path; });
+    const auto found = std::ranges::find(all, name_or_path, &ShippedScenario::name);
     if (found != all.end()) {
         return std::string(found->text);
     }

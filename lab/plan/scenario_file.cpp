@@ -84,8 +84,7 @@ class ScenarioParser {
         for (const toml::table* step : fields.tables("step", steps_max)) {
             read_step(*step, ++number, scenario);
         }
-        std::stable_sort(scenario.steps.begin(), scenario.steps.end(),
-                         [](const Step& a, const Step& b) { return a.at_s < b.at_s; });
+        std::ranges::stable_sort(scenario.steps, {}, &Step::at_s);
         read_expectation(fields.table("expect"), scenario, error_);
         if (const auto alive = check_life(scenario.steps, scenario.cluster); !alive) {
             fields.refuse("step", alive.error().message);
@@ -391,9 +390,8 @@ class ScenarioParser {
     }
 
     static void check_simulator_only(TomlFields& fields, const Scenario& scenario) {
-        const bool splits = std::any_of(scenario.steps.begin(), scenario.steps.end(), [](const Step& step) {
-            return step.cue && scripted_operation_of(step) == nullptr;
-        });
+        const bool splits = std::ranges::any_of(
+            scenario.steps, [](const Step& step) { return step.cue && scripted_operation_of(step) == nullptr; });
         if (scenario.runs_real && (splits || !scenario.cluster.twins.empty())) {
             fields.refuse("runners", "twins and split steps work only in the simulator; set runners = [\"sim\"]");
         }
@@ -407,7 +405,7 @@ class ScenarioParser {
     void check_traitors(TomlFields& fields, const Scenario& scenario) {
         const std::size_t traitors = scenario.traitors().size();
         const std::size_t tolerated = scenario.cluster.quorum().fb;
-        const char* model = scenario.cluster.fault_model == consensus::FaultModel::crash ? "crash" : "byzantine";
+        const std::string_view model = config::name_of(scenario.cluster.fault_model);
         if (traitors >= scenario.cluster.replicas) {
             fields.refuse("step", fmt::format("{} of {} replicas are Byzantine; at least one must stay correct",
                                               traitors, scenario.cluster.replicas));
@@ -459,8 +457,7 @@ class ScenarioParser {
         } else if (locks && scenario.runs_simulated) {
             fields.refuse("workload", "cas_by with a lock works only on real processes; set runners = [\"real\"]");
         }
-        if (!locks && std::any_of(scenario.steps.begin(), scenario.steps.end(),
-                                  [](const Step& step) { return step.kind == Step::Kind::pause_holder; })) {
+        if (!locks && std::ranges::contains(scenario.steps, Step::Kind::pause_holder, &Step::kind)) {
             fields.refuse(
                 "step",
                 "pause-holder needs a workload that uses locks; set [workload] cas_by = \"lock\" or \"fenced-lock\"");

@@ -203,7 +203,7 @@ Result<void> check_life(const std::vector<Step>& steps, const ClusterShape& clus
     for (const Step& step : steps) {
         TRY(lives.take(step));
     }
-    const bool starts = std::any_of(steps.begin(), steps.end(), [](const Step& step) {
+    const bool starts = std::ranges::any_of(steps, [](const Step& step) {
         const faults::Machine* machine = machine_of(step);
         return step.kind == Step::Kind::orders && machine != nullptr && machine->kind == faults::Machine::Kind::start;
     });

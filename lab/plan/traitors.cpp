@@ -1,7 +1,7 @@
 #include "lab/plan/traitors.h"
 
 #include <algorithm>
-#include <numeric>
+#include <ranges>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -40,9 +40,7 @@ Result<std::size_t> traitor_count(std::string_view text, const ClusterShape& clu
 std::string with_fitting_argument(const faults::BehaviourInfo& info, std::size_t count, const ClusterShape& cluster) {
     std::string argument;
     if (info.special == faults::Special::needs_keys) {
-        std::vector<std::size_t> group(count);
-        std::iota(group.begin(), group.end(), 0U);
-        argument = fmt::format("{}", fmt::join(group, ","));
+        argument = fmt::format("{}", fmt::join(std::views::iota(0UZ, count), ","));
     } else if (info.argument == "IDS") {
         argument = std::to_string(cluster.replicas - 1);
     } else if (info.argument.starts_with("client:")) {
@@ -56,11 +54,8 @@ std::string with_fitting_argument(const faults::BehaviourInfo& info, std::size_t
 }  // namespace
 
 std::vector<std::string> built_in_behaviors() {
-    std::vector<std::string> names;
-    for (const faults::BehaviourInfo& info : faults::behaviours()) {
-        names.emplace_back(info.name);
-    }
-    return names;
+    return faults::behaviours() | std::views::transform(&faults::BehaviourInfo::name) |
+           std::ranges::to<std::vector<std::string>>();
 }
 
 Result<std::vector<std::size_t>> traitor_counts(std::string_view text, const ClusterShape& cluster) {
@@ -72,9 +67,7 @@ Result<std::vector<std::size_t>> traitor_counts(std::string_view text, const Clu
                     fmt::format("the range of traitors \"{}\" is empty in a cluster of {}; start it at {} or below",
                                 text, cluster.replicas, last));
     }
-    std::vector<std::size_t> counts(last - first + 1);
-    std::iota(counts.begin(), counts.end(), first);
-    return counts;
+    return std::views::iota(first, last + 1) | std::ranges::to<std::vector>();
 }
 
 Result<std::vector<AddedStep>> traitor_steps(const Scenario& scenario, std::string_view count,

@@ -92,7 +92,7 @@ Deposition::Cause cause_of(const Record& record, const Deposition& deposition, d
     // The lab polls for evidence, so it sees the evidence a little later than the replicas do. That delay is allowed
     // for only if no replica reported a timeout.
     const double known_s = deposition.at_s + (deposition.time_out.empty() ? shortly_s : 0.0);
-    if (std::any_of(record.evidence.begin(), record.evidence.end(), [&](const EvidenceFound& found) {
+    if (std::ranges::any_of(record.evidence, [&](const EvidenceFound& found) {
             return found.culprit == deposition.old_primary && found.at_s <= known_s;
         })) {
         return Deposition::Cause::proof;

@@ -18,7 +18,7 @@ bool is_about(const Record& record, const faults::Who& who, const Step& step, st
     if (who.role == faults::Who::Role::ids) {
         return std::ranges::contains(who.ids, replica);
     }
-    return std::any_of(record.events.begin(), record.events.end(), [&](const Event& event) {
+    return std::ranges::any_of(record.events, [&](const Event& event) {
         return event.kind == Event::Kind::inject && event.replica == replica &&
                std::fabs(event.at_s - step.at_s) < step_slack_s;
     });
@@ -151,8 +151,7 @@ std::vector<FaultStrip> fault_strips(const Record& record, const Scenario& scena
     std::vector<FaultStrip> strips;
     add_samples(record, replica, end_s, strips);
     add_steps(record, scenario, replica, end_s, strips);
-    std::stable_sort(strips.begin(), strips.end(),
-                     [](const FaultStrip& a, const FaultStrip& b) { return a.from_s < b.from_s; });
+    std::ranges::stable_sort(strips, {}, &FaultStrip::from_s);
     join_neighbours(strips);
     return strips;
 }

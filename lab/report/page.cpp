@@ -2,6 +2,7 @@
 
 #include <sodium.h>
 
+#include <algorithm>
 #include <array>
 
 #include <nlohmann/json.hpp>
@@ -35,27 +36,20 @@ std::string sha256_base64(std::string_view text) {
 
 std::string filled(std::string_view page, const PageParts& parts) {
     std::string text;
-    while (!page.empty()) {
-        const std::size_t at = page.find('@');
+    for (std::size_t at = page.find('@'); at != std::string_view::npos; at = page.find('@')) {
         text += page.substr(0, at);
-        if (at == std::string_view::npos) {
-            break;
-        }
         page.remove_prefix(at + 1);
-        bool known = false;
-        for (const auto& [name, value] : parts) {
-            if (page.starts_with(name) && page.substr(name.size()).starts_with('@')) {
-                text += value;
-                page.remove_prefix(name.size() + 1);
-                known = true;
-                break;
-            }
-        }
-        if (!known) {
+        const auto part = std::ranges::find_if(parts, [page](const auto& each) {
+            return page.starts_with(each.first) && page.substr(each.first.size()).starts_with('@');
+        });
+        if (part == parts.end()) {
             text.push_back('@');
+        } else {
+            text += part->second;
+            page.remove_prefix(part->first.size() + 1);
         }
     }
-    return text;
+    return text.append(page);
 }
 
 std::string render_player(const std::string& title, const Json& data) {

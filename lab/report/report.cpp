@@ -35,8 +35,8 @@ std::string chart(const char* kind, std::size_t run) {
 }
 
 bool one_paragraph(const std::vector<Run>& runs) {
-    return std::all_of(runs.begin(), runs.end(),
-                       [&](const Run& run) { return run.scenario.paragraph == runs.front().scenario.paragraph; });
+    return std::ranges::all_of(
+        runs, [&](const Run& run) { return run.scenario.paragraph == runs.front().scenario.paragraph; });
 }
 
 std::string run_html(const Run& run, std::size_t number, bool alone, bool with_paragraph) {

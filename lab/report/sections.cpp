@@ -281,7 +281,7 @@ std::string evidence_html(const Record& record, const Verdict& verdict) {
     std::map<std::pair<std::uint16_t, std::string>, std::set<std::uint16_t>> holders;
     for (const EvidenceFound& candidate : found) {
         holders[{candidate.culprit, candidate.kind}].insert(candidate.by);
-        const auto same = std::find_if(chosen.begin(), chosen.end(), [&](const EvidenceFound* other) {
+        const auto same = std::ranges::find_if(chosen, [&](const EvidenceFound* other) {
             return other->culprit == candidate.culprit && other->kind == candidate.kind;
         });
         if (same == chosen.end()) {

@@ -293,12 +293,11 @@ std::string evidence(const Record& record, const Verdict& verdict) {
 }
 
 std::uint64_t compared_heights(const Record& record) {
-    return static_cast<std::uint64_t>(
-        std::count_if(record.digests.begin(), record.digests.end(), [&](const auto& entry) {
-            return std::count_if(entry.second.begin(), entry.second.end(), [&](const auto& replica_digest) {
-                       return !record.is_traitor(replica_digest.first);
-                   }) >= 2;
-        }));
+    return static_cast<std::uint64_t>(std::ranges::count_if(record.digests, [&](const auto& entry) {
+        return std::ranges::count_if(entry.second, [&](const auto& replica_digest) {
+                   return !record.is_traitor(replica_digest.first);
+               }) >= 2;
+    }));
 }
 
 std::string safety(const Record& record, const Verdict& verdict) {

@@ -12,7 +12,7 @@ namespace {
 
 // The JSON library decides what is valid UTF-8: dumping an invalid string throws type_error 316.
 bool is_utf8(const std::string& text) {
-    if (std::all_of(text.begin(), text.end(), [](char byte) { return static_cast<unsigned char>(byte) < 0x80; })) {
+    if (std::ranges::all_of(text, [](char byte) { return static_cast<unsigned char>(byte) < 0x80; })) {
         return true;
     }
     try {

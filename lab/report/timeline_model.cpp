@@ -109,8 +109,7 @@ std::vector<Segment> segments_of(const Record& record, std::uint16_t replica, do
         }
     }
     std::erase_if(points, [end_s](const Segment& point) { return point.from_s > end_s; });
-    std::stable_sort(points.begin(), points.end(),
-                     [](const Segment& a, const Segment& b) { return a.from_s < b.from_s; });
+    std::ranges::stable_sort(points, {}, &Segment::from_s);
     for (std::size_t i = 0; i < points.size(); ++i) {
         points[i].from_s = i == 0 ? 0.0 : points[i].from_s;
         points[i].to_s = i + 1 < points.size() ? points[i + 1].from_s : end_s;

@@ -194,8 +194,7 @@ Trace trace_of_answer(std::uint16_t replica, const std::string& json,
 }
 
 std::vector<Message> messages_of(std::vector<TraceEntry> entries, std::uint64_t start_ns) {
-    std::stable_sort(entries.begin(), entries.end(),
-                     [](const TraceEntry& a, const TraceEntry& b) { return a.at_us < b.at_us; });
+    std::ranges::stable_sort(entries, {}, &TraceEntry::at_us);
     const auto seconds_of = [&](std::uint64_t us) {
         return (static_cast<double>(us) * 1000.0 - static_cast<double>(start_ns)) * 1e-9;
     };

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <functional>
 #include <future>
+#include <ranges>
 #include <thread>
 
 #include <fmt/format.h>
@@ -218,10 +219,7 @@ Result<void> Attachment::clear_faults() {
     for (const Part part : {Part::behaviour, Part::links, Part::clock, Part::disk}) {
         lines.push_back(line_of(faults::Mend{part}));
     }
-    std::vector<std::uint16_t> all, left;
-    for (std::uint16_t id = 0; id < replicas_; ++id) {
-        all.push_back(id);
-    }
+    const auto all = std::views::iota(std::uint16_t{0}, replicas_) | std::ranges::to<std::vector>();
     const auto send = [this](const std::vector<std::uint16_t>& ids, const std::vector<std::string>& commands) {
         std::vector<std::future<void>> responses;
         for (const std::uint16_t id : ids) {
@@ -233,7 +231,7 @@ Result<void> Attachment::clear_faults() {
         }
         std::ranges::for_each(responses, &std::future<void>::wait);
     };
-    left = all;
+    std::vector<std::uint16_t> left = all;
     const bool is_clear = retry_until([&] {
         send(std::exchange(left, {}), lines);
         for (const health::ReportedStatus& status : statuses()) {

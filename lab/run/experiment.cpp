@@ -41,13 +41,10 @@ Result<Run> run_experiment(const Scenario& scenario, Runner runner, const RunOpt
 }
 
 Run make_evaluated_run(const Scenario& scenario, Record record) {
-    std::stable_sort(record.facts.begin(), record.facts.end(),
-                     [](const Fact& a, const Fact& b) { return a.at_s < b.at_s; });
+    std::ranges::stable_sort(record.facts, {}, &Fact::at_s);
     Run run{scenario, std::move(record), {}};
     run.verdict = evaluate_run(run.scenario, run.record);
-    for (Event& event : violation_events(run.verdict, run.record.end_s)) {
-        run.record.events.push_back(std::move(event));
-    }
+    run.record.events.append_range(violation_events(run.verdict, run.record.end_s));
     keep_notable_moments(run.record, run.verdict);
     return run;
 }

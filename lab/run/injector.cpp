@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <deque>
 #include <iterator>
-#include <numeric>
+#include <ranges>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -15,10 +15,6 @@ namespace loyal::lab {
 namespace {
 
 constexpr int refusal_timeout_ms = 5'000;
-
-std::string joined(const std::vector<std::string>& words, const char* between) {
-    return fmt::format("{}", fmt::join(words, between));
-}
 
 std::string not_accepted(std::uint16_t id, const std::string& line, const std::string& why) {
     return fmt::format("replica {} did not accept the command \"{}\": {}", id, line, why);
@@ -58,12 +54,8 @@ Injector::Injector(LabCluster& cluster, client::Client& admin, Observer& observe
 std::vector<std::uint16_t> Injector::ids_of(const faults::Who& who) const {
     switch (who.role) {
         case faults::Who::Role::ids:
-            if (who.everybody()) {
-                std::vector<std::uint16_t> everybody(replicas_);
-                std::iota(everybody.begin(), everybody.end(), std::uint16_t{0});
-                return everybody;
-            }
-            return who.ids;
+            return who.everybody() ? std::views::iota(std::uint16_t{0}, replicas_) | std::ranges::to<std::vector>()
+                                   : who.ids;
         case faults::Who::Role::primary: return {observer_.primary()};
         case faults::Who::Role::dead: return {dead_.begin(), dead_.end()};
         case faults::Who::Role::backup: break;
@@ -410,7 +402,7 @@ void Injector::look_for_deaths() {
         note(Event::Kind::crash, death.replica, fmt::format("replica {} exited: {}", death.replica, death.how));
         if (!expected_to_crash_.contains(death.replica)) {
             failure(fmt::format("replica {} exited unexpectedly: {}; its last log lines:\n{}", death.replica, death.how,
-                                joined(cluster_.last_words(death.replica, 5), "\n")));
+                                fmt::join(cluster_.last_words(death.replica, 5), "\n")));
         }
     }
 }
@@ -418,8 +410,7 @@ void Injector::look_for_deaths() {
 void Injector::heal_all(const std::string& why) {
     note(Event::Kind::mend, std::nullopt, why);
     using Part = faults::Mend::Part;
-    const bool net =
-        std::any_of(broken_.begin(), broken_.end(), [](const auto& entry) { return entry.first.starts_with("net "); });
+    const bool net = std::ranges::any_of(broken_, [](const auto& entry) { return entry.first.starts_with("net "); });
     for (std::uint16_t id = 0; id < replicas_; ++id) {
         for (const Part part : {Part::behaviour, Part::clock, Part::disk}) {
             const faults::Fault mend = faults::Mend{part};
@@ -444,11 +435,7 @@ void Injector::start_dead() {
 }
 
 std::vector<std::string> Injector::broken() const {
-    std::vector<std::string> all;
-    for (const auto& [what, text] : broken_) {
-        all.push_back(text);
-    }
-    return all;
+    return broken_ | std::views::values | std::ranges::to<std::vector>();
 }
 
 std::vector<std::uint16_t> Injector::dead() const {

@@ -1,6 +1,7 @@
 #include "lab/run/load.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include <fmt/format.h>
@@ -153,7 +154,7 @@ void Load::close() {
 
 bool Load::idle() const {
     const std::lock_guard lock(mutex_);
-    return std::none_of(callers_.begin(), callers_.end(), [](const Caller& caller) { return caller.busy; });
+    return std::ranges::none_of(callers_, [](const Caller& caller) { return caller.busy; });
 }
 
 Load::Counts Load::counts() const {
@@ -178,11 +179,7 @@ std::vector<Operation> Load::history() const {
 }
 
 std::vector<std::string> Load::keys() const {
-    std::vector<std::string> all;
-    for (std::size_t i = 0; i < workload_.keys; ++i) {
-        all.push_back(key_name(i));
-    }
-    return all;
+    return std::views::iota(0U, workload_.keys) | std::views::transform(key_name) | std::ranges::to<std::vector>();
 }
 
 }  // namespace loyal::lab

@@ -93,8 +93,8 @@ std::uint64_t LockService::acquire(client::Client& client, const Bytes& name, kv
         if (!read.ok || !report) {
             return 0;
         }
-        const auto place = std::find_if(report->queue.begin(), report->queue.end(),
-                                        [&](const kvstore::LockWaiter& waiter) { return waiter.lease == lease; });
+        const auto place = std::ranges::find_if(
+            report->queue, [&](const kvstore::LockWaiter& waiter) { return waiter.lease == lease; });
         if (place == report->queue.end()) {
             return 0;
         }

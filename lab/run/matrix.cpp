@@ -129,7 +129,7 @@ std::optional<double> MatrixCell::view_changes_per_operation() const {
 }
 
 bool Matrix::as_expected() const {
-    return std::all_of(cells.begin(), cells.end(), [](const MatrixCell& cell) {
+    return std::ranges::all_of(cells, [](const MatrixCell& cell) {
         return cell.violations == 0 && (cell.timing == sim::Timing::asynchronous || cell.completed == cell.runs);
     });
 }

@@ -90,8 +90,8 @@ struct Observer::Shared {
 
     void take_trace(std::uint16_t replica, Trace fetched, const RunClock& clock, double requested_s) {
         const auto is_followed = [this](double at_s, double spare_s) {
-            return std::any_of(followed.begin(), followed.end(),
-                               [&](const auto& time) { return time.first <= at_s && at_s <= time.second + spare_s; });
+            return std::ranges::any_of(
+                followed, [&](const auto& time) { return time.first <= at_s && at_s <= time.second + spare_s; });
         };
         for (TraceEntry& entry : fetched.entries) {
             if (trace.size() < trace_entries_max &&
@@ -122,8 +122,8 @@ struct Observer::Shared {
         }
         for (auto& [height, digest] : std::exchange(sample.recent_digests, {})) {
             const auto& by_replica = recent[height];
-            const bool differs = std::any_of(by_replica.begin(), by_replica.end(),
-                                             [&text = digest](const auto& of) { return of.second != text; });
+            const bool differs =
+                std::ranges::any_of(by_replica, [&text = digest](const auto& of) { return of.second != text; });
             recent[height][sample.replica] = std::move(digest);
             if (differs && digests.size() < differences_max) {
                 digests[height].insert(recent[height].begin(), recent[height].end());
@@ -251,9 +251,8 @@ void Observer::poll_traces() {
         const double now = clock_.now_s();
         std::unique_lock lock(shared_->mutex);
         Shared::Cursor& cursor = shared_->cursors[id];
-        const auto next = std::find_if(shared_->followed.begin(), shared_->followed.end(), [&](const auto& time) {
-            return time.second + arrives_within_s > cursor.seen_until_s;
-        });
+        const auto next = std::ranges::find_if(
+            shared_->followed, [&](const auto& time) { return time.second + arrives_within_s > cursor.seen_until_s; });
         if (cursor.is_polling || next == shared_->followed.end() || next->first > now) {
             continue;
         }
@@ -315,7 +314,7 @@ std::uint16_t Observer::primary() const {
 
 bool Observer::level(const std::vector<std::uint16_t>& ids) const {
     const auto now = latest();
-    return !ids.empty() && std::all_of(ids.begin(), ids.end(), [&](std::uint16_t id) {
+    return !ids.empty() && std::ranges::all_of(ids, [&](std::uint16_t id) {
         return now.contains(id) && now.contains(ids.front()) && now.at(id).executed == now.at(ids.front()).executed;
     });
 }
@@ -346,12 +345,10 @@ void Observer::add_to(Record& record) const {
     for (const auto& [key, found] : shared_->evidence) {
         record.evidence.push_back(found);
     }
-    std::stable_sort(record.evidence.begin(), record.evidence.end(),
-                     [](const EvidenceFound& a, const EvidenceFound& b) { return a.at_s < b.at_s; });
+    std::ranges::stable_sort(record.evidence, {}, &EvidenceFound::at_s);
     record.messages = messages_of(shared_->trace, clock_.start_ns);
     record.events.insert(record.events.end(), shared_->events.begin(), shared_->events.end());
-    std::stable_sort(record.events.begin(), record.events.end(),
-                     [](const Event& a, const Event& b) { return a.at_s < b.at_s; });
+    std::ranges::stable_sort(record.events, {}, &Event::at_s);
 }
 
 }  // namespace loyal::lab

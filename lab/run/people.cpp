@@ -23,7 +23,7 @@ void People::give(const ScriptedOperation& scripted, RunClock clock) {
 
 bool People::idle() const {
     const std::lock_guard guard(mutex_);
-    return std::all_of(people_.begin(), people_.end(), [](const Person& person) { return person.script.empty(); });
+    return std::ranges::all_of(people_, [](const Person& person) { return person.script.empty(); });
 }
 
 void People::close() {

@@ -149,7 +149,7 @@ Result<void> ProcessRun::start_processes() {
             const auto now = observer_->latest();
             return !words.empty() ||
                    (answered->load() && now.size() == scenario_.cluster.replicas &&
-                    std::all_of(now.begin(), now.end(), [](const auto& entry) { return !entry.second.role.empty(); }));
+                    std::ranges::all_of(now, [](const auto& entry) { return !entry.second.role.empty(); }));
         },
         start_max_s, "starting");
     if (!words.empty()) {
@@ -354,7 +354,7 @@ void ProcessRun::read_back() {
         });
     }
     const auto done = [&] {
-        return std::all_of(reads.begin(), reads.end(), [](const auto& entry) {
+        return std::ranges::all_of(reads, [](const auto& entry) {
             return entry.second.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
         });
     };
@@ -389,8 +389,7 @@ std::vector<std::uint16_t> ProcessRun::correct() const {
     const std::vector<std::uint16_t> dead = injector_->dead();
     std::vector<std::uint16_t> ids;
     for (std::uint16_t id = 0; id < scenario_.cluster.replicas; ++id) {
-        const auto in = [id](const auto& list) { return std::find(list.begin(), list.end(), id) != list.end(); };
-        if (!in(traitors) && !in(dead)) {
+        if (!std::ranges::contains(traitors, id) && !std::ranges::contains(dead, id)) {
             ids.push_back(id);
         }
     }
@@ -466,9 +465,7 @@ void ProcessRun::fill(Record& record) {
     record.load_until_s = end_s_;
     record.operations = load_->take_operations();
     add_seen(record);
-    for (std::string& failure : injector_->take_failures()) {
-        record.failures.push_back(std::move(failure));
-    }
+    record.failures.append_range(injector_->take_failures());
     if (stopped()) {
         record.unfinished = true;
         record.failures.emplace_back("the run was interrupted");

@@ -204,9 +204,8 @@ class Translation {
             const Machine* machine = machine_of(later);
             const faults::Fault* fault = fault_of(later);
             const bool heals = machine != nullptr && machine->kind == Machine::Kind::heal;
-            const bool sets_behavior =
-                fault != nullptr && device_of(*fault) == "fault" &&
-                std::count(later.orders.front().who.ids.begin(), later.orders.front().who.ids.end(), id) > 0;
+            const bool sets_behavior = fault != nullptr && device_of(*fault) == "fault" &&
+                                       std::ranges::contains(later.orders.front().who.ids, id);
             if (later.at_s > at_s && (heals || sets_behavior)) {
                 return std::min(plan_.scenario.faults_end_us, us_of(later.at_s));
             }

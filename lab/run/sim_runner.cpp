@@ -67,8 +67,7 @@ class Recorder final : public sim::Observer {
                 record_.failures.push_back(pending_replacement_text(step.replaced));
             }
         }
-        std::stable_sort(record_.events.begin(), record_.events.end(),
-                         [](const Event& a, const Event& b) { return a.at_s < b.at_s; });
+        std::ranges::stable_sort(record_.events, {}, &Event::at_s);
         return std::move(record_);
     }
 

@@ -1,5 +1,7 @@
 #include "lab/run/step_facts.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -40,7 +42,7 @@ void add_links(const faults::Links& links, std::uint16_t id, std::uint16_t repli
         return links.requests ? add(all_clients, id) : add(id, all_clients);
     }
     for (std::uint16_t to = 0; to < replicas; ++to) {
-        if (to != id && (links.to.empty() || std::count(links.to.begin(), links.to.end(), to) > 0)) {
+        if (to != id && (links.to.empty() || std::ranges::contains(links.to, to))) {
             add(id, to);
         }
     }
@@ -129,7 +131,7 @@ Record record_for(const Scenario& scenario, std::uint64_t seed) {
     Record record;
     record.scenario = scenario.name;
     record.seed = seed;
-    record.fault_model = scenario.cluster.fault_model == consensus::FaultModel::byzantine ? "byzantine" : "crash";
+    record.fault_model = config::name_of(scenario.cluster.fault_model);
     record.n = static_cast<std::uint16_t>(quorum.n);
     record.f = static_cast<std::uint16_t>(quorum.f);
     record.q = static_cast<std::uint16_t>(quorum.q);

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <map>
 #include <mutex>
+#include <ranges>
 #include <set>
 #include <span>
 #include <thread>
@@ -517,14 +518,9 @@ bool varies_traitors(const Sweep& sweep) {
 }
 
 std::vector<std::span<const SweepSeries>> groups_of(const Sweep& sweep) {
-    std::vector<std::span<const SweepSeries>> groups;
-    for (auto first = sweep.series.begin(); first != sweep.series.end();) {
-        const auto end = std::find_if(first, sweep.series.end(),
-                                      [first](const SweepSeries& each) { return each.group != first->group; });
-        groups.emplace_back(first, end);
-        first = end;
-    }
-    return groups;
+    const auto is_same_group = [](const SweepSeries& a, const SweepSeries& b) { return a.group == b.group; };
+    return sweep.series | std::views::chunk_by(is_same_group) |
+           std::ranges::to<std::vector<std::span<const SweepSeries>>>();
 }
 
 RunClass worst_result(const SweepPoint& point) {

@@ -130,7 +130,7 @@ std::string deed_of(const Operation& operation) {
 // Adds context to a violation: the last few of the operations `others` that started before `until_ns`.
 void add_companions(const Record& record, std::vector<std::size_t> others, std::uint64_t until_ns, Violation& to) {
     std::erase_if(others, [&](std::size_t i) {
-        return record.operations[i].call_ns > until_ns || std::count(to.operations.begin(), to.operations.end(), i) > 0;
+        return record.operations[i].call_ns > until_ns || std::ranges::contains(to.operations, i);
     });
     std::stable_sort(others.begin(), others.end(), [&](std::size_t a, std::size_t b) {
         return record.operations[a].call_ns < record.operations[b].call_ns;
@@ -186,10 +186,6 @@ double written_too_often_at(const Record& record, const std::string& key, std::u
     return record.end_s;
 }
 
-std::string short_digest(const std::string& digest) {
-    return digest.substr(0, 12);
-}
-
 }  // namespace
 
 Finding check_agreement(const Record& record) {
@@ -224,7 +220,7 @@ Finding check_agreement(const Record& record) {
         violation.height = height;
         std::vector<std::string> words;
         for (const auto& [digest, members] : camps) {
-            words.push_back(fmt::format("{} at replica {}", short_digest(digest), fmt::join(members, ", ")));
+            words.push_back(fmt::format("{} at replica {}", digest.substr(0, 12), fmt::join(members, ", ")));
             violation.replicas.insert(violation.replicas.end(), members.begin(), members.end());
         }
         violation.text =
@@ -272,8 +268,7 @@ Finding check_linearizability(const Record& record) {
         add_companions(record, kept, until_ns, violation);
         finding.violations.push_back(std::move(violation));
     }
-    std::stable_sort(finding.violations.begin(), finding.violations.end(),
-                     [](const Violation& a, const Violation& b) { return a.at_s < b.at_s; });
+    std::ranges::stable_sort(finding.violations, {}, &Violation::at_s);
     finding.violations.resize(std::min(finding.violations.size(), violations_per_check_max));
     if (!finding.held && !undecided && !record.operations.empty()) {
         finding.held = true;
@@ -305,7 +300,7 @@ Finding check_durability(const Record& record) {
             ++unread;
             continue;
         }
-        const bool explained = std::any_of(indices.begin(), indices.end(), [&](std::size_t i) {
+        const bool explained = std::ranges::any_of(indices, [&](std::size_t i) {
             const Operation& operation = record.operations[i];
             const Effect effect = effect_of(operation);
             const bool over_before = effect == Effect::yes && operation.ret_ns < newest->call_ns;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <map>
+#include <ranges>
 #include <set>
 
 #include <fmt/format.h>
@@ -312,7 +313,7 @@ void expect_safety(const Scenario& scenario, Verdict& verdict) {
     const auto& violated = scenario.expect.violated;
     bool found = false;
     for (const Named& each : all) {
-        const bool may = std::find(violated.begin(), violated.end(), each.property) != violated.end();
+        const bool may = std::ranges::contains(violated, each.property);
         const bool broken = each.held.has_value() && !*each.held;
         found = found || (may && broken);
         if (broken && !may && each.property != Property::live) {  // expect_liveness() checks liveness.
@@ -321,10 +322,7 @@ void expect_safety(const Scenario& scenario, Verdict& verdict) {
         }
     }
     if (!violated.empty() && !found) {
-        std::vector<std::string> names;
-        for (const Property property : violated) {
-            names.emplace_back(name_of(property));
-        }
+        const auto names = violated | std::views::transform([](Property each) { return name_of(each); });
         verdict.reasons.push_back(
             fmt::format("a violation of {} was expected, but none was found", fmt::join(names, " or ")));
     }
@@ -363,9 +361,9 @@ void expect_evidence(const Scenario& scenario, const Record& record, Verdict& ve
     }
     const std::vector<std::string>& kinds = scenario.expect.evidence;
     const std::vector<std::uint16_t>& against = scenario.expect.against;
-    const bool convicted = std::any_of(record.evidence.begin(), record.evidence.end(), [&](const EvidenceFound& each) {
-        return each.verified && std::find(kinds.begin(), kinds.end(), each.kind) != kinds.end() &&
-               (against.empty() || std::find(against.begin(), against.end(), each.culprit) != against.end());
+    const bool convicted = std::ranges::any_of(record.evidence, [&](const EvidenceFound& each) {
+        return each.verified && std::ranges::contains(kinds, each.kind) &&
+               (against.empty() || std::ranges::contains(against, each.culprit));
     });
     if (!kinds.empty() && !convicted) {
         verdict.reasons.push_back(
@@ -421,9 +419,9 @@ Verdict evaluate_run(const Scenario& scenario, const Record& record) {
     verdict.waits_for = scenario.waits_for;
     verdict.evidence = record.evidence;
 
-    const auto take = [&verdict](Finding finding, Held& held) {
+    const auto take = [&verdict](const Finding& finding, Held& held) {
         held = finding.held;
-        std::move(finding.violations.begin(), finding.violations.end(), std::back_inserter(verdict.violations));
+        verdict.violations.append_range(finding.violations);
     };
     take(check_agreement(record), verdict.agreement);
     take(check_linearizability(record), verdict.linearizable);
@@ -437,9 +435,8 @@ Verdict evaluate_run(const Scenario& scenario, const Record& record) {
     verdict.before = numbers_of(record, requests, 0, record.during_from_s);
     verdict.during = numbers_of(record, requests, record.during_from_s, record.during_to_s);
     verdict.after = numbers_of(record, requests, record.during_to_s, scenario.times.total());
-    verdict.ops = static_cast<std::uint64_t>(
-        std::count_if(record.operations.begin(), record.operations.end(),
-                      [](const Operation& each) { return each.status == Operation::Status::ok; }));
+    verdict.ops =
+        static_cast<std::uint64_t>(std::ranges::count(record.operations, Operation::Status::ok, &Operation::status));
     verdict.trace_hash = record.trace_hash;
     count_costs(record, verdict);
     verdict.rate_limit = rate_limit_of(scenario.workload, record, verdict.during);

@@ -158,9 +158,8 @@ void thin_facts(Record& record, const std::vector<std::pair<double, double>>& ga
     std::set<std::tuple<std::size_t, std::uint16_t, std::string>> last_in_gap;
     std::vector<Fact> facts;
     for (auto fact = record.facts.rbegin(); fact != record.facts.rend(); ++fact) {
-        const auto gap = std::find_if(gaps.begin(), gaps.end(), [&](const auto& each) {
-            return each.first <= fact->at_s && fact->at_s < each.second;
-        });
+        const auto gap = std::ranges::find_if(
+            gaps, [&](const auto& each) { return each.first <= fact->at_s && fact->at_s < each.second; });
         const bool routine = fact->what == "wrote" || fact->what == "clock" || fact->what == "patience";
         const bool decisive =
             breach != nullptr && breach->height && number_in(*fact, "height") == static_cast<double>(*breach->height);
@@ -242,8 +241,7 @@ void keep_notable_moments(Record& record, const Verdict& verdict, const std::vec
     record.messages = std::move(messages);
     thin_facts(record, gaps, verdict);
     record.facts.insert(record.facts.end(), skips.begin(), skips.end());
-    std::stable_sort(record.facts.begin(), record.facts.end(),
-                     [](const Fact& a, const Fact& b) { return a.at_s < b.at_s; });
+    std::ranges::stable_sort(record.facts, {}, &Fact::at_s);
 }
 
 }  // namespace loyal::lab

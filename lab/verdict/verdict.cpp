@@ -46,7 +46,7 @@ const Violation* first_breach(const Verdict& verdict) {
 
 Outcome outcome_of(const std::vector<Run>& runs) {
     const auto any = [&](Outcome outcome) {
-        return std::any_of(runs.begin(), runs.end(), [&](const Run& run) { return run.verdict.outcome == outcome; });
+        return std::ranges::any_of(runs, [&](const Run& run) { return run.verdict.outcome == outcome; });
     };
     return any(Outcome::violated)                       ? Outcome::violated
            : any(Outcome::inconclusive) || runs.empty() ? Outcome::inconclusive

@@ -154,8 +154,7 @@ std::string verdict_json(const std::vector<Run>& runs) {
     }
     // The top-level fields come from the first variant with the worst outcome.
     const Outcome outcome = outcome_of(runs);
-    const auto worst =
-        std::find_if(runs.begin(), runs.end(), [&](const Run& run) { return run.verdict.outcome == outcome; });
+    const auto worst = std::ranges::find_if(runs, [&](const Run& run) { return run.verdict.outcome == outcome; });
     Json json = json_of(worst == runs.end() ? runs.front() : *worst);
     json["verdict"] = name_of(outcome);
     if (runs.size() > 1) {
