@@ -31,7 +31,7 @@ file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.cpp *
 list(REMOVE_ITEM sources main.cpp omitted_commands.cpp ${core_sources} ${bench_sources})
 loyal_library(loyal_cli COLD
     SOURCES ${sources}
-    PUBLIC loyal_cli_core loyal_cli_bench loyal_membership loyal_proposals
+    PUBLIC loyal_cli_core loyal_cli_bench loyal_evidence_file loyal_membership loyal_proposals
     PRIVATE loyal_backup_source loyal_console_assets loyal_etcd_restore loyal_help loyal_lab loyal_proof_collect loyal_net
         loyal_lab_attack CLI11::CLI11 fmt::fmt tomlplusplus::tomlplusplus Boost::headers protobuf::libprotobuf PkgConfig::sodium
         loyal_lmdb PkgConfig::edit)

@@ -12,9 +12,9 @@ namespace {
 
 constexpr std::size_t proofs_per_culprit_max = 5, statements_max = 4, file_name_digits = 12;
 
-Json statements_json(const Charge& charge) {
+Json statements_json(const proof::Charge& charge) {
     Json list = Json::array();
-    for (const ShownStatement& statement : statements_of(charge)) {
+    for (const proof::ShownStatement& statement : proof::statements_of(charge)) {
         Json fields = Json::array();
         for (const auto& [name, value] : statement.fields) {
             fields.push_back(Json::array({name, display_text(value)}));
@@ -33,7 +33,7 @@ Json proof_json(const HeldEvidence& held, const CommandLines& commands) {
     proof["held_by"] = std::set<MemberNumber>(held.holders.begin(), held.holders.end());
     proof["statements"] = statements_json(held.charge);
     proof["file_name"] = file_name;
-    proof["file"] = evidence_document(held.charge).dump(2) + "\n";
+    proof["file"] = proof::evidence_document(held.charge).dump(2) + "\n";
     proof["verify"] = commands.without_key("evidence verify " + file_name);
     return proof;
 }

@@ -31,7 +31,7 @@ void take_answer(const consensus::Membership& members, MemberNumber replica, con
     reported.held = number("held");
     reported.omitted = number("omitted");
     for (const Json& each : document["evidence"]) {
-        const Answer<Evidence> evidence = evidence_of_json(each);
+        const Result<Evidence> evidence = proof::evidence_of_json(each);
         if (!evidence) {
             reported.unproven.push_back(evidence.error().message);
             continue;
@@ -143,7 +143,7 @@ std::vector<const HeldEvidence*> sorted_evidence(const CollectedEvidence& found)
     return all;
 }
 
-Json evidence_json(const Charge& charge) {
+Json evidence_json(const proof::Charge& charge) {
     const Evidence& evidence = charge.evidence;
     const auto subject = consensus::subject_of(evidence);
     return Json{{"id", consensus::evidence_id(evidence).hex()},

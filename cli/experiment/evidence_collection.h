@@ -9,14 +9,14 @@
 #include <string>
 #include <vector>
 
-#include "cli/experiment/evidence_file.h"
 #include "cli/terminal/output.h"
 #include "client/client.h"
+#include "client/proof/evidence_file.h"
 
 namespace loyal::cli {
 
 struct HeldEvidence {
-    Charge charge;
+    proof::Charge charge;
     bool is_member = false;  // true if the culprit's key still belongs to a member
     std::vector<MemberNumber> holders;
 };
@@ -49,6 +49,6 @@ struct EvidenceVerdict {
 // Returns the proofs, sorted by culprit, view, kind and height. The pointers point into `found`.
 [[nodiscard]] std::vector<const HeldEvidence*> sorted_evidence(const CollectedEvidence& found);
 // Returns the ID, kind, culprit and subject of a proof, as `loyal evidence list -w json` prints them.
-[[nodiscard]] Json evidence_json(const Charge& charge);
+[[nodiscard]] Json evidence_json(const proof::Charge& charge);
 
 }  // namespace loyal::cli

@@ -27,7 +27,7 @@ struct EvidenceOptions {
     std::string id, file;
 };
 
-std::string heading_of(const Charge& charge) {
+std::string heading_of(const proof::Charge& charge) {
     const Evidence& evidence = charge.evidence;
     const auto subject = consensus::subject_of(evidence);
     const std::string where = !subject ? std::string()
@@ -119,7 +119,7 @@ Answer<HeldEvidence> find(const Globals& globals, const std::string& id) {
 }
 
 // Formats the statements as tables. If the first two have the same type, they are shown side by side.
-std::string side_by_side(const std::vector<ShownStatement>& shown) {
+std::string side_by_side(const std::vector<proof::ShownStatement>& shown) {
     std::string text;
     std::size_t next = 0;
     if (shown.size() >= 2 && shown[0].title == shown[1].title) {
@@ -145,9 +145,9 @@ std::string side_by_side(const std::vector<ShownStatement>& shown) {
     return text;
 }
 
-Json shown_json(const std::vector<ShownStatement>& shown) {
+Json shown_json(const std::vector<proof::ShownStatement>& shown) {
     Json list = Json::array();
-    for (const ShownStatement& statement : shown) {
+    for (const proof::ShownStatement& statement : shown) {
         Json each{{"what", statement.title}};
         for (const auto& [name, value] : statement.fields) {
             each[name] = value;
@@ -160,15 +160,15 @@ Json shown_json(const std::vector<ShownStatement>& shown) {
 Answer<Exit> show_evidence(const Globals& globals, const EvidenceOptions& options) {
     const HeldEvidence held = TRY(find(globals, options.id));
     if (!options.file.empty()) {
-        TRY(write_evidence_file(options.file, held.charge));
+        TRY(proof::write_evidence_file(options.file, held.charge).map_error(input_failure_of));
     }
-    const std::vector<ShownStatement> shown = statements_of(held.charge);
+    const std::vector<proof::ShownStatement> shown = proof::statements_of(held.charge);
     if (globals.format == OutputFormat::json) {
         Json document = evidence_json(held.charge);
         document["member"] = held.is_member;
         document["held_by"] = held.holders;
         document["statements"] = shown_json(shown);
-        document["proof"] = evidence_document(held.charge);
+        document["proof"] = proof::evidence_document(held.charge);
         print_json(document);
         return Exit::done;
     }
@@ -181,7 +181,7 @@ Answer<Exit> show_evidence(const Globals& globals, const EvidenceOptions& option
 
 Answer<Exit> save_evidence(const Globals& globals, const EvidenceOptions& options) {
     const HeldEvidence held = TRY(find(globals, options.id));
-    TRY(write_evidence_file(options.file, held.charge));
+    TRY(proof::write_evidence_file(options.file, held.charge).map_error(input_failure_of));
     if (globals.format == OutputFormat::json) {
         Json document = evidence_json(held.charge);
         document["file"] = options.file;
@@ -196,12 +196,12 @@ Answer<Exit> save_evidence(const Globals& globals, const EvidenceOptions& option
 
 Answer<Exit> verify_evidence(const Globals& globals, const EvidenceOptions& options) {
     const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
-    const Charge charge = TRY(read_evidence_file(options.file, cluster.membership()));
-    const crypto::Ed25519Verifier signatures;
-    if (const auto proven = consensus::check_evidence({charge.members, signatures}, charge.evidence); !proven) {
-        return refuse(Exit::integrity, "unproven",
-                      fmt::format("{}: invalid evidence: {}", options.file, proven.error().message));
-    }
+    const auto failure_of_file = [](const Error& error) {
+        return error.code == Errc::unauthentic ? Failure{Exit::integrity, "unproven", error.message}
+                                               : input_failure_of(error);
+    };
+    const proof::Charge charge =
+        TRY(proof::verify_evidence_file(options.file, cluster.membership()).map_error(failure_of_file));
     if (globals.format == OutputFormat::json) {
         Json document = evidence_json(charge);
         document["proven"] = true;

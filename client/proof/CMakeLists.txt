@@ -13,4 +13,9 @@ if(LOYAL_PROGRAMS)
         SOURCES journal_json.cpp journal_copy.cpp
         PUBLIC loyal_proof_collect nlohmann_json::nlohmann_json
         PRIVATE fmt::fmt)
+    # loyal_evidence_file: writes and verifies evidence files, which are JSON too.
+    loyal_library(loyal_evidence_file COLD
+        SOURCES evidence_file.cpp
+        PUBLIC loyal_consensus loyal_crypto loyal_base nlohmann_json::nlohmann_json
+        PRIVATE fmt::fmt)
 endif()

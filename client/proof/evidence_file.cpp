@@ -1,4 +1,4 @@
-#include "cli/experiment/evidence_file.h"
+#include "client/proof/evidence_file.h"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -6,11 +6,11 @@
 #include "base/files.h"
 #include "base/limits.h"
 #include "base/nesting.h"
-#include "cli/terminal/bytes_argument.h"
+#include "base/text/numbers.h"
 #include "consensus/evidence_parts.h"
 #include "crypto/identity.h"
 
-namespace loyal::cli {
+namespace loyal::proof {
 
 using Json = nlohmann::ordered_json;
 using consensus::Evidence;
@@ -23,8 +23,21 @@ constexpr std::uintmax_t file_bytes_max = 2 * limits::evidence_bytes_max + (std:
 constexpr JsonBounds evidence_bounds{.depth = 8, .members = 64, .values = 256};  // The file is one flat object.
 constexpr std::uint8_t evidence_kinds = 7;
 
-tl::unexpected<Failure> altered(std::string message) {
-    return refuse(Exit::integrity, "unproven", std::move(message));
+tl::unexpected<Error> altered(std::string message) {
+    return fail(Errc::unauthentic, std::move(message));
+}
+
+Result<Bytes> hex_field(const Json& document, const char* name) {
+    const auto& text = document[name].get_ref<const std::string&>();
+    if (text.size() % 2 != 0) {
+        return altered(fmt::format("{}: odd number of hexadecimal digits; each byte needs two", name));
+    }
+    Bytes bytes(text.size() / 2);
+    if (!parse_hex(text, bytes)) {
+        return altered(fmt::format("{}: character {} is not a hexadecimal digit", name,
+                                   text.find_first_not_of("0123456789abcdefABCDEF") + 1));
+    }
+    return bytes;
 }
 
 std::optional<EvidenceKind> kind_of(const std::string& name) {
@@ -127,19 +140,20 @@ Json evidence_document(const Charge& charge) {
     return document;
 }
 
-Answer<Evidence> evidence_of_json(const Json& document) {
+Result<Evidence> evidence_of_json(const Json& document) {
     const auto is_text = [&](const char* name) {
         return document.is_object() && document.contains(name) && document[name].is_string();
     };
     for (const char* name : {"kind", "first", "second", "path"}) {
         if (!is_text(name)) {
-            return refuse_input(
-                fmt::format("not valid evidence: the field \"{}\" is missing or is not a string", name));
+            return fail(Errc::invalid_argument,
+                        fmt::format("not valid evidence: the field \"{}\" is missing or is not a string", name));
         }
     }
     const char* index_field = document.contains("place") ? "place" : "culprit";
     if (!document.contains(index_field) || !document[index_field].is_number_unsigned()) {
-        return refuse_input(
+        return fail(
+            Errc::invalid_argument,
             fmt::format("not valid evidence: the field \"{}\" is missing or is not an unsigned integer", index_field));
     }
     const auto kind = kind_of(document["kind"].get<std::string>());
@@ -152,46 +166,38 @@ Answer<Evidence> evidence_of_json(const Json& document) {
                                    limits::replicas_max));
     }
     Evidence evidence{*kind, consensus::ReplicaIndex(static_cast<std::uint16_t>(culprit)), {}, {}, {}};
-    for (const auto& [name, part] : {std::pair("first", &evidence.first), std::pair("second", &evidence.second),
-                                     std::pair("path", &evidence.path)}) {
-        Answer<Bytes> bytes = decode_text(document[name].get<std::string>(), TextForm::hex, name);
-        if (!bytes) {
-            return altered(bytes.error().message);
-        }
-        *part = std::move(*bytes);
-    }
+    evidence.first = TRY(hex_field(document, "first"));
+    evidence.second = TRY(hex_field(document, "second"));
+    evidence.path = TRY(hex_field(document, "path"));
     if (const auto sound = consensus::decode_evidence(consensus::encode_evidence(evidence)); !sound) {
         return altered(sound.error().message);
     }
     return evidence;
 }
 
-Answer<Charge> read_evidence_file(const std::filesystem::path& path, const consensus::Membership& known) {
+Result<Charge> verify_evidence_file(const std::filesystem::path& path, const consensus::Membership& known) {
     std::error_code error;
     const std::uintmax_t whole = std::filesystem::file_size(path, error);
     Bytes buffer(error ? 0 : std::min(whole, file_bytes_max));
-    const Result<std::size_t> size = read_file(path, buffer, Secrecy::open_to_all);
-    if (!size) {
-        return tl::unexpected<Failure>(input_failure_of(size.error()));
-    }
+    const std::size_t size = TRY(read_file(path, buffer, Secrecy::open_to_all));
     const Json document =
-        Json::parse(bounded_json(text_of(ByteView(buffer).first(*size)), evidence_bounds), nullptr, false);
+        Json::parse(bounded_json(text_of(ByteView(buffer).first(size)), evidence_bounds), nullptr, false);
     if (document.is_discarded() || !document.is_object() || !document.contains("format")) {
-        return refuse_input(fmt::format("{}: not an evidence file; `loyal evidence save` writes one", path.string()));
+        return fail(Errc::invalid_argument,
+                    fmt::format("{}: not an evidence file; `loyal evidence save` writes one", path.string()));
     }
-    Answer<Evidence> evidence = evidence_of_json(document);
+    Result<Evidence> evidence = evidence_of_json(document);
     if (!evidence) {
-        evidence.error().message = fmt::format("{}: {}", path.string(), evidence.error().message);
-        return tl::unexpected(evidence.error());
+        return fail(evidence.error().code, fmt::format("{}: {}", path.string(), evidence.error().message));
     }
     if (document.contains("cluster_id") && document["cluster_id"] != known.context.cluster_id.hex()) {
         return altered(fmt::format(
             "{}: the evidence belongs to another cluster; give that cluster's file with --cluster", path.string()));
     }
     const bool carries = document.contains("handovers") && document["handovers"].is_string();
-    const auto epoch_certificates =
-        decode_text(carries ? document["handovers"].get<std::string>() : "", TextForm::hex, "handovers");
-    auto members = consensus::carried_epoch(known, crypto::Ed25519Verifier(), epoch_certificates.value_or(Bytes()));
+    const Bytes epoch_certificates = carries ? hex_field(document, "handovers").value_or(Bytes()) : Bytes();
+    const crypto::Ed25519Verifier signatures;
+    auto members = consensus::carried_epoch(known, signatures, epoch_certificates);
     if (!members) {
         return altered(fmt::format("{}: {}", path.string(), members.error().message));
     }
@@ -201,16 +207,15 @@ Answer<Charge> read_evidence_file(const std::filesystem::path& path, const conse
         return altered(fmt::format("{}: the ID or another field was changed after `loyal evidence save` wrote the file",
                                    path.string()));
     }
+    if (const auto proven = consensus::check_evidence({charge.members, signatures}, charge.evidence); !proven) {
+        return altered(fmt::format("{}: invalid evidence: {}", path.string(), proven.error().message));
+    }
     return charge;
 }
 
-Answer<void> write_evidence_file(const std::filesystem::path& path, const Charge& charge) {
+Result<void> write_evidence_file(const std::filesystem::path& path, const Charge& charge) {
     const std::string text = evidence_document(charge).dump(2) + "\n";
-    const Result<void> written = write_new_file(path, view_of(text), 0600);
-    if (!written) {
-        return tl::unexpected<Failure>(input_failure_of(written.error()));
-    }
-    return {};
+    return write_new_file(path, view_of(text), 0600);
 }
 
 std::vector<ShownStatement> statements_of(const Charge& charge) {
@@ -256,4 +261,4 @@ std::vector<ShownStatement> statements_of(const Charge& charge) {
     return shown;
 }
 
-}  // namespace loyal::cli
+}  // namespace loyal::proof

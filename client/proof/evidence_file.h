@@ -10,13 +10,11 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "cli/terminal/failure.h"
-#include "cli/terminal/replica_numbers.h"
+#include "base/result.h"
 #include "consensus/any_epoch.h"
 #include "consensus/verifier.h"
-#include "crypto/digest.h"
 
-namespace loyal::cli {
+namespace loyal::proof {
 
 // An accusation against a replica. It holds the evidence of misbehavior, and the cluster's membership at the time when
 // the replica signed the offending messages.
@@ -24,21 +22,21 @@ struct Charge {
     consensus::Evidence evidence;
     consensus::Membership members;
 
-    [[nodiscard]] MemberNumber culprit() const { return members.id_of(evidence.culprit); }
+    [[nodiscard]] consensus::MemberNumber culprit() const { return members.id_of(evidence.culprit); }
 };
 
 [[nodiscard]] nlohmann::ordered_json evidence_document(const Charge& charge);
 // Decodes evidence of a replica's misbehavior from a JSON document. The evidence is in the fields `kind`, `first`,
 // `second` and `path`. The index of the accused replica is in the field `place` or, if that is absent, in `culprit`.
-// Fails with exit code 2 if a field is missing, and with exit code 6 if the evidence is malformed.
-[[nodiscard]] Answer<consensus::Evidence> evidence_of_json(const nlohmann::ordered_json& document);
-// Reads a file with evidence of a replica's misbehavior. This verifies the file's proof of the cluster membership (its
-// epoch-change certificates), but not the evidence itself.
-// Fails with exit code 2 if the file is unreadable or is not an evidence file. Fails with exit code 6 if it was
-// modified or belongs to a different cluster.
-[[nodiscard]] Answer<Charge> read_evidence_file(const std::filesystem::path& path, const consensus::Membership& known);
-// Writes evidence to a new file. Fails with exit code 2 if the file already exists or cannot be written.
-[[nodiscard]] Answer<void> write_evidence_file(const std::filesystem::path& path, const Charge& charge);
+// Fails with Errc::invalid_argument if a field is missing, and with Errc::unauthentic if the evidence is malformed.
+[[nodiscard]] Result<consensus::Evidence> evidence_of_json(const nlohmann::ordered_json& document);
+// Reads an evidence file, and verifies both its epoch-change certificates and the evidence. Fails with
+// Errc::invalid_argument if it is not an evidence file. Fails with Errc::unauthentic if it was modified, belongs to
+// another cluster or proves nothing.
+[[nodiscard]] Result<Charge> verify_evidence_file(const std::filesystem::path& path,
+                                                  const consensus::Membership& known);
+// Writes evidence to a new file. Fails if the file already exists or cannot be written.
+[[nodiscard]] Result<void> write_evidence_file(const std::filesystem::path& path, const Charge& charge);
 
 // ---- Types and functions that format evidence for display
 struct ShownStatement {
@@ -49,4 +47,4 @@ struct ShownStatement {
 // block, the result also explains what is wrong with the block.
 [[nodiscard]] std::vector<ShownStatement> statements_of(const Charge& charge);
 
-}  // namespace loyal::cli
+}  // namespace loyal::proof
