@@ -6,8 +6,6 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "lab/report/text.h"
-
 namespace loyal::lab {
 
 using Json = nlohmann::ordered_json;
@@ -168,11 +166,15 @@ std::string price_sentence(const Price& price) {
     const PriceRow made = named("signatures"), checked = named("verifications");
     parts.push_back(fmt::format("{} signatures and {} verifications instead of {} and {}", figure_text(made.byzantine),
                                 figure_text(checked.byzantine), figure_text(made.crash), figure_text(checked.crash)));
+    std::string list;
+    for (std::size_t i = 0; i < parts.size(); ++i) {
+        list += (i == 0 ? "" : i + 1 == parts.size() ? " and " : ", ") + parts[i];
+    }
     return fmt::format(
         "Tolerating {} Byzantine {} instead of {} crashed {} takes {} replicas instead of {}. Each operation costs {}. "
         "Throughput is {:.0f} % of the crash-tolerant cluster's.",
         price.byzantine.f, price.byzantine.f == 1 ? "replica" : "replicas", price.crash.f,
-        price.crash.f == 1 ? "replica" : "replicas", price.byzantine.n, price.crash.n, listed(parts),
+        price.crash.f == 1 ? "replica" : "replicas", price.byzantine.n, price.crash.n, list,
         100 * named("ops_per_s").ratio.value_or(0));
 }
 
