@@ -11,6 +11,7 @@
 
 #include "base/arguments/empty_arguments.h"
 #include "base/arguments/help_format.h"
+#include "base/arguments/path_arguments.h"
 #include "base/duration.h"
 #include "cli/terminal/choice.h"
 #include "cli/terminal/unknown_word.h"
@@ -22,9 +23,9 @@ namespace loyal::cli {
 namespace {
 
 void add_globals(CLI::App& app, Globals& globals, bool in_shell) {
-    auto* cluster = app.add_option("--cluster", globals.cluster,
-                                   "Path of the cluster directory or of its cluster.toml. If the default directory "
-                                   "does not exist, ./cluster.toml is used")
+    auto* cluster = add_path_option(&app, "--cluster", globals.cluster,
+                                    "Path of the cluster directory or of its cluster.toml. If the default directory "
+                                    "does not exist, ./cluster.toml is used")
                         ->capture_default_str();
     if (!in_shell) {  // the shell has already applied LOYAL_CLUSTER
         cluster->envname("LOYAL_CLUSTER");
@@ -32,13 +33,13 @@ void add_globals(CLI::App& app, Globals& globals, bool in_shell) {
     auto* as = app.add_option(
         "--as", globals.as,
         "Authenticate as the client with this name, using keys/client-NAME.key or NAME.key in the cluster directory");
-    app.add_option("--key", globals.key,
-                   "Authenticate with this client key file or PKCS#11 URI (default: the value of LOYAL_KEY, or else "
-                   "the key of client \"default\"; administrative commands use client \"admin\")")
+    add_path_option(&app, "--key", globals.key,
+                    "Authenticate with this client key file or PKCS#11 URI (default: the value of LOYAL_KEY, or else "
+                    "the key of client \"default\"; administrative commands use client \"admin\")")
         ->excludes(as);
     auto* keyring =
-        app.add_option("--keyring", globals.keyring,
-                       "Encrypt and decrypt values with this keyring file; see `loyal keyring`")
+        add_path_option(&app, "--keyring", globals.keyring,
+                        "Encrypt and decrypt values with this keyring file; see `loyal keyring`")
             ->type_name("FILE")
             // An unset shell variable must not turn off encryption.
             ->check([](const std::string& path) { return std::string(path.empty() ? "the path is empty" : ""); });

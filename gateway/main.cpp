@@ -14,6 +14,7 @@
 
 #include "base/arguments/empty_arguments.h"
 #include "base/arguments/help_format.h"
+#include "base/arguments/path_arguments.h"
 #include "base/daemon.h"
 #include "base/daemon/spare_memory.h"
 #include "base/descriptor_limit.h"
@@ -75,17 +76,18 @@ std::string empty_path_problem(const std::string& path) {
 
 void define(CLI::App& app, Arguments& arguments) {
     app.option_defaults()->always_capture_default();
-    app.add_option("--cluster", arguments.cluster, "Path of cluster.toml, or of the directory that contains it")
+    add_path_option(&app, "--cluster", arguments.cluster, "Path of cluster.toml, or of the directory that contains it")
         ->envname("LOYAL_CLUSTER");
     CLI::Option* as = app.add_option("--as", arguments.as,
                                      "Name of the LoyalKV client that signs all requests; its key is "
                                      "keys/client-NAME.key or NAME.key in the cluster directory");
-    app.add_option("--key", arguments.key,
-                   "Client key file or PKCS#11 URI to sign all requests with, instead of --as (default: the value of "
-                   "LOYAL_KEY, or else the key of client \"default\")")
+    add_path_option(&app, "--key", arguments.key,
+                    "Client key file or PKCS#11 URI to sign all requests with, instead of --as (default: the value of "
+                    "LOYAL_KEY, or else the key of client \"default\")")
         ->excludes(as);
-    app.add_option("--keyring", arguments.keyring,
-                   "Encrypt and decrypt the values under this keyring's prefixes. The file is reloaded when it changes")
+    add_path_option(
+        &app, "--keyring", arguments.keyring,
+        "Encrypt and decrypt the values under this keyring's prefixes. The file is reloaded when it changes")
         ->envname("LOYAL_KEYRING")
         ->check(empty_path_problem)
         ->excludes(app.add_flag("--raw-values", arguments.raw_values,
@@ -97,11 +99,11 @@ void define(CLI::App& app, Arguments& arguments) {
         ->check(CLI::IsMember({"auto", "fail", "placeholder"}))
         ->excludes("--raw-values");
     CLI::Option* users =
-        app.add_option(
-               "--users-file", arguments.users_file,
-               "TOML file that maps etcd users to client keys. Callers must then authenticate with a password "
-               "or a certificate, and the key of --as or --key signs only health checks. A user with "
-               "`proposals = true` can propose and approve changes of keys. The file is reloaded when it changes")
+        add_path_option(
+            &app, "--users-file", arguments.users_file,
+            "TOML file that maps etcd users to client keys. Callers must then authenticate with a password "
+            "or a certificate, and the key of --as or --key signs only health checks. A user with "
+            "`proposals = true` can propose and approve changes of keys. The file is reloaded when it changes")
             ->check(empty_path_problem);
     app.add_option(
            "--allow-accounts", arguments.server.accounts,
@@ -119,9 +121,10 @@ void define(CLI::App& app, Arguments& arguments) {
                    "Comma-separated addresses at which to reach replicas that have moved or are behind NAT, each as "
                    "ID@ADVERTISED_HOST[:PORT]=HOST[:PORT]")
         ->envname("LOYAL_CONNECT_TO");
-    app.add_option("--cache-dir", arguments.cache,
-                   "Directory in which to remember membership changes across restarts (default: the first writable one "
-                   "of the cluster directory, $CACHE_DIRECTORY and ~/.cache/loyalkv)")
+    add_path_option(
+        &app, "--cache-dir", arguments.cache,
+        "Directory in which to remember membership changes across restarts (default: the first writable one "
+        "of the cluster directory, $CACHE_DIRECTORY and ~/.cache/loyalkv)")
         ->envname(config::cache_directory_variable);
     app.add_option("--listen", arguments.server.listen,
                    "ADDRESS:PORT on which to serve gRPC and JSON. A non-loopback address requires TLS, and "
@@ -138,19 +141,21 @@ void define(CLI::App& app, Arguments& arguments) {
                    "synchronize their endpoints with etcd's member list fail over only to these")
         ->delimiter(',')
         ->default_str("");
-    CLI::Option* certificate = app.add_option(
-        "--cert-file", arguments.server.certificate,
+    CLI::Option* certificate = add_path_option(
+        &app, "--cert-file", arguments.server.certificate,
         "The gateway's TLS certificate and its chain, in PEM format. TLS files are reloaded when they change");
-    certificate->needs(app.add_option("--key-file", arguments.server.key, "Private key for --cert-file, in PEM format")
-                           ->needs(certificate));
-    app.add_option("--trusted-ca-file", arguments.server.client_authority,
-                   "CA certificates in PEM format. Every client must present a certificate issued by one of them")
+    certificate->needs(
+        add_path_option(&app, "--key-file", arguments.server.key, "Private key for --cert-file, in PEM format")
+            ->needs(certificate));
+    add_path_option(&app, "--trusted-ca-file", arguments.server.client_authority,
+                    "CA certificates in PEM format. Every client must present a certificate issued by one of them")
         ->needs(certificate)
         ->check(empty_path_problem);
     app.add_flag("--allow-snapshots", arguments.allows_snapshots,
                  "Serve a LoyalKV backup to `etcdctl snapshot save`, if the caller's key may take backups. "
                  "etcd cannot restore it. Temporary files go to TMPDIR");
-    app.add_option("--url-file", arguments.url_file, "Write the gateway's URL to this file once it is listening");
+    add_path_option(&app, "--url-file", arguments.url_file,
+                    "Write the gateway's URL to this file once it is listening");
     app.add_option(
         "--timeout", arguments.timeout,
         "How long to wait for the cluster if a request has no deadline, for example 500ms or 30s (maximum 1d)");

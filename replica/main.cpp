@@ -11,6 +11,7 @@
 
 #include "base/arguments/empty_arguments.h"
 #include "base/arguments/help_format.h"
+#include "base/arguments/path_arguments.h"
 #include "base/daemon.h"
 #include "base/fast_paths.h"
 #include "base/safe_text.h"
@@ -49,26 +50,29 @@ struct Arguments {
 };
 
 void define(CLI::App& app, Arguments& arguments) {
-    app.add_option("--config", arguments.config, "Path of cluster.toml, or of the directory that contains it")
+    loyal::add_path_option(&app, "--config", arguments.config,
+                           "Path of cluster.toml, or of the directory that contains it")
         ->required();
     app.add_option("--id", arguments.host.id,
                    "ID of the replica to run. Not needed with --key or --join, which also identify the replica");
-    app.add_option("--key", arguments.host.key,
-                   "File with this replica's private key (default: keys/NAME.key next to cluster.toml, where NAME is "
-                   "the replica's name, or replica-ID if it has none)");
-    app.add_option("--data", arguments.host.data,
-                   "Data directory (default: data/NAME next to cluster.toml, where NAME is the replica's name, or "
-                   "replica-ID if it has none)");
-    CLI::Option* join =
-        app.add_option("--join", arguments.host.join,
-                       "Join an existing cluster as the replica in this description file, which `loyal key new` "
-                       "creates. Once an approved membership change adds the replica, it copies the state and becomes "
-                       "a member. The option can stay in place for later starts");
+    loyal::add_path_option(
+        &app, "--key", arguments.host.key,
+        "File with this replica's private key (default: keys/NAME.key next to cluster.toml, where NAME is "
+        "the replica's name, or replica-ID if it has none)");
+    loyal::add_path_option(
+        &app, "--data", arguments.host.data,
+        "Data directory (default: data/NAME next to cluster.toml, where NAME is the replica's name, or "
+        "replica-ID if it has none)");
+    CLI::Option* join = loyal::add_path_option(
+        &app, "--join", arguments.host.join,
+        "Join an existing cluster as the replica in this description file, which `loyal key new` "
+        "creates. Once an approved membership change adds the replica, it copies the state and becomes "
+        "a member. The option can stay in place for later starts");
     app.add_option("--listen", arguments.host.listen,
                    "Address to bind for the peer and client ports (default: `listen` in cluster.toml; if that is not "
                    "set, the replica's advertised IP address, or all addresses if it advertises a host name)");
-    app.add_option(
-        "--local", arguments.local.file,
+    loyal::add_path_option(
+        &app, "--local", arguments.local.file,
         "Per-host settings file for the log, the audit log, HTTP and peer addresses; reloaded on SIGHUP (default: "
         "NAME.local.toml next to cluster.toml, if the key file is NAME.key)");
     app.add_flag("--init", arguments.init,
@@ -94,9 +98,10 @@ void define(CLI::App& app, Arguments& arguments) {
     app.add_option("--start-after", arguments.start_after,
                    "Simulate downtime by waiting this long, for example 3s, before opening the ports and the data "
                    "directory. Requires a cluster created with --experiments");
-    app.add_option("--log-file", arguments.local.log_file,
-                   "Append the log to this file, which is reopened on SIGHUP (default: [log] file in the per-host "
-                   "settings file, or else standard error)");
+    loyal::add_path_option(
+        &app, "--log-file", arguments.local.log_file,
+        "Append the log to this file, which is reopened on SIGHUP (default: [log] file in the per-host "
+        "settings file, or else standard error)");
     app.add_option("--log-level", arguments.local.log_level,
                    "Minimum severity to log: trace, debug, info, warn or error (default: [log] level in the per-host "
                    "settings file, or else info)")

@@ -1,20 +1,20 @@
 #include "base/arguments/path_arguments.h"
 
 #include <algorithm>
-#include <set>
-#include <string>
-#include <string_view>
 
 #include <CLI/CLI.hpp>
 
 namespace loyal {
 namespace {
 
-constexpr const char* stream_validator_name = "standard stream";
+// A mark is a validator that has a name and accepts every value.
+constexpr const char* path_mark = "path";
+constexpr const char* stream_mark = "standard stream";
 
-bool takes_standard_stream(CLI::Option& option) {
+bool has_mark(const CLI::Option& option, const char* mark) {
     try {
-        return option.get_validator(stream_validator_name) != nullptr;
+        // get_validator is not const although it changes nothing.
+        return const_cast<CLI::Option&>(option).get_validator(mark) != nullptr;  // NOLINT: see above
     } catch (const CLI::OptionNotFound&) {
         return false;
     }
@@ -29,25 +29,22 @@ bool has_dash_as_path(const CLI::Option& option, const std::string& value) {
 
 }  // namespace
 
+CLI::Option* mark_as_path(CLI::Option* option) {
+    return option->check(CLI::Validator().name(path_mark));
+}
+
 bool is_path_argument(const CLI::Option& option) {
-    static const std::set<std::string_view> names = {
-        "add",    "cluster",   "config",  "csv",         "data",    "decrypt-with", "directory", "encrypt-to",
-        "folder", "from-data", "history", "join",        "keyring", "local",        "member",    "out",
-        "path",   "plot",      "proof",   "proof-state", "resume",  "runs-csv",     "scenario"};
-    const std::string& name = option.get_single_name();
-    // A positional `key` is a key in the store.
-    return name.ends_with("file") || name.ends_with("dir") || names.contains(name) ||
-           (name == "key" && !option.get_positional());
+    return has_mark(option, path_mark);
 }
 
 CLI::Validator standard_stream() {
-    return CLI::Validator().name(stream_validator_name);
+    return CLI::Validator().name(stream_mark);
 }
 
 void refuse_dash_as_path(CLI::App& app) {
     for (CLI::Option* option : app.get_options()) {
         const auto is_dash = [option](const std::string& value) { return has_dash_as_path(*option, value); };
-        if (std::ranges::any_of(option->results(), is_dash) && !takes_standard_stream(*option)) {
+        if (std::ranges::any_of(option->results(), is_dash) && !has_mark(*option, stream_mark)) {
             throw CLI::ValidationError(option->get_name(),
                                        "this argument cannot use standard input or output (-); give a path, or ./- if "
                                        "that is the name");

@@ -11,6 +11,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "base/daemon/usable_cores.h"
 #include "base/descriptor_limit.h"
 #include "base/limits.h"
@@ -385,8 +386,8 @@ void add_bench_command(CLI::App& app, CommandContext& context) {
     command->add_flag(
         "--stages", arguments->stages,
         "Also show the mean time that writes spent in each processing stage, as reported by each replica");
-    command->add_option("--history", arguments->history,
-                        "Record every operation in this file, one JSON object per line, for a linearizability checker");
+    add_path_option(command, "--history", arguments->history,
+                    "Record every operation in this file, one JSON object per line, for a linearizability checker");
     for (const char* name :
          {"--clients", "--keys", "--key-bytes", "--prefix", "--mix", "--zipf", "--warm-up", "--stages", "--history"}) {
         command->get_option(name)->excludes("--watchers");

@@ -5,6 +5,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "base/files.h"
 #include "cli/cluster/init_options.h"
 #include "cli/cluster/policy_text.h"
@@ -275,12 +276,11 @@ void add_assemble_commands(CLI::App& cluster, CommandContext& context) {
         "Their owners generate their own keys with `loyal key new`",
         "loyal cluster assemble shared org-a.toml org-b.toml org-c.toml org-d.toml --governed\n"
         "  loyal cluster assemble shared org-?.toml --governed --set retention=7d --client audit.toml=auditor");
-    command->add_option("dir", parts->directory, "Directory to write cluster.toml to; it is created if necessary")
+    add_path_option(command, "dir", parts->directory, "Directory to write cluster.toml to; it is created if necessary")
         ->required();
-    command
-        ->add_option("file", parts->files,
-                     "Public description file (NAME.toml) of each replica; replica IDs are assigned in this order, "
-                     "starting at 0")
+    add_path_option(command, "file", parts->files,
+                    "Public description file (NAME.toml) of each replica; replica IDs are assigned in this order, "
+                    "starting at 0")
         ->required();
     command
         ->add_option(
@@ -311,10 +311,10 @@ void add_assemble_commands(CLI::App& cluster, CommandContext& context) {
                           "is not in the file, and with 6 if the file was altered or does not match a description",
                           "loyal cluster check cluster.toml --key org-b.key\n"
                           "  loyal cluster check cluster.toml org-b.toml --key org-b.key");
-    command->add_option("path", checked->file,
-                        "The cluster.toml to check, or its directory (default: the value of --cluster)");
-    command->add_option("file", checked->descriptions,
-                        "Public description files whose names, keys and addresses must appear in the cluster file");
+    add_path_option(command, "path", checked->file,
+                    "The cluster.toml to check, or its directory (default: the value of --cluster)");
+    add_path_option(command, "file", checked->descriptions,
+                    "Public description files whose names, keys and addresses must appear in the cluster file");
     when_chosen(command, context, [&context, checked] { return check_cluster_file(context.globals, *checked); });
 }
 

@@ -359,20 +359,18 @@ void add_backup_command(CLI::App& app, CommandContext& context) {
         "loyal backup monday.lkv\n  loyal backup verify monday.lkv\n  loyal restore monday.lkv --replicas 4 ./new\n  "
         "loyal backup --directory backups --keep 14 --encrypt-to recovery.toml");
     CLI::Option* file =
-        command
-            ->add_option(
-                "file", arguments->file,
-                "Backup file to create, or - for standard output. A file must not exist unless --force is given")
+        add_path_option(
+            command, "file", arguments->file,
+            "Backup file to create, or - for standard output. A file must not exist unless --force is given")
             ->check(standard_stream());
     command->add_flag("--force", arguments->force, "Overwrite the file if it exists");
     command->add_flag("--checkpoint", arguments->checkpoint,
                       "Copy the latest certified checkpoint instead of the current state. This works without a quorum, "
                       "but omits the writes made since that checkpoint");
     add_encrypt_option(command, arguments->encrypt_to);
-    CLI::Option* directory = command
-                                 ->add_option("--directory", arguments->directory,
-                                              "Write the backup to this directory, under a name that contains the "
-                                              "cluster ID and the time, and verify it")
+    CLI::Option* directory = add_path_option(command, "--directory", arguments->directory,
+                                             "Write the backup to this directory, under a name that contains the "
+                                             "cluster ID and the time, and verify it")
                                  ->type_name("DIR")
                                  ->excludes(file);
     command
@@ -382,9 +380,8 @@ void add_backup_command(CLI::App& app, CommandContext& context) {
         ->type_name("N")
         ->check(CLI::Range(1, 100'000))
         ->needs(directory);
-    command
-        ->add_option("--metrics-file", arguments->metrics_file,
-                     "Verify the backup, and record its time in this .prom file for the Prometheus node exporter")
+    add_path_option(command, "--metrics-file", arguments->metrics_file,
+                    "Verify the backup, and record its time in this .prom file for the Prometheus node exporter")
         ->type_name("FILE");
     when_chosen(command, context, [&context, arguments] { return run_backup(context.globals, *arguments); });
 
@@ -395,8 +392,8 @@ void add_backup_command(CLI::App& app, CommandContext& context) {
         "It shows the cluster, height and revision of each backup. If a cluster is selected, each must belong to it. "
         "It exits with 0 if all backups are intact and with 6 if verification fails",
         "loyal backup verify monday.lkv\n  loyal backup verify monday.lkv tuesday.lkv --cluster ./loyal-cluster");
-    verify_command
-        ->add_option("file", verify_arguments->files, "Backup files from `loyal backup`, or a gateway's snapshots")
+    add_path_option(verify_command, "file", verify_arguments->files,
+                    "Backup files from `loyal backup`, or a gateway's snapshots")
         ->required();
     add_origin_option(app, verify_command, verify_arguments->origin);
     add_decrypt_option(verify_command, verify_arguments->decrypt_with);

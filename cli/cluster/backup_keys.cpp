@@ -4,6 +4,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/unlocked_keys.h"
 #include "config/description.h"
@@ -31,17 +32,16 @@ Answer<crypto::PublicKey> recipient_of(const std::string& argument) {
 }  // namespace
 
 void add_encrypt_option(CLI::App* command, std::vector<std::string>& recipients) {
-    command
-        ->add_option("--encrypt-to", recipients,
-                     "Encrypt the backup to this public key: a client's description file (NAME.toml), or 64 "
-                     "hexadecimal digits. Repeat the option for several keys; each can decrypt alone. Do not use a key "
-                     "in a PKCS#11 token, which cannot decrypt")
+    add_path_option(command, "--encrypt-to", recipients,
+                    "Encrypt the backup to this public key: a client's description file (NAME.toml), or 64 "
+                    "hexadecimal digits. Repeat the option for several keys; each can decrypt alone. Do not use a key "
+                    "in a PKCS#11 token, which cannot decrypt")
         ->type_name("KEY")
         ->allow_extra_args(false);
 }
 
 CLI::Option* add_decrypt_option(CLI::App* command, std::string& key_file) {
-    return command->add_option("--decrypt-with", key_file, "Private key file for an encrypted backup")
+    return add_path_option(command, "--decrypt-with", key_file, "Private key file for an encrypted backup")
         ->type_name("FILE");
 }
 

@@ -9,6 +9,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "cli/cluster/assemble_command.h"
 #include "cli/cluster/cluster_removal.h"
 #include "cli/cluster/cluster_reset.h"
@@ -420,7 +421,7 @@ Answer<Exit> logs(const Globals& globals, const LogArguments& arguments) {
 }
 
 void add_directory(CLI::App* command, std::string& directory) {
-    command->add_option("dir", directory, "Cluster directory (default: the value of --cluster)");
+    add_path_option(command, "dir", directory, "Cluster directory (default: the value of --cluster)");
 }
 
 void add_skip_confirmation(CLI::App* command, ClusterArguments& arguments) {
@@ -533,10 +534,9 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
                                          "Print the last lines of a replica's log\n"
                                          "The replica must have been started by `loyal cluster up`",
                                          "loyal cluster logs 0\n  loyal cluster logs ./loyal-cluster 2 -f");
-    logs_command
-        ->add_option("dir", log_arguments->first,
-                     "Cluster directory. If this is the only argument, it is instead the replica's ID or name, and "
-                     "--cluster selects the directory")
+    add_path_option(logs_command, "dir", log_arguments->first,
+                    "Cluster directory. If this is the only argument, it is instead the replica's ID or name, and "
+                    "--cluster selects the directory")
         ->required();
     logs_command->add_option("n", log_arguments->second,
                              "ID or name of the replica, if the first argument is the cluster directory");

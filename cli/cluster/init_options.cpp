@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "base/limits.h"
 #include "cli/terminal/choice.h"
 #include "config/assemble.h"
@@ -158,10 +159,9 @@ void add_init_options(CLI::App* command, InitArguments& init) {
 
 CLI::Option* add_ssh_options(CLI::App* command, SshArguments& arguments, const std::string& help) {
     CLI::Option* ssh = command->add_flag("--ssh", arguments.enabled, help)->needs("--hosts");
-    command
-        ->add_option("--ssh-dir", arguments.directory,
-                     "Existing directory on a local disk of every host, in which its replica gets a subdirectory "
-                     "(default: the home directory)")
+    add_path_option(command, "--ssh-dir", arguments.directory,
+                    "Existing directory on a local disk of every host, in which its replica gets a subdirectory "
+                    "(default: the home directory)")
         ->needs(ssh);
     return ssh;
 }

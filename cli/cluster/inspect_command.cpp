@@ -9,6 +9,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "cli/cluster/backup_origin.h"
 #include "cli/command.h"
 #include "client/backup/stopped_replica.h"
@@ -365,9 +366,8 @@ void add_inspect_command(CLI::App& app, CommandContext& context) {
                     "is not a data directory",
                     "loyal inspect loyal-cluster/data/replica-0\n  loyal inspect /var/lib/loyal/data --cluster "
                     "/etc/loyal -w json");
-    command
-        ->add_option("data", *data,
-                     "The replica's data directory. Use --cluster as well if it is not inside its cluster directory")
+    add_path_option(command, "data", *data,
+                    "The replica's data directory. Use --cluster as well if it is not inside its cluster directory")
         ->required();
     when_chosen(command, context, [&context, data] { return inspect(context.globals, *data); });
 }

@@ -10,6 +10,7 @@
 #include <fmt/ranges.h>
 #include <CLI/CLI.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "cli/cluster/assemble_command.h"
 #include "cli/cluster/backup_keys.h"
 #include "cli/cluster/restore_findings.h"
@@ -398,29 +399,25 @@ void add_restore_check_command(CLI::App& cluster, CommandContext& context) {
         "loyal cluster check-restore restored --old-cluster old/cluster.toml --own-data old/data "
         "--from-data copy-of-d\n"
         "  loyal cluster check-restore restored --old-cluster old/cluster.toml --from-file monday.lkv");
-    command
-        ->add_option("path", arguments->path,
-                     "The new cluster.toml, or its directory. restore-parameters.json must be next to it")
+    add_path_option(command, "path", arguments->path,
+                    "The new cluster.toml, or its directory. restore-parameters.json must be next to it")
         ->required();
     CLI::Option* old =
-        command
-            ->add_option(
-                "--old-cluster", arguments->old_cluster,
-                "Your own copy of the old cluster.toml, which authenticates the input. Omit it for an etcd snapshot")
+        add_path_option(
+            command, "--old-cluster", arguments->old_cluster,
+            "Your own copy of the old cluster.toml, which authenticates the input. Omit it for an etcd snapshot")
             ->type_name("FILE");
-    command
-        ->add_option("--own-data", arguments->own_data,
-                     "The data directory of your own stopped replica, if it survived. It is trusted, so never give a "
-                     "copy that another party has held")
+    add_path_option(command, "--own-data", arguments->own_data,
+                    "The data directory of your own stopped replica, if it survived. It is trusted, so never give a "
+                    "copy that another party has held")
         ->type_name("DATA")
         ->needs(old);
     CLI::Option* file =
-        command->add_option("--from-file", arguments->file, "The backup or etcd snapshot that was restored")
+        add_path_option(command, "--from-file", arguments->file, "The backup or etcd snapshot that was restored")
             ->type_name("FILE");
-    command
-        ->add_option(
-            "--from-data", arguments->data,
-            "A copy of a surviving replica's data directory; repeat for each. --own-data replaces the copy of your own")
+    add_path_option(
+        command, "--from-data", arguments->data,
+        "A copy of a surviving replica's data directory; repeat for each. --own-data replaces the copy of your own")
         ->type_name("DATA")
         ->allow_extra_args(false)
         ->excludes(file);
@@ -430,16 +427,14 @@ void add_restore_check_command(CLI::App& cluster, CommandContext& context) {
                    "Accept a state that neither a certificate nor --own-data confirms. The check then proves nothing "
                    "about the records")
         ->excludes(file);
-    command
-        ->add_option("--member", arguments->members,
-                     "Public description file whose name, keys and address the new cluster must have; repeatable. Give "
-                     "at least your own")
+    add_path_option(command, "--member", arguments->members,
+                    "Public description file whose name, keys and address the new cluster must have; repeatable. Give "
+                    "at least your own")
         ->type_name("FILE")
         ->allow_extra_args(false);
-    command
-        ->add_option("--create-data", arguments->create_data,
-                     "If the check passes, create this data directory for the new replica whose key is given with "
-                     "--key. Use it only before that replica's first start")
+    add_path_option(command, "--create-data", arguments->create_data,
+                    "If the check passes, create this data directory for the new replica whose key is given with "
+                    "--key. Use it only before that replica's first start")
         ->type_name("DATA");
     command
         ->add_option("--accept", arguments->accepted,

@@ -12,6 +12,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "cli/cluster/backup_keys.h"
 #include "cli/cluster/backup_origin.h"
 #include "cli/cluster/init_options.h"
@@ -472,15 +473,14 @@ void add_restore_command(CLI::App& app, CommandContext& context) {
         "format 2 is converted to format 3. If a cluster is selected, the source must belong to it",
         "loyal restore monday.lkv --replicas 4 ./new\n  loyal restore --from-data DATA-0 --from-data DATA-3 --cluster "
         "cluster.toml --replicas 4 ./new\n  loyal restore etcd-snapshot.db ./new\n  loyal cluster up ./new");
-    command->add_option("file", arguments->file,
-                        "File written by `loyal backup` or `etcdctl snapshot save`, which is verified first, or the "
-                        "data directory of a stopped etcd member. Omit it when using --from-data");
-    command->add_option("dir", arguments->directory, "Directory in which to create the new cluster");
+    add_path_option(command, "file", arguments->file,
+                    "File written by `loyal backup` or `etcdctl snapshot save`, which is verified first, or the "
+                    "data directory of a stopped etcd member. Omit it when using --from-data");
+    add_path_option(command, "dir", arguments->directory, "Directory in which to create the new cluster");
     CLI::Option* data =
-        command
-            ->add_option("--from-data", arguments->data,
-                         "Restore from this data directory of a stopped replica, which is not modified; repeat for "
-                         "each surviving replica. --cluster selects the old cluster's file")
+        add_path_option(command, "--from-data", arguments->data,
+                        "Restore from this data directory of a stopped replica, which is not modified; repeat for "
+                        "each surviving replica. --cluster selects the old cluster's file")
             ->type_name("DATA")
             ->allow_extra_args(false);
     command->add_flag(
@@ -506,11 +506,10 @@ void add_restore_command(CLI::App& app, CommandContext& context) {
     add_decrypt_option(command, arguments->decrypt_with)->excludes(data);
     add_origin_option(app, command, arguments->origin)->excludes(data);
     CLI::Option* member =
-        command
-            ->add_option(
-                "--member", arguments->members,
-                "Public description file, from `loyal key new`, of a replica in the new cluster; repeat for each "
-                "replica (default: generate the replicas' keys here)")
+        add_path_option(
+            command, "--member", arguments->members,
+            "Public description file, from `loyal key new`, of a replica in the new cluster; repeat for each "
+            "replica (default: generate the replicas' keys here)")
             ->type_name("FILE")
             ->allow_extra_args(false);
     command

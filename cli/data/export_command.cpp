@@ -356,9 +356,8 @@ void add_export_command(CLI::App& app, CommandContext& context) {
                     "The keys are in order and from a single revision, in a format that `loyal import` reads",
                     "loyal export > all.tsv\n  loyal export --prefix users/ --format jsonl\n"
                     "  loyal export all.csv\n  loyal export all.jsonl --resume");
-    command
-        ->add_option("file", options->path,
-                     "Output file, which must not exist unless --resume is given (default: -, standard output)")
+    add_path_option(command, "file", options->path,
+                    "Output file, which must not exist unless --resume is given (default: -, standard output)")
         ->check(standard_stream());
     command->add_flag(
         "--resume", options->resume,

@@ -7,6 +7,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "base/limits.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
@@ -360,13 +361,12 @@ void add_history_commands(CLI::App& app, CommandContext& context) {
     command->add_flag("--authors", options->authors,
                       "Show the client that signed each change, as the first column, and its organization");
     command->add_flag("--keys-only", options->keys_only, "Omit the values, which the auditor role may not read");
-    command->add_option(
-        "--proof", options->proof,
+    add_path_option(
+        command, "--proof", options->proof,
         "List only the first page of versions, and save a signed receipt of it to this new file for `loyal verify`");
-    command
-        ->add_option("--proof-state", options->proof_state,
-                     "Save a proof of the whole history of a journaled key, with its values, authors and approvers, to "
-                     "this new file")
+    add_path_option(command, "--proof-state", options->proof_state,
+                    "Save a proof of the whole history of a journaled key, with its values, authors and approvers, to "
+                    "this new file")
         ->excludes("--proof", "--rev", "--limit", "--keys-only");
     add_boundary_keys_option(command, options->boundary_keys)->needs("--proof-state");
     add_text_form(command, options->form);

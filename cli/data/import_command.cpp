@@ -463,16 +463,15 @@ void add_import_command(CLI::App& app, CommandContext& context) {
                     "  loyal import large.jsonl --resume large.state\n\n"
                     "Format options that are not given are detected from the input. If the input is ambiguous, the "
                     "import fails and names the option to give.");
-    command->add_option("file", options->path, "File to import, or - for standard input")
+    add_path_option(command, "file", options->path, "File to import, or - for standard input")
         ->required()
         ->check(standard_stream());
     command->add_flag("--dry-run", options->dry_run,
                       "Validate the whole input and show its first 10 records, without contacting the cluster");
     add_dialect_options(command, options->dialect);
-    command
-        ->add_option("--resume", options->resume,
-                     "Save progress in this file, and resume from it if it exists; the file is deleted when the import "
-                     "completes")
+    add_path_option(command, "--resume", options->resume,
+                    "Save progress in this file, and resume from it if it exists; the file is deleted when the import "
+                    "completes")
         ->type_name("STATE_FILE");
     when_chosen(command, context, [&context, options] { return import_records(context.globals, *options); });
 }

@@ -11,6 +11,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "base/files.h"
 #include "base/safe_text.h"
 #include "cli/command.h"
@@ -289,10 +290,9 @@ void add_journal_command(CLI::App& app, CommandContext& context) {
         "--after", [options](const std::string& text) { options->after = text; },
         "Start after this \"position\" of an earlier line, or after the last entry in this proof file");
     after->type_name("POSITION");
-    command
-        ->add_option("--position", options->position_file,
-                     "Start after the position in this file, if it exists, and keep the file up to date. The output "
-                     "must not be a pipe")
+    add_path_option(command, "--position", options->position_file,
+                    "Start after the position in this file, if it exists, and keep the file up to date. The output "
+                    "must not be a pipe")
         ->type_name("FILE")
         ->excludes(after);
     auto* follow = command->add_flag("--follow", options->follow, "Keep printing new entries until interrupted");
@@ -301,12 +301,11 @@ void add_journal_command(CLI::App& app, CommandContext& context) {
     command->add_flag("--verifiable", options->verifiable,
                       "Add each value's salt and ciphertext, with which `loyal verify --journal` checks the value. "
                       "Delete them from your copy when the value is erased");
-    auto* newest = command->add_option(
-        "--proof", options->proof, "Save a proof of the last entry, whose hash covers all others, to this new file");
+    auto* newest = add_path_option(command, "--proof", options->proof,
+                                   "Save a proof of the last entry, whose hash covers all others, to this new file");
     newest->type_name("FILE")->excludes(follow);
-    command
-        ->add_option("--full-proof", options->full_proof,
-                     "Save a proof of all printed entries, without their values, to this new file")
+    add_path_option(command, "--full-proof", options->full_proof,
+                    "Save a proof of all printed entries, without their values, to this new file")
         ->type_name("FILE")
         ->excludes(follow, newest);
     add_boundary_keys_option(command, options->boundary_keys);

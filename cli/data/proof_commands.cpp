@@ -9,6 +9,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "cli/data/item_text.h"
 #include "cli/data/restore_note.h"
 #include "cli/data/undecryptable_values.h"
@@ -243,8 +244,8 @@ Answer<void> decrypt_proven(const Globals& globals, proof::Proven& proven) {
 }
 
 void add_proof_option(CLI::App* command, std::string& file) {
-    command->add_option(
-        "--proof", file,
+    add_path_option(
+        command, "--proof", file,
         "Save a signed receipt of the operation to this new file; a third party can check it with `loyal verify`");
 }
 
@@ -285,11 +286,11 @@ proof::StateProofOptions current_state_options(bool boundary_keys) {
 }
 
 void add_get_proof_options(CLI::App* command, ProofFiles& files) {
-    auto* receipt = command->add_option(
-        "--proof", files.receipt,
+    auto* receipt = add_path_option(
+        command, "--proof", files.receipt,
         "Read one key through consensus, and save a signed receipt of the result to this new file for `loyal verify`");
-    auto* state = command->add_option(
-        "--proof-state", files.state,
+    auto* state = add_path_option(
+        command, "--proof-state", files.state,
         "Save to this new file a proof of the key's current value or absence, or of all keys in the range");
     state->excludes(receipt);
     auto* snapshot = command->add_flag("--snapshot")

@@ -277,7 +277,8 @@ void add_txn_command(CLI::App& app, CommandContext& context) {
         "Words may be quoted: \"...\" with the escapes of Go strings, such as \\n, \\xHH and \\uHHHH, or '...'.\n"
         "A quoted word is never an option. In a put or a comparison, --value-file FILE stands for the contents of that "
         "file. A value that is - or starts with @ needs quotes or --literal.");
-    command->add_option("--file", options->file, "Read the transaction script from this file (default: standard input)")
+    add_path_option(command, "--file", options->file,
+                    "Read the transaction script from this file (default: standard input)")
         ->type_name("FILE")
         ->check(standard_stream());
     add_text_form(command, options->form);

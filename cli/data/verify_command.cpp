@@ -826,14 +826,12 @@ void add_verify_command(CLI::App& app, CommandContext& context) {
         "  loyal verify june.proof --journal payments.jsonl\n\n"
         "Exit codes: 0 if the proof is valid, 6 if it is invalid, 1 if it is for other keys or too old, 2 if the file "
         "is not a readable proof file. With --journal: 6 if a line was altered, 1 if the copy is incomplete.");
-    command
-        ->add_option("file", options->files,
-                     "Proof files written by --proof or --proof-state; the highest exit code counts")
+    add_path_option(command, "file", options->files,
+                    "Proof files written by --proof or --proof-state; the highest exit code counts")
         ->required();
-    auto* copy = command
-                     ->add_option("--journal", options->copy,
-                                  "Check the lines of `loyal journal --verifiable` in this file, or - for standard "
-                                  "input, against the proof of the last one")
+    auto* copy = add_path_option(command, "--journal", options->copy,
+                                 "Check the lines of `loyal journal --verifiable` in this file, or - for standard "
+                                 "input, against the proof of the last one")
                      ->type_name("FILE")
                      ->check(standard_stream());
     command->add_option("--from", options->from, "Accept a copy that begins with this entry (default: 1)")

@@ -279,15 +279,13 @@ void add_write_commands(CLI::App& app, CommandContext& context) {
         cas_command->add_flag("--delete", cas_options->remove, "Delete the key if its value is OLD; omit NEW");
     cas_command->add_flag("--literal", cas_options->literal,
                           "Accept a value that is - or starts with @, as the text itself");
-    cas_command
-        ->add_option("--old-value-file", cas_options->old_file,
-                     "Read the expected value from this file, or from standard input (-); omit OLD")
+    add_path_option(cas_command, "--old-value-file", cas_options->old_file,
+                    "Read the expected value from this file, or from standard input (-); omit OLD")
         ->type_name("FILE")
         ->excludes(absent)
         ->check(standard_stream());
-    cas_command
-        ->add_option("--value-file", cas_options->new_file,
-                     "Read the new value from this file, or from standard input (-); omit NEW")
+    add_path_option(cas_command, "--value-file", cas_options->new_file,
+                    "Read the new value from this file, or from standard input (-); omit NEW")
         ->type_name("FILE")
         ->excludes(remove)
         ->check(standard_stream());

@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 #include <CLI/CLI.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "base/duration.h"
 #include "cli/experiment/lab_commands.h"
 #include "cli/terminal/completed_words.h"
@@ -136,7 +137,7 @@ void add_attack_command(CLI::App& group, CommandContext& context) {
         attack->add_option("change", search.change, "Rules to remove, from `loyal lab rules`, or a size as quorum=N")
             ->check(completed_words(consensus::rule_switches()));
     CLI::Option* traitor =
-        attack->add_option("--traitor", search.traitor_file, "Traitor file that the traitors of every run follow");
+        add_path_option(attack, "--traitor", search.traitor_file, "Traitor file that the traitors of every run follow");
     CLI::Option* replicas =
         attack
             ->add_option("--replicas", search.replicas,
@@ -154,9 +155,9 @@ void add_attack_command(CLI::App& group, CommandContext& context) {
             ->check(CLI::Range(0, 256));
     attack->add_option("--replay", arguments->replay, "Repeat the attack in this attack.json, instead of searching")
         ->excludes(change, traitor, replicas, time, seed, jobs);
-    attack->add_option("--out", arguments->out,
-                       "Output directory for story.txt, player.html, attack.json and trace.txt (default: "
-                       "./loyal-lab/attack-CHANGE)");
+    add_path_option(attack, "--out", arguments->out,
+                    "Output directory for story.txt, player.html, attack.json and trace.txt (default: "
+                    "./loyal-lab/attack-CHANGE)");
     attack->add_flag("--messages", arguments->messages,
                      "Write every message to messages.jsonl in the output directory, with vector clocks, and those "
                      "of the replay with the rule to messages-2.jsonl");

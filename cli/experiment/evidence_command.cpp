@@ -9,6 +9,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "cli/command.h"
 #include "cli/experiment/evidence_collection.h"
 #include "crypto/identity.h"
@@ -232,7 +233,7 @@ void add_evidence_commands(CLI::App& app, CommandContext& context) {
                                  "loyal evidence show 3fa9\n  loyal evidence show 3fa9 --out proof.json");
     show->add_option("id", show_options->id, "Evidence ID from `loyal evidence list`, or at least its first 4 digits")
         ->required();
-    show->add_option("--out", show_options->file, "Also save the evidence to this new file");
+    add_path_option(show, "--out", show_options->file, "Also save the evidence to this new file");
     when_chosen(show, context, [&context, show_options] { return show_evidence(context.globals, *show_options); });
 
     auto save_options = std::make_shared<EvidenceOptions>();
@@ -242,7 +243,7 @@ void add_evidence_commands(CLI::App& app, CommandContext& context) {
                                  "loyal evidence save 3fa9 proof.json");
     save->add_option("id", save_options->id, "Evidence ID from `loyal evidence list`, or at least its first 4 digits")
         ->required();
-    save->add_option("file", save_options->file, "Output file, which must not exist")->required();
+    add_path_option(save, "file", save_options->file, "Output file, which must not exist")->required();
     when_chosen(save, context, [&context, save_options] { return save_evidence(context.globals, *save_options); });
 
     auto verify_options = std::make_shared<EvidenceOptions>();
@@ -251,7 +252,7 @@ void add_evidence_commands(CLI::App& app, CommandContext& context) {
                     "Verify an evidence file offline\n"
                     "It needs only the cluster file, and exits with code 0 if the evidence is valid and 6 if not",
                     "loyal evidence verify proof.json --cluster cluster.toml");
-    verify->add_option("file", verify_options->file, "Evidence file written by `loyal evidence save`")->required();
+    add_path_option(verify, "file", verify_options->file, "Evidence file written by `loyal evidence save`")->required();
     when_chosen(verify, context,
                 [&context, verify_options] { return verify_evidence(context.globals, *verify_options); });
 }

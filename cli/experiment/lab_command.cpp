@@ -14,6 +14,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "base/files.h"
 #include "cli/command.h"
 #include "cli/experiment/lab_commands.h"
@@ -357,10 +358,10 @@ void add_run(CLI::App& group, CommandContext& context) {
                                 "Run a scenario and check the result\n"
                                 "It exits with code 0 if the result matches the scenario's expectation, and 1 if not",
                                 "loyal lab run equivocating-primary\n  loyal lab run my-idea.toml --sim --seed 7");
-    complete_scenarios(run->add_option("scenario", arguments->scenario,
+    complete_scenarios(add_path_option(run, "scenario", arguments->scenario,
                                        "Scenario name from `loyal lab list`, or the path of a scenario file"))
         ->required();
-    run->add_option("--out", arguments->out,
+    add_path_option(run, "--out", arguments->out,
                     "Output directory for scenario.toml, verdict.json, history.jsonl, record.json and report.html "
                     "(default: ./loyal-lab/NAME)");
     run->add_flag("--sim", arguments->simulate,
@@ -452,7 +453,7 @@ void add_lab_commands(CLI::App& app, CommandContext& context) {
     auto directory = std::make_shared<std::string>();
     CLI::App* report = add_command(*group, "report", "Check a saved run again and regenerate its report.html",
                                    "loyal lab report ./out");
-    report->add_option("folder", *directory, "Output directory of an earlier `loyal lab run`")->required();
+    add_path_option(report, "folder", *directory, "Output directory of an earlier `loyal lab run`")->required();
     when_chosen(report, context, [directory] { return report_again(*directory); });
 
     auto options = std::make_shared<lab::MatrixOptions>();

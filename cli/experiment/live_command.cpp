@@ -10,6 +10,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "cli/experiment/lab_commands.h"
 #include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/interrupt.h"
@@ -110,8 +111,8 @@ void add_live_command(CLI::App& group, CommandContext& context) {
                                  "Watch a cluster message by message in a browser\n"
                                  "You can inject faults there, and take lessons and exercises",
                                  "loyal lab live\n  loyal lab live equivocating-primary\n  loyal lab live --real");
-    complete_scenarios(live->add_option(
-        "scenario", arguments->live.name,
+    complete_scenarios(add_path_option(
+        live, "scenario", arguments->live.name,
         "Scenario name from `loyal lab list`, or the path of a scenario file (default: the start page)"));
     live->add_flag("--real", arguments->live.real,
                    "Run a temporary cluster of real processes instead of the simulator; to view your own cluster, use "
@@ -135,8 +136,8 @@ void add_site_command(CLI::App& group, CommandContext& context) {
                                  "Write the lessons and exercises as static web pages\n"
                                  "The pages work offline",
                                  "loyal lab site ./lessons");
-    site->add_option("directory", *directory,
-                     "Directory for the pages. It is created if necessary, and other files in it are kept")
+    add_path_option(site, "directory", *directory,
+                    "Directory for the pages. It is created if necessary, and other files in it are kept")
         ->required();
     when_chosen(site, context, [&context, directory] { return export_site(context.globals, *directory); });
 }

@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 #include <CLI/CLI.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "base/duration.h"
 #include "cli/experiment/fault_words.h"
 #include "cli/experiment/lab_commands.h"
@@ -300,9 +301,9 @@ void add_sweep_command(CLI::App& group, CommandContext& context) {
                     "loyal lab sweep slow-network --set step.delay=0..200ms/25ms --seeds 20 "
                     "--models byzantine,crash --csv sweep.csv --plot sweep.svg\n  "
                     "loyal lab sweep replace-traitor --replicas 4,7 --time-plot attack.svg --time-csv attack.csv");
-    complete_scenarios(sweep->add_option(
-        "scenario", arguments->scenario,
-        "Scenario name from `loyal lab list`, or the path of a scenario file (default: steady-load)"));
+    complete_scenarios(
+        add_path_option(sweep, "scenario", arguments->scenario,
+                        "Scenario name from `loyal lab list`, or the path of a scenario file (default: steady-load)"));
     sweep->add_option("--traitors", arguments->traitors,
                       "Numbers of traitors to add, such as 1,2 or 0..f+1 (default with --behaviors: 0..f+1)");
     sweep
@@ -335,17 +336,16 @@ void add_sweep_command(CLI::App& group, CommandContext& context) {
     sweep->add_option("--seed", options.first_seed, "Random seed of the first run")->capture_default_str();
     sweep->add_option("--jobs", options.jobs, "Number of parallel threads (default: 0, one per CPU core)")
         ->check(CLI::Range(0, 1024));
-    sweep->add_option("--csv", arguments->csv,
-                      "Write one row per combination of values, with medians and quartiles, to this CSV file");
-    sweep->add_option("--runs-csv", arguments->runs_csv,
-                      "Write one row per run, with its result, seed, version and replay command, to this CSV file");
-    sweep->add_option("--plot", arguments->plot,
-                      "Write charts to this file: an image if its name ends in .svg, or a page for .html");
-    sweep->add_option(
-        "--time-plot", arguments->time_plot,
-        "Like --plot, but chart throughput and latency over time, with one line per combination of values");
-    sweep->add_option("--time-csv", arguments->time_csv,
-                      "Write the points of --time-plot, with medians and quartiles, to this CSV file");
+    add_path_option(sweep, "--csv", arguments->csv,
+                    "Write one row per combination of values, with medians and quartiles, to this CSV file");
+    add_path_option(sweep, "--runs-csv", arguments->runs_csv,
+                    "Write one row per run, with its result, seed, version and replay command, to this CSV file");
+    add_path_option(sweep, "--plot", arguments->plot,
+                    "Write charts to this file: an image if its name ends in .svg, or a page for .html");
+    add_path_option(sweep, "--time-plot", arguments->time_plot,
+                    "Like --plot, but chart throughput and latency over time, with one line per combination of values");
+    add_path_option(sweep, "--time-csv", arguments->time_csv,
+                    "Write the points of --time-plot, with medians and quartiles, to this CSV file");
     sweep->add_option("--interval", arguments->interval,
                       "Time that each point of --time-plot and --time-csv covers, such as 250ms (default: a round "
                       "length that gives at most 60 points)");

@@ -8,6 +8,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "base/files.h"
 #include "cli/command.h"
 #include "cli/keyring/prefix_records.h"
@@ -439,7 +440,7 @@ void add_sharing_commands(KeyringCommands& commands) {
                                      "Seal the keyring to another client's public key\n"
                                      "It also prints the keyring's fingerprint",
                                      "loyal keyring share for-bob.sealed --to PUBLIC_KEY --keyring app.keyring");
-    command->add_option("file", arguments.file, "New file to write the sealed keyring to")->required();
+    add_path_option(command, "file", arguments.file, "New file to write the sealed keyring to")->required();
     command
         ->add_option("--to", arguments.public_key,
                      "The recipient's public key in hexadecimal, as `loyal key new` and `loyal auth list` print it")
@@ -452,7 +453,7 @@ void add_sharing_commands(KeyringCommands& commands) {
                      "Open a sealed keyring with this client's key file\n"
                      "It creates or updates the keyring file",
                      "loyal keyring accept for-bob.sealed --fingerprint FINGERPRINT --as bob --keyring bob.keyring");
-    command->add_option("file", arguments.file, "File written by `loyal keyring share`")->required();
+    add_path_option(command, "file", arguments.file, "File written by `loyal keyring share`")->required();
     command
         ->add_option("--fingerprint", arguments.fingerprint,
                      "The fingerprint that the sender reported, which proves that the keyring is the sender's")

@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/arguments/path_arguments.h"
 #include "cli/command.h"
 #include "cli/members/change_text.h"
 #include "cli/members/key_passphrase.h"
@@ -123,9 +124,8 @@ void add_protection_options(CLI::App* command, NewKeyArguments& arguments) {
                               ->add_flag("--passphrase", arguments.passphrase,
                                          "Prompt for a passphrase, and encrypt the client key or admin key with it")
                               ->excludes(no_admin_key);
-    CLI::Option* file = command
-                            ->add_option("--passphrase-file", arguments.passphrase_file,
-                                         "Like --passphrase, but read the passphrase from the first line of this file")
+    CLI::Option* file = add_path_option(command, "--passphrase-file", arguments.passphrase_file,
+                                        "Like --passphrase, but read the passphrase from the first line of this file")
                             ->type_name("FILE")
                             ->check(check_not_empty)
                             ->excludes(no_admin_key);
@@ -147,10 +147,9 @@ void add_passphrase_commands(CLI::App& group, CommandContext& context) {
                                     "It can also change the passphrase. Commands that use the key then prompt for the "
                                     "passphrase, or read it from the file named by LOYAL_PASSPHRASE_FILE",
                                     "loyal key protect org-a-admin.key");
-    command->add_option("file", arguments->file, "The key file")->required();
-    command
-        ->add_option("--passphrase-file", arguments->passphrase_file,
-                     "Read the new passphrase from the first line of this file (default: prompt for it)")
+    add_path_option(command, "file", arguments->file, "The key file")->required();
+    add_path_option(command, "--passphrase-file", arguments->passphrase_file,
+                    "Read the new passphrase from the first line of this file (default: prompt for it)")
         ->type_name("FILE");
     when_chosen(command, context, [&context, arguments] {
         return protect_key_file(arguments->file, arguments->passphrase_file).map([&] {
@@ -159,7 +158,7 @@ void add_passphrase_commands(CLI::App& group, CommandContext& context) {
     });
 
     command = add_command(group, "unprotect", "Remove the passphrase from a key file", "loyal key unprotect alice.key");
-    command->add_option("file", arguments->file, "The key file")->required();
+    add_path_option(command, "file", arguments->file, "The key file")->required();
     when_chosen(command, context, [&context, arguments] {
         return unprotect_key_file(arguments->file).map([&] {
             return print_protection(context.globals, arguments->file, false);
@@ -204,7 +203,8 @@ void add_key_commands(CLI::App& app, CommandContext& context) {
                    "Do not generate an admin key, because the replica's organization already has one")
         ->needs(host);
     command->add_flag("--client", made->client, "Generate a key for a client instead of a replica")->excludes(host);
-    command->add_option("--out", made->directory, "Directory to write the files to (default: the current directory)");
+    add_path_option(command, "--out", made->directory,
+                    "Directory to write the files to (default: the current directory)");
     add_protection_options(command, *made);
     when_chosen(command, context, [&context, made] { return new_key(context.globals, *made); });
 
@@ -214,7 +214,7 @@ void add_key_commands(CLI::App& app, CommandContext& context) {
                           "It writes a new key to FILE.next and updates the public description next to it. Apply the "
                           "rotation with `loyal members replace`",
                           "loyal key next org-b.key\n  loyal members replace 1 org-b.toml");
-    command->add_option("file", *key, "The key file that the replica currently uses")->required();
+    add_path_option(command, "file", *key, "The key file that the replica currently uses")->required();
     when_chosen(command, context, [&context, key] { return next_key(context.globals, *key); });
 
     add_passphrase_commands(*group, context);

@@ -226,8 +226,8 @@ void add_single_changes(CLI::App& group, CommandContext& context) {
                                });
     replace.command->add_option("id", replace.typed->number, "ID of the replica, as shown by `loyal members`")
         ->required();
-    replace.command->add_option(
-        "file", replace.typed->file,
+    add_path_option(
+        replace.command, "file", replace.typed->file,
         "Public description file of the new replica (from `loyal key new`) or of the new key (from `loyal key next`). "
         "If omitted, a new replica is created and started in the cluster directory");
     replace.offer_keep_approvers();
@@ -241,9 +241,9 @@ void add_single_changes(CLI::App& group, CommandContext& context) {
                                    typed.words.add_here = 1;
                                }
                            });
-    add.command->add_option("file", add.typed->words.add,
-                            "Public description files of the new replicas, from `loyal key new`. Without files or "
-                            "--count, one replica is created and started in the cluster directory");
+    add_path_option(add.command, "file", add.typed->words.add,
+                    "Public description files of the new replicas, from `loyal key new`. Without files or "
+                    "--count, one replica is created and started in the cluster directory");
     add.offer_count("--count");
     add.offer_keep_approvers();
     add.offer_skip_client_ports();
@@ -306,7 +306,7 @@ void add_joint_change(CLI::App& group, CommandContext& context) {
                               "loyal members change --replace 2=e.toml --remove 5 --set window=16");
     const auto option = [&change](const char* name, std::vector<std::string>& words, const char* form,
                                   const char* what) {
-        change.command
+        return change.command
             ->add_option(name, words, fmt::format("{}, as with `loyal members {}`; repeatable", what, name + 2))
             ->type_name(form)
             ->allow_extra_args(false);
@@ -314,7 +314,7 @@ void add_joint_change(CLI::App& group, CommandContext& context) {
     ChangeArguments& words = change.typed->words;
     option("--replace", words.replace, "ID[=FILE]",
            "Replace the replica that has this ID with the one described in FILE, or with a new local one");
-    option("--add", words.add, "FILE", "Add the replica described in FILE");
+    mark_as_path(option("--add", words.add, "FILE", "Add the replica described in FILE"));
     change.offer_count("--add-count");
     option("--remove", words.remove, "ID", "Remove the replica with this ID");
     option("--move", words.move, "ID=HOST[/BASE_PORT]", "Change a replica's address (an empty HOST keeps the host)");
@@ -372,7 +372,7 @@ void add_members_commands(CLI::App& app, CommandContext& context) {
                           "Write a cluster file that includes the current members\n"
                           "A new client or replica needs such a file",
                           "loyal members export now.toml");
-    command->add_option("file", *file, "File to create, which must not exist, or - for standard output")
+    add_path_option(command, "file", *file, "File to create, which must not exist, or - for standard output")
         ->required()
         ->check(standard_stream());
     when_chosen(command, context, [&context, file] { return export_members(context.globals, *file); });

@@ -4,6 +4,7 @@
 #include <CLI/CLI.hpp>
 
 #include "base/arguments/empty_arguments.h"
+#include "base/arguments/path_arguments.h"
 #include "base/duration.h"
 #include "cli/cluster/grants.h"
 #include "cli/members/proposal_options.h"
@@ -166,8 +167,8 @@ std::vector<ActionParser> add_epoch_operations(CLI::App& group) {
                            "Add a client of no organization, such as an auditor\n"
                            "It is removed when your organization leaves",
                            "loyal propose add-client audit.toml --rights auditor", read_added_client);
-    add.command
-        ->add_option("file", add.typed->subject, "The client's public description, from `loyal key new NAME --client`")
+    add_path_option(add.command, "file", add.typed->subject,
+                    "The client's public description, from `loyal key new NAME --client`")
         ->required();
     add.offer_rights("--rights");
     add.typed->keys.add_all(add.command);

@@ -87,16 +87,10 @@ void step(Place& place, const std::string& word) {
     ++place.positional;
 }
 
-// Returns the words of choice() or completed_words(), by parsing the validator's description, such as "{json,table}".
+// Returns the words of choice() or completed_words(), by parsing the type name, which ends like "{json,table}".
 std::vector<std::string> values_of(const CLI::Option& option) {
     std::vector<std::string> values;
-    std::string text;
-    try {
-        // get_validator is not const although it changes nothing.
-        text = const_cast<CLI::Option&>(option).get_validator(0)->get_description();  // NOLINT: see above
-    } catch (const CLI::OptionNotFound&) {
-        return values;
-    }
+    const std::string text = option.get_type_name();
     const std::size_t begin = text.find('{');
     const std::size_t end = text.find('}', begin == std::string::npos ? 0 : begin);
     if (begin == std::string::npos || end == std::string::npos) {

@@ -10,7 +10,7 @@
 
 namespace loyal::cli {
 
-// Pass the result to the argument's first Option::check(). A word that ends with "=" still needs a value.
+// Pass the result to Option::check(). A word that ends with "=" still needs a value.
 [[nodiscard]] inline CLI::Validator completed_words(const std::vector<std::string>& words) {
     // The help shows a validator's description only if it starts with a brace, as that of choice() does.
     return CLI::Validator(fmt::format("such as {{{}}}", fmt::join(words, ",")));

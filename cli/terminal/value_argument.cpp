@@ -55,7 +55,7 @@ void ValueArgument::add_to(CLI::App* command, const std::string& description) {
         "value", [this](const std::string& given) { text = given; }, description);
     CLI::Option* as_text =
         command->add_flag("--literal", literal, "Accept a value that is - or starts with @, as the text itself");
-    command->add_option("--value-file", file, "Read the value from this file, or from standard input (-)")
+    add_path_option(command, "--value-file", file, "Read the value from this file, or from standard input (-)")
         ->type_name("FILE")
         ->excludes(value, as_text)
         ->check(standard_stream());

@@ -12,6 +12,7 @@
 
 #include "base/arguments/empty_arguments.h"
 #include "base/arguments/help_format.h"
+#include "base/arguments/path_arguments.h"
 #include "base/daemon/usable_cores.h"
 #include "base/limits.h"
 #include "base/signals.h"
@@ -470,10 +471,10 @@ int main_of(int argc, char** argv) {
     add_mix(*run_command, arguments);
     run_command->add_flag("--dry-run", arguments.dry_run, "Print the scenario without running it");
     run_command->add_flag("--trace", arguments.trace, "Print every event");
-    run_command->add_option("--messages-file", arguments.messages_file,
-                            "Write every message to this file, as JSON lines with vector clocks");
-    run_command->add_option("--shiviz-file", arguments.shiviz_file,
-                            "Write every message to this file, in the format that ShiViz reads");
+    add_path_option(run_command, "--messages-file", arguments.messages_file,
+                    "Write every message to this file, as JSON lines with vector clocks");
+    add_path_option(run_command, "--shiviz-file", arguments.shiviz_file,
+                    "Write every message to this file, in the format that ShiViz reads");
     run_command->add_flag(
         "-v,--verbose", arguments.verbose,
         "Also print the event count, virtual time, highest view, slowest operation and recovery time");

@@ -270,6 +270,8 @@ TEST_F(CliArgumentsTest, a_dash_is_refused_as_a_path_where_stdin_or_stdout_is_no
                                                          {"put", "k", "v", "--proof", "-"},
                                                          {"import", "-", "--resume", "-"},
                                                          {"bench", "--history", "-"},
+                                                         {"journal", "j/", "--position", "-"},
+                                                         {"members", "change", "--add", "-"},
                                                          {"cluster", "init", "-"},
                                                          {"key", "new", "a", "--out", "-"},
                                                          {"evidence", "save", "abcd", "-"},
