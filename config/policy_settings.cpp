@@ -2,12 +2,12 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <set>
 
 #include <fmt/format.h>
 
 #include "base/duration.h"
+#include "base/text/numbers.h"
 #include "config/assemble.h"
 
 namespace loyal::config {
@@ -93,11 +93,10 @@ Result<void> apply_policy_setting(Policy& policy, const std::string& name, const
 }  // namespace
 
 Result<std::uint64_t> read_quota(const std::string& text) {
-    std::uint64_t count = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
+    const auto [count, unit_name] = parse_leading_number<std::uint64_t>(text);
     for (const QuantityUnit& unit : size_units) {
-        if (error == std::errc() && unit.name == end && count <= consensus::quota_bytes_max / unit.factor) {
-            return count * unit.factor;
+        if (count && unit.name == unit_name && *count <= consensus::quota_bytes_max / unit.factor) {
+            return *count * unit.factor;
         }
     }
     return fail(Errc::invalid_argument,

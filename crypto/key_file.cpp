@@ -21,11 +21,12 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 
 #include "base/files.h"
 #include "base/limits.h"
+#include "base/text/numbers.h"
+#include "base/text/split.h"
 #include "crypto/digest.h"
 #include "crypto/identity.h"
 #include "crypto/identity_secret.h"
@@ -184,10 +185,9 @@ std::string argon2_text(const Argon2Cost& cost) {
 
 Result<EncryptedSeed> parse_encrypted_seed(const std::filesystem::path& path, const KeyFileFields& fields) {
     EncryptedSeed encrypted;
-    const char* end = fields.argon2id.data() + fields.argon2id.size();
-    const char* space = std::from_chars(fields.argon2id.data(), end, encrypted.cost.passes).ptr;
-    if (space != end) {
-        std::from_chars(space + 1, end, encrypted.cost.memory_mib);
+    if (const std::vector<std::string_view> numbers = split_list(fields.argon2id, ' '); numbers.size() == 2) {
+        encrypted.cost.passes = parse_number<std::uint32_t>(numbers[0]).value_or(0);
+        encrypted.cost.memory_mib = parse_number<std::uint32_t>(numbers[1]).value_or(0);
     }
     if (fields.argon2id != argon2_text(encrypted.cost) || !encrypted.cost.is_supported()) {
         return damaged(path, "its Argon2id parameters are malformed or out of range");

@@ -15,6 +15,7 @@
 
 #include "base/assert.h"
 #include "base/files.h"
+#include "base/text/numbers.h"
 #include "crypto/identity_secret.h"
 #include "crypto/key_text.h"
 #include "crypto/sealed_box.h"
@@ -81,11 +82,6 @@ std::optional<std::string_view> take_labeled_line(std::string_view& rest, std::s
     return value;
 }
 
-bool decode_hex_into(std::string_view text, std::span<std::uint8_t> out) {
-    return text.size() == 2 * out.size() &&
-           sodium_hex2bin(out.data(), out.size(), text.data(), text.size(), nullptr, nullptr, nullptr) == 0;
-}
-
 tl::unexpected<Error> malformed_keyring(const std::string& why) {
     return fail(Errc::corrupted, why);
 }
@@ -95,7 +91,7 @@ tl::unexpected<Error> malformed_keyring(const std::string& why) {
 Result<void> take_retired_lines(std::string_view& rest, Keyring& keyring) {
     while (const auto text = take_labeled_line(rest, "retired: ")) {
         EncryptionKeyId id;
-        if (!decode_hex_into(*text, id.bytes)) {
+        if (!parse_hex(*text, id.bytes)) {
             return malformed_keyring("the ID of a retired key is not 32 hexadecimal digits");
         }
         if (keyring.find(id) == nullptr) {
@@ -165,7 +161,7 @@ Result<Keyring> parse_keyring_fields(std::string_view rest) {
     Keyring keyring;
     while (const auto text = take_labeled_line(rest, "cluster: ")) {
         Digest cluster;
-        if (!decode_hex_into(*text, cluster.bytes)) {
+        if (!parse_hex(*text, cluster.bytes)) {
             return malformed_keyring("a cluster ID is not 64 hexadecimal digits");
         }
         TRY(keyring.adopt(cluster));
@@ -183,8 +179,8 @@ Result<Keyring> parse_keyring_fields(std::string_view rest) {
     }
     TRY(take_retired_lines(rest, keyring));
     EncryptionKeyId active;
-    if (keyring.clusters().empty() ||
-        !decode_hex_into(take_labeled_line(rest, "active: ").value_or(""), active.bytes) || !keyring.activate(active)) {
+    if (keyring.clusters().empty() || !parse_hex(take_labeled_line(rest, "active: ").value_or(""), active.bytes) ||
+        !keyring.activate(active)) {
         return malformed_keyring("it has no cluster or no active key");
     }
     return keyring;

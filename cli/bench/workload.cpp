@@ -1,10 +1,11 @@
 #include "cli/bench/workload.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 
 #include <fmt/format.h>
+
+#include "base/text/numbers.h"
 
 namespace loyal::cli {
 
@@ -18,15 +19,9 @@ Answer<Mix> parse_mix(const std::string& text) {
     if (text == "cas") {
         return Mix{true, 0};
     }
-    unsigned reads = 0;
-    unsigned writes = 0;
-    const char* end = text.data() + text.size();
-    const auto first = std::from_chars(text.data(), end, reads);
-    if (first.ec == std::errc() && first.ptr != end && *first.ptr == '/') {
-        const auto second = std::from_chars(first.ptr + 1, end, writes);
-        if (second.ec == std::errc() && second.ptr == end && reads <= 100 && writes <= 100 && reads + writes == 100) {
-            return Mix{false, reads};
-        }
+    const auto [reads, rest] = parse_leading_number<unsigned>(text);
+    if (reads && *reads <= 100 && rest.starts_with('/') && parse_number<unsigned>(rest.substr(1)) == 100 - *reads) {
+        return Mix{false, *reads};
     }
     return refuse_input(fmt::format(
         "invalid --mix {}: use write, read, cas, or READS/WRITES percentages that add up to 100, such as 95/5 or 50/50",

@@ -1,7 +1,6 @@
 #include "cli/data/txn_script.h"
 
 #include <algorithm>
-#include <charconv>
 #include <iterator>
 #include <map>
 #include <memory>
@@ -98,13 +97,11 @@ class Cursor {
     // Consumes `prefix` and a number of exactly `digits` digits, if both are there.
     [[nodiscard]] std::optional<std::uint32_t> take_number(std::string_view prefix, std::size_t digits, int base) {
         const std::size_t size = prefix.size() + digits;
-        std::uint32_t number = 0;
-        if (!rest_.starts_with(prefix) || rest_.size() < size ||
-            std::from_chars(rest_.data() + prefix.size(), rest_.data() + size, number, base).ptr !=
-                rest_.data() + size) {
+        if (!rest_.starts_with(prefix) || rest_.size() < size) {
             return std::nullopt;
         }
-        rest_.remove_prefix(size);
+        const auto number = parse_number<std::uint32_t>(rest_.substr(prefix.size(), digits), base);
+        rest_.remove_prefix(number ? size : 0);
         return number;
     }
     // Consumes the escape sequence after a backslash, and appends what it stands for. Returns false if it is invalid.

@@ -1,5 +1,4 @@
 // `loyal demo`: opens the shell and the console on a temporary cluster, optionally with Byzantine replicas.
-#include <charconv>
 #include <cstdlib>
 
 #include <fmt/format.h>
@@ -8,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/signals.h"
+#include "base/text/numbers.h"
 #include "cli/cluster/init_options.h"
 #include "cli/cluster/replica_control.h"
 #include "cli/command.h"
@@ -40,9 +40,9 @@ Answer<std::vector<DemoTraitors>> parse_demo_traitors(const DemoArguments& argum
     std::size_t total = 0;
     for (const std::string& text : arguments.traitors) {
         DemoTraitors group;
-        const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), group.count);
-        if (error == std::errc() && *end == ':') {
-            group.behavior = TRY(split_words(end + 1));
+        if (const auto [count, rest] = parse_leading_number<std::uint16_t>(text); count && rest.starts_with(':')) {
+            group.count = *count;
+            group.behavior = TRY(split_words(rest.substr(1)));
         }
         if (group.behavior.empty()) {
             return refuse_input(

@@ -2,8 +2,9 @@
 
 #include <dirent.h>
 
-#include <charconv>
 #include <string_view>
+
+#include "base/text/numbers.h"
 
 namespace loyal::cli {
 
@@ -14,9 +15,8 @@ std::set<int> open_descriptors() {
         return descriptors;
     }
     while (const dirent* entry = ::readdir(directory)) {
-        const std::string_view name = entry->d_name;
-        if (int number = 0; std::from_chars(name.begin(), name.end(), number).ec == std::errc()) {
-            descriptors.insert(number);
+        if (const auto number = parse_number<int>(entry->d_name)) {
+            descriptors.insert(*number);
         }
     }
     descriptors.erase(::dirfd(directory));

@@ -1,7 +1,6 @@
 #include "cli/terminal/model_arguments.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 
 #include <fmt/format.h>
@@ -111,14 +110,12 @@ Answer<std::optional<kvstore::Revision>> optional_revision(const std::string& te
 
 Answer<void> refuse_etcdctl_lease(const std::string& text) {
     constexpr std::size_t etcdctl_digits = 16;
-    std::uint64_t id = 0;
-    const char* const end = text.data() + text.size();
-    const bool is_hexadecimal = text.size() == etcdctl_digits && std::from_chars(text.data(), end, id, 16).ptr == end;
+    const auto id = parse_number<std::uint64_t>(text, 16);
     // `loyal` prints neither leading zeros nor letters.
-    if (is_hexadecimal && (text.starts_with('0') || !parse_number<std::uint64_t>(text))) {
+    if (id && text.size() == etcdctl_digits && (text.starts_with('0') || !parse_number<std::uint64_t>(text))) {
         return refuse_input(fmt::format(
             "{} looks like a hexadecimal lease ID from etcdctl, but `loyal` takes decimal IDs; for that lease, use {}",
-            text, id));
+            text, *id));
     }
     return {};
 }

@@ -1,11 +1,11 @@
 #include "client/backup/restore_parameters.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include <nlohmann/json.hpp>
 
 #include "base/files.h"
+#include "base/text/numbers.h"
 #include "config/assemble.h"
 #include "crypto/identity.h"
 
@@ -29,10 +29,7 @@ bool read_parameter(const nlohmann::json& field, bool& out) {
 
 bool read_parameter(const nlohmann::json& field, std::span<std::uint8_t> out) {
     const std::string hex = field.is_string() ? field.get<std::string>() : "";
-    for (std::size_t i = 0; i < out.size() && 2 * i + 1 < hex.size(); ++i) {
-        (void)std::from_chars(hex.data() + 2 * i, hex.data() + 2 * i + 2, out[i], 16);
-    }
-    return to_hex(out) == hex;
+    return parse_hex(hex, out) && to_hex(out) == hex;
 }
 
 bool read_parameter(const nlohmann::json& field, RestoreSource& out) {

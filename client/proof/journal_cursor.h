@@ -1,8 +1,7 @@
 // Helpers that the readers of a journal share. They are not part of the library's API.
 #pragma once
 
-#include <charconv>
-
+#include "base/text/numbers.h"
 #include "client/proof/journal_reader.h"
 #include "client/recipes/range_pages.h"
 
@@ -58,8 +57,8 @@ inline std::optional<CopyName> copy_name_of(const Bytes& stored) {
     if (separator == std::string_view::npos) {
         return std::nullopt;
     }
-    CopyName name{bytes_of(text.substr(0, separator))};
-    (void)std::from_chars(text.data() + separator + 1, text.data() + text.size(), name.number);
+    CopyName name{bytes_of(text.substr(0, separator)),
+                  parse_number<std::uint64_t>(text.substr(separator + 1)).value_or(0)};
     return stored == kvstore::journal_copy_key(name.key, name.number) ? std::optional(std::move(name)) : std::nullopt;
 }
 

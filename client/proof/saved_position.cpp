@@ -1,24 +1,19 @@
 #include "client/proof/saved_position.h"
 
-#include <charconv>
-
 #include "base/safe_text.h"
+#include "base/text/numbers.h"
 
 namespace loyal::proof {
 
 Result<SavedPosition> SavedPosition::parse(std::string_view text, ByteView prefix) {
     constexpr std::size_t hash_at = 1, hash_digits = 64, cluster_at = 75, cluster_digits = 32;
     SavedPosition saved;
-    const char* end = text.data() + text.size();
-    const std::string rest(std::from_chars(text.data(), end, saved.entry.number).ptr, end);
+    const auto [number, rest] = parse_leading_number<std::uint64_t>(text);
+    saved.entry.number = number.value_or(0);
     if (saved.entry.number == 0 || rest.size() != cluster_at + cluster_digits ||
-        rest.find_first_not_of("0123456789abcdef-") != std::string::npos ||
-        rest.find('-', hash_at) != hash_at + hash_digits) {
+        rest.find_first_not_of("0123456789abcdef-") != std::string_view::npos || rest[hash_at + hash_digits] != '-' ||
+        !parse_hex(rest.substr(hash_at, hash_digits), saved.entry.hash.bytes)) {
         return fail(Errc::invalid_argument, "the text is not a position in a journal");
-    }
-    const char* digits = rest.data() + hash_at;
-    for (std::uint8_t& byte : saved.entry.hash.bytes) {
-        digits = std::from_chars(digits, digits + 2, byte, 16).ptr;
     }
     saved.compared = rest.substr(cluster_at);
     if (saved.text(prefix) != text) {

@@ -1,7 +1,6 @@
 #include "lab/plan/edit.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <sstream>
 
@@ -9,6 +8,7 @@
 #include <fmt/ranges.h>
 #include <boost/algorithm/string/split.hpp>
 
+#include "base/text/numbers.h"
 #include "faults/fault.h"
 #include "faults/traitor_file.h"
 #include "lab/plan/exercise_table.h"
@@ -31,14 +31,11 @@ struct Quantity {
 };
 
 std::optional<Quantity> quantity_of(std::string_view text) {
-    Quantity quantity;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), quantity.number);
-    quantity.unit.assign(end, text.data() + text.size());
-    if (error != std::errc() || !std::isfinite(quantity.number) ||
-        quantity.unit.find_first_not_of("abcdefghijklmnopqrstuvwxyz") != std::string::npos) {
+    const auto [number, unit] = parse_leading_number<double>(text);
+    if (!number || unit.find_first_not_of("abcdefghijklmnopqrstuvwxyz") != std::string_view::npos) {
         return std::nullopt;
     }
-    return quantity.unit == "s" ? Quantity{quantity.number * 1'000, "ms"} : quantity;
+    return unit == "s" ? Quantity{*number * 1'000, "ms"} : Quantity{*number, std::string(unit)};
 }
 
 std::string decimal_text(double number) {

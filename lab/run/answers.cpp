@@ -1,7 +1,6 @@
 #include "lab/run/answers.h"
 
 #include <algorithm>
-#include <charconv>
 #include <deque>
 #include <map>
 #include <tuple>
@@ -9,6 +8,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "base/text/numbers.h"
 #include "base/untrusted_json.h"
 #include "crypto/identity.h"
 #include "lab/verdict/evidence_words.h"
@@ -43,17 +43,8 @@ Bytes bytes_in(const Json& json, const char* key) {
         return {};
     }
     const auto& text = found->get_ref<const std::string&>();
-    Bytes bytes;
-    bytes.reserve(text.size() / 2);
-    for (std::size_t i = 0; i + 1 < text.size(); i += 2) {
-        unsigned value = 0;
-        const auto parsed = std::from_chars(text.data() + i, text.data() + i + 2, value, 16);
-        if (parsed.ptr != text.data() + i + 2) {
-            return {};
-        }
-        bytes.push_back(static_cast<std::uint8_t>(value));
-    }
-    return bytes;
+    Bytes bytes(text.size() / 2);
+    return parse_hex(text, bytes) ? bytes : Bytes{};
 }
 
 // An array, or the array that is an object's field `key`.

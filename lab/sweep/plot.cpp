@@ -1,6 +1,5 @@
 // Chooses the charts, the axes and the notes of the two figures of a sweep (figure.h).
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <map>
 #include <numeric>
@@ -10,6 +9,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/text/numbers.h"
 #include "lab/report/text.h"
 #include "lab/sweep/figure.h"
 
@@ -100,14 +100,12 @@ void set_setting_axis(const Sweep& sweep, Figure& figure) {
     std::string unit = sweep.path.ends_with("_ms") ? "ms" : "";
     bool is_linear = true;
     for (std::size_t i = 0; i < points.size(); ++i) {
-        const std::string& value = points[i].value;
-        const auto [end, error] = std::from_chars(value.data(), value.data() + value.size(), numbers[i]);
-        const bool is_seconds = std::string_view(end) == "s";
-        const std::string own_unit = is_seconds ? "ms" : end;
-        numbers[i] *= is_seconds ? 1'000 : 1;
-        is_linear = is_linear && error == std::errc() && std::isfinite(numbers[i]) &&
-                    (i == 0 || numbers[i] > numbers[i - 1]) && (unit.empty() || own_unit.empty() || own_unit == unit);
-        unit = error == std::errc() && unit.empty() ? own_unit : unit;
+        const auto [number, suffix] = parse_leading_number<double>(points[i].value);
+        const std::string own_unit(suffix == "s" ? "ms" : suffix);
+        numbers[i] = number.value_or(0) * (suffix == "s" ? 1'000 : 1);
+        is_linear = is_linear && number && std::isfinite(numbers[i]) && (i == 0 || numbers[i] > numbers[i - 1]) &&
+                    (unit.empty() || own_unit.empty() || own_unit == unit);
+        unit = number && unit.empty() ? own_unit : unit;
     }
     const bool shows_unit = !unit.empty() && (is_linear || sweep.path.ends_with("_ms"));
     figure.axis_label = setting_label(sweep.path) + (shows_unit ? " (" + unit + ")" : "");

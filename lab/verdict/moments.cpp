@@ -1,11 +1,11 @@
 #include "lab/verdict/moments.h"
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 #include <set>
 #include <tuple>
 
+#include "base/text/numbers.h"
 #include "faults/fault.h"
 
 namespace loyal::lab {
@@ -188,7 +188,7 @@ Claim claim_of(const Message& message) {
         claim.block = *id;
     }
     if (words.end() - commit >= 3) {
-        std::from_chars(commit[1].data(), commit[1].data() + commit[1].size(), claim.commit_height);
+        claim.commit_height = parse_leading_number<std::uint64_t>(commit[1]).number.value_or(0);
         claim.commit_block = words.back();
     }
     return claim;
