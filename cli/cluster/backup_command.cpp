@@ -13,6 +13,7 @@
 
 #include "base/arguments/path_arguments.h"
 #include "base/files.h"
+#include "base/text/phrases.h"
 #include "cli/cluster/backup_keys.h"
 #include "cli/cluster/backup_metrics.h"
 #include "cli/cluster/backup_origin.h"

@@ -11,6 +11,7 @@
 #include <CLI/CLI.hpp>
 
 #include "base/arguments/path_arguments.h"
+#include "base/text/phrases.h"
 #include "cli/cluster/assemble_command.h"
 #include "cli/cluster/backup_keys.h"
 #include "cli/cluster/restore_findings.h"

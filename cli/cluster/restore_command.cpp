@@ -13,6 +13,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/arguments/path_arguments.h"
+#include "base/text/phrases.h"
 #include "cli/cluster/backup_keys.h"
 #include "cli/cluster/backup_origin.h"
 #include "cli/cluster/init_options.h"

@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "base/text/phrases.h"
 #include "cli/cluster/assemble_command.h"
 #include "cli/cluster/policy_text.h"
 #include "client/backup/reproduction.h"

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/safe_text.h"
+#include "base/text/phrases.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
 #include "cli/terminal/shell_quote.h"
@@ -85,17 +86,14 @@ void print_etcd_report(const Globals& globals, const std::string& directory, con
                         {"n", made.replicas.size()}});
         return;
     }
-    const auto count_of = [](std::uint64_t count, const char* noun) {
-        return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
-    };
     print(fmt::format(
         "{}: a new cluster of {}, {}, with {} and {} from etcd at revision {}\n"
         "etcd clients continue at revision {}; a watch or read at an earlier revision fails as compacted\n"
         "if clients have seen a higher revision after an earlier move, restore again with --above-revision\n"
         "not carried over: the history ({}, counting deletions), etcd's members, alarms, users and roles\n",
-        directory, count_of(made.replicas.size(), "replica"), made.cluster_id.short_hex(), count_of(report.keys, "key"),
-        count_of(report.leases, "lease"), report.etcd_revision, report.revision.value + 1,
-        count_of(report.dropped_versions, "earlier version")));
+        directory, pluralize(made.replicas.size(), "replica"), made.cluster_id.short_hex(),
+        pluralize(report.keys, "key"), pluralize(report.leases, "lease"), report.etcd_revision,
+        report.revision.value + 1, pluralize(report.dropped_versions, "earlier version")));
     if (!commands.empty()) {
         print(
             fmt::format("once the cluster runs, these commands create clients with the permissions of etcd's users{}:\n"

@@ -7,6 +7,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/text/phrases.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/data/key_range.h"

@@ -9,6 +9,7 @@
 
 #include "base/arguments/path_arguments.h"
 #include "base/limits.h"
+#include "base/text/phrases.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/data/journal_text.h"

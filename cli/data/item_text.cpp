@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/limits.h"
+#include "base/text/phrases.h"
 #include "cli/formats/record_format.h"
 
 namespace loyal::cli {

@@ -14,6 +14,7 @@
 #include "base/arguments/path_arguments.h"
 #include "base/files.h"
 #include "base/safe_text.h"
+#include "base/text/phrases.h"
 #include "cli/command.h"
 #include "cli/data/journal_position.h"
 #include "cli/data/journal_text.h"
@@ -123,11 +124,12 @@ class JournalFeed {
                                    ? "; the current keys and values match the journal"
                                    : "; the current keys and revisions match the journal";
         const std::uint64_t count = at_.entry.number - after_;
-        note_journal(globals_, fmt::format("verified {} new {} ({}), up to entry {}{}{}{}", count,
-                                           count == 1 ? "entry" : "entries", erasures_.text(), at_.entry.number,
-                                           newest_ > at_.entry.number ? fmt::format(" of {}", newest_) : "",
-                                           after_ == 0 ? "" : "; the journal still contains the earlier copy",
-                                           compares ? compared : ""));
+        note_journal(
+            globals_,
+            fmt::format("verified {} ({}), up to entry {}{}{}{}", pluralize(count, "new entry", "new entries"),
+                        erasures_.text(), at_.entry.number,
+                        newest_ > at_.entry.number ? fmt::format(" of {}", newest_) : "",
+                        after_ == 0 ? "" : "; the journal still contains the earlier copy", compares ? compared : ""));
         // Any writer can store an undecryptable value, so the error must not suggest a forged journal.
         if (undecryptable_ != 0) {
             return refuse(Exit::negative, "cannot_decrypt",

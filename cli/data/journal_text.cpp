@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/safe_text.h"
+#include "base/text/phrases.h"
 #include "cli/data/item_text.h"
 #include "crypto/encrypted_value.h"
 
@@ -61,8 +62,7 @@ void ErasureCount::add(const kvstore::JournalEntry& entry) {
 }
 
 std::string ErasureCount::text() const {
-    return fmt::format("{} erasure{}", complete_, complete_ == 1 ? "" : "s") +
-           (partial_ == 0 ? "" : fmt::format(", {} partial erasure{}", partial_, partial_ == 1 ? "" : "s"));
+    return pluralize(complete_, "erasure") + (partial_ == 0 ? "" : ", " + pluralize(partial_, "partial erasure"));
 }
 
 std::string journal_entry_text(const kvstore::JournalEntry& entry) {
@@ -91,7 +91,7 @@ std::string journal_extent_text(const proof::ProvenJournal& journal) {
                                                               : "incomplete: earlier and later ones may exist";
     const std::size_t count = journal.changes.size();
     return fmt::format("{} of {}, with {} ({})",
-                       journal.key  ? fmt::format("{} change{}", count, count == 1 ? "" : "s")
+                       journal.key  ? pluralize(count, "change")
                        : count == 1 ? fmt::format("entry {}", first.number)
                                     : fmt::format("entries {} to {}", first.number, first.number + (count - 1)),
                        shown_key(text_of(journal.key ? *journal.key : first.prefix)), erasures.text(), extent);

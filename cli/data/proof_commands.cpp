@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/arguments/path_arguments.h"
+#include "base/text/phrases.h"
 #include "cli/data/item_text.h"
 #include "cli/data/restore_note.h"
 #include "cli/data/undecryptable_values.h"
@@ -218,8 +219,7 @@ std::string range_summary(const proof::ProvenRecord& record) {
         return {};
     }
     std::string text =
-        fmt::format("{} record{} and {} erased write-once record{}", items.size(), items.size() == 1 ? "" : "s",
-                    record.erased.size(), record.erased.size() == 1 ? "" : "s");
+        pluralize(items.size(), "record") + " and " + pluralize(record.erased.size(), "erased write-once record");
     for (const auto& [rules, count] : by_rules) {
         text += fmt::format("; {} {}", count, rules == 0 ? "without a rule" : kvstore::rule_names(rules));
     }
@@ -227,8 +227,8 @@ std::string range_summary(const proof::ProvenRecord& record) {
         text += fmt::format("; {} older than the restore, {} newer", older, items.size() - older);
     }
     if (record.deleted != 0) {
-        text += fmt::format("; the proof also shows {} deleted key{}, which may have been erased", record.deleted,
-                            record.deleted == 1 ? "" : "s");
+        text += fmt::format("; the proof also shows {}, which may have been erased",
+                            pluralize(record.deleted, "deleted key"));
     }
     return text;
 }

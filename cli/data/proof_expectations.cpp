@@ -9,6 +9,7 @@
 
 #include "base/overloaded.h"
 #include "base/safe_text.h"
+#include "base/text/phrases.h"
 #include "cli/terminal/output.h"
 #include "kvstore/checkpoint/tree_proof_check.h"
 

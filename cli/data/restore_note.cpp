@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "base/text/phrases.h"
 #include "client/backup/restore.h"
 
 namespace loyal::cli {

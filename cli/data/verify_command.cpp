@@ -15,6 +15,7 @@
 #include "base/duration.h"
 #include "base/overloaded.h"
 #include "base/safe_text.h"
+#include "base/text/phrases.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/data/journal_text.h"
@@ -425,8 +426,7 @@ std::string text_of_page(const kvstore::Range& range, const kvstore::RangeResult
 std::string text_of_comparisons(const kvstore::Txn& txn, const ProvenText& shown) {
     constexpr const char* targets[] = {"value", "version", "create revision", "mod revision", "lease"};
     constexpr const char* relations[] = {"=", "!=", "<", ">"};
-    std::string text =
-        fmt::format("  txn        {} comparison{}\n", txn.compares.size(), txn.compares.size() == 1 ? "" : "s");
+    std::string text = fmt::format("  txn        {}\n", pluralize(txn.compares.size(), "comparison"));
     for (const kvstore::Compare& compare : txn.compares) {
         text += fmt::format("  if         {} of {}{} {} {}\n", targets[std::to_underlying(compare.target) - 1],
                             shown.key(compare.key), text_of_end(compare.end, shown),
@@ -688,10 +688,10 @@ Answer<void> print_verified(const Globals& globals, const VerifyOptions& options
         }
         print(operation != nullptr ? text_of_operation(cluster, *operation, organization, shown)
                                    : text_of_record(*record, verified.journals, shown));
-        print(fmt::format("  signed by  replica {} of {}{} ({} signature{})\n  cluster    {}\n",
-                          text_of_signers(proven.signers), proven.replicas,
+        print(fmt::format("  signed by  replica {} of {}{} ({})\n  cluster    {}\n", text_of_signers(proven.signers),
+                          proven.replicas,
                           proven.epoch.value == 0 ? "" : fmt::format(" in epoch {}", proven.epoch.value),
-                          proven.signers.size(), proven.signers.size() == 1 ? "" : "s", cluster.cluster_id.hex()));
+                          pluralize(proven.signers.size(), "signature"), cluster.cluster_id.hex()));
     }
     if (verified.is_decrypted && verified.unreadable != 0) {
         // Any writer can put an undecryptable value into a journal, so the error must not suggest a forged journal.

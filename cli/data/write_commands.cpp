@@ -9,6 +9,7 @@
 
 #include "base/arguments/path_arguments.h"
 #include "base/limits.h"
+#include "base/text/phrases.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/data/key_range.h"
@@ -188,9 +189,9 @@ Answer<Exit> cas(const Globals& globals, const CasOptions& options) {
     const std::size_t wanted = (needs_old ? 1U : 0U) + (needs_new ? 1U : 0U);
     if (options.values.size() != wanted) {
         return refuse_input(
-            fmt::format("expected {} value{} after the key, but got {}; cas takes OLD and NEW, where --absent or "
+            fmt::format("expected {} after the key, but got {}; cas takes OLD and NEW, where --absent or "
                         "--old-value-file replaces OLD, and --delete or --value-file replaces NEW",
-                        wanted, wanted == 1 ? "" : "s", options.values.size()));
+                        pluralize(wanted, "value"), options.values.size()));
     }
     kvstore::CompareAndSet operation;
     operation.key = TRY(key_argument(options.key, options.form));

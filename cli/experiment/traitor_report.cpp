@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "base/text/phrases.h"
 #include "cli/terminal/output.h"
 #include "faults/trigger.h"
 #include "lab/report/text.h"
@@ -20,10 +21,6 @@ constexpr std::uint64_t same_request_ms = 2'000;
 // Returns "replica 1" or "replicas 1, 2 and 3".
 std::string replicas_phrase(const ReplicaSet& ids) {
     return ids.empty() ? "no replica" : lab::replicas_text({ids.begin(), ids.end()});
-}
-
-std::string count_phrase(std::uint64_t count, std::string_view noun) {
-    return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
 // Returns true if the action's subject is a kind of message. Those names are in upper case.
@@ -57,8 +54,8 @@ std::string object_phrase(const TraitorActivity::Action& action) {
 
 std::string action_phrase(const TraitorActivity::Action& action) {
     const std::string noun = action.subject + (is_message(action) ? " message" : "");
-    std::string text = action.verb == "added" ? "sent " + count_phrase(action.count, "extra " + noun)
-                                              : action.verb + " " + count_phrase(action.count, noun);
+    std::string text = action.verb == "added" ? "sent " + pluralize(action.count, "extra " + noun)
+                                              : action.verb + " " + pluralize(action.count, noun);
     text += peers_phrase(action);
     if (action.delay_ms > 0) {
         text += fmt::format(" by up to {} ms", action.delay_ms);
@@ -291,7 +288,7 @@ void TraitorSection::add_proposal(const TraitorActivity::FalseProposal& proposal
                                          letter, shows_content ? " (" + version.excerpt + ")" : "",
                                          replicas_phrase(version.to)));
         tallies.push_back(fmt::format("block {} got {}{}", letter, cluster_.missing.empty() ? "" : "at least ",
-                                      count_phrase(voters.size(), "vote")));
+                                      pluralize(voters.size(), "vote")));
         has_loser = has_loser || !commits.contains(version.id);
     }
     const std::string where = fmt::format("at height {} in view {}", proposal.height, proposal.view);
@@ -349,13 +346,13 @@ void TraitorSection::add_result(const TraitorActivity::FalseResult& result) {
                                    ? fmt::format("answered a {} with a false result", request)
                                    : fmt::format("answered a {} with {} instead of {}", request, sent, original);
     const std::string tally = fmt::format("the false result came from {}, and a client needs {} that agree",
-                                          count_phrase(liars.size(), "replica"), needed);
+                                          pluralize(liars.size(), "replica"), needed);
     if (liars.size() >= needed) {
         consider({Effect::harm, liars.contains(id_) ? action : main_actions(), tally,
                   "a client may have accepted the false result"});
         findings_.push_back({Effect::harm, "replies", liars,
                              fmt::format("{} answered a {} with {}, and a client may accept a result from {}",
-                                         replicas_phrase(liars), request, lie, count_phrase(needed, "replica"))});
+                                         replicas_phrase(liars), request, lie, pluralize(needed, "replica"))});
     } else if (!truthful.empty() && !liars.empty()) {
         const Effect effect = truthful.size() >= needed ? Effect::defense : Effect::neutral;
         ReplicaSet correct = truthful;
@@ -392,10 +389,9 @@ void TraitorSection::add_reaction(const ReactionPhrase& phrase, bool is_own) {
     }
     if (!observers.empty()) {
         reactions_.emplace_back(observers, phrase.text);
-        findings_.push_back(
-            {Effect::defense, phrase.kind, observers,
-             fmt::format("{} {}{}{}", replicas_phrase(observers), phrase.text,
-                         shows_count ? ", " + count_phrase(count, phrase.unit) + " in all" : "", reason)});
+        findings_.push_back({Effect::defense, phrase.kind, observers,
+                             fmt::format("{} {}{}{}", replicas_phrase(observers), phrase.text,
+                                         shows_count ? ", " + pluralize(count, phrase.unit) + " in all" : "", reason)});
     }
 }
 
@@ -541,7 +537,7 @@ Json rot_section(MemberNumber id, const RotActivity& rot) {
     std::vector<std::string> story;
     if (rot.state_bits > 0) {
         story.push_back(
-            fmt::format("The disk flipped {} in the state, which LMDB stores.", count_phrase(rot.state_bits, "bit")));
+            fmt::format("The disk flipped {} in the state, which LMDB stores.", pluralize(rot.state_bits, "bit")));
         story.push_back(rot.state_corruptions > 0
                             ? fmt::format("The replica found corruption and stopped using its state: {}.", rot.finding)
                             : "The replica has found no corruption there yet. Its next scrub or read of the record "
@@ -553,9 +549,9 @@ Json rot_section(MemberNumber id, const RotActivity& rot) {
                                : "It is repairing its state; `loyal status` shows the progress.");
     }
     if (rot.log_bits > 0) {
-        story.push_back(fmt::format("The disk flipped {} in the consensus log.", count_phrase(rot.log_bits, "bit")));
+        story.push_back(fmt::format("The disk flipped {} in the consensus log.", pluralize(rot.log_bits, "bit")));
         story.push_back(rot.log_repairs > 0 ? fmt::format("The replica found and repaired {} there.",
-                                                          count_phrase(rot.log_repairs, "corrupt record"))
+                                                          pluralize(rot.log_repairs, "corrupt record"))
                                             : "The replica has repaired no record there yet.");
     }
     return {{"id", id},
@@ -589,12 +585,12 @@ Json traitor_report(const ClusterActivity& cluster) {
     }
     if (traitors > cluster.quorum.fb) {
         notes.push_back(fmt::format("this cluster has {} and tolerates {}, so nothing is listed as having stopped one",
-                                    count_phrase(traitors, "Byzantine replica"), cluster.quorum.fb));
+                                    pluralize(traitors, "Byzantine replica"), cluster.quorum.fb));
     } else if (traitors > 0 && !is_tolerated) {
         notes.push_back(
             fmt::format("{} replicas are Byzantine or sent no report, and this cluster tolerates {}, so "
                         "nothing is listed as having stopped one",
-                        traitors + cluster.missing.size(), count_phrase(cluster.quorum.f, "fault")));
+                        traitors + cluster.missing.size(), pluralize(cluster.quorum.f, "fault")));
     }
     return {{"traitors", std::move(sections)},
             {"missing", std::move(missing)},

@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "base/text/phrases.h"
 #include "cli/members/change_text.h"
 #include "cli/members/client_ports.h"
 #include "cli/members/local_learners.h"

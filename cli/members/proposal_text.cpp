@@ -6,6 +6,7 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "base/text/phrases.h"
 #include "cli/cluster/policy_text.h"
 #include "cli/members/change_text.h"
 #include "cli/members/rule_steps.h"

@@ -9,7 +9,6 @@
 #include <chrono>
 #include <cstdio>
 #include <cstring>
-#include <ctime>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -36,16 +35,6 @@ Json json_of(const std::vector<consensus::ReplicaId>& replicas) {
         list.push_back(replica.value);
     }
     return list;
-}
-
-std::string rfc3339(std::uint64_t wall_ms) {
-    const auto seconds = static_cast<std::time_t>(wall_ms / 1000);
-    std::tm utc{};
-    if (gmtime_r(&seconds, &utc) == nullptr) {
-        return "";
-    }
-    return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", utc.tm_year + 1900, utc.tm_mon + 1, utc.tm_mday,
-                       utc.tm_hour, utc.tm_min, utc.tm_sec, wall_ms % 1000);
 }
 
 std::int64_t age_ms(consensus::Hlc timestamp) {

@@ -17,8 +17,8 @@
 
 namespace loyal::cli {
 
-// A JSON value whose object fields keep their insertion order.
 using consensus::MemberNumber;
+// A JSON value whose object fields keep their insertion order.
 using Json = nlohmann::ordered_json;
 
 enum class OutputFormat : std::uint8_t { simple, json, table };
@@ -28,8 +28,6 @@ enum class TextForm : std::uint8_t { plain, hex, base64 };
 using proof::json_of;
 [[nodiscard]] Json json_of(const std::vector<consensus::ReplicaId>& replicas);
 
-// Formats a Unix time in ms as UTC, for example 2026-03-01T12:00:00.125Z.
-[[nodiscard]] std::string rfc3339(std::uint64_t wall_ms);
 // Returns the time elapsed since `timestamp` according to the local clock, in ms. The result is negative if the
 // timestamp is in the future.
 [[nodiscard]] std::int64_t age_ms(consensus::Hlc timestamp);

@@ -1,4 +1,5 @@
 #include "cli/terminal/output.h"
+#include "base/text/phrases.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
