@@ -752,8 +752,8 @@ void Client::State::welcomed(ReplicaIndex replica, const wire::Welcome& welcome)
     ReplicaContact& contact = contacts[replica.value];
     const consensus::Epoch named = consensus::epoch_of(welcome.view);
     if (contact.welcome && named <= consensus::epoch_of(contact.welcome->view)) {
-        // A new epoch always comes with a new connection. The session may get `far.welcome` later, and must not get an
-        // outdated list with it.
+        // A new epoch always comes with a new connection. The session may get `contact.welcome` later, and must not get
+        // an outdated list with it.
         contact.welcome->encrypted_prefixes = welcome.encrypted_prefixes;
         return;
     }

@@ -4,7 +4,7 @@
 // place of a large envelope, the replicas can get a substitute: a tiny envelope that changes nothing.
 //
 // SessionWrites calls choose() when it first sends an envelope, take_substitute() while the envelope is pending, and
-// completed() when it has an outcome. The latencies that completed() gets determine the Mode of later envelopes.
+// completed() when an undisturbed envelope has an outcome. Those latencies determine the Mode of later envelopes.
 #pragma once
 
 #include <array>

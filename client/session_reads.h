@@ -19,8 +19,9 @@
 //   direct   is_direct()     queued, if the result outgrows its share of the window; ordered, for round 3
 //   ordered  Stage::ordered  direct or queued, if consensus only had to choose the revision of a large read (Pin)
 //
-// finish() ends a read in any state. A stale read asks one replica, and stays in round 1 until it ends. In a direct
-// read, every response, rejection or lost connection leads to evaluate_replies(), which takes one of three paths:
+// finish() ends a read in any state. A stale read asks one replica, and stays in round 1 until it ends, unless it names
+// a long key that the cluster reads only through consensus (long_keys.h). In a direct read, every response, rejection
+// or lost connection leads to evaluate_replies(), which takes one of three paths:
 // - The votes do not suffice: seek_agreement().
 // - They agree on a digest, but its result is missing: fetch_small_result() or fetch_large_result().
 // - The result is there too: accept(). No other path returns a result that has not gone through consensus.

@@ -7,8 +7,9 @@
 //   abandoned  its envelope   in flight, by resume()
 //   complete   SessionOutbox  none; Session runs its callback
 //
-// An envelope first goes to the primary, and to the backup replicas that SampleCopies chooses. If its timer expires, it
-// goes to all replicas. A large envelope in a distant cluster goes to only f+1 more before that.
+// An envelope first goes to the primary, and to the backup replicas that SampleCopies chooses. If its timer expires, or
+// the primary is not connected, it goes to all replicas. A large envelope in a distant cluster goes to only f+1 more
+// before that.
 //
 // Session updates the ClusterView before every call, and calls:
 // 1. write() or resume(), neither of which sends anything;
