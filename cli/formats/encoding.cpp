@@ -178,7 +178,7 @@ Answer<void> check_text(const TextFile& text) {
     constexpr std::size_t character_bytes_max = 4;
     Chunks chunks(text);
     std::string rest;  // A character can span two chunks.
-    std::uint64_t line = 1;
+    std::uint64_t line = text.lines_before + 1;
     for (bool more = true; more && rest.size() < character_bytes_max;) {
         const std::string_view chunk = TRY(chunks.next());
         more = !chunk.empty();

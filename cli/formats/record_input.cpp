@@ -47,7 +47,7 @@ std::optional<RecordFormat> streamed_format(const std::string& first_lines, cons
     const LineReader lines(-1, first_lines);
     const std::string first = first_line_in(lines);
     const std::optional<FileFormat> format = format_by(name, first, specified);
-    if (first.empty() || !format || specified.skip > 0) {
+    if (first.empty() || !format) {
         return std::nullopt;
     }
     if (*format == FileFormat::tsv) {
@@ -68,7 +68,7 @@ Answer<void> decode_input(RecordInput& input, Dialect& dialect) {
         FileHandle decoded = TRY(decoded_copy(input.text, dialect.encoding, input.reading));
         go_on_with(input, std::move(decoded));
     }
-    return check_text(input.text);
+    return {};
 }
 
 Answer<void> skip_lines(TextFile& text, std::uint64_t count) {
@@ -162,6 +162,7 @@ Answer<void> understand_file(RecordInput& input, const std::string& name, Dialec
     const bool is_standard_input = input.text.descriptor == STDIN_FILENO;  // A redirected file counts as a stream.
     TRY(decode_input(input, dialect));
     TRY(skip_lines(input.text, dialect.skip));
+    TRY(check_text(input.text));
     TRY(heed_sep_line(input.text, dialect));
     const FileFormat format = TRY(format_of_file(input.text, name, dialect, input.reading));
     LineReader lines = TRY(input.text.lines());
@@ -202,7 +203,7 @@ Answer<RecordInput> open_records(int descriptor, const std::string& name, const 
             input.head += TRY(head_of_pipe(descriptor));
         }
         TRY(check_head_of_pipe(input.head));
-        if (specified.encoding.empty() && encoding_of(input.head).value_or("no text").empty()) {
+        if (specified.skip == 0 && specified.encoding.empty() && encoding_of(input.head).value_or("no text").empty()) {
             const std::string first_lines = input.head.substr(0, input.head.rfind('\n') + 1);
             TRY(check_text(first_lines, 1));
             if (const std::optional<RecordFormat> format = streamed_format(first_lines, name, specified)) {

@@ -152,6 +152,8 @@ TEST(CliImportParser, a_first_csv_row_that_may_be_a_header_requires_an_explicit_
     EXPECT_THAT(read("Our report,\nanna,bert\n"), asks(1, "a title"));
     EXPECT_THAT(read("Report 7,\n,\nkey,value\na,1\n"), asks(3, "--skip 2"));
     EXPECT_EQ(read("Report 7\n\nkey,value\na,1\n", with(&Dialect::skip, 2U)), "<a|1>");
+    EXPECT_EQ(read("Caf\xE9\nkey,value\na,\xC3\xA9\n", with(&Dialect::skip, 1U)), "<a|\xC3\xA9>");
+    EXPECT_THAT(read("Report\nkey,value\na,\xE9\n", with(&Dialect::skip, 1U)), asks(3, "--encoding"));
     EXPECT_THAT(read("key,value\na,1\nkey,value\n"), asks(3, "the header row is repeated"));
 }
 
