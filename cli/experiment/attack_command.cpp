@@ -153,7 +153,8 @@ void add_attack_command(CLI::App& group, CommandContext& context) {
     CLI::Option* jobs =
         attack->add_option("--jobs", search.jobs, "Number of parallel processes (default: 0, one per CPU core)")
             ->check(CLI::Range(0, 256));
-    attack->add_option("--replay", arguments->replay, "Repeat the attack in this attack.json, instead of searching")
+    add_path_option(attack, "--replay", arguments->replay,
+                    "Repeat the attack in this attack.json, instead of searching")
         ->excludes(change, traitor, replicas, time, seed, jobs);
     add_path_option(attack, "--out", arguments->out,
                     "Output directory for story.txt, player.html, attack.json and trace.txt (default: "
