@@ -5,9 +5,9 @@
 // - Linearizable reads wait until the local state is recent enough.
 // - Watches wait for changes.
 //
-// Between connected() and disconnected(), a request takes these steps, and each one before the last may refuse it:
+// A request takes these steps, unless one of them refuses it:
 // - A write: envelope() or relayed(), NodePort::admit(), admitted(), consensus and execution, and reply().
-// - A read: read(), the ReadQueue until executed() releases it, NodePort::read(), and read_done().
+// - A read: read(), the ReadQueue if the state is not recent enough, NodePort::read(), and read_done().
 //
 // It implements protocol rules C1 to C4, C8, P1 to P3 and R1 to R4.
 #pragma once
