@@ -240,7 +240,7 @@ void read_value(const Json& json, T& value) {
             read_value(json, value.emplace());
         }
     } else if constexpr (requires { typename T::key_type; }) {
-        for (const auto& [key, each] : json.items()) {
+        for (const auto& [key, each] : json.get_ref<const Json::object_t&>()) {
             if constexpr (std::is_integral_v<typename T::key_type>) {
                 read_value(each, value[static_cast<T::key_type>(number_of(key))]);
             } else {
@@ -248,7 +248,7 @@ void read_value(const Json& json, T& value) {
             }
         }
     } else if constexpr (std::ranges::range<T>) {
-        for (const Json& each : json) {
+        for (const Json& each : json.get_ref<const Json::array_t&>()) {
             read_value(each, value.emplace_back());
         }
     } else {

@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
+#include <nlohmann/json.hpp>
 
 #include "lab/verdict/record_json.h"
 #include "tests/unit/lab/sample_runs.h"
@@ -214,6 +215,10 @@ TEST(LabRunRecordingJson, parsing_a_malformed_lab_run_recording_fails_with_an_er
     std::string unknown = good;
     unknown.replace(unknown.find("\"inject\""), 8, "\"infect\"");
     EXPECT_THAT(record_from_json(unknown).error().message, HasSubstr("infect"));
+    // The verdict depends on the list of traitors, so no other value may pass for a list.
+    auto without_list = nlohmann::ordered_json::parse(good);
+    without_list.at("traitors") = nullptr;
+    EXPECT_FALSE(record_from_json(without_list.dump()).has_value());
 }
 
 }  // namespace
