@@ -50,6 +50,7 @@ void EvidenceStore::keep(Evidence proof, const consensus::Culprit& culprit) {
 // A proof that does not verify is from an epoch whose certificate this replica has lost. It is read again once that
 // certificate has been fetched.
 void EvidenceStore::replace(std::vector<Evidence> proofs) {
+    is_unreadable_ = false;
     proofs_.clear();
     culprits_.clear();
     accusations_by_.clear();
@@ -104,11 +105,9 @@ std::string EvidenceStore::json(consensus::MemberNumber own_number) const {
         list.push_back(std::move(each));
     }
     const std::size_t omitted = order.size() - list.size();
-    return Json{{"replica", own_number},
-                {"cluster_id", membership_.context.cluster_id.hex()},
-                {"held", proofs_.size()},
-                {"omitted", omitted},
-                {"evidence", std::move(list)}}
+    return Json{{"replica", own_number},        {"cluster_id", membership_.context.cluster_id.hex()},
+                {"held", proofs_.size()},       {"omitted", omitted},
+                {"unreadable", is_unreadable_}, {"evidence", std::move(list)}}
         .dump();
 }
 

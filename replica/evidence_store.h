@@ -20,6 +20,8 @@ class EvidenceStore {
 
     // Replaces all proofs with those read from the log. Called at startup and after a state transfer.
     void replace(std::vector<consensus::Evidence> proofs);
+    // Records that the log's proofs could not be read, so that json() does not pass for a complete list.
+    void mark_unreadable() { is_unreadable_ = true; }
     // Adds a proof that was found in the current epoch.
     void add(const consensus::Evidence& proof);
 
@@ -47,6 +49,7 @@ class EvidenceStore {
     void keep(consensus::Evidence proof, const consensus::Culprit& culprit);
 
     const consensus::Membership& membership_;
+    bool is_unreadable_ = false;
     std::set<consensus::MemberNumber> convicted_;
     std::map<consensus::MemberNumber, Bytes> public_proofs_;
     std::vector<consensus::Evidence> proofs_;

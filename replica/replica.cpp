@@ -271,6 +271,7 @@ Ending Replica::run() {
         evidence_.replace(std::move(*found));
         node_.remember(evidence_.proofs_by_index());
     } else {
+        evidence_.mark_unreadable();
         alarms_.set("evidence", "cannot read the stored evidence from the consensus log: " + found.error().message);
     }
     node_.receipts().inherit(std::exchange(host_.results, {}));

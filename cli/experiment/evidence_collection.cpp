@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/nesting.h"
+#include "base/untrusted_json.h"
 #include "cli/experiment/operator.h"
 #include "crypto/identity.h"
 
@@ -18,18 +18,16 @@ namespace {
 void take_answer(const consensus::Membership& members, MemberNumber replica, const std::string& text,
                  CollectedEvidence& all) {
     EvidenceResponse& reported = all.reported[replica];
-    const Json document = Json::parse(bounded_json(text), nullptr, false);
-    if (document.is_discarded() || !document.is_object() || !document.contains("evidence") ||
-        !document["evidence"].is_array()) {
+    const Json document = parse_untrusted_json(text);
+    if (!json_field(document, "evidence").is_array()) {
         reported.failure = Failure{Exit::integrity, "bad_answer", "the response is not a list of evidence"};
         return;
     }
-    const auto number = [&](const char* name) {
-        return document.contains(name) && document[name].is_number_unsigned() ? document[name].get<std::uint64_t>()
-                                                                              : std::uint64_t{0};
-    };
-    reported.held = number("held");
-    reported.omitted = number("omitted");
+    reported.held = json_unsigned(document, "held").value_or(0);
+    reported.omitted = json_unsigned(document, "omitted").value_or(0);
+    if (json_field(document, "unreadable") == true) {
+        reported.failure = Failure{Exit::integrity, "corrupted", "it cannot read the evidence in its consensus log"};
+    }
     for (const Json& each : document["evidence"]) {
         const Result<Evidence> evidence = proof::evidence_of_json(each);
         if (!evidence) {
@@ -44,7 +42,9 @@ void take_answer(const consensus::Membership& members, MemberNumber replica, con
         HeldEvidence& held = all.proofs[consensus::evidence_id(*evidence).hex()];
         held.charge = {*evidence, members.in(culprit->epoch)};
         held.is_member = members.configuration().member(culprit->key) != nullptr;
-        held.holders.push_back(replica);
+        if (!std::ranges::contains(held.holders, replica)) {
+            held.holders.push_back(replica);
+        }
     }
 }
 

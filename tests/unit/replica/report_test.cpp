@@ -5,6 +5,7 @@
 #include <limits>
 #include <nlohmann/json.hpp>
 
+#include "replica/evidence_store.h"
 #include "replica/health.h"
 #include "tests/unit/consensus/replica_ids.h"
 
@@ -340,6 +341,15 @@ TEST(ReplicaStatusAndMetricsTest, metrics_are_prometheus_text) {
           "loyal_log_sync_seconds_bucket{le=\"+Inf\"} 2", "# TYPE loyal_commits_total counter"}) {
         EXPECT_NE(text.find(line), std::string::npos) << line << "\n" << text;
     }
+}
+
+TEST(EvidenceResponseTest, an_empty_list_is_marked_until_the_stored_evidence_has_been_read) {
+    const consensus::Membership membership;
+    EvidenceStore store(membership);
+    store.mark_unreadable();
+    EXPECT_EQ(nlohmann::json::parse(store.json(2_id))["unreadable"], true);
+    store.replace({});
+    EXPECT_EQ(nlohmann::json::parse(store.json(2_id))["unreadable"], false);
 }
 
 }  // namespace
