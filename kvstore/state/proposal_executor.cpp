@@ -21,6 +21,10 @@ std::uint64_t cluster_proposal_ttl_ms_min(std::size_t bytes) {
 // it is still charged to the quota, and clients can see its votes.
 constexpr std::uint64_t withdrawn_change_ttl_ms = 3'600'000;
 
+// Every step hashes its proposal, which takes several times as long as reading and decoding it. From feature version 10
+// on, hashing this many bytes costs one work unit.
+constexpr std::uint64_t hashed_bytes_per_unit = 256;
+
 template <class Kind>
 bool is_action(const Action& action) {
     return std::holds_alternative<Kind>(action);
@@ -64,6 +68,10 @@ Result<Status> ProposalExecutor::load() {
     const ByteView encoded = stored.is_system() ? stored.now.value : ByteView(step_.proposal);
     proposal_bytes_ = encoded.size();
     writer_.meter().add(price::key_change + proposal_bytes_ / price::result_bytes_per_unit);
+    if (writer_.feature_version() >= consensus::feature_version_dead_proposals) {
+        hash_units_ = proposal_bytes_ / hashed_bytes_per_unit;
+        writer_.meter().add(hash_units_);
+    }
     auto decoded = decode_proposal(encoded);
     const bool is_known =  // Earlier releases cannot decode a newer action.
         decoded && feature_version_of(decoded->actions) <= writer_.feature_version();
@@ -351,7 +359,8 @@ Result<Status> ProposalExecutor::plan_key_change(const KeyChange& change) {
 std::uint64_t ProposalExecutor::work_units() const {
     // The first 2 is for writing the proposal's key and this step's vote. The second is for deleting both on execution.
     const std::size_t keys = 2 + (executes_ ? 2 + approvals_.size() + proposal_.actions.size() : 0);
-    return writer_.meter().used() + keys * price::key_change + (executes_ ? action_units_ : 0) +
+    // Applying is estimated to repeat the work of planning, except for the hash.
+    return writer_.meter().used() - hash_units_ + keys * price::key_change + (executes_ ? action_units_ : 0) +
            (proposal_bytes_ + replaced_bytes_) / price::bytes_per_unit;
 }
 

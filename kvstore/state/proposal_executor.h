@@ -110,6 +110,7 @@ class ProposalExecutor {
     Bytes result_;
     Proposal proposal_;
     std::size_t proposal_bytes_ = 0, replaced_bytes_ = 0;
+    std::uint64_t hash_units_ = 0;
     LeaseId lease_;        // 0 while the proposal is new.
     std::string sponsor_;  // The organization of the proposal's author.
     std::string proposer_, proposer_organization_;

@@ -94,6 +94,20 @@ TEST_F(EndedProposals, a_proposal_stays_ended_when_its_rule_returns) {
     EXPECT_EQ(cluster.status('y', test::approval_of(stale)), Status::mismatch);
 }
 
+// Otherwise a few kilobytes of repeated rejections make a block that runs for seconds.
+TEST_F(EndedProposals, a_step_pays_for_hashing_its_proposal_from_feature_version_10_on) {
+    const ProposalStep rejected = pending('x', "s/k", std::string(256 << 10, 'v'));
+    const ProposalStep rejection = test::rejection_of(rejected);
+    EXPECT_EQ(cluster.status('y', rejection), Status::ok);
+    const auto units_in = [&](std::uint8_t feature_version) {
+        const auto block = test::block_on(cluster.machine.chain().back(), {cluster.in_new_session('y', {rejection})},
+                                          cluster.machine.now_ms(), {}, feature_version);
+        return cluster.machine.execute(block).replies.at(0).work_units;
+    };
+    const auto before = units_in(9);
+    EXPECT_EQ(units_in(10), before + rejected.proposal.size() / 256);
+}
+
 TEST_F(EndedProposals, the_record_of_a_write_is_deleted_with_the_last_proposal_of_its_key) {
     create_and_delete("s/k");
     EXPECT_FALSE(has_record(Upkeep::proposed_key_write, "s/k"));
