@@ -74,8 +74,8 @@ std::string empty_path_problem(const std::string& path) {
     return path.empty() ? "the path is empty" : "";
 }
 
-void define(CLI::App& app, Arguments& arguments) {
-    app.option_defaults()->always_capture_default();
+// Defines the options that select the cluster, the signing key and the keyring.
+void define_client_options(CLI::App& app, Arguments& arguments) {
     add_path_option(&app, "--cluster", arguments.cluster, "Path of cluster.toml, or of the directory that contains it")
         ->envname("LOYAL_CLUSTER");
     CLI::Option* as = app.add_option("--as", arguments.as,
@@ -98,6 +98,11 @@ void define(CLI::App& app, Arguments& arguments) {
                    "prefix and several parties write there")
         ->check(CLI::IsMember({"auto", "fail", "placeholder"}))
         ->excludes("--raw-values");
+}
+
+void define(CLI::App& app, Arguments& arguments) {
+    app.option_defaults()->always_capture_default();
+    define_client_options(app, arguments);
     CLI::Option* users =
         add_path_option(
             &app, "--users-file", arguments.users_file,
