@@ -4,25 +4,22 @@
 #include <concepts>
 #include <cstdint>
 
+#include <boost/endian/conversion.hpp>
+
 #include "base/bytes.h"
 
 namespace loyal {
 
 template <std::unsigned_integral T>
 void append_big_endian(Bytes& out, T value) {
-    for (std::size_t i = sizeof(T); i-- > 0;) {
-        out.push_back(static_cast<std::uint8_t>(value >> (8U * i)));
-    }
+    out.resize(out.size() + sizeof(T));
+    boost::endian::endian_store<T, sizeof(T), boost::endian::order::big>(&out[out.size() - sizeof(T)], value);
 }
 
 // Reads an integer from the start of `bytes`, which must hold at least sizeof(T) bytes.
 template <std::unsigned_integral T>
 [[nodiscard]] T read_big_endian(ByteView bytes) {
-    T value = 0;
-    for (std::size_t i = 0; i < sizeof(T); ++i) {
-        value = static_cast<T>(value << 8U | bytes[i]);
-    }
-    return value;
+    return boost::endian::endian_load<T, sizeof(T), boost::endian::order::big>(bytes.first(sizeof(T)).data());
 }
 
 }  // namespace loyal
