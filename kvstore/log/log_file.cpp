@@ -2,9 +2,10 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <optional>
 #include <system_error>
+
+#include "base/text/numbers.h"
 
 namespace loyal::kvstore {
 
@@ -17,13 +18,11 @@ constexpr const char* unfinished_name = "records.new";
 constexpr std::size_t disk_page_bytes = 4096;
 
 std::optional<std::uint32_t> number_of(const std::string& name) {
-    std::uint32_t number = 0;
     if (!name.starts_with(name_begin)) {
         return std::nullopt;
     }
-    const char* end = name.data() + name.size();
-    const auto read = std::from_chars(name.data() + name_begin.size(), end, number);
-    return read.ec == std::errc() && read.ptr == end && number > 0 ? std::optional(number) : std::nullopt;
+    const auto number = parse_number<std::uint32_t>(std::string_view(name).substr(name_begin.size()));
+    return number == 0U ? std::nullopt : number;
 }
 
 // Returns 0 or an errno value, like write_zeros().
