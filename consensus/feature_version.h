@@ -72,6 +72,7 @@ inline constexpr std::uint8_t
     // ---- Release 0.7.0
     feature_version_encrypted_prefixes = 10,  // The cluster records encrypted prefixes, and refuses plaintext (G26).
     feature_version_replaced_approvers = 10,  // A replaced approver or organization loses its permissions.
+    feature_version_proposal_hashing = 10,    // A step is charged for hashing its proposal.
     // Withdrawals that leave too few parties end a proposal, and so does a change of its approvers (G24).
     feature_version_dead_proposals = 10;
 

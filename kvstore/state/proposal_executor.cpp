@@ -68,7 +68,7 @@ Result<Status> ProposalExecutor::load() {
     const ByteView encoded = stored.is_system() ? stored.now.value : ByteView(step_.proposal);
     proposal_bytes_ = encoded.size();
     writer_.meter().add(price::key_change + proposal_bytes_ / price::result_bytes_per_unit);
-    if (writer_.feature_version() >= consensus::feature_version_dead_proposals) {
+    if (writer_.feature_version() >= consensus::feature_version_proposal_hashing) {
         hash_units_ = proposal_bytes_ / hashed_bytes_per_unit;
         writer_.meter().add(hash_units_);
     }
