@@ -123,12 +123,12 @@ void lay_out(auto& bytes, Is<Lock> auto& of) {
     bytes.expect(of.view.value == -1 || view <= limits::view_max);
 }
 void lay_out(auto& bytes, Is<Header> auto& of) {
-    std::uint64_t executed = (of.executed.value & height_mask) | std::uint64_t{of.execution_rules}
+    std::uint64_t executed = (of.executed.value & height_mask) | std::uint64_t{of.feature_version}
                                                                      << feature_version_shift;
     bytes(of.view, of.height, of.parent, of.body_root, of.body_bytes, of.envelopes, of.hlc.packed, executed,
           of.executed_digest, of.checkpoint, of.checkpoint_root, of.flags);
     bytes.set(of.executed.value, executed & height_mask);
-    bytes.set(of.execution_rules, static_cast<std::uint8_t>(executed >> feature_version_shift));
+    bytes.set(of.feature_version, static_cast<std::uint8_t>(executed >> feature_version_shift));
     bytes.expect(of.flags <= (flag_end | flag_empty) || of.flags == (flag_last | flag_empty));
     bytes.expect(of.body_bytes <= limits::body_bytes_max && of.envelopes <= limits::block_envelopes_max);
 }

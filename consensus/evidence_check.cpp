@@ -145,7 +145,7 @@ Result<void> check_hiding(const MessageVerifier& verifier, const Evidence& evide
 // clients can be added and removed.
 Result<void> check_bad_proposal(const MessageVerifier& verifier, const Evidence& evidence) {
     const auto statement = TRY(check_header(verifier, evidence, evidence.first));
-    if (statement.header.execution_rules > feature_version_newest) {
+    if (statement.header.feature_version > feature_version_newest) {
         return unproven("the block uses a newer cluster feature version; verify it with a newer release");
     }
     if (body_root_of(evidence.second) != statement.header.body_root) {

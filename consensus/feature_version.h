@@ -78,7 +78,7 @@ inline constexpr std::uint8_t
 
 // A replica's report of its readiness for a rolling upgrade. It consists of two cluster feature versions: one that the
 // sender is ready for, and one that all members are ready for. Each heartbeat carries the report, in the lowest two
-// bytes of Heartbeat::execution_rules.
+// bytes of Heartbeat::version_report.
 struct VersionReport {
     std::uint8_t own = 0;  // The newest feature version that the sender is ready for.
     // The newest feature version that, as far as the sender knows, every member is ready for.

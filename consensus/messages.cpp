@@ -52,9 +52,9 @@ Result<BlockPtr> make_block(const ClusterContext& context, const Header& header,
     if (header.height.value == 0) {
         return fail(Errc::invalid_argument, "block has height 0, which is reserved for the genesis block");
     }
-    if (header.execution_rules > feature_version_newest) {
+    if (header.feature_version > feature_version_newest) {
         return fail(Errc::invalid_argument, "block uses cluster feature version " +
-                                                std::to_string(header.execution_rules) +
+                                                std::to_string(header.feature_version) +
                                                 ", which requires a newer release");
     }
     const bool is_bound = (header.flags & flag_last) != 0 ? body->empty() : body_root_of(*body) == header.body_root;

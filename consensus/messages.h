@@ -80,7 +80,7 @@ struct Header {
     std::uint8_t flags = flag_none;
     // The cluster feature version by which this block is executed. It is never lower than the parent block's. In the
     // encoded header, it occupies the top byte of the `executed` height field.
-    std::uint8_t execution_rules = 0;
+    std::uint8_t feature_version = 0;
     friend bool operator==(const Header&, const Header&) = default;
 };
 inline constexpr std::size_t header_bytes = 8 + 8 + 32 + 32 + 4 + 4 + 8 + 8 + 32 + 8 + 32 + 1;
@@ -188,8 +188,8 @@ struct Relay {
 
 // The extent to which a replica participates in the cluster, as reported in its own heartbeats.
 enum class Part : std::uint32_t {
-    untold = 0,          // No recent heartbeat states whether the replica participates.
-    whole = 1,           // The replica votes and accepts client writes.
+    unknown = 0,         // No recent heartbeat states whether the replica participates.
+    full = 1,            // The replica votes and accepts client writes.
     refuses_writes = 2,  // The replica votes but rejects client writes.
     none = 3,            // The replica does not participate, because it is recovering or is far behind.
 };
@@ -209,7 +209,7 @@ struct Heartbeat {
     // (VersionReport in feature_version.h):
     // - the newest version that the sender is ready for
     // - the newest version that all members are ready for, as far as the sender knows
-    std::uint32_t execution_rules = 0;
+    std::uint32_t version_report = 0;
     // The ID of the block at height `prepared`, if the sender is the primary and is about to send that block; otherwise
     // zero. A large block can take seconds to arrive, so receivers judge its timestamp by when this announcement
     // arrived (protocol rule H2).

@@ -222,7 +222,7 @@ Result<void> MessageVerifier::check_checkpoint(const CheckpointProof& proof) con
     }
     const Header& carrier = headers.front();
     const bool may_be_extra =
-        carrier.execution_rules >= feature_version_extra_checkpoints && grid.fits_extra(block.height);
+        carrier.feature_version >= feature_version_extra_checkpoints && grid.fits_extra(block.height);
     if (violates("checkpoint-at-genesis", block.height.value == 0) ||
         violates("checkpoint-off-grid", !grid.has(block.height) && !may_be_extra) ||
         violates("checkpoint-not-named", carrier.checkpoint != block.height) ||

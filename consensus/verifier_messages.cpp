@@ -278,10 +278,10 @@ class MessageVerifier::Builder {
     // ---- Messages that only describe their sender
 
     static Result<Heartbeat> build(const Heartbeat& message) {
-        const auto& [entered, promised, committed, prepared, hears, part, execution_rules, proposed, credit_ms,
+        const auto& [entered, promised, committed, prepared, hears, part, version_report, proposed, credit_ms,
                      witnessed_ms, is_stalled] = message;
-        return Heartbeat{claimed(entered),   claimed(promised),     claimed(committed),       claimed(prepared),
-                         claimed(hears),     claimed(part),         claimed(execution_rules), claimed(proposed),
+        return Heartbeat{claimed(entered),   claimed(promised),     claimed(committed),      claimed(prepared),
+                         claimed(hears),     claimed(part),         claimed(version_report), claimed(proposed),
                          claimed(credit_ms), claimed(witnessed_ms), claimed(is_stalled)};
     }
 
@@ -312,7 +312,7 @@ class MessageVerifier::Builder {
         std::set<crypto::Digest> seen;
         for (const Envelope& envelope : block.envelopes) {
             const bool again = !seen.insert(envelope.digest).second;
-            if (violates("envelope-twice", again && block.header.execution_rules >= feature_version_unique_envelopes) &&
+            if (violates("envelope-twice", again && block.header.feature_version >= feature_version_unique_envelopes) &&
                 rules_.has("N3-equal")) {
                 return rejected("block with the same envelope twice");
             }
@@ -333,7 +333,7 @@ class MessageVerifier::Builder {
         }
         if (violates("fetched-signature", !verifier_.has_primary_signature(*block))) {
             if (violates("unsigned-block-uncommitted", !is_committed) ||
-                violates("unsigned-block-rules", block->header.execution_rules >= feature_version_block_budget)) {
+                violates("unsigned-block-rules", block->header.feature_version >= feature_version_block_budget)) {
                 return rejected("fetched block lacks its primary's signature");
             }
             return std::make_shared<const Block>(Block{block->header, {}, block->body, block->id, block->envelopes});

@@ -34,7 +34,7 @@ void add_headers(const ClusterContext& context, const std::vector<Header>& from,
 }
 
 bool may_hide_fast_commits(const Header& highest, const RuleSet& rules) {
-    return !violates("raise-lock-rules", highest.execution_rules < feature_version_fast_commits) &&
+    return !violates("raise-lock-rules", highest.feature_version < feature_version_fast_commits) &&
            rules.has("V4-fast");
 }
 

@@ -32,7 +32,7 @@ KEPT = re.compile(
     # Messages that are named after the Protobuf schema.
     r"k?(Checkpoint|Receipt|State|StateProof)Ask|(mutable_)?(checkpoint|receipt|state|state_proof)_ask(_from)?|"
     # Functions, constants and enumerators of the installed headers.
-    r"untold|give_back_room|has_room(_for)?|takes_no_room|"
+    r"give_back_room|has_room(_for)?|takes_no_room|"
     r"roomless_bytes_max|"
     # The ordinary meaning.
     r"make_room")

@@ -71,7 +71,7 @@ using consensus::ClockAnswer, consensus::ClockProbe, consensus::Heartbeat, conse
     consensus::Recover, consensus::RecoverAck, kvstore::Outcome;
 
 // clang-format off
-NUMBERS(Heartbeat, entered, promised, committed, prepared, hears, part, execution_rules, credit_ms,
+NUMBERS(Heartbeat, entered, promised, committed, prepared, hears, part, version_report, credit_ms,
         witnessed_ms, is_stalled)
 ONLY_NUMBERS(PeerFrame, pre_vote, PreVote, new_view)
 ONLY_NUMBERS(PeerFrame, pre_vote_grant, PreVoteGrant, new_view)

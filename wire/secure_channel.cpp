@@ -74,7 +74,7 @@ SecureChannel SecureChannel::responder(const crypto::LinkOptions& options,
     return SecureChannel(std::make_unique<State>(crypto::LinkHandshake::responder(options, std::move(allow)), false));
 }
 
-void SecureChannel::answer_strangers(std::function<Bytes(ByteView)> epochs_handler) {
+void SecureChannel::serve_epoch_requests(std::function<Bytes(ByteView)> epochs_handler) {
     state_->epochs_handler = std::move(epochs_handler);
 }
 

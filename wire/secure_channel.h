@@ -45,7 +45,7 @@ class SecureChannel {
     // 1. The callback `epochs_handler` computes the response.
     // 2. receive() fails with Errc::not_found.
     // 3. The caller gets the response from take_refusal(), sends it, and closes the connection.
-    void answer_strangers(std::function<Bytes(ByteView request)> epochs_handler);
+    void serve_epoch_requests(std::function<Bytes(ByteView request)> epochs_handler);
     // Makes the accepting side send the frames that `greeting` returns directly after its HELLO, which is one round
     // trip before the peer is authenticated. They are encrypted and authentic, but must not contain secrets.
     void greet_early(std::function<std::vector<Bytes>()> greeting);

@@ -81,7 +81,7 @@ Result<void> check_uncertified_header(const consensus::Header& header, const con
     if (header.hlc.wall_ms() > latest_ms) {
         return forged("has a time in the future, unless this machine's clock is wrong");
     }
-    if (header.execution_rules < parent.execution_rules || header.execution_rules > consensus::feature_version_newest) {
+    if (header.feature_version < parent.feature_version || header.feature_version > consensus::feature_version_newest) {
         return forged("has a feature version that cannot follow its parent's");
     }
     return {};

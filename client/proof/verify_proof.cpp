@@ -70,8 +70,8 @@ Result<void> check_certified(const consensus::MessageVerifier& verifier, const k
 // Verifies that the state root is authentic, and fills `signers`. The proof has either a checkpoint certificate or
 // individual signatures on the root; a `word` is one such signature. One of f+1 signers is correct, and has computed
 // the root from its own state (S7).
-Result<void> check_word(const consensus::MessageVerifier& verifier, const kvstore::StateProof& proof,
-                        std::vector<consensus::ReplicaIndex>& signers) {
+Result<void> check_root_signatures(const consensus::MessageVerifier& verifier, const kvstore::StateProof& proof,
+                                   std::vector<consensus::ReplicaIndex>& signers) {
     const bool crash = verifier.membership().fault_model == consensus::FaultModel::crash;
     // A certificate (a quorum's votes) is used only in the Byzantine fault model, and only without root signatures.
     if (!crash && proof.certified && !proof.vouched && proof.cosigned.empty()) {
@@ -274,7 +274,7 @@ Result<Proven> ProofVerifier::check_signed_root(const kvstore::StateProof& proof
         }
     }
     Proven proven;
-    TRY(check_word(consensus::MessageVerifier(members, keys_->signatures), proof, proven.signers));
+    TRY(check_root_signatures(consensus::MessageVerifier(members, keys_->signatures), proof, proven.signers));
     return in_epoch_of(members, proof.root().height, std::move(proven));
 }
 

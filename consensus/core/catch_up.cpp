@@ -122,7 +122,7 @@ bool CatchUp::is_fed(const Position& position) const {
 // Returns the time by which a peer's report may be ahead of the proposals and votes that it describes. It is 0 if
 // nothing can be in transit: for a non-voter, and on a local network on which the primary has fallen silent.
 std::uint64_t CatchUp::transit_ms(const Position& position) const {
-    if (setup_.is_guest() || !setup_.rules.has("N10-transit")) {
+    if (setup_.is_non_voter() || !setup_.rules.has("N10-transit")) {
         return 0;
     }
     const std::uint64_t heartbeat_ms = setup_.options.heartbeat_ms;
@@ -224,7 +224,7 @@ RangeScheduler::Demand CatchUp::demand(const Position& position) const {
     wanted.committed = committed;
     wanted.accepted = position.base_ready ? position.prepared : committed;
     wanted.horizon = std::max({reported, buffer_.top(), newest});
-    wanted.primary = setup_.is_guest() ? std::nullopt : std::optional(setup_.primary_of(position.entered));
+    wanted.primary = setup_.is_non_voter() ? std::nullopt : std::optional(setup_.primary_of(position.entered));
     wanted.pause_ms = patience_ms(position);
     wanted.timeout_ms = position.timeout_ms;
     const bool may_wait = !is_stale(position);
@@ -443,7 +443,7 @@ void CatchUp::answered(ReplicaIndex from, const Blocks& message, const Position&
         const bool of_view = position.in_view && header.view == position.entered;
         const bool is_near = header.height <= std::max(buffer_.top(), position.prepared).plus(4 * setup_.window);
         const bool below_base = !position.missing.empty() && header.height <= position.missing.front().height;
-        if (is_near && (of_view || below_base || setup_.is_guest()) && (!is_wanted || below_base)) {
+        if (is_near && (of_view || below_base || setup_.is_non_voter()) && (!is_wanted || below_base)) {
             buffer_.add_proposal(block, false);
         }
     }

@@ -1,5 +1,5 @@
 // The Dispatcher's startup, input dispatch, end-of-batch processing, status queries and the start of an epoch.
-// A "guest" is a non-voter: a learner or a removed member.
+// A non-voter is a learner or a removed member.
 #include "consensus/core/dispatcher.h"
 
 #include <algorithm>
@@ -60,7 +60,7 @@ void Core::Dispatcher::begin() {
         forget_old_blocks();
     }
     execute_committed();
-    if (voter_.must_stay_silent() || setup_.is_guest()) {
+    if (voter_.must_stay_silent() || setup_.is_non_voter()) {
         end_batch();  // Makes the amnesiac flag durable before anything else happens (A1).
         return;
     }
@@ -127,8 +127,8 @@ void Core::Dispatcher::on_received(ReplicaIndex peer, const PeerMessage& message
         return;
     }
     const auto sender = setup_.members.find(peer);
-    if (!sender || setup_.is_guest()) {
-        return on_guest_message(peer, message);
+    if (!sender || setup_.is_non_voter()) {
+        return on_message_as_non_voter(peer, message);
     }
     const MemberIndex from = *sender;
     std::visit(Overloaded{
@@ -169,8 +169,8 @@ void Core::Dispatcher::end_batch() {
     }
     commit_epoch_certificate();
     take_buffered();  // Uses the fetched blocks that have become usable.
-    if (setup_.is_guest()) {
-        return end_batch_as_guest();
+    if (setup_.is_non_voter()) {
+        return end_batch_as_non_voter();
     }
     check_exposed();  // Verifies the waiting votes of replicas that have sent an invalid signature before.
     enter_waiting_view();
@@ -335,7 +335,7 @@ void Core::Dispatcher::commit_epoch_certificate() {
 
 // Handles a message whose sender or receiver is a non-voter. The verifier has already rejected the message types that
 // the sender may not use.
-void Core::Dispatcher::on_guest_message(ReplicaIndex from, const PeerMessage& message) {
+void Core::Dispatcher::on_message_as_non_voter(ReplicaIndex from, const PeerMessage& message) {
     const bool from_member = from.value < setup_.quorum.n;
     // Blocks are fetched from members and from the replicas that the last membership change removed (sources()), never
     // from learners. A removed replica is needed only until this epoch's genesis block is committed locally.
@@ -358,7 +358,7 @@ void Core::Dispatcher::on_guest_message(ReplicaIndex from, const PeerMessage& me
 }
 
 // Ends a batch on a non-voter, which only stores and executes blocks. Its voting state is never written.
-void Core::Dispatcher::end_batch_as_guest() {
+void Core::Dispatcher::end_batch_as_non_voter() {
     write_batch();
     execute_committed();
     follow_up();

@@ -186,8 +186,8 @@ class Core::Dispatcher {
 
     // ---- dispatcher.cpp: the start of an epoch, and non-voters (protocol rules G7 to G10)
     void commit_epoch_certificate();
-    void on_guest_message(ReplicaIndex from, const PeerMessage& message);
-    void end_batch_as_guest();
+    void on_message_as_non_voter(ReplicaIndex from, const PeerMessage& message);
+    void end_batch_as_non_voter();
 
     // ---- dispatcher_time.cpp: timers and heartbeats
     void on_tick();

@@ -45,7 +45,7 @@ Proposals::Place Core::Dispatcher::next_place() const {
     }
     place.closed = voter_.view_ends();
     if (const Header* parent = place.parent_header;
-        parent != nullptr && parent->execution_rules < setup_.options.feature_version) {
+        parent != nullptr && parent->feature_version < setup_.options.feature_version) {
         place.may_upgrade = !feature_versions_.is_birth(*parent);
         place.feature_version = feature_versions_.to_propose(*parent, tick_);
         place.feature_version_max = feature_versions_.to_accept(*parent, tick_);
@@ -78,7 +78,7 @@ void Core::Dispatcher::follow_head() {
 // Returns true if this replica agrees with the elapsed time that a proposal counts for leases. In crash mode the
 // primary is trusted not to state more time than has passed on its own clock, which is all that the lease margin needs.
 bool Core::Dispatcher::confirms_time(const Header& header, const Proposals::Place& place) const {
-    return setup_.crash_mode || header.execution_rules < feature_version_elapsed_time ||
+    return setup_.crash_mode || header.feature_version < feature_version_elapsed_time ||
            lease_timer_.confirms(stated_elapsed_ms(place.parent_header->hlc, header.hlc), place.wait_ms.has_value());
 }
 
@@ -120,7 +120,7 @@ void Core::Dispatcher::propose() {
         LOYAL_ASSERT(block->header.height.value <= chain_.executed().value + setup_.window,
                      "I9: the primary must not propose beyond the window");
         // A proposal replaces a heartbeat, unless heartbeats are needed to advertise a newer feature version.
-        if (block->header.execution_rules >= setup_.options.feature_version) {
+        if (block->header.feature_version >= setup_.options.feature_version) {
             pacemaker_.proposal_sent(chain_.committed().height, tick_);
         }
         accept(block);
@@ -193,7 +193,7 @@ void Core::Dispatcher::accept_held() {
         }
         LOYAL_ASSERT(place.parent_header != nullptr && place.parent_header->hlc < next->block->header.hlc,
                      "I11: an accepted proposal must be later than its parent");
-        if (const Header& header = next->block->header; header.execution_rules >= feature_version_elapsed_time) {
+        if (const Header& header = next->block->header; header.feature_version >= feature_version_elapsed_time) {
             // Until the parent is executed, the state may turn out to wait for some time.
             const Height parent = place.parent.height;
             const bool is_timed = place.wait_ms || chain_.due_after(parent) || parent > chain_.executed();

@@ -43,7 +43,7 @@ CatchUp::Position Core::Dispatcher::position() const {
     position.unsynced = journal_.under_way();
     position.last_commit = pacemaker_.last_commit();
     position.timeout_ms = setup_.ms_of(pacemaker_.current_progress_ticks(voter_.entered()));
-    position.missing = setup_.is_guest() ? std::vector<BlockRef>() : missing_bodies();
+    position.missing = setup_.is_non_voter() ? std::vector<BlockRef>() : missing_bodies();
     return position;
 }
 
@@ -186,7 +186,7 @@ void Core::Dispatcher::on_blocks(ReplicaIndex from, const Blocks& message) {
         }
     }
     take_buffered();
-    if (!setup_.is_guest() && !chain_.halted()) {
+    if (!setup_.is_non_voter() && !chain_.halted()) {
         take_tail(from, message);
     }
 }
@@ -212,7 +212,7 @@ void Core::Dispatcher::take_buffered() {
     const FetchedBlocks& buffer = catch_up_.buffer();
     catch_up_.committed(chain_.committed().height);
     const bool has_committed = take_committed();
-    if (setup_.is_guest() || chain_.halted()) {
+    if (setup_.is_non_voter() || chain_.halted()) {
         return;
     }
     for (bool found = true; found;) {
@@ -418,7 +418,7 @@ std::optional<View> Core::Dispatcher::silent_view() const {
 // Returns true if this replica may send signed messages for `view`. Non-voters never may, and an amnesiac may only in a
 // view in which its recovery is complete.
 bool Core::Dispatcher::may_speak_in(View view) const {
-    if (setup_.is_guest() || epoch_of(view) != setup_.context.changes) {
+    if (setup_.is_non_voter() || epoch_of(view) != setup_.context.changes) {
         return false;
     }
     if (!voter_.must_stay_silent()) {

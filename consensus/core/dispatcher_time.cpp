@@ -22,7 +22,7 @@ void Core::Dispatcher::on_tick() {
     if (chain_.halted()) {
         return;
     }
-    if (!setup_.is_guest()) {
+    if (!setup_.is_non_voter()) {
         relay_envelopes();
         check_primary();
         const bool for_timeout = pacemaker_.take_needs_rates(), for_sample = turnaround_.take_needs_rates();
@@ -85,7 +85,7 @@ void Core::Dispatcher::relay(Envelope envelope) {
 // Returns true if this replica measures the primary's turnaround time (T7).
 bool Core::Dispatcher::times_primary() const {
     return setup_.options.adaptive && !setup_.crash_mode && voter_.in_view() && !setup_.leads(voter_.entered()) &&
-           !setup_.is_guest() && setup_.rules.has("T7");
+           !setup_.is_non_voter() && setup_.rules.has("T7");
 }
 
 // A backup replica that receives data slowly cannot tell whether the primary or the network is to blame. It therefore
@@ -241,7 +241,7 @@ void Core::Dispatcher::report_idle_time() {
 Heartbeat Core::Dispatcher::make_heartbeat() {
     Heartbeat beat{voter_.entered(), voter_.promised(), committed_to_report(), voter_.head().height};
     feature_versions_.committed(chain_.tree().header(chain_.committed()));
-    beat.execution_rules = feature_versions_.version_report(tick_).packed();
+    beat.version_report = feature_versions_.version_report(tick_).packed();
     lease_timer_.add_report(beat);
     return beat;
 }
@@ -279,7 +279,7 @@ void Core::Dispatcher::on_transfer(const Transfer& transfer) {
         return;
     }
     distances_.add_transfer(from, transfer.bytes, transfer.elapsed_us);
-    if (transfer.is_proposal && voter_.in_view() && from == voter_.primary() && !setup_.is_guest()) {
+    if (transfer.is_proposal && voter_.in_view() && from == voter_.primary() && !setup_.is_non_voter()) {
         catch_up_.receives_proposal(from, transfer.bytes);
         lease_timer_.receives_proposal();
     } else {

@@ -8,19 +8,19 @@
 namespace loyal::consensus {
 namespace {
 
-constexpr std::uint64_t word_lasts_heartbeats = 40;
+constexpr std::uint64_t report_lasts_heartbeats = 40;
 
 }  // namespace
 
 void FeatureVersions::record_heartbeat(MemberIndex from, const Heartbeat& message, std::uint64_t tick) {
     Peer& peer = peers_[from];
-    peer.word = VersionReport::of(message.execution_rules);
-    peer.counts_until = tick + setup_.ticks_of(word_lasts_heartbeats * setup_.options.heartbeat_ms);
+    peer.report = VersionReport::of(message.version_report);
+    peer.counts_until = tick + setup_.ticks_of(report_lasts_heartbeats * setup_.options.heartbeat_ms);
 }
 
 void FeatureVersions::committed(const Header* header) {
     if (header != nullptr) {
-        in_force_ = header->execution_rules;
+        in_force_ = header->feature_version;
     }
 }
 
@@ -29,19 +29,19 @@ std::uint8_t FeatureVersions::own() const {
     return options.upgrade.held ? std::max(in_force_, options.oldest_feature_version()) : options.feature_version;
 }
 
-VersionReport FeatureVersions::word_of(MemberIndex peer, std::uint64_t tick) const {
-    return tick < peers_[peer].counts_until ? peers_[peer].word : VersionReport();
+VersionReport FeatureVersions::report_of(MemberIndex peer, std::uint64_t tick) const {
+    return tick < peers_[peer].counts_until ? peers_[peer].report : VersionReport();
 }
 
 // Logging a block of the oldest version ends the rollback to a release before it. A replica that can still roll back
 // therefore waits until a quorum supports that version, and the old release cannot form a quorum any more.
 std::uint8_t FeatureVersions::unconditional(const Header& parent, std::uint64_t tick) const {
     const std::uint8_t oldest = setup_.options.oldest_feature_version();
-    if (std::max(parent.execution_rules, setup_.options.upgrade.directory_version) >= oldest) {
+    if (std::max(parent.feature_version, setup_.options.upgrade.directory_version) >= oldest) {
         return oldest;
     }
     const auto supports = [&](MemberIndex member) {
-        return setup_.is_self(member) || word_of(member, tick).own >= oldest;
+        return setup_.is_self(member) || report_of(member, tick).own >= oldest;
     };
     return std::cmp_greater_equal(std::ranges::count_if(setup_.members, supports), setup_.quorum.q) ? oldest : 0;
 }
@@ -53,7 +53,7 @@ bool FeatureVersions::is_waited_for(ReplicaIndex member) const {
 std::uint8_t FeatureVersions::everybody(std::uint64_t tick) const {
     std::uint8_t version = own();
     for (const MemberIndex member : setup_.members) {
-        version = is_waited_for(member) ? std::min(version, word_of(member, tick).own) : version;
+        version = is_waited_for(member) ? std::min(version, report_of(member, tick).own) : version;
     }
     return version;
 }
@@ -62,7 +62,7 @@ std::uint8_t FeatureVersions::witnessed_by(std::size_t count, std::uint64_t tick
     std::vector<std::uint8_t> versions;
     versions.reserve(peers_.size());
     for (const MemberIndex member : setup_.members) {
-        versions.push_back(setup_.is_self(member) ? everybody(tick) : word_of(member, tick).everybody);
+        versions.push_back(setup_.is_self(member) ? everybody(tick) : report_of(member, tick).everybody);
     }
     std::sort(versions.begin(), versions.end(), std::greater<>());
     LOYAL_ASSERT(count >= 1 && count <= versions.size(), "the witnesses must be some of the members");
@@ -92,13 +92,13 @@ FeatureVersionStatus FeatureVersions::status(const Header* committed, std::uint6
     status.newest = setup_.options.feature_version;
     const std::uint8_t known =
         in_force_ > 0 ? in_force_ : std::min(setup_.options.upgrade.directory_version, status.newest);
-    status.in_force = committed != nullptr && committed->height.value > 0 ? committed->execution_rules : known;
+    status.in_force = committed != nullptr && committed->height.value > 0 ? committed->feature_version : known;
     if (status.in_force >= status.newest) {
         return status;
     }
     for (const MemberIndex member : setup_.members) {
         const bool holds = setup_.is_self(member) && own() < status.newest;
-        status.waits_for |= holds || (is_waited_for(member) && word_of(member, tick).own < status.newest)
+        status.waits_for |= holds || (is_waited_for(member) && report_of(member, tick).own < status.newest)
                                 ? bit_of(ReplicaIndex(member).value)
                                 : 0;
     }

@@ -44,13 +44,13 @@ class FeatureVersions {
 
  private:
     struct Peer {
-        VersionReport word;
+        VersionReport report;
         // Tick at which the peer's report of its supported feature versions expires. Reports expire because a peer that
         // is down may come back with an older release.
         std::uint64_t counts_until = 0;
     };
     [[nodiscard]] std::uint8_t own() const;
-    [[nodiscard]] VersionReport word_of(MemberIndex peer, std::uint64_t tick) const;
+    [[nodiscard]] VersionReport report_of(MemberIndex peer, std::uint64_t tick) const;
     // Returns the version that a block after `parent` may have without any report that all members are ready.
     [[nodiscard]] std::uint8_t unconditional(const Header& parent, std::uint64_t tick) const;
     [[nodiscard]] bool is_waited_for(ReplicaIndex member) const;

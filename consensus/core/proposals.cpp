@@ -117,8 +117,8 @@ BlockPtr Proposals::propose(const Place& place, Height settled, bool ends, Insta
     header.flags =
         static_cast<std::uint8_t>((ends ? flag_end : flag_none) | (envelopes.empty() ? flag_empty : flag_none) |
                                   (place.decision ? flag_last : flag_none));
-    header.execution_rules = std::max(parent.execution_rules, place.feature_version);
-    if (header.execution_rules >= feature_version_elapsed_time) {
+    header.feature_version = std::max(parent.feature_version, place.feature_version);
+    if (header.feature_version >= feature_version_elapsed_time) {
         header.hlc = timestamp_stating(parent.hlc, now.wall_ms, place.elapsed_ms);
     }
     crypto::Signature signature;
@@ -188,7 +188,7 @@ bool Proposals::fits(const Header& header, const Place& place) const {
     // differ, either this replica or the primary has diverged.
     return header.parent == place.parent.id && header.executed == place.executed && checkpoints_.agrees(header) &&
            place.parent_header != nullptr && header.hlc > place.parent_header->hlc &&
-           header.execution_rules >= place.parent_header->execution_rules &&
+           header.feature_version >= place.parent_header->feature_version &&
            (place.executed_digest ? *place.executed_digest == header.executed_digest : !setup_.rules.has("G5-wait"));
 }
 
@@ -206,19 +206,19 @@ std::optional<Proposals::Candidate> Proposals::next(const Place& place, std::uin
     }
     // Any other empty block is valid only if the state needs a block (B5). If this replica cannot confirm that, it
     // needs a prepare certificate, which shows that f+1 correct replicas did.
-    const bool upgrades = place.upgrades(header.execution_rules);
+    const bool upgrades = place.upgrades(header.feature_version);
     const Hlc parent = place.parent_header->hlc;
     const bool has_waited =
         place.wait_ms && stated_elapsed_ms(parent, header.hlc) >= std::min(*place.wait_ms, limits::lease_tick_ms);
     const bool idle =
         !ends && (header.flags & flag_empty) != 0 && !place.is_due(header.hlc) && !has_waited && !upgrades;
     // The primary cannot raise the feature version before the members are ready (N3).
-    const bool premature = upgrades && header.execution_rules > place.feature_version_max;
+    const bool premature = upgrades && header.feature_version > place.feature_version_max;
     // A primary cannot make blocks of an old feature version, at which it could then hold the cluster by claiming not
     // to support a newer one (N3).
-    const bool outdated = header.execution_rules < place.feature_version_min && setup_.rules.has("N3-oldest");
+    const bool outdated = header.feature_version < place.feature_version_min && setup_.rules.has("N3-oldest");
     // A timestamp that only counts on from the parent's does not advance time, so it is never too far ahead (H2).
-    const bool counts_on = only_counts_on(parent, header.hlc, header.execution_rules) && setup_.rules.has("H1-parent");
+    const bool counts_on = only_counts_on(parent, header.hlc, header.feature_version) && setup_.rules.has("H1-parent");
     const bool timely = time == Time::timely || (counts_on && time != Time::late) ||
                         (time == Time::early && header.hlc.wall_ms() <= wall_ms + setup_.options.precision_ms);
     // A block with an untimely timestamp is still accepted with a prepare certificate of this view, which shows that

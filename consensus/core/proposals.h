@@ -63,7 +63,7 @@ class Proposals {
         // The elapsed time that this replica proposes to count for leases (protocol rule H7).
         std::uint64_t elapsed_ms = 0;
         [[nodiscard]] bool upgrades(std::uint8_t version) const {
-            return may_upgrade && parent_header != nullptr && version > parent_header->execution_rules;
+            return may_upgrade && parent_header != nullptr && version > parent_header->feature_version;
         }
         [[nodiscard]] Height height() const { return parent.height.next(); }
         [[nodiscard]] bool is_due(Hlc now) const { return due && now >= *due; }

@@ -36,9 +36,9 @@ struct Setup {
     // Proof of the membership change that started the current epoch (the epoch-change certificate); null in epoch 0.
     const EpochCertificate* const epoch_certificate;
 
-    // Returns true if this replica is a non-voter (a learner or a removed member), which only follows the committed
+    // Returns true if this replica is a learner or a removed member, which only follows the committed
     // chain (protocol rules G9, G10).
-    [[nodiscard]] bool is_guest() const { return options.self.value >= quorum.n; }
+    [[nodiscard]] bool is_non_voter() const { return options.self.value >= quorum.n; }
     // Returns this replica's index. Asserts that it is a voting member.
     [[nodiscard]] MemberIndex own_index() const;
     // Returns the number of replicas from which blocks can be fetched. These are the current members, plus the replicas

@@ -56,7 +56,7 @@ Height Voter::locked_in_view() const {
 
 bool Voter::on_fast_chain() const {
     const Header* header = chain_.tree().header(head());
-    return !setup_.crash_mode && header != nullptr && header->execution_rules >= feature_version_fast_commits;
+    return !setup_.crash_mode && header != nullptr && header->feature_version >= feature_version_fast_commits;
 }
 
 bool Voter::voted_to_commit() const {
@@ -401,7 +401,7 @@ std::optional<BlockRef> Voter::learn_unanimous_commit() const {
                             }))->prep;
     const auto knows_fast_commits = [&](const BlockRef& at) {
         const BlockTree::Node* node = tree.find(at.id);
-        return node != nullptr && node->header.execution_rules >= feature_version_fast_commits;
+        return node != nullptr && node->header.feature_version >= feature_version_fast_commits;
     };
     if (violates("fast-block-rules", !knows_fast_commits(block)) ||
         violates("fast-not-end", (tree.find(block.id)->header.flags & flag_end) != 0) ||

@@ -21,10 +21,11 @@ struct MemberName {
 };
 
 // NOLINTBEGIN(bugprone-macro-parentheses): the arguments are the names of types and members.
-#define MEMBER(unused, Record, member)                       \
-    {&type_tag<Record>, &type_tag<decltype(Record::member)>, \
-     BOOST_PP_STRINGIZE(member), [](void* record) -> void* { return &static_cast<Record*>(record)->member; }},
+#define NAMED_MEMBER(Record, member, name)                         \
+    {&type_tag<Record>, &type_tag<decltype(Record::member)>, name, \
+     [](void* record) -> void* { return &static_cast<Record*>(record)->member; }},
 // NOLINTEND(bugprone-macro-parentheses)
+#define MEMBER(unused, Record, member) NAMED_MEMBER(Record, member, BOOST_PP_STRINGIZE(member))
 #define MEMBERS(Record, ...) BOOST_PP_SEQ_FOR_EACH(MEMBER, Record, BOOST_PP_VARIADIC_TO_SEQ(__VA_ARGS__))
 
 // Users' files contain these names, so they must stay if a member is renamed. The list omits what repair() recomputes,
@@ -35,7 +36,8 @@ constexpr MemberName member_names[] = {
     MEMBERS(consensus::Lock, view, block)
     MEMBERS(consensus::Prepared, view, block)
     MEMBERS(consensus::Header, view, height, parent, hlc, executed, executed_digest, checkpoint, checkpoint_root,
-            flags, execution_rules)
+            flags)
+    NAMED_MEMBER(consensus::Header, feature_version, "execution_rules")
     MEMBERS(consensus::Envelope, session, seq0, count, not_after, ack_low)
     MEMBERS(consensus::Block, header, envelopes)
     MEMBERS(consensus::Certificate, kind, view, target, path, votes)
@@ -45,8 +47,9 @@ constexpr MemberName member_names[] = {
     MEMBERS(consensus::ViewChange, new_view, lock, last_prep, voter, certificate, headers)
     MEMBERS(consensus::NewView, view, base, view_changes, certificate, leader, headers)
     MEMBERS(consensus::Relay, envelope)
-    MEMBERS(consensus::Heartbeat, entered, promised, committed, prepared, hears, part, execution_rules, proposed,
-            credit_ms, witnessed_ms, is_stalled)
+    MEMBERS(consensus::Heartbeat, entered, promised, committed, prepared, hears, part, proposed, credit_ms,
+            witnessed_ms, is_stalled)
+    NAMED_MEMBER(consensus::Heartbeat, version_report, "execution_rules")
     MEMBERS(consensus::Fetch, what, from, ids, blocks_max, bytes_max)
     MEMBERS(consensus::Blocks, headers, commit, blocks, prepare, checkpoint)
     MEMBERS(consensus::PreVote, new_view)
@@ -76,6 +79,7 @@ constexpr MemberName member_names[] = {
 // clang-format on
 #undef MEMBERS
 #undef MEMBER
+#undef NAMED_MEMBER
 
 // Returns an empty name if traitor files cannot refer to this field.
 std::string_view member_name(const Draft& draft, std::size_t index) {

@@ -41,8 +41,8 @@ void send_to_all(const FaultContext& context, const consensus::PeerMessage& mess
 }
 
 consensus::Heartbeat announcement(consensus::Heartbeat beat, const consensus::Block& block) {
-    if (beat.execution_rules == 0) {  // The core has sent no heartbeat yet. Peers would refuse a sender of version 0.
-        beat.execution_rules = block.header.execution_rules;
+    if (beat.version_report == 0) {  // The core has sent no heartbeat yet. Peers would refuse a sender of version 0.
+        beat.version_report = block.header.feature_version;
     }
     beat.entered = block.header.view;
     beat.promised = std::max(beat.promised, beat.entered);

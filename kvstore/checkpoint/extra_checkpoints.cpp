@@ -73,7 +73,7 @@ void count_log_growth(StateMeta& meta, consensus::Hlc parent, const consensus::H
     }
     LogGrowth& growth = *meta.growth;
     // The quiet period must also pass while the timestamps stand still.
-    if (header.execution_rules >= consensus::feature_version_elapsed_time &&
+    if (header.feature_version >= consensus::feature_version_elapsed_time &&
         consensus::gap_ms_between(parent, meta.hlc) == 0) {
         const std::uint64_t busy_ms = growth.busy_at.wall_ms();
         growth.busy_at = {busy_ms - std::min(busy_ms, consensus::stated_elapsed_ms(parent, meta.hlc)), 0};

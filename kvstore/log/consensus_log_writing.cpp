@@ -21,12 +21,12 @@ namespace {
 // Returns the cluster feature version of the block that a record holds or certifies.
 struct FeatureVersionOfRecord {
     static std::uint8_t of(const std::optional<consensus::Certificate>& certificate) {
-        return certificate ? certificate->target.execution_rules : 0;
+        return certificate ? certificate->target.feature_version : 0;
     }
-    std::uint8_t operator()(const consensus::BlockRecord& record) const { return record.block->header.execution_rules; }
-    std::uint8_t operator()(const consensus::InstalledRecord& record) const { return record.block.execution_rules; }
+    std::uint8_t operator()(const consensus::BlockRecord& record) const { return record.block->header.feature_version; }
+    std::uint8_t operator()(const consensus::InstalledRecord& record) const { return record.block.feature_version; }
     std::uint8_t operator()(const consensus::LockRecord& record) const {
-        return record.certificate.target.execution_rules;
+        return record.certificate.target.feature_version;
     }
     std::uint8_t operator()(const consensus::CommitRecord& record) const { return of(record.certificate); }
     std::uint8_t operator()(const consensus::NewViewRecord& record) const { return of(record.message.certificate); }

@@ -74,7 +74,7 @@ void BlockBudget::charge(Account& account, std::uint64_t units, std::size_t repl
 }
 
 bool is_work_bounded(const consensus::Block& block, const BlockWork& work, const WorkLimits& limits) {
-    if (block.header.execution_rules < consensus::feature_version_block_budget) {
+    if (block.header.feature_version < consensus::feature_version_block_budget) {
         return true;
     }
     std::set<consensus::ClientId> clients;

@@ -83,10 +83,10 @@ BlockExecutor::BlockExecutor(const Context& context, const consensus::Block& blo
     : context_(context),
       block_(block),
       view_(context.engine, context.overlay),
-      writer_(view_, context.overlay, context.live, block.header.execution_rules, context.changes),
+      writer_(view_, context.overlay, context.live, block.header.feature_version, context.changes),
       governor_(context.charter, context.live.governance, writer_),
       applier_(writer_, governor_, context.history_revisions,
-               context.rules.lease_margin_ms(block.header.execution_rules)),
+               context.rules.lease_margin_ms(block.header.feature_version)),
       budget_(context.work_limits) {
     StateMeta& meta = context_.live.meta;
     const consensus::Hlc parent = meta.hlc;
@@ -94,9 +94,9 @@ BlockExecutor::BlockExecutor(const Context& context, const consensus::Block& blo
     meta.height = block.header.height;
     meta.block = block.id;
     const std::uint64_t step = consensus::gap_ms_between(parent, meta.hlc);
-    const consensus::GapMark mark = consensus::gap_mark_of(parent, meta.hlc, block.header.execution_rules);
-    const bool skips_gaps = block.header.execution_rules >= consensus::feature_version_clock_steps;
-    const bool states_time = block.header.execution_rules >= consensus::feature_version_elapsed_time;
+    const consensus::GapMark mark = consensus::gap_mark_of(parent, meta.hlc, block.header.feature_version);
+    const bool skips_gaps = block.header.feature_version >= consensus::feature_version_clock_steps;
+    const bool states_time = block.header.feature_version >= consensus::feature_version_elapsed_time;
     const std::uint64_t elapsed_ms = consensus::stated_elapsed_ms(parent, meta.hlc);
     if (states_time) {
         meta.lease_clock_ms += elapsed_ms;
@@ -157,7 +157,7 @@ Result<Replies> BlockExecutor::execute(const consensus::Envelope& envelope) {
     Replies replies{envelope.client, envelope.session, {}};
     replies.envelope = envelope.digest;
     if (const auto ready = ready_in(envelope);
-        ready && block_.header.execution_rules >= consensus::feature_version_members) {
+        ready && block_.header.feature_version >= consensus::feature_version_members) {
         governor_.take_ready(envelope, *ready);
         return replies;
     }
@@ -171,7 +171,7 @@ Result<Replies> BlockExecutor::execute(const consensus::Envelope& envelope) {
     Submission submission{
         envelope, {envelope.client, envelope.session}, {envelope.client, envelope_result_bytes_max}, {}, nullptr};
     if (auto operations = decode_operations(envelope.operations, envelope.count);
-        operations && are_known(*operations, block_.header.execution_rules, context_.format)) {
+        operations && are_known(*operations, block_.header.feature_version, context_.format)) {
         submission.operations = std::move(*operations);
         // Steps that never run must still be decoded. Only the client pays for that, not the block's budget.
         EnvelopeCost cost;
@@ -191,7 +191,7 @@ Result<Replies> BlockExecutor::execute(const consensus::Envelope& envelope) {
         submission.session->acknowledge(envelope.ack_low);
         touch_session(submission);
     }
-    if (block_.header.execution_rules >= consensus::feature_version_organization_limits) {
+    if (block_.header.feature_version >= consensus::feature_version_organization_limits) {
         free_outcomes(submission.key);
     }
     const bool is_signed = context_.charter.fault_model == consensus::FaultModel::byzantine;
@@ -331,7 +331,7 @@ Result<Outcome> BlockExecutor::execute_operation(Submission& submission, std::si
     }
     Outcome outcome = outcome_of(seq, applied.status, std::move(applied.result));
     submission.session->record(remembered(outcome, applied.repeatable), applied.repeatable);
-    if (block_.header.execution_rules >= consensus::feature_version_lasting_sessions) {
+    if (block_.header.feature_version >= consensus::feature_version_lasting_sessions) {
         submission.session->outlast(submission.envelope.not_after, block_.header.hlc);
     }
     return outcome;
@@ -422,7 +422,7 @@ Result<void> BlockExecutor::finish() {
     }
     TRY(applier_.end_block());
     writer_.journal().end_block();
-    if (block_.header.execution_rules >= consensus::feature_version_reclaimed_sessions) {
+    if (block_.header.feature_version >= consensus::feature_version_reclaimed_sessions) {
         reclaim_sessions_and_clients();
     }
     return context_.live.ledger.is_active() ? settle_ledger() : Result<void>();

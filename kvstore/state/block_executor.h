@@ -97,10 +97,10 @@ class BlockExecutor {
                                                       const Operation& operation);
     [[nodiscard]] Result<void> settle_ledger();
     [[nodiscard]] bool has_budget() const {
-        return block_.header.execution_rules >= consensus::feature_version_block_budget;
+        return block_.header.feature_version >= consensus::feature_version_block_budget;
     }
     [[nodiscard]] bool hashes_results() const {
-        return !context_.rules.lean || block_.header.execution_rules < consensus::feature_version_lean_results;
+        return !context_.rules.lean || block_.header.feature_version < consensus::feature_version_lean_results;
     }
 
     Context context_;

@@ -191,7 +191,7 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
     executed.changes = executor.take_changes();
     executed.executed_proposals = executor.take_executed_proposals();
     executed.revision = live_.meta.revision;
-    last_feature_version_ = block.header.execution_rules;
+    last_feature_version_ = block.header.feature_version;
     if (last_feature_version_ >= consensus::feature_version_extra_checkpoints) {
         plan_extra_checkpoint(live_.meta, options_.checkpoints);
     }
@@ -422,9 +422,9 @@ std::optional<consensus::Hlc> StateMachine::due(const consensus::Recovered& reco
 
 std::uint8_t StateMachine::feature_version_in(const consensus::Recovered& recovered) const {
     const bool was_installed = recovered.installed && recovered.installed->height == live_.meta.height;
-    std::uint8_t feature_version = was_installed ? recovered.installed->execution_rules : last_feature_version_;
+    std::uint8_t feature_version = was_installed ? recovered.installed->feature_version : last_feature_version_;
     for (const consensus::BlockPtr& block : recovered.blocks) {
-        feature_version = block->id == live_.meta.block ? block->header.execution_rules : feature_version;
+        feature_version = block->id == live_.meta.block ? block->header.feature_version : feature_version;
     }
     return feature_version;
 }

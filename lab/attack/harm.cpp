@@ -204,7 +204,7 @@ bool grants_lease(const consensus::Block& block) {
 std::optional<ElapsedTime> elapsed_time_of(const Transcript& run, const consensus::Block& block) {
     const auto parent = run.blocks.find(block.header.parent);
     if (parent == run.blocks.end() || !run.proposed_at.contains(block.id) ||
-        block.header.execution_rules < consensus::feature_version_elapsed_time) {
+        block.header.feature_version < consensus::feature_version_elapsed_time) {
         return std::nullopt;
     }
     const sim::TimeUs at = run.proposed_at.at(block.id);

@@ -78,7 +78,7 @@ void LinkSet::accepted(Link::Socket socket) {
     auto channel = wire::SecureChannel::responder(options_.identity, may_connect);
     channel.greet_early([this] { return greeting(); });
     if (epochs_handler_) {
-        channel.answer_strangers([this, id = next_id_, from](ByteView request) {
+        channel.serve_epoch_requests([this, id = next_id_, from](ByteView request) {
             slot_of_.at(id)->progressed();
             query_only_.insert(id);
             return epochs_handler_(request, from);

@@ -81,7 +81,7 @@ void PeerReports::check_release(Peer& peer, const Heartbeat& beat) const {
     const std::uint8_t oldest = options.oldest_feature_version();
     peer.reports_credit = peer.reports_credit || beat.credit_ms != 0;
     const bool may_catch_up = peer.reports_credit && options.upgrade.directory_version >= oldest;
-    peer.must_upgrade = consensus::VersionReport::of(beat.execution_rules).own < oldest && !may_catch_up;
+    peer.must_upgrade = consensus::VersionReport::of(beat.version_report).own < oldest && !may_catch_up;
 }
 
 bool PeerReports::take(ReplicaIndex from, const consensus::PeerMessage& message, std::uint64_t now_ms) {
@@ -135,7 +135,7 @@ void PeerReports::fill_heartbeat(Heartbeat& own, bool serving, bool refuses_writ
     }
     const std::uint64_t executed = state_.executed_height.value;
     const bool behind = is_far(std::max(committed().value, executed) - executed);
-    const Part part = !serving || behind ? Part::none : refuses_writes ? Part::refuses_writes : Part::whole;
+    const Part part = !serving || behind ? Part::none : refuses_writes ? Part::refuses_writes : Part::full;
     own.part = static_cast<std::uint32_t>(part);
     look(own, now_ms);
 }
@@ -198,13 +198,13 @@ PeersView PeerReports::view(std::uint64_t now_ms) const {
         const Peer& peer = peers_[i];
         PeerStatus& status = view.statuses.emplace_back();
         status.silent = !peer.is_refused() && !works(i, now_ms);
-        status.part = works(i, now_ms) ? static_cast<Part>(peer.last_heartbeat.part) : Part::untold;
+        status.part = works(i, now_ms) ? static_cast<Part>(peer.last_heartbeat.part) : Part::unknown;
         const consensus::MemberNumber id = state_.membership.id_of(ReplicaIndex(static_cast<std::uint16_t>(i)));
         status.refused =
             peer.must_upgrade ? "replica " + std::to_string(id) + " reports a release older than 0.6.0" : peer.mismatch;
         status.unlike = peer.unlike;
         status.must_upgrade = peer.must_upgrade;
-        status.amnesiac = is_recent(peer.recover_at_ms, now_ms) && status.part != Part::whole;
+        status.amnesiac = is_recent(peer.recover_at_ms, now_ms) && status.part != Part::full;
     }
     view.committed = committed();
     view.circle = circle_;

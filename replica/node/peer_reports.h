@@ -35,9 +35,9 @@ struct PeerStatus {
     // True if no heartbeat has arrived from this peer recently. A peer whose messages are dropped does not count as
     // silent.
     bool silent = true;
-    // How the peer participates in consensus, according to its last heartbeat. The value is `untold` (unknown) if no
+    // How the peer participates in consensus, according to its last heartbeat. The value is `unknown` if no
     // recent heartbeat has arrived.
-    consensus::Part part = consensus::Part::untold;
+    consensus::Part part = consensus::Part::unknown;
     // Describes why this peer's messages are dropped. Empty if they are not.
     std::string refused;
     // Describes how the peer's timer settings differ from this replica's. Empty if they are equal. Such a difference is

@@ -92,7 +92,7 @@ bool touches_few_keys(const consensus::Block& block) {
             return false;
         }
         for (const kvstore::EncodedOperation& each : *operations) {
-            keys += std::visit(KeysTouched{block.header.execution_rules >= consensus::feature_version_block_budget},
+            keys += std::visit(KeysTouched{block.header.feature_version >= consensus::feature_version_block_budget},
                                each.operation);
         }
     }

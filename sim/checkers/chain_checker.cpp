@@ -26,7 +26,7 @@ constexpr std::size_t whole_results_bytes_max = limits::range_bytes_max * 3 / 4;
 bool wraps_lease_list(const consensus::Header& header, const Operation* operation) {
     const auto* leases = std::get_if<kvstore::LeaseQuery>(operation);
     return leases != nullptr && leases->after.value == UINT64_MAX &&
-           header.execution_rules < consensus::feature_version_block_budget;
+           header.feature_version < consensus::feature_version_block_budget;
 }
 
 std::string excerpt(ByteView bytes) {
@@ -107,7 +107,7 @@ Finding ChainChecker::executed(consensus::ReplicaIndex replica, const consensus:
     if (block.header.hlc <= parent.hlc) {
         return fmt::format("the block timestamp does not increase at height {} (I11)", height);
     }
-    const std::uint64_t margin_ms = block.header.execution_rules >= 1 ? lease_margin_ms_ : 0;
+    const std::uint64_t margin_ms = block.header.feature_version >= 1 ? lease_margin_ms_ : 0;
     heights_.push_back({block.id, result.digest, block.header.hlc, margin_ms, {}});
     return first_execution(block, result);
 }
@@ -128,7 +128,7 @@ Finding ChainChecker::first_execution(const consensus::Block& block, const kvsto
         epoch_ = result.governance->epoch();
         const consensus::Configuration& next = *result.governance->roster;
         heights_.back().actions = next.actions;
-        if (configuration_ && block.header.execution_rules >= consensus::feature_version_replaced_approvers &&
+        if (configuration_ && block.header.feature_version >= consensus::feature_version_replaced_approvers &&
             next.expires.counter() != 1) {
             for (const consensus::Approver& each : configuration_->approvers) {
                 if (next.approver(each.key) == nullptr) {
@@ -142,7 +142,7 @@ Finding ChainChecker::first_execution(const consensus::Block& block, const kvsto
         formats_.at(block.header.height) == consensus::StateFormat::tree ? configuration_ : nullptr;
     heights_.back().retention_ms = configuration_ && configuration_->policy ? configuration_->policy->retention_ms : 0;
     model_.set_configuration(cluster_id_, heights_.back().configuration, heights_.back().retention_ms);
-    heights_.back().feature_version = block.header.execution_rules;
+    heights_.back().feature_version = block.header.feature_version;
     model_.remove_clients(heights_.back().dismissed);
     model_.begin_block(block.header.hlc, heights_.back().lease_margin_ms, heights_.back().actions,
                        heights_.back().feature_version);
@@ -152,7 +152,7 @@ Finding ChainChecker::first_execution(const consensus::Block& block, const kvsto
     result_bytes_ = 0;
     auto replies = result.replies.begin();
     for (const consensus::Envelope& envelope : block.envelopes) {
-        if (kvstore::ready_in(envelope) && block.header.execution_rules >= consensus::feature_version_members) {
+        if (kvstore::ready_in(envelope) && block.header.feature_version >= consensus::feature_version_members) {
             continue;
         }
         if (auto finding = execute_envelope(block.header, envelope, replies, result.replies.end())) {
@@ -191,7 +191,7 @@ Finding ChainChecker::execute_envelope(const consensus::Header& header, const co
     }
     const auto operations = kvstore::decode_operations(envelope.operations, envelope.count);
     const bool parses = operations && std::all_of(operations->begin(), operations->end(), [&](const auto& each) {
-                            return kvstore::feature_version_of(each.operation) <= header.execution_rules &&
+                            return kvstore::feature_version_of(each.operation) <= header.feature_version &&
                                    (formats_.at(header.height) == consensus::StateFormat::tree ||
                                     !kvstore::has_long_key(each.operation));
                         });
@@ -239,7 +239,7 @@ Finding ChainChecker::execute_one(const consensus::Header& header, const consens
     }
     if (outcome.status == Status::no_session) {  // The block is full, which the model cannot predict.
         // From this feature version on, the session is opened even if the block is full.
-        if (header.execution_rules >= consensus::feature_version_block_budget) {
+        if (header.feature_version >= consensus::feature_version_block_budget) {
             sessions_.try_emplace({envelope.client, envelope.session}, Session{low, {}});
         }
         return expect(Status::no_session, outcome);

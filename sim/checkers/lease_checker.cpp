@@ -17,7 +17,7 @@ Finding LeaseChecker::committed(const consensus::Header& header, const Reference
     Account before = account_;
     before.views -= before.views > 0 && now < view_changed_at_ + settling ? 1 : 0;
     committed_.emplace(header.hlc.packed, before);
-    feature_version_ = header.execution_rules;
+    feature_version_ = header.feature_version;
     ++commits_since_outage_;
     if (feature_version_ == 0) {
         return std::nullopt;  // This version has no margin for the error of clocks.

@@ -10,7 +10,7 @@ namespace {
 
 bool repeats_envelope(const consensus::Block& block) {
     std::set<crypto::Digest> seen;
-    return block.header.execution_rules >= 1 &&
+    return block.header.feature_version >= 1 &&
            std::ranges::any_of(block.envelopes, [&](const auto& each) { return !seen.insert(each.digest).second; });
 }
 
@@ -19,7 +19,7 @@ bool repeats_envelope(const consensus::Block& block) {
 bool advances_only_counter(consensus::Hlc parent, const consensus::Header& header) {
     const consensus::Hlc time = header.hlc;
     const bool overflows = time.wall_ms() == parent.wall_ms() + 1 && parent.counter() + 1 + time.counter() > UINT16_MAX;
-    return time.packed == parent.packed + 1 || (header.execution_rules >= consensus::feature_version_elapsed_time &&
+    return time.packed == parent.packed + 1 || (header.feature_version >= consensus::feature_version_elapsed_time &&
                                                 time > parent && (time.wall_ms() == parent.wall_ms() || overflows));
 }
 
@@ -118,14 +118,14 @@ Finding ValidityChecker::committed(const consensus::Membership& membership, cons
         const bool overlaps =
             extra_checkpoint_.value != 0 && height <= extra_checkpoint_.plus(consensus::extra_checkpoint_delay);
         if (overlaps || !membership.grid().fits_extra(height) ||
-            block.header.execution_rules < consensus::feature_version_extra_checkpoints) {
+            block.header.feature_version < consensus::feature_version_extra_checkpoints) {
             violated = "it must not be an extra checkpoint";
         }
         extra_checkpoint_ = height;
         ++extra_checkpoints_;
     }
     if (membership.grid().has(block.header.height)) {
-        keeps_regular_ = block.header.execution_rules >= consensus::feature_version_byte_checkpoints &&
+        keeps_regular_ = block.header.feature_version >= consensus::feature_version_byte_checkpoints &&
                          membership.state_formats().at(block.header.height) == consensus::StateFormat::tree;
     }
     parent_ = block.header;
@@ -167,7 +167,7 @@ const char* ValidityChecker::check_content(const consensus::Membership& membersh
 
 const char* ValidityChecker::check_position(const consensus::Membership& membership,
                                             const consensus::Header& header) const {
-    if (header.view < parent_.view || header.execution_rules < parent_.execution_rules) {
+    if (header.view < parent_.view || header.feature_version < parent_.feature_version) {
         return "its view or feature version is lower than its parent's";
     }
     const consensus::Height executed = header.height.minus(membership.window);

@@ -15,7 +15,7 @@ std::optional<BlockRef> ancestor(const Headers& headers, BlockRef block, Height 
 
 bool has_fast_version(const Headers& headers, const BlockRef& block) {
     const auto found = headers.find(block.id);
-    return found != headers.end() && found->second.execution_rules >= consensus::feature_version_fast_commits;
+    return found != headers.end() && found->second.feature_version >= consensus::feature_version_fast_commits;
 }
 
 const ReplicaInView& ReplicaInEpoch::in(View view) const {

@@ -183,7 +183,7 @@ consensus::BlockPtr Forger::block(View view, const BlockRef& parent, const conse
     const auto below = headers_.find(parent.id);
     header.hlc =
         timestamp_stating(below == headers_.end() ? consensus::Hlc() : below->second.hlc, earliest.wall_ms(), 0);
-    header.execution_rules = consensus::feature_version_newest;
+    header.feature_version = consensus::feature_version_newest;
     const crypto::Signature signature =
         sign(consensus::primary_of(view, membership_.replicas.size()), SignDomain::propose,
              consensus::header_id(membership_.context, header).view());

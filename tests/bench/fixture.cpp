@@ -81,7 +81,7 @@ consensus::BlockPtr Fixture::block_of(std::vector<Bytes> envelopes, std::uint8_t
     header.body_root = consensus::body_root_of(*body);
     header.body_bytes = static_cast<std::uint32_t>(body->size());
     header.envelopes = static_cast<std::uint32_t>(envelopes.size());
-    header.execution_rules = feature_version;
+    header.feature_version = feature_version;
     header.hlc = consensus::Hlc(++wall_ms_, 0);
     const crypto::Digest id = consensus::header_id(context, header);
     const auto signature = primary.sign(consensus::signed_bytes(context, consensus::SignDomain::propose, id.view()));

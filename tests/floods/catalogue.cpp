@@ -246,7 +246,7 @@ BlockPtr own_block(const Sender& sender, std::size_t envelope_count, std::size_t
     header.body_bytes = static_cast<std::uint32_t>(body->size());
     header.envelopes = static_cast<std::uint32_t>(content.size());
     header.flags = content.empty() ? flag_empty : flag_none;
-    header.execution_rules = feature_version_tree;
+    header.feature_version = feature_version_tree;
     const ClusterContext& context = sender.membership.context;
     return must(make_block(context, header, sender.sign(SignDomain::propose, header_id(context, header).view()), body));
 }

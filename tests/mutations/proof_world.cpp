@@ -146,7 +146,7 @@ void ProofWorld::execute_blocks(Built& built) {
         }
         consensus::Header header;
         header.height = Height(height);
-        header.execution_rules = is_tree ? consensus::feature_version_newest : 0;
+        header.feature_version = is_tree ? consensus::feature_version_newest : 0;
         header.parent = built.chain.empty() ? consensus::genesis_block(membership_.context).id : built.chain.back()->id;
         auto body = std::make_shared<const Bytes>(consensus::make_body(envelopes));
         header.body_root = consensus::body_root_of(*body);

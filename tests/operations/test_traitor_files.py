@@ -122,6 +122,11 @@ def test_the_fault_fields_command_lists_every_message_field_documented_for_fault
         assert set(fields) <= {each["field"] for each in listed}
 
 
+@pytest.mark.parametrize("kind, field", [("propose", "block.header.execution_rules"), ("heartbeat", "execution_rules")])
+def test_a_field_keeps_its_released_name_although_the_code_has_another(kind, field):
+    assert field in {each["field"] for each in json.loads(rig.run(f"loyal -w json fault fields {kind}"))["fields"]}
+
+
 @pytest.mark.parametrize("text", ["[\n", "to = [1, }\n", "a = 1979-05-27T:00\n"])
 def test_malformed_toml_gives_a_syntax_error_instead_of_a_parser_assertion_failure(text, tmp_path, at_end):
     cluster = rig.Cluster(tmp_path / "cluster", at_end, up=False)

@@ -119,7 +119,7 @@ std::vector<BlockRef> LeaseTimer::rewind_to_ancestor_of(const BlockRef& head, He
 // used up the whole lease margin, and leaves no credit.
 void LeaseTimer::append(const BlockRef& block, const Header* parent, const Header* header) {
     Timed timed{block, 0, 0, now_, {}, now_, now_, stopwatch_, stopwatch_};
-    if (parent != nullptr && header != nullptr && header->execution_rules >= feature_version_elapsed_time) {
+    if (parent != nullptr && header != nullptr && header->feature_version >= feature_version_elapsed_time) {
         timed.stated = static_cast<Ms>(stated_elapsed_ms(parent->hlc, header->hlc));
         timed.credit_kept = credit_kept_max;
         timed.credit_from = std::min(timed.deduct(chain_.back().credit_from, now_), now_);

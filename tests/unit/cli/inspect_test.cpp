@@ -102,7 +102,7 @@ class CliInspectDataDirTest : public ::testing::Test {
             consensus::Header header;
             header.height = consensus::Height(height);
             header.parent = parent.id;
-            header.execution_rules = consensus::feature_version_newest;
+            header.feature_version = consensus::feature_version_newest;
             header.hlc = consensus::Hlc(1'700'000'000'000 + height, std::uint16_t{0});
             header.flags = consensus::flag_empty;
             const auto body = std::make_shared<const Bytes>(consensus::make_body({}));

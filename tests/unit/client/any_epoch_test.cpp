@@ -60,7 +60,7 @@ Membership next_epoch(Membership members, std::uint64_t last_height, bool approv
     last.view = consensus::first_view_of(members.epoch());
     last.height = Height(last_height);
     last.flags = consensus::flag_last | consensus::flag_empty;
-    last.execution_rules = consensus::feature_version_members;
+    last.feature_version = consensus::feature_version_members;
     last.body_root = epoch_certificate.decision.id();
     epoch_certificate.commit = {consensus::CertKind::commit, last.view, last, {}, {}};
     for (std::uint16_t place = 0; place < 3; ++place) {

@@ -78,7 +78,7 @@ Snapshot::Snapshot(const config::Cluster& cluster, std::uint64_t height, const s
     consensus::Header block;
     block.view = consensus::View(1);
     block.height = Height(height);
-    block.execution_rules = consensus::feature_version_newest;
+    block.feature_version = consensus::feature_version_newest;
     block.hlc = consensus::Hlc(wall_ms + revision, 0);
     kvstore::StateMeta meta;
     meta.height = block.height;
@@ -151,7 +151,7 @@ void Snapshot::prove(const config::Cluster& cluster, const consensus::Header& bl
     consensus::Header carrier;
     carrier.view = consensus::View(1);
     carrier.height = block.height.plus(interval);
-    carrier.execution_rules = block.execution_rules;
+    carrier.feature_version = block.feature_version;
     carrier.checkpoint = block.height;
     carrier.checkpoint_root = root_;
     proof_.block = block;

@@ -143,7 +143,7 @@ TEST(RestoreUncertifiedBlock, a_restore_rejects_a_block_whose_time_or_feature_ve
     const auto header = [](std::uint64_t wall_ms, unsigned version) {
         consensus::Header made;
         made.hlc = consensus::Hlc(wall_ms, 0);
-        made.execution_rules = static_cast<std::uint8_t>(version);
+        made.feature_version = static_cast<std::uint8_t>(version);
         return made;
     };
     const auto follows = [&](std::uint64_t wall_ms, unsigned version) {

@@ -57,7 +57,7 @@ Header any_header() {
     header.checkpoint = any_height();
     header.checkpoint_root = any_digest();
     header.flags = number_below<std::uint8_t>(4);
-    header.execution_rules = number_below<std::uint8_t>(feature_version_newest + 1);
+    header.feature_version = number_below<std::uint8_t>(feature_version_newest + 1);
     return header;
 }
 Vote any_vote() {
@@ -241,7 +241,7 @@ TEST(ConsensusEncodingGolden, a_header_has_the_expected_id) {
     EXPECT_EQ(header_id(golden_context(), header).hex(),
               "320587d934e461d7037b1928224364a0a56b4086ea329219aded14730ecba67f");
     // Clients of release 2c1d6a4 read headers of all later execution rules: no number is beyond its bounds.
-    header.execution_rules = feature_version_newest;
+    header.feature_version = feature_version_newest;
     const Bytes bytes = encode_header(header);
     EXPECT_EQ(bytes.back(), flag_empty);
     EXPECT_EQ(bytes[header_bytes - 74], feature_version_newest);
@@ -337,7 +337,7 @@ TEST(ConsensusEncodingBounds, a_header_of_a_later_release_is_decoded_but_its_blo
     const TestCluster cluster({});
     const BlockPtr block = cluster.block(0, View(0), cluster.genesis(), Hlc(), "x");
     Header header = block->header;
-    header.execution_rules = feature_version_newest + 1;
+    header.feature_version = feature_version_newest + 1;
     EXPECT_EQ(decode_header(encode_header(header)).value(), header);
     EXPECT_FALSE(make_block(cluster.membership.context, header, block->signature, block->body).has_value());
 }

@@ -405,7 +405,7 @@ BlockPtr TestCluster::block(std::size_t primary, View view, const BlockRef& pare
     header.executed_digest = executed_digest;
     header.checkpoint = checkpoint.height;
     header.checkpoint_root = checkpoint.root;
-    header.execution_rules = shape.feature_version;
+    header.feature_version = shape.feature_version;
     const crypto::Digest id = header_id(membership.context, header);
     const crypto::Signature signature =
         signers[primary]->sign(signed_bytes(membership.context, SignDomain::propose, id.view()));

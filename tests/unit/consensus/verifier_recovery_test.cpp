@@ -107,7 +107,7 @@ TEST_F(CrashModeRecoveryVerifier, an_off_interval_checkpoint_proof_needs_a_valid
         CheckpointProof made{at->header, {carrier->header}, {}};
         made.block.height = made.headers[0].checkpoint = Height(checkpoint);
         made.headers[0].height = Height(carrier_height);
-        made.headers[0].execution_rules = version;
+        made.headers[0].feature_version = version;
         return wide.verifier->check_checkpoint(made).has_value();
     };
     EXPECT_TRUE(is_accepted(201, 233, feature_version_newest));

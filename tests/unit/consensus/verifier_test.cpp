@@ -100,7 +100,7 @@ TEST_F(ConsensusMessageVerifier, a_block_with_a_duplicate_envelope_is_rejected_f
     const auto with_twins = [&](std::uint8_t feature_version) {
         auto block = std::make_shared<Block>(*chain[0]);
         block->envelopes.push_back(block->envelopes[0]);
-        block->header.execution_rules = feature_version;
+        block->header.feature_version = feature_version;
         block->id = header_id(cluster.membership.context, block->header);
         block->signature =
             cluster.signers[0]->sign(signed_bytes(cluster.membership.context, SignDomain::propose, block->id.view()));

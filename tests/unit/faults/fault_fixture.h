@@ -64,7 +64,7 @@ class ByzantineFaultInjectorTest : public ::testing::Test {
         header.view = consensus::View(view);
         header.height = consensus::Height(height);
         header.parent = parent;
-        header.execution_rules = consensus::feature_version_newest;
+        header.feature_version = consensus::feature_version_newest;
         header.body_root = consensus::body_root_of(*body);
         header.body_bytes = static_cast<std::uint32_t>(body->size());
         header.envelopes = static_cast<std::uint32_t>(envelopes.size());

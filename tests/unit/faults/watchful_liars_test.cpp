@@ -178,7 +178,7 @@ TEST_F(AdaptiveFaultInjectorTest, the_play_dead_fault_reports_non_participation_
     const auto fault = make("play-dead");
     Heartbeat own = beat(3, 7);
     own.hears = 0b1111;
-    own.part = static_cast<std::uint32_t>(consensus::Part::whole);
+    own.part = static_cast<std::uint32_t>(consensus::Part::full);
     const auto out = fault->to_peer({replica(1), own});
     ASSERT_EQ(out.size(), 1U);
     EXPECT_TRUE(is_accepted(out.front().message));

@@ -143,7 +143,7 @@ inline consensus::BlockPtr block_on(const consensus::BlockPtr& parent,
     header.envelopes = static_cast<std::uint32_t>(envelopes.size());
     header.flags = envelopes.empty() ? consensus::flag_empty : consensus::flag_none;
     header.hlc = consensus::Hlc(wall_ms, std::uint16_t{0});
-    header.execution_rules = feature_version;
+    header.feature_version = feature_version;
     return must(consensus::make_block(context, header, {}, body));
 }
 

@@ -29,7 +29,7 @@ Report well() {
     report.peers.statuses.resize(4);
     for (PeerStatus& peer : report.peers.statuses) {
         peer.silent = false;
-        peer.part = Part::whole;
+        peer.part = Part::full;
     }
     return report;
 }

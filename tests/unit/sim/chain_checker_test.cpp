@@ -42,7 +42,7 @@ class SimSafetyCheckerTest : public ::testing::Test {
         made.block.envelopes.push_back(consensus::parse_envelope(bytes).value());
         made.block.header.height = head_.height.next();
         made.block.header.parent = head_.id;
-        made.block.header.execution_rules = consensus::feature_version_newest;
+        made.block.header.feature_version = consensus::feature_version_newest;
         made.block.header.hlc = consensus::Hlc(100 + head_.height.value, 0);
         made.block.id = consensus::header_id({}, made.block.header);
         made.result.height = made.block.header.height;

@@ -128,7 +128,7 @@ void plant_chain(Schedule& run, std::size_t victim, consensus::BlockPtr parent, 
         for (const auto& [height, digest] : run[victim].process.node().state().recent_states) {
             header.executed_digest = height == header.executed ? digest : header.executed_digest;
         }
-        header.execution_rules = consensus::feature_version_newest;
+        header.feature_version = consensus::feature_version_newest;
         const crypto::Digest id = header_id(context, header);
         const auto signature = run[0].key.sign(signed_bytes(context, consensus::SignDomain::propose, id.view()));
         parent = make_block(context, header, signature, body).value();

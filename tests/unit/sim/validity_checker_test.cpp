@@ -39,7 +39,7 @@ class SimBlockValidityCheckerTest : public ::testing::Test {
         header.hlc = consensus::Hlc(1'000 + head_.height.value, 0);
         header.executed = head_.height;
         header.executed_digest = head_.id;  // commit() passes a block's id as the digest of its state
-        header.execution_rules = consensus::feature_version_newest;
+        header.feature_version = consensus::feature_version_newest;
         if (edit) {
             edit(header);
         }
@@ -129,7 +129,7 @@ TEST_F(SimBlockValidityCheckerTest, detects_invalid_header_fields_in_a_committed
     EXPECT_EQ(vote_and_commit(block({envelope(&client_)})), "");
     const std::vector<std::pair<const char*, Edit>> defects{
         {"body", [](auto& header) { ++header.body_bytes; }},
-        {"feature version", [](auto& header) { header.execution_rules = 1; }},
+        {"feature version", [](auto& header) { header.feature_version = 1; }},
         {"the state", [](auto& header) { header.executed_digest = {}; }},
         {"checkpoint", [](auto& header) { header.checkpoint = consensus::Height(1); }},
         {"timestamp", [](auto& header) { header.hlc = consensus::Hlc(1'251, 0); }}};

@@ -522,9 +522,9 @@ bool equal(const Relay& a, const Relay& b) {
 }
 bool equal(const Heartbeat& a, const Heartbeat& b) {
     return a.entered == b.entered && a.promised == b.promised && a.committed == b.committed &&
-           a.prepared == b.prepared && a.hears == b.hears && a.part == b.part &&
-           a.execution_rules == b.execution_rules && a.proposed == b.proposed && a.credit_ms == b.credit_ms &&
-           a.witnessed_ms == b.witnessed_ms && a.is_stalled == b.is_stalled;
+           a.prepared == b.prepared && a.hears == b.hears && a.part == b.part && a.version_report == b.version_report &&
+           a.proposed == b.proposed && a.credit_ms == b.credit_ms && a.witnessed_ms == b.witnessed_ms &&
+           a.is_stalled == b.is_stalled;
 }
 bool equal(const Fetch& a, const Fetch& b) {
     return a.what == b.what && a.from == b.from && a.ids == b.ids && a.blocks_max == b.blocks_max &&

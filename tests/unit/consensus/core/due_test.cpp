@@ -90,7 +90,7 @@ BlockPtr empty_block(const TestCluster& cluster) {
     const auto body = std::make_shared<const Bytes>();
     header.body_root = body_root_of(*body);
     header.flags = flag_empty;
-    header.execution_rules = feature_version_newest;
+    header.feature_version = feature_version_newest;
     header.hlc = timestamp_stating({}, cluster.wall_ms, 0);
     const auto& context = cluster.membership.context;
     const crypto::Digest id = header_id(context, header);
@@ -125,7 +125,7 @@ TEST(ConsensusFeatureVersion, a_block_cannot_lower_the_feature_version) {
         const BlockPtr first = cluster.block(0, View(0), cluster.genesis(), Hlc(), "a");
         const BlockPtr plain = cluster.block(0, View(0), first->ref(), first->header.hlc, "b");
         Header header = plain->header;
-        header.execution_rules = feature_version;
+        header.feature_version = feature_version;
         const auto& context = cluster.membership.context;
         const crypto::Digest id = header_id(context, header);
         const BlockPtr second =

@@ -282,7 +282,7 @@ TEST(ConsensusAfterLogRecordLoss,
     cluster.submit(1, "next", 1, 77);
     cluster.log_damaged(1, {lost});
     ASSERT_TRUE(run_until(cluster, rest, [&] { return cluster.executed_text(2, "next"); }));
-    EXPECT_EQ(cluster.replicas[2].executed_ever.at(lost.height.next())->header.execution_rules, feature_version_newest);
+    EXPECT_EQ(cluster.replicas[2].executed_ever.at(lost.height.next())->header.feature_version, feature_version_newest);
 }
 
 // R1 has voted for a block whose record rotted: it says so again only when the block is back.

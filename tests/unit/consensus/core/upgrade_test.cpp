@@ -52,7 +52,7 @@ class Upgrade {
             2'000);
     }
     [[nodiscard]] int newest_feature_version() const {
-        return timed.cluster.replicas[1].executed_ever.rbegin()->second->header.execution_rules;
+        return timed.cluster.replicas[1].executed_ever.rbegin()->second->header.feature_version;
     }
 
     TimedCluster timed;
@@ -74,12 +74,12 @@ class Upgrade {
     // True if the old release rejects the message.
     [[nodiscard]] bool is_new(const PeerMessage& message) const {
         if (const auto* proposal = std::get_if<Propose>(&message)) {
-            return proposal->block->header.execution_rules > old_version_;
+            return proposal->block->header.feature_version > old_version_;
         }
         const auto* blocks = std::get_if<Blocks>(&message);
         return blocks != nullptr &&
                std::any_of(blocks->blocks.begin(), blocks->blocks.end(),
-                           [&](const BlockPtr& block) { return block->header.execution_rules > old_version_; });
+                           [&](const BlockPtr& block) { return block->header.feature_version > old_version_; });
     }
 
     std::uint64_t seq_ = 0;
@@ -151,7 +151,7 @@ TEST(ConsensusRollingUpgrade, a_faulty_first_primary_cannot_start_a_new_cluster_
                 }
                 cluster.run(200, correct);
                 EXPECT_TRUE(cluster.executed_text(1, "second"));
-                return cluster.replicas[1].executed.at(0)->header.execution_rules != feature_version_newest;
+                return cluster.replicas[1].executed.at(0)->header.feature_version != feature_version_newest;
             },
             {"N3-oldest"});
     }
@@ -163,7 +163,7 @@ TEST(ConsensusRollingUpgrade, status_reports_the_committed_feature_version_even_
     FeatureVersions versions(setup);
     Header header;
     header.height = Height(5);
-    header.execution_rules = feature_version_tree;
+    header.feature_version = feature_version_tree;
     versions.committed(&header);
     EXPECT_EQ(versions.status(nullptr, 0).in_force, feature_version_tree);
 }
@@ -181,7 +181,7 @@ TEST(ConsensusRollingUpgrade, a_cluster_upgraded_before_its_first_write_starts_a
         cluster.submit(0, "first");
         cluster.run(20, up);
         ASSERT_TRUE(cluster.executed_text(1, "first"));
-        EXPECT_EQ(cluster.replicas[1].executed.front()->header.execution_rules, previous);
+        EXPECT_EQ(cluster.replicas[1].executed.front()->header.feature_version, previous);
     }
 }
 
@@ -189,7 +189,7 @@ TEST(ConsensusRollingUpgrade, a_cluster_upgraded_before_its_first_write_starts_a
 bool has_logged_new_block(const Upgrade& cluster, std::size_t replica) {
     return std::ranges::any_of(cluster.timed.cluster.replicas[replica].log, [](const LogRecord& record) {
         const auto* block = std::get_if<BlockRecord>(&record);
-        return block != nullptr && block->block->header.execution_rules >= previous;
+        return block != nullptr && block->block->header.feature_version >= previous;
     });
 }
 
@@ -219,7 +219,7 @@ TEST(ConsensusUpgradeOfOldBlocks, a_view_change_keeps_an_old_block_that_only_one
         cluster.timed.down = {0};
         ASSERT_TRUE(cluster.timed.run_until([&] { return replicas.executed_text(1, "tail"); }, 20'000));
         ASSERT_TRUE(cluster.write("new"));
-        EXPECT_EQ(replicas.replicas[1].executed_ever.at(last)->header.execution_rules, version);
+        EXPECT_EQ(replicas.replicas[1].executed_ever.at(last)->header.feature_version, version);
         EXPECT_EQ(cluster.newest_feature_version(), previous) << "R0 is down, so the newest version waits";
         replicas.check_agreement();
     }
@@ -267,7 +267,7 @@ TEST(ConsensusUpgradeOfOldBlocks, a_faulty_primary_cannot_end_the_rollback_of_a_
             TestCluster cluster(shape);
             cluster.shape.feature_version = previous;
             Heartbeat claim;
-            claim.execution_rules = VersionReport{feature_version_newest, feature_version_newest}.packed();
+            claim.version_report = VersionReport{feature_version_newest, feature_version_newest}.packed();
             cluster.inject(0, 1, claim);
             cluster.inject(0, 1, Propose{cluster.block(0, View(0), cluster.genesis(), Hlc(), "first"), Height()});
             return cluster.status(1).prep.height > Height(0);
@@ -339,7 +339,7 @@ TEST(ConsensusRollingUpgrade, a_replica_that_announces_inconsistent_feature_vers
     const std::size_t primary = cluster.timed.cluster.status(0).primary.value;
     ASSERT_NE(primary, 3U);
     Heartbeat lie{view, view, Height(), Height()};
-    lie.execution_rules = VersionReport{feature_version_newest, feature_version_newest}.packed();
+    lie.version_report = VersionReport{feature_version_newest, feature_version_newest}.packed();
     for (int i = 0; i < 200; ++i) {
         cluster.timed.cluster.inject(3, primary, lie);
         cluster.timed.run(10);
@@ -358,7 +358,7 @@ TEST(ConsensusRollingUpgrade, a_new_cluster_starts_at_the_newest_feature_version
     cluster.submit(0, "first");
     cluster.run(20, {0, 1, 2});
     ASSERT_TRUE(cluster.executed_text(0, "first"));
-    EXPECT_EQ(cluster.replicas[0].executed.front()->header.execution_rules, feature_version_newest);
+    EXPECT_EQ(cluster.replicas[0].executed.front()->header.feature_version, feature_version_newest);
 }
 
 // Below feature version 6, a committed block is accepted without its primary's signature. A Byzantine peer strips the

@@ -179,7 +179,7 @@ class DifferentialRun {
                 roots_.emplace(each.height, each.root);
             }
         }
-        coverage_.feature_versions.insert(block->header.execution_rules);
+        coverage_.feature_versions.insert(block->header.feature_version);
         for (const ExecutedOperationRef& each : chain_.back().second.results->operations) {
             coverage_.statuses.insert(each.outcome.status);
             if (each.outcome.status == Status::denied && !each.outcome.result.empty()) {

@@ -15,7 +15,7 @@ constexpr std::uint64_t latest_ms = now_ms - 250 - 1'000, earliest_ms = now_ms +
 
 consensus::BlockPtr with_feature_version(const consensus::BlockPtr& block, std::uint8_t version) {
     consensus::Header header = block->header;
-    header.execution_rules = version;
+    header.feature_version = version;
     return test::must(consensus::make_block(test::test_context(), header, {}, block->body));
 }
 

@@ -343,7 +343,7 @@ TEST(RangeScanOverDeletedKeys, the_random_test_workload_includes_range_scans_ove
         for (int height = 1; height <= 64; ++height) {
             const consensus::BlockPtr block = generate.next_block(*state);
             const std::uint64_t passed = state.execute(*block).work.operations.markers;
-            blocks += block->header.execution_rules >= version_7 && passed >= limits::txn_parts_max ? 1 : 0;
+            blocks += block->header.feature_version >= version_7 && passed >= limits::txn_parts_max ? 1 : 0;
         }
     }
     EXPECT_GE(blocks, 5);

@@ -375,7 +375,7 @@ TEST(ReplicaNodeTest, a_block_fetch_response_is_accepted_only_once_and_only_from
     World world(4);
     EXPECT_FALSE(world.nodes[0]->expects_blocks(replica(1)));
     consensus::Heartbeat ahead;
-    ahead.execution_rules = consensus::feature_version_newest;
+    ahead.version_report = consensus::feature_version_newest;
     ahead.committed = consensus::Height(9);
     auto message = world.cluster.verifier->verify(ahead, replica(1));
     world.nodes[0]->peer_message(replica(1), std::move(message.value()));

@@ -41,7 +41,7 @@ TEST(PeerStatusAndSettings, replicas_with_equal_settings_report_a_working_quorum
         const PeersView view = node->peers_view();
         EXPECT_EQ(view.circle, 0b1111U);
         EXPECT_FALSE(view.apart_ms);
-        EXPECT_EQ(view.statuses[node == world.nodes[0] ? 1 : 0].part, Part::whole);
+        EXPECT_EQ(view.statuses[node == world.nodes[0] ? 1 : 0].part, Part::full);
     }
 }
 
@@ -154,7 +154,7 @@ constexpr std::uint8_t newest = consensus::feature_version_newest;
 
 Heartbeat heartbeat_of(std::uint8_t feature_version) {
     Heartbeat heartbeat;
-    heartbeat.execution_rules = feature_version;
+    heartbeat.version_report = feature_version;
     return heartbeat;
 }
 
@@ -234,7 +234,7 @@ TEST(PeerStatusAndSettings, a_heartbeat_reports_reachable_peers_and_participatio
     EXPECT_TRUE(alone.hear(0, heartbeat_of(newest)));
     EXPECT_TRUE(alone.hear(3, heartbeat_of(newest)));
     EXPECT_EQ(alone.fill_heartbeat().hears, 0b1001U);
-    EXPECT_EQ(alone.fill_heartbeat().part, static_cast<std::uint32_t>(Part::whole));
+    EXPECT_EQ(alone.fill_heartbeat().part, static_cast<std::uint32_t>(Part::full));
     EXPECT_EQ(alone.fill_heartbeat(true, true).part, static_cast<std::uint32_t>(Part::refuses_writes));
     EXPECT_EQ(alone.fill_heartbeat(false, true).part, static_cast<std::uint32_t>(Part::none));
     alone.now_ms += 60'000;
@@ -247,7 +247,7 @@ TEST(PeerStatusAndSettings, a_replica_far_behind_f_plus_one_peers_reports_not_pa
     Heartbeat ahead = heartbeat_of(newest);
     ahead.committed = consensus::Height(1'000);
     EXPECT_TRUE(alone.hear(0, ahead));
-    EXPECT_EQ(alone.fill_heartbeat().part, static_cast<std::uint32_t>(Part::whole)) << "one may lie";
+    EXPECT_EQ(alone.fill_heartbeat().part, static_cast<std::uint32_t>(Part::full)) << "one may lie";
     EXPECT_TRUE(alone.hear(2, ahead));
     EXPECT_EQ(alone.fill_heartbeat().part, static_cast<std::uint32_t>(Part::none));
 }
@@ -273,7 +273,7 @@ TEST(PeerStatusAndSettings, the_list_of_working_replicas_stays_empty_during_star
         Alone alone;
         alone.now_ms = now_ms;
         for (const std::size_t peer : peers) {
-            EXPECT_TRUE(alone.hear(peer, beat(Part::whole)));
+            EXPECT_TRUE(alone.hear(peer, beat(Part::full)));
         }
         (void)alone.fill_heartbeat();
         EXPECT_FALSE(alone.words->view(now_ms).apart_ms);
@@ -295,39 +295,39 @@ TEST(PeerStatusAndSettings, a_peer_that_sends_clock_probes_but_no_heartbeats_is_
     EXPECT_EQ(alone.of(3).part, Part::refuses_writes);
     for (int second = 0; second < 5; ++second) {
         alone.now_ms += 1'000;
-        EXPECT_TRUE(alone.hear(0, beat(Part::whole)));
-        EXPECT_TRUE(alone.hear(2, beat(Part::whole)));
+        EXPECT_TRUE(alone.hear(0, beat(Part::full)));
+        EXPECT_TRUE(alone.hear(2, beat(Part::full)));
         EXPECT_TRUE(alone.hear(3, consensus::ClockProbe()));
         (void)alone.fill_heartbeat();
     }
     EXPECT_EQ(alone.words->view(alone.now_ms).circle, 0b0111U);
     EXPECT_TRUE(alone.of(3).silent);
-    EXPECT_EQ(alone.of(3).part, Part::untold);
+    EXPECT_EQ(alone.of(3).part, Part::unknown);
 }
 
 // Then its vote is needed, and it says that there is none: no status may promise that a write commits.
 TEST(PeerStatusAndSettings, quorum_loss_is_reported_for_a_non_voting_primary_only_if_its_vote_is_needed) {
     Alone alone;
     EXPECT_TRUE(alone.hear(0, beat(Part::none)));
-    EXPECT_TRUE(alone.hear(2, beat(Part::whole)));
+    EXPECT_TRUE(alone.hear(2, beat(Part::full)));
     (void)alone.fill_heartbeat();
     EXPECT_TRUE(alone.words->view(alone.now_ms).apart_ms);
-    EXPECT_TRUE(alone.hear(3, beat(Part::whole)));
+    EXPECT_TRUE(alone.hear(3, beat(Part::full)));
     (void)alone.fill_heartbeat();
     EXPECT_FALSE(alone.words->view(alone.now_ms).apart_ms);
 }
 
 TEST(PeerStatusAndSettings, an_outage_is_timed_from_the_loss_of_the_quorum) {
     Alone alone;
-    EXPECT_TRUE(alone.hear(0, beat(Part::whole)));
-    EXPECT_TRUE(alone.hear(2, beat(Part::whole)));
+    EXPECT_TRUE(alone.hear(0, beat(Part::full)));
+    EXPECT_TRUE(alone.hear(2, beat(Part::full)));
     (void)alone.fill_heartbeat();
     EXPECT_FALSE(alone.words->view(alone.now_ms).apart_ms);
     EXPECT_TRUE(alone.hear(2, beat(Part::none)));
     (void)alone.fill_heartbeat();
     EXPECT_EQ(alone.words->view(alone.now_ms + 700).apart_ms, 700U);
     EXPECT_EQ(alone.words->view(alone.now_ms).circle, 0b0111U) << "the last one";
-    EXPECT_TRUE(alone.hear(2, beat(Part::whole)));
+    EXPECT_TRUE(alone.hear(2, beat(Part::full)));
     (void)alone.fill_heartbeat();
     EXPECT_FALSE(alone.words->view(alone.now_ms).apart_ms);
 }

@@ -31,7 +31,7 @@ class ReadyRequest : public testing::Test {
             now_ms_ += state_.options.core.heartbeat_ms;
             for (std::size_t peer = 1; peer < 4; ++peer) {
                 consensus::Heartbeat heartbeat;
-                heartbeat.execution_rules = consensus::feature_version_newest;
+                heartbeat.version_report = consensus::feature_version_newest;
                 EXPECT_TRUE(reports_.take(test::replica(peer), heartbeat, now_ms_));
             }
             if (reconfiguration_.tick(now_ms_, true)) {

@@ -298,7 +298,7 @@ Bytes long_proposal(const consensus::ClusterContext& context, ReplicaIndex prima
     header.body_root = consensus::body_root_of(*body);
     header.body_bytes = static_cast<std::uint32_t>(body->size());
     header.envelopes = signatures;
-    header.execution_rules = consensus::feature_version_newest;
+    header.feature_version = consensus::feature_version_newest;
     const auto signature = key_pair_of(static_cast<std::uint8_t>(primary.value + 1))
                                .sign(consensus::signed_bytes(context, consensus::SignDomain::propose,
                                                              consensus::header_id(context, header).view()));

@@ -25,7 +25,7 @@ class NewViewBaseSelectionExhaustive : public testing::Test {
             consensus::Header header;
             header.parent = block.id;
             header.height = block.height = block.height.next();
-            header.execution_rules = consensus::feature_version_fast_commits;
+            header.feature_version = consensus::feature_version_fast_commits;
             block.id.bytes[0] = static_cast<std::uint8_t>(blocks_.size());
             headers_.emplace(block.id, header);
             blocks_.push_back(block);

@@ -40,7 +40,7 @@ class SimProofAssumptionChecker : public testing::Test {
         made->header.height = parent.height.next();
         made->header.parent = parent.id;
         made->header.hlc = consensus::Hlc(blocks_.size());
-        made->header.execution_rules = version;
+        made->header.feature_version = version;
         made->header.flags = flags;
         const consensus::StateRoot carried = std::exchange(checkpoint_, {});
         made->header.checkpoint = carried.height;

@@ -387,7 +387,7 @@ TEST(ConsensusLeaseTimer, a_restart_beside_a_false_report_loses_no_idle_time) {
 
 TEST(ConsensusLeaseTimer, a_replica_reports_its_credit_after_a_restart_with_uncommitted_blocks_and_a_long_catch_up) {
     Header header;
-    header.execution_rules = feature_version_elapsed_time;
+    header.feature_version = feature_version_elapsed_time;
     LeaseTimer timer({Quorum::of(FaultModel::byzantine, 4), false, 50, {}}, [&](const BlockRef&) { return &header; });
     const auto credit_at = [&](std::uint64_t now_ms, std::uint64_t committed) {
         timer.begin_reading(now_ms);
