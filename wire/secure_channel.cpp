@@ -50,9 +50,8 @@ struct SecureChannel::State {
     bool initiates;
     FrameReader reader;
     std::optional<crypto::LinkCipher> cipher;
-    bool failed = false;
+    bool has_ended = false;  // Set after an error or a final reply.
     Bytes refusal;
-    std::uint8_t refusal_kind = kind_refusal;
     std::function<Bytes(ByteView)> epochs_handler;
     std::function<std::vector<Bytes>()> greeting;
 
@@ -103,9 +102,9 @@ Result<void> SecureChannel::State::on_opening_frame(ByteView frame, Received& go
                     "refused by the other side: " + harmless(payload.subspan(payload.empty() ? 0 : 1)));
     }
     if (kind == kind_epochs && epochs_handler) {
-        refusal = epochs_handler(payload);
-        refusal_kind = kind_epochs;
-        return fail(Errc::not_found, "the peer only requested the epoch-change certificates");
+        const Bytes response = epochs_handler(payload);
+        got.final_reply = response.empty() ? Bytes() : opening_frame(kind_epochs, response);
+        return {};
     }
     if (kind != kind_handshake) {
         return fail(Errc::invalid_argument, "not a LoyalKV handshake");
@@ -139,10 +138,10 @@ Result<void> SecureChannel::State::on_opening_frame(ByteView frame, Received& go
 Result<SecureChannel::Received> SecureChannel::State::take(ByteView bytes) {
     reader.feed(bytes);
     Received got;
-    for (;;) {
+    while (!got.final_reply) {
         const std::optional<ByteView> frame = TRY(reader.next());
         if (!frame) {
-            return got;
+            break;
         }
         if (!cipher) {
             TRY(on_opening_frame(*frame, got));
@@ -154,14 +153,15 @@ Result<SecureChannel::Received> SecureChannel::State::take(ByteView bytes) {
         }
         got.frames.push_back(std::move(plain));
     }
+    return got;
 }
 
 Result<SecureChannel::Received> SecureChannel::receive(ByteView bytes) {
-    if (state_->failed) {
-        return fail(Errc::invalid_argument, "the connection has already failed");
+    if (state_->has_ended) {
+        return fail(Errc::invalid_argument, "the connection has already ended");
     }
     Result<Received> got = state_->take(bytes);
-    state_->failed = !got;
+    state_->has_ended = !got || got->final_reply;
     return got;
 }
 
@@ -169,7 +169,7 @@ Bytes SecureChannel::take_refusal() {
     if (state_->refusal.empty()) {
         return {};
     }
-    return opening_frame(state_->refusal_kind, std::exchange(state_->refusal, {}));
+    return opening_frame(kind_refusal, std::exchange(state_->refusal, {}));
 }
 
 const crypto::HandshakeRefusal& SecureChannel::handshake_refusal() const {

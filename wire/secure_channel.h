@@ -7,6 +7,7 @@
 //     on received bytes:
 //         auto got = channel.receive(bytes);
 //         if (!got) { write channel.take_refusal(), if any; close; }           // why: got.error()
+//         else if (got->final_reply) { write it; close; }
 //         else { socket.write(got->to_send); if (got->established) ...; handle got->frames }
 //     to send:  socket.write(channel.seal_frame(encode(message)));             // only once established()
 //
@@ -41,10 +42,7 @@ class SecureChannel {
     SecureChannel& operator=(SecureChannel&&) noexcept;
 
     // Lets peers fetch membership change certificates without authenticating (protocol rule G11). Such a peer sends a
-    // request in place of a handshake, and the accepting side handles it as follows:
-    // 1. The callback `epochs_handler` computes the response.
-    // 2. receive() fails with Errc::not_found.
-    // 3. The caller gets the response from take_refusal(), sends it, and closes the connection.
+    // request in place of a handshake, and receive() returns the response of `epochs_handler` as its `final_reply`.
     void serve_epoch_requests(std::function<Bytes(ByteView request)> epochs_handler);
     // Makes the accepting side send the frames that `greeting` returns directly after its HELLO, which is one round
     // trip before the peer is authenticated. They are encrypted and authentic, but must not contain secrets.
@@ -59,6 +57,9 @@ class SecureChannel {
         // True if the received bytes completed the handshake, so that peer() is now available.
         bool established = false;
         std::vector<Bytes> frames;  // The decrypted frames in order, each of 1 to frame_bytes_max bytes.
+        // Set if the peer only requested the epoch-change certificates. Write these bytes and nothing else, and close
+        // the connection. They are empty if the handler gave no response.
+        std::optional<Bytes> final_reply;
     };
     // Processes bytes received from the socket. After any error, the caller must close the connection. The error codes
     // are:

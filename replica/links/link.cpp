@@ -262,6 +262,9 @@ void Link::decrypt() {
         close_after_write_ = true;
         return flush();
     }
+    if (received->final_reply) {
+        return send_and_close(*received->final_reply, "the peer only requested the epoch-change certificates");
+    }
     handshake_out_.insert(handshake_out_.end(), received->to_send.begin(), received->to_send.end());
     if (received->established) {
         up_ = true;
@@ -353,9 +356,16 @@ void Link::refuse(const Error& error) {
         close(error.message, error.code != Errc::permission && error.code != Errc::unavailable);
         return;
     }
-    handshake_out_.insert(handshake_out_.end(), refusal.begin(), refusal.end());
+    send_and_close(refusal, error.message);
+}
+
+void Link::send_and_close(ByteView last_frame, const std::string& why) {
+    if (last_frame.empty()) {
+        return close(why, true);
+    }
+    handshake_out_.insert(handshake_out_.end(), last_frame.begin(), last_frame.end());
     close_after_write_ = true;
-    refusal_ = error.message;
+    refusal_ = why;
     flush();
 }
 

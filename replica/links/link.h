@@ -9,7 +9,7 @@
 // The owner calls open(), assign() and start(), and afterward flush() after each batch of send() calls. The states are:
 // 1. Handshake. Frames can be queued, but none is written.
 // 2. Established (`up_`), from Events::up on.
-// 3. Refusing (`close_after_write_`), if this side rejects the handshake and sends the reason. Input is ignored.
+// 3. Closing (`close_after_write_`), while a refusal or the reply to an epoch request is written. Input is ignored.
 // 4. Closed (`closed_`), which close() enters from any state. The queue is dropped, and Events::down follows.
 //
 // Input cycles through read(), on_read(), continue_input() and take_turn(). Between them it waits for the socket
@@ -187,6 +187,8 @@ class Link : public std::enable_shared_from_this<Link> {
     void wrote_all();
     void await_writable();
     void refuse(const Error& error);
+    // Ends the handshake with `last_frame`, which may be empty. The peer counts as hostile, as after a refusal.
+    void send_and_close(ByteView last_frame, const std::string& why);
 
     std::uint64_t id_;
     Socket socket_;
@@ -237,7 +239,7 @@ class Link : public std::enable_shared_from_this<Link> {
     bool up_ = false;
     bool closed_ = false;
     bool close_after_write_ = false;
-    // Why this side refused the handshake. It is kept while the refusal is being sent to the remote side.
+    // Why this side ends the handshake. It is kept while the last frame is being sent to the remote side.
     std::string refusal_;
 };
 

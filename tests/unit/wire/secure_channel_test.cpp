@@ -168,6 +168,31 @@ TEST_F(SecureChannelTest, a_client_with_an_unknown_key_is_refused_with_an_unknow
     EXPECT_TRUE(replica.take_refusal().empty());
 }
 
+TEST_F(SecureChannelTest, an_epoch_request_gets_one_final_reply_and_ends_the_connection) {
+    const auto epochs_frame = [](std::string_view payload) {
+        return with_prefix(view_of("\3" + std::string(payload)));
+    };
+    for (const std::string response : {"certificates", ""}) {
+        SecureChannel replica = answerer();
+        std::vector<std::string> requests;
+        replica.serve_epoch_requests([&](ByteView request) {
+            requests.emplace_back(text_of(request));
+            return Bytes(response.begin(), response.end());
+        });
+        Bytes input = epochs_frame("first");
+        input.append_range(epochs_frame("second"));
+        input.append_range(caller().start());
+
+        const auto got = replica.receive(input);
+        ASSERT_TRUE(got);
+        EXPECT_EQ(got->final_reply, response.empty() ? Bytes() : epochs_frame(response));
+        EXPECT_TRUE(got->to_send.empty());
+        EXPECT_FALSE(replica.receive(caller().start()));
+        EXPECT_EQ(requests, std::vector<std::string>{"first"});
+        EXPECT_TRUE(replica.take_refusal().empty());
+    }
+}
+
 TEST_F(SecureChannelTest, a_wrong_cluster_is_not_reported_as_an_unknown_key) {
     SecureChannel client = caller(2);
     SecureChannel replica = answerer();
