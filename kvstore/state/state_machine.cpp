@@ -3,9 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
-#include "consensus/elapsed_time.h"
 #include "kvstore/operation/envelope_cost.h"
-#include "kvstore/operation/former_approvers.h"
 #include "kvstore/operation/governed_clients.h"
 #include "kvstore/operation/long_keys.h"
 #include "kvstore/operation/one_of.h"
@@ -49,24 +47,6 @@ struct DeletesJournaledKey {
         return false;
     }
 };
-
-// Returns true if the first block of the next epoch changes clients. New approvers cannot trigger that block with a
-// write of their own (rule G3), and a policy, its actions and removals must take effect in an idle cluster too (G21,
-// G27).
-bool epoch_needs_block(const LiveState& live, const Charter& charter, std::uint8_t feature_version) {
-    const auto& decision = live.governance->decision;
-    if (!decision || live.meta.height < live.governance->last) {
-        return false;
-    }
-    const auto& approvers = decision->roster.approvers;
-    const consensus::Configuration* now = live.governance->roster ? &*live.governance->roster : charter.founders.get();
-    return decision->roster.policy ||
-           (now != nullptr && !dismissed_clients(live.clients, *now, decision->roster, feature_version).empty()) ||
-           std::any_of(approvers.begin(), approvers.end(), [&live](const consensus::Approver& each) {
-               const ClientRecord* client = live.clients.find(consensus::client_id_of(each.key));
-               return client == nullptr || !is_operator(*client);
-           });
-}
 
 // The tables of format 2 may be erased as soon as write_frozen() has converted them, which is before drop_frozen()
 // switches to the tree. The check follows the lookup, so that it also covers a conversion that ends in the meantime.
@@ -205,8 +185,8 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
         extra_checkpoint_ = executed.height;
     }
     const bool drops_history = TRY(has_history_to_drop());
-    executed.due = due(last_feature_version_, drops_history);
-    executed.wait_ms = wait_ms(last_feature_version_);
+    executed.due = schedule(last_feature_version_).due(drops_history);
+    executed.wait_ms = schedule(last_feature_version_).wait_ms();
     if (live_.governance != governance) {
         executed.governance = live_.governance;
     }
@@ -417,7 +397,7 @@ Result<bool> StateMachine::has_history_to_drop() const {
 
 // A read error is ignored here, because the next block will hit it again and report it.
 std::optional<consensus::Hlc> StateMachine::due(const consensus::Recovered& recovered) const {
-    return due(feature_version_in(recovered), has_history_to_drop().value_or(false));
+    return schedule(feature_version_in(recovered)).due(has_history_to_drop().value_or(false));
 }
 
 std::uint8_t StateMachine::feature_version_in(const consensus::Recovered& recovered) const {
@@ -429,179 +409,16 @@ std::uint8_t StateMachine::feature_version_in(const consensus::Recovered& recove
     return feature_version;
 }
 
-// Each block deletes only part of the compacted history, and on a full disk no client write triggers the next block.
-// The next block has `feature_version` or a newer one.
-std::optional<consensus::Hlc> StateMachine::due(std::uint8_t feature_version, bool drops_history) const {
-    if ((drops_history && feature_version >= consensus::feature_version_lean_results) ||
-        epoch_needs_block(live_, options_.charter, feature_version) || live_.ledger.is_counting()) {
-        return live_.meta.hlc;
-    }
-    auto other = erasure_needs_block(live_.meta, options_.checkpoints);
-    if (const auto truncation = log_needs_block(live_.meta, options_.log_limits)) {
-        other = std::min(*truncation, other.value_or(*truncation));
-    }
-    if (const auto lock = live_.free_locks.due(live_.ledger.retention_ms());
-        lock && feature_version >= consensus::feature_version_reclaimed_locks) {
-        other = std::min(*lock, other.value_or(*lock));
-    }
-    return with_ticks(other, feature_version);
-}
-
-// The replicas forget the time since the last block if they all restart, so a block is deferred by only a part of the
-// remaining time.
-std::optional<consensus::Hlc> StateMachine::with_ticks(std::optional<consensus::Hlc> time,
-                                                       std::uint8_t feature_version) const {
-    constexpr std::uint64_t parts = 8;
-    const consensus::Hlc now = live_.meta.hlc;
-    const bool may_defer = feature_version >= consensus::feature_version_lease_time;
-    bool is_deferred = false;
-    if (const auto tick = live_.ledger.next_tick(now, may_defer);
-        tick && feature_version >= consensus::feature_version_clock_steps) {
-        is_deferred = consensus::gap_mark_of(now, *tick, feature_version) == consensus::GapMark::witnessed;
-        time = std::min(*tick, time.value_or(*tick));
-    }
-    if (const auto next = live_.leases.next()) {
-        const std::uint64_t ends_ms = next->first + rules_.lease_margin_ms(feature_version);
-        const std::uint64_t left = ends_ms - std::min(ends_ms, live_.meta.lease_clock_ms);
-        is_deferred = may_defer && left > parts * counted_gap_ms_max;
-        const std::uint64_t wait_ms =
-            is_deferred ? std::min(left / parts, limits::deferred_tick_ms_max) : std::min(left, limits::lease_tick_ms);
-        const consensus::Hlc tick(now.wall_ms() + wait_ms, 0);
-        time = std::min(tick, time.value_or(tick));
-    }
-    if (is_deferred && time && consensus::gap_ms_between(now, *time) > 0) {
-        return consensus::marked(time->wall_ms(), consensus::GapMark::witnessed);
-    }
-    return time;
-}
-
 std::optional<std::uint64_t> StateMachine::wait_ms(const consensus::Recovered& recovered) const {
-    return wait_ms(feature_version_in(recovered));
-}
-
-// The leases, the retention and the log wait for durations. The other reasons for a block wait for timestamps.
-std::optional<std::uint64_t> StateMachine::wait_ms(std::uint8_t feature_version) const {
-    const auto time = feature_version >= consensus::feature_version_elapsed_time
-                          ? with_ticks(log_needs_block(live_.meta, options_.log_limits), feature_version)
-                          : std::nullopt;
-    if (!time) {
-        return std::nullopt;
-    }
-    return std::min(consensus::gap_ms_between(live_.meta.hlc, *time), limits::deferred_tick_ms_max);
+    return schedule(feature_version_in(recovered)).wait_ms();
 }
 
 bool StateMachine::has_work_behind(consensus::Hlc next) const {
-    const auto lease_ends = due(last_feature_version_, false);
-    const StateMeta& meta = live_.meta;
-    const auto wait = wait_ms(last_feature_version_);
-    return (lease_ends && next >= *lease_ends) || (wait && consensus::stated_elapsed_ms(meta.hlc, next) >= *wait) ||
-           meta.history_first.revision < meta.discarded();
+    return schedule(last_feature_version_).has_work_at(next);
 }
 
-// ---- Background writing
-
-bool StateMachine::ends_generation(const StateMeta& meta) const {
-    return is_kept_state(options_.checkpoints, meta) || is_conversion_due(meta);
-}
-
-bool StateMachine::is_conversion_due(const StateMeta& meta) const {
-    return format_ == StateFormat::linked_tables && options_.formats.converts_after(meta.height);
-}
-
-bool StateMachine::freeze_due() const {
-    return !failed_ && ((frozen_height_ != live_.meta.height && ends_generation(live_.meta)) || is_conversion_due());
-}
-
-std::size_t StateMachine::bulk_bytes() const {
-    constexpr std::size_t large_per_other_byte = 4;
-    const Generation& active = overlay_.active();
-    const std::size_t large = active.versions.large_bytes();
-    // Without provisional nodes, one insertion can make a flush rewrite any number of leaves.
-    const bool has_provisional_nodes = last_feature_version_ >= consensus::feature_version_provisional_nodes;
-    return has_provisional_nodes && active.bytes <= large + large / large_per_other_byte ? large : 0;
-}
-
-bool StateMachine::freeze() {
-    if (failed_ || overlay_.frozen() != nullptr || (frozen_height_ == live_.meta.height && !is_conversion_due())) {
-        return false;
-    }
-    overlay_.freeze(live_.meta, last_feature_version_);
-    frozen_height_ = live_.meta.height;
-    written_ = false;
-    return true;
-}
-
-Result<void> StateMachine::write_frozen(Durability durability, bool sparing) {
-    const Generation* frozen = overlay_.frozen();
-    LOYAL_ASSERT(frozen != nullptr, "freeze() must be called before write_frozen()");
-    if (stored_height_ != frozen->meta.height) {
-        TRY(engine_->write(*frozen, stored_height_, durability, sparing));
-        if (durability == Durability::synced) {
-            durable_height_ = frozen->meta.height.value;
-        }
-        stored_height_ = frozen->meta.height;
-    }
-    if (is_conversion_due(frozen->meta)) {
-        converted_ = TRY(convert_to_tree(store_));
-    }
-    written_regular_ = TRY(read_regular(frozen->meta));
-    written_ = true;
-    return {};
-}
-
-// Returns the last regular checkpoint up to the state in the store, which `stored` describes.
-Result<std::optional<StateRoot>> StateMachine::read_regular(const StateMeta& stored) const {
-    if (!stored.growth || !stored.growth->regular_root) {
-        return std::nullopt;
-    }
-    if (!options_.checkpoints.has(stored.height)) {
-        return StateRoot{options_.checkpoints.up_to(stored.height), *stored.growth->regular_root};
-    }
-    const TreeRoots roots = TRY(store_.begin_read().and_then([](auto txn) { return read_tree_roots(*txn); }));
-    if (roots.current.height != stored.height) {
-        return fail(Errc::corrupted, "the state store has lost checkpoint " + std::to_string(stored.height.value));
-    }
-    return StateRoot{stored.height, roots.current.node.digest};
-}
-
-// Replicas get here after different blocks, but always before the next freeze(). Every stored state above a regular
-// checkpoint therefore has that checkpoint's root.
-void StateMachine::record_regular() {
-    regular_ = written_regular_;
-    if (regular_) {
-        live_.meta.growth->regular_root = regular_->root;
-    }
-}
-
-bool StateMachine::may_thaw() const {
-    const Generation* frozen = overlay_.frozen();
-    return frozen != nullptr && !ends_generation(frozen->meta) && live_.meta.history_bytes < frozen->meta.history_bytes;
-}
-
-void StateMachine::thaw() {
-    const Generation* frozen = overlay_.frozen();
-    LOYAL_ASSERT(frozen != nullptr && !written_ && !ends_generation(frozen->meta),
-                 "thaw() requires an unwritten frozen generation that no checkpoint or snapshot needs");
-    overlay_.thaw();
-    frozen_height_ = stored_height_;
-}
-
-void StateMachine::drop_frozen() {
-    LOYAL_ASSERT(written_, "a generation must be written to the store before it is dropped");
-    overlay_.drop_frozen();
-    record_regular();
-    if (converted_) {
-        live_.meta = *std::exchange(converted_, std::nullopt);
-        overlay_ = Overlay();  // It holds no changes, but remembers empty ranges of the old history table.
-        use_format(StateFormat::tree);
-        // The first read tells the new engine the height of its store, below which it reports corruption.
-        const auto stored = StateView(*engine_, overlay_).stored().meta();
-        if (!stored) {
-            failed_ = stored.error();
-        } else if (!*stored) {
-            failed_ = Error{Errc::corrupted, "the state store is empty after its conversion to format 3"};
-        }
-    }
+BlockSchedule StateMachine::schedule(std::uint8_t feature_version) const {
+    return {live_, options_.charter, options_.checkpoints, options_.log_limits, rules_, feature_version};
 }
 
 }  // namespace loyal::kvstore

@@ -2,11 +2,14 @@
 // C4, S1). It is deterministic: the same blocks in the same order produce the same state, outcomes and execution
 // digests on every replica.
 //
-// Writes go to an in-memory write buffer, the overlay (overlay.h). It is flushed in bounded batches called generations:
-// freeze() closes a batch, write_frozen() writes it atomically along with its height, and drop_frozen() frees it. Reads
-// check the buffer before the store. No protocol message waits for a flush, because after a crash the unflushed blocks
-// are executed again from the log. A batch must end at each checkpoint and snapshot, so whenever freeze_due() is true
-// the caller must call freeze() before executing the next block.
+// Writes go to an in-memory write buffer, the overlay (overlay.h), which reads check before the store. No protocol
+// message waits for a flush, because after a crash the unflushed blocks are executed again from the log. The buffer is
+// flushed in bounded batches called generations, one at a time, and blocks can execute in each state of a flush:
+// 1. Idle. freeze() closes the current batch. A batch must end at each checkpoint and snapshot, so whenever
+//    freeze_due() is true, the caller must call freeze() before it executes the next block.
+// 2. Frozen. write_frozen() writes the batch atomically, along with its height. After an error, the caller retries, or
+//    returns to idle with thaw() if may_thaw() is true.
+// 3. Written. drop_frozen() frees the batch, and returns to idle.
 //
 // All methods must be called on the executor thread, except write_frozen(), which may run on another thread while the
 // executor continues to execute blocks and serve reads.
@@ -25,6 +28,7 @@
 #include "consensus/messages.h"
 #include "kvstore/checkpoint/extra_checkpoints.h"
 #include "kvstore/operation/quota_use.h"
+#include "kvstore/state/block_schedule.h"
 #include "kvstore/state/executed_block.h"
 #include "kvstore/state/governor.h"
 #include "kvstore/state/live_state.h"
@@ -223,11 +227,7 @@ class StateMachine {
                                              const ReadCancel& cancel) const;
     void classify(const consensus::Envelope& envelope, AdmissionResult& result) const;
     [[nodiscard]] Result<ExecutedBlock> execute_all(const consensus::Block& block, Changes changes);
-    [[nodiscard]] std::optional<consensus::Hlc> due(std::uint8_t feature_version, bool drops_history) const;
-    // Returns the earlier of `time` and the time at which the leases or the retention need a block (protocol rule H7).
-    [[nodiscard]] std::optional<consensus::Hlc> with_ticks(std::optional<consensus::Hlc> time,
-                                                           std::uint8_t feature_version) const;
-    [[nodiscard]] std::optional<std::uint64_t> wait_ms(std::uint8_t feature_version) const;
+    [[nodiscard]] BlockSchedule schedule(std::uint8_t feature_version) const;
     [[nodiscard]] std::uint8_t feature_version_in(const consensus::Recovered& recovered) const;
     [[nodiscard]] Result<bool> has_history_to_drop() const;
     [[nodiscard]] bool needs_disk_space(const Operation& operation) const;
