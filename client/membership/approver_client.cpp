@@ -7,6 +7,7 @@
 
 #include "client/client_signer.h"
 #include "client/membership/change_request.h"
+#include "client/membership/direct_status.h"
 #include "client/proposals/proposal_records.h"
 #include "config/epochs.h"
 #include "crypto/identity.h"
@@ -148,12 +149,16 @@ Result<WriteResult> ApproverClient::send_step(kvstore::MembersStep::Kind kind, c
 }
 
 MemberStatus ApproverClient::query_status_at(const config::ReplicaEntry& entry) const {
-    ClientOptions options = options_;
-    options.cluster = options_.cluster.founded();
-    options.cluster.directory.clear();  // prevents caching of anything this replica sends
-    options.cluster.replicas = {entry};
-    const auto single = Client::open(std::move(options));
-    return single ? member_status_of((*single)->poll_status_sync(member_status_ms).front()) : MemberStatus();
+    const ClientSigner signer(options_.identity, options_.timeout_ms);
+    const crypto::Ed25519Verifier verifier;
+    ReplicaLinkOptions replica;
+    replica.key = entry.public_key;
+    replica.address = overrides().client_address(entry);
+    replica.link = {options_.cluster.cluster_id, options_.cluster.epoch, crypto::LinkRole::client, &signer, &verifier};
+    replica.connect_timeout_ms = options_.connect_timeout_ms;
+    ReplicaStatus answer = query_status_directly(std::move(replica), std::chrono::milliseconds(member_status_ms));
+    answer.replica = consensus::ReplicaId(entry.id);
+    return member_status_of(answer);
 }
 
 config::AddressOverrides ApproverClient::overrides() const {

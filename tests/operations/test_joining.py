@@ -2,12 +2,15 @@
 import json
 import shutil
 import socket
+import time
 import tomllib
 
 from local import Local, edit
+from relay import relayed
 from reserved_ports import reserve_ports
 from rig import Running, run, soon
 from test_members import WAIT, base_port
+from test_storage import fill, needs_mounts
 
 
 class Learner:
@@ -38,6 +41,11 @@ def blocked(replica, port, at_end, drops=False):
 
 def local_file(override):
     return f'[peers]\nconnect_to = ["{override}"]\n'
+
+
+def learner_reasons(cluster, overrides=""):
+    members = json.loads(run(f"env LOYAL_CONNECT_TO={overrides} {cluster.command} members -w json"))
+    return [each["reason"] for each in members["changes"][0]["waits_for"] if each["id"] == 4]
 
 
 def test_a_replica_that_cannot_reach_its_own_advertised_address_can_still_join_and_change_its_ports(cluster, at_end):
@@ -80,6 +88,36 @@ def test_a_newly_added_approver_sees_each_reason_why_a_learner_cannot_join(clust
     assert "open its peer port" in cluster.loyal(f"members add {learner.file} --as heir --no-wait", 4)
     members[0].reload("")
     cluster.loyal(f"members add {learner.file} --as heir {WAIT}")
+
+
+def test_a_learner_in_a_later_epoch_is_reported_even_if_its_status_arrives_late(cluster, at_end):
+    cluster.loyal("auth add-client heir --rights rwa")
+    cluster.loyal(f"members set approvers=admin,heir {WAIT}")
+    learner = Learner(cluster, at_end)
+    for number in (1, 2):
+        Local(cluster, number).reload(local_file(blocked(4, learner.peer_port, at_end)))
+    cluster.loyal(f"members add {learner.file} --no-wait", 4)
+    learner.start()
+    soon(lambda: learner_reasons(cluster) == ["peer_port"], "the learner's status")
+    # A request for the epoch's certificates is the first message of its connection, so it overtakes the status request.
+    slow = relayed(4, learner.client_port, at_end, lambda number: time.sleep(0.2 if number == 1 else 0))
+    assert learner_reasons(cluster, slow) == ["peer_port"]
+
+
+@needs_mounts
+def test_a_learner_that_refuses_writes_still_reports_its_status(cluster, at_end):
+    learner = Learner(cluster, at_end)
+    disk = learner.directory / "e"
+    disk.mkdir()
+    run(f"mount -t tmpfs -o size=256m,mode=700 disk {disk}")
+    at_end.callback(run, f"umount --lazy {disk}")
+    for number in (1, 2):
+        Local(cluster, number).reload(local_file(blocked(4, learner.peer_port, at_end)))
+    running = learner.start()
+    fill(disk, 8)
+    running.says("disk_full")
+    cluster.loyal(f"members add {learner.file} --no-wait", 4)
+    soon(lambda: learner_reasons(cluster) == ["peer_port"], "the learner's status")
 
 
 def test_approving_a_membership_change_fails_by_default_if_the_new_client_port_is_unreachable(cluster, at_end):

@@ -1,28 +1,11 @@
 """The CLI rebuilds the results of a transaction that the replicas return only from their reply cache."""
 import contextlib
 import json
-import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import rig
-
-
-def copy(source, target):
-    with contextlib.suppress(OSError):
-        while data := source.recv(65536):
-            target.sendall(data)
-        target.shutdown(socket.SHUT_WR)
-
-
-def relay_after(opened, listener, port, at_end):
-    opened.wait()
-    with contextlib.suppress(OSError):
-        while True:
-            near = at_end.enter_context(listener.accept()[0])
-            far = at_end.enter_context(socket.create_connection(("127.0.0.1", port)))
-            for ends in ((near, far), (far, near)):
-                threading.Thread(target=copy, args=ends, daemon=True).start()
+from relay import relayed
 
 
 def test_cli_txn_prints_full_results_even_if_two_replicas_receive_the_request_only_after_it_committed(tmp_path):
@@ -33,10 +16,8 @@ def test_cli_txn_prints_full_results_even_if_two_replicas_receive_the_request_on
         cluster.loyal("traitor 1 lie-to-clients")
         opened, overrides = threading.Event(), []
         for replica in (2, 3):
-            listener = at_end.enter_context(socket.create_server(("127.0.0.1", 0)))
             port = cluster.founder(replica)["client_port"]
-            overrides.append(f"{replica}@127.0.0.1:{port}=127.0.0.1:{listener.getsockname()[1]}")
-            threading.Thread(target=relay_after, args=(opened, listener, port, at_end), daemon=True).start()
+            overrides.append(relayed(replica, port, at_end, lambda _: opened.wait()))
         line = f"env LOYAL_CONNECT_TO={','.join(overrides)} {cluster.command} --timeout {rig.PATIENCE_S}s txn -w json"
         running = pool.submit(rig.run, line, stdin="\nget a\ndel b\n")
         rig.soon(lambda: cluster.loyal("get --prefix b --keys-only", None) == "", "the commit")
