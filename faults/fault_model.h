@@ -17,7 +17,7 @@
 #include "consensus/input_effect.h"
 #include "consensus/verifier.h"
 #include "faults/fault.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "wire/client_messages.h"
 
 namespace loyal::faults {

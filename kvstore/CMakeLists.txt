@@ -26,7 +26,7 @@ loyal_library(loyal_kvstore
         state/block_budget.cpp state/holdings.cpp state/proposal_executor.cpp state/protection.cpp
         state/block_executor.cpp state/changed_records.cpp state/client_applier.cpp state/key_reader.cpp
         state/live_state.cpp state/locks.cpp state/operation_applier.cpp state/overlay.cpp state/queries.cpp
-        state/state_machine.cpp state/state_machine_flush.cpp state/block_schedule.cpp
+        state/machine/state_machine.cpp state/machine/state_machine_flush.cpp state/machine/block_schedule.cpp
         state/state_view.cpp state/state_writer.cpp state/txn_applier.cpp state/governor.cpp
         state/key_layout.cpp format3/tree_engine.cpp state/free_locks.cpp
         format3/tree_layout.cpp state/tree_records.cpp state/conversion.cpp state/proposal_rules.cpp

@@ -12,7 +12,7 @@
 #include "base/text/split.h"
 #include "crypto/identity.h"
 #include "faults/traitor_file.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "replica/faults/bit_rot.h"
 #include "replica/faults/lasting_fault.h"
 #include "replica/faults/process_faults.h"

@@ -7,7 +7,7 @@
 
 #include "base/daemon/clocks.h"
 #include "kvstore/operation/principals.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "replica/health.h"
 #include "replica/replica.h"
 

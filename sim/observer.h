@@ -9,7 +9,7 @@
 #include "base/traffic.h"
 #include "consensus/core.h"
 #include "consensus/evidence.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "replica/node/message_summary.h"
 #include "sim/checkers/linearizability.h"
 #include "sim/devices/scheduler.h"

@@ -17,7 +17,7 @@
 #include <string>
 
 #include "kvstore/log/consensus_log.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "replica/activity/action_recorder.h"
 #include "replica/node/node.h"
 #include "replica/node/slewed_clock.h"

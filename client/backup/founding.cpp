@@ -14,7 +14,7 @@
 #include "config/data_directory.h"
 #include "config/directory_feature_version.h"
 #include "kvstore/format2/state_builder.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "kvstore/store/lmdb_store.h"
 #include "kvstore/tables/upkeep_records.h"
 

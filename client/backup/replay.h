@@ -10,7 +10,7 @@
 #include "client/backup/founding.h"
 #include "client/backup/scratch_store.h"
 #include "config/cluster.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 
 namespace loyal::backup {
 

@@ -4,7 +4,7 @@
 #include <cstdlib>
 
 #include "base/files.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "kvstore/store/lmdb_store.h"
 
 namespace loyal::backup {

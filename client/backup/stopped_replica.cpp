@@ -13,7 +13,7 @@
 #include "kvstore/log/log_takeover.h"
 #include "kvstore/log/store_log_records.h"
 #include "kvstore/state/conversion.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "kvstore/state/tree_records.h"
 #include "kvstore/store/lmdb_version.h"
 #include "kvstore/store/store_check.h"

@@ -26,7 +26,7 @@
 #include "config/cluster.h"
 #include "kvstore/log/consensus_log.h"
 #include "kvstore/log/file_log_records.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "kvstore/store/data_lock.h"
 #include "kvstore/store/store.h"
 #include "replica/disk/start_plan.h"

@@ -17,7 +17,7 @@
 
 #include "consensus/core.h"
 #include "faults/fault_model.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "replica/node/block_requests.h"
 #include "replica/node/client_requests.h"
 #include "replica/node/clock_sync.h"

@@ -11,7 +11,7 @@
 
 #include "consensus/core.h"
 #include "consensus/verifier.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 
 namespace loyal::replica {
 

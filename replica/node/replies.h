@@ -4,7 +4,7 @@
 #pragma once
 
 #include "consensus/quorum.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "wire/client_messages.h"
 
 namespace loyal::replica {

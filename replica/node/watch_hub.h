@@ -32,7 +32,7 @@
 #include "base/result.h"
 #include "consensus/holdings.h"
 #include "consensus/turns.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "replica/node/watch_index.h"
 #include "replica/node/watch_scheduler.h"
 #include "wire/client_messages.h"

@@ -3,7 +3,7 @@
 // time and must not block.
 #pragma once
 
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 
 namespace loyal::replica {
 

@@ -6,7 +6,7 @@
 
 #include "kvstore/checkpoint/checkpoints.h"
 #include "kvstore/log/consensus_log.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "kvstore/store/store.h"
 #include "replica/state/execution_witness.h"
 

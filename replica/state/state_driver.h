@@ -13,7 +13,7 @@
 
 #include <optional>
 
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "replica/state/execution_witness.h"
 #include "wire/client_messages.h"
 

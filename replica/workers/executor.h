@@ -20,7 +20,7 @@
 #include "consensus/messages.h"
 #include "crypto/verified.h"
 #include "kvstore/operation/quota_use.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "kvstore/store/store.h"
 #include "replica/shares/account.h"
 #include "replica/shares/fair_queue.h"

@@ -16,7 +16,7 @@
 #include "base/limits.h"
 #include "client/session.h"
 #include "consensus/state_format.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "sim/checkers/signing_ledger.h"
 #include "sim/checkers/store_model.h"
 

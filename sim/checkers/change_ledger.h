@@ -5,7 +5,7 @@
 #include <map>
 #include <vector>
 
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "sim/checkers/reference_model.h"
 #include "sim/checkers/signing_ledger.h"
 

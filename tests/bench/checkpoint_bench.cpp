@@ -12,7 +12,7 @@
 #include "kvstore/format2/checkpoint_tables.h"
 #include "kvstore/format2/generation_writer.h"
 #include "kvstore/format2/state_builder.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "kvstore/store/lmdb_store.h"
 
 namespace loyal::bench {

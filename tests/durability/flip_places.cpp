@@ -15,7 +15,7 @@
 
 #include "base/files.h"
 #include "kvstore/log/file_log_records.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "kvstore/store/store_check.h"
 
 namespace loyal::durability {

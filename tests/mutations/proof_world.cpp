@@ -10,7 +10,7 @@
 #include "crypto/canonical.h"
 #include "kvstore/checkpoint/checkpoints.h"
 #include "kvstore/checkpoint/tree_proof_check.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "tests/mutations/tree_proofs.h"
 #include "tests/unit/kvstore/memory_store.h"
 

@@ -16,7 +16,7 @@
 #include "kvstore/log/consensus_log.h"
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/store_log_records.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "kvstore/store/data_lock.h"
 #include "kvstore/store/lmdb_store.h"
 #include "kvstore/tables/state_digest.h"

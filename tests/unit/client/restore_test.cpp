@@ -8,7 +8,7 @@
 #include "client/backup/take.h"
 #include "client/backup/tree_stream.h"
 #include "kvstore/checkpoint/tree_checkpoints.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "kvstore/store/lmdb_store.h"
 #include "kvstore/tree/tree_tables.h"
 #include "tests/unit/base/temporary_directory.h"

@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "config/cluster.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 
 namespace loyal::config {
 namespace {

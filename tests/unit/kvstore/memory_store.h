@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "kvstore/state/machine/state_machine.h"
 #include "kvstore/state/overlay.h"
-#include "kvstore/state/state_machine.h"
 #include "kvstore/store/store.h"
 
 namespace loyal::kvstore::test {

@@ -17,7 +17,7 @@
 #include "kvstore/log/consensus_log.h"
 #include "kvstore/log/store_log_records.h"
 #include "kvstore/operation/operation.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "kvstore/store/lmdb_store.h"
 #include "tests/unit/tested_format.h"
 

@@ -9,7 +9,7 @@
 #include <set>
 #include <vector>
 
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "replica/node/watch_hub.h"
 
 namespace loyal::test {

@@ -1,4 +1,4 @@
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 
 #include <gtest/gtest.h>
 

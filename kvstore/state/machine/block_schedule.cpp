@@ -1,4 +1,4 @@
-#include "kvstore/state/block_schedule.h"
+#include "kvstore/state/machine/block_schedule.h"
 
 #include <algorithm>
 

@@ -1,7 +1,7 @@
 // The methods of StateMachine that flush its write buffer to the store. state_machine.h gives the order of the calls.
 #include "base/assert.h"
 #include "kvstore/state/conversion.h"
-#include "kvstore/state/state_machine.h"
+#include "kvstore/state/machine/state_machine.h"
 #include "kvstore/state/state_view.h"
 #include "kvstore/tree/tree_roots.h"
 
