@@ -6,7 +6,7 @@
 
 #include <chrono>
 
-#include "client/api/status.h"
+#include "client/client.h"
 #include "client/replica_link.h"
 
 namespace loyal::client {
