@@ -114,8 +114,11 @@ def test_a_learner_that_refuses_writes_still_reports_its_status(cluster, at_end)
     for number in (1, 2):
         Local(cluster, number).reload(local_file(blocked(4, learner.peer_port, at_end)))
     running = learner.start()
-    fill(disk, 8)
-    running.says("disk_full")
+
+    def is_full():  # The replica releases its reserve in steps.
+        fill(disk, 1)
+        return "disk_full" in running.log.read_text()
+    soon(is_full, "the full disk")
     cluster.loyal(f"members add {learner.file} --no-wait", 4)
     soon(lambda: learner_reasons(cluster) == ["peer_port"], "the learner's status")
 
