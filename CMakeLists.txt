@@ -8,7 +8,6 @@ if((CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_
         "${CMAKE_CXX_COMPILER_VERSION}. Set CXX to a newer compiler; see docs/operate/install.md.")
 endif()
 
-# The library's installed headers must also compile as C++20 (client/library/CMakeLists.txt).
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
@@ -78,7 +77,6 @@ if(toml_type STREQUAL "INTERFACE_LIBRARY")
     set_property(TARGET tomlplusplus::tomlplusplus APPEND PROPERTY INTERFACE_COMPILE_OPTIONS "-DTOML_ASSERT(condition)=")
 endif()
 find_package(fmt REQUIRED)
-find_package(tl-expected REQUIRED)
 pkg_check_modules(sodium REQUIRED IMPORTED_TARGET libsodium)
 pkg_check_modules(p11_kit REQUIRED p11-kit-1)
 pkg_check_modules(xxhash REQUIRED IMPORTED_TARGET libxxhash)

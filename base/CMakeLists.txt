@@ -2,7 +2,7 @@
 loyal_library(loyal_base SOURCES assert.cpp bytes.cpp duration.cpp fast_paths.cpp fatal.cpp files.cpp rename.cpp result.cpp
     connection_estimate.cpp signals.cpp descriptor_limit.cpp last_line.cpp safe_text.cpp quoted_text.cpp
     daemon/usable_cores.cpp text/numbers.cpp text/phrases.cpp
-    PUBLIC tl::expected PRIVATE Boost::headers fmt::fmt PkgConfig::sodium)
+    PRIVATE Boost::headers fmt::fmt PkgConfig::sodium)
 
 if(LOYAL_PROGRAMS)
     loyal_library(loyal_help COLD

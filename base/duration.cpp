@@ -20,7 +20,7 @@ bool is_digit(char c) {
     return c >= '0' && c <= '9';
 }
 
-tl::unexpected<Error> no_duration(std::string_view text, const std::string& why) {
+std::unexpected<Error> no_duration(std::string_view text, const std::string& why) {
     return fail(Errc::invalid_argument, "\"" + std::string(text) + "\" is not a valid duration" + why);
 }
 

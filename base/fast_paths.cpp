@@ -15,7 +15,7 @@ static_assert(path_names.size() == static_cast<std::size_t>(FastPath::work_on_lo
 using Paths = std::bitset<path_names.size()>;
 Paths left_out;
 
-tl::unexpected<Error> no_such_path(std::string_view name) {
+std::unexpected<Error> no_such_path(std::string_view name) {
     std::string text =
         "LOYAL_WITHOUT: '" + std::string(name) + "' is not a known fast path; unset the variable, or choose from:";
     for (const char* known : path_names) {

@@ -149,11 +149,11 @@ void FileHandle::close() noexcept {
     }
 }
 
-tl::unexpected<Error> fail_errno(const std::string& what, const std::filesystem::path& path, int error) {
+std::unexpected<Error> fail_errno(const std::string& what, const std::filesystem::path& path, int error) {
     return fail(errc_of(error), what + " " + path.string() + ": " + std::generic_category().message(error));
 }
 
-tl::unexpected<Error> fail_sync(const std::filesystem::path& path, int error) {
+std::unexpected<Error> fail_sync(const std::filesystem::path& path, int error) {
     return fail(Errc::io, "cannot sync " + path.string() + ": " + std::generic_category().message(error));
 }
 

@@ -32,11 +32,11 @@ class FileHandle {
 
 // Returns an error with the message "<what> <path>: <errno text>" and the matching Errc: disk_full, not_found,
 // permission, conflict or io.
-[[nodiscard]] tl::unexpected<Error> fail_errno(const std::string& what, const std::filesystem::path& path, int error);
+[[nodiscard]] std::unexpected<Error> fail_errno(const std::string& what, const std::filesystem::path& path, int error);
 
 // Returns the error for a failed sync, which is always Errc::io. After a failed sync the file's content on disk is
 // unknown, so the caller must not retry, even if the cause was a full disk.
-[[nodiscard]] tl::unexpected<Error> fail_sync(const std::filesystem::path& path, int error);
+[[nodiscard]] std::unexpected<Error> fail_sync(const std::filesystem::path& path, int error);
 // Calls fsync on `descriptor`. `path` is used only in the error message.
 [[nodiscard]] Result<void> sync_file(int descriptor, const std::filesystem::path& path);
 

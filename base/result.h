@@ -5,12 +5,11 @@
 // Result. Unrecoverable failures terminate the process with a named exit code (base/fatal.h).
 #pragma once
 
+#include <expected>
 #include <string>
 #include <string_view>
 #include <type_traits>
 #include <utility>
-
-#include <tl/expected.hpp>
 
 namespace loyal {
 
@@ -49,11 +48,14 @@ concept HasErrorMessage = requires(const E& error) {
 
 // The exception that value() throws on a failure. The general template's what() does not name the cause.
 template <loyal::HasErrorMessage E>
-class tl::bad_expected_access<E> : public std::exception {
+class std::bad_expected_access<E> : public std::bad_expected_access<void> {
  public:
     explicit bad_expected_access(E error) : error_(std::move(error)) {}
     [[nodiscard]] const char* what() const noexcept override { return error_message(error_).c_str(); }
-    [[nodiscard]] const E& error() const { return error_; }
+    template <class Self>
+    [[nodiscard]] auto&& error(this Self&& self) noexcept {
+        return std::forward<Self>(self).error_;
+    }
 
  private:
     E error_;
@@ -62,15 +64,15 @@ class tl::bad_expected_access<E> : public std::exception {
 namespace loyal {
 
 template <class T>
-using Result = tl::expected<T, Error>;
+using Result = std::expected<T, Error>;
 
-[[nodiscard]] inline tl::unexpected<Error> fail(Errc code, std::string message) {
-    return tl::unexpected<Error>(Error{code, std::move(message)});
+[[nodiscard]] inline std::unexpected<Error> fail(Errc code, std::string message) {
+    return std::unexpected<Error>(Error{code, std::move(message)});
 }
 
 // Moves the value out of a successful Result. It is a helper for the TRY macro.
 template <class T, class E>
-T value_of(tl::expected<T, E>&& result) {
+T value_of(std::expected<T, E>&& result) {
     if constexpr (!std::is_void_v<T>) {
         return std::move(*result);
     }
@@ -87,7 +89,7 @@ T value_of(tl::expected<T, E>&& result) {
     __extension__({                                            \
         auto tried = (__VA_ARGS__);                            \
         if (!tried) [[unlikely]] {                             \
-            return ::tl::unexpected(std::move(tried).error()); \
+            return std::unexpected(std::move(tried).error());  \
         }                                                      \
         ::loyal::value_of(std::move(tried));                   \
     })

@@ -277,7 +277,7 @@ void Client::State::submit_request(ReplicaId replica, wire::ClientMessage messag
 void Client::control(ReplicaId replica, std::string command, OnControl done) {
     state_->submit_request<wire::ControlReply>(
         replica, wire::Control{0, std::move(command)}, [done = std::move(done)](const auto& answered) {
-            done(answered.map([](const wire::ControlReply& reply) { return reply.text; }));
+            done(answered.transform([](const wire::ControlReply& reply) { return reply.text; }));
         });
 }
 
@@ -292,7 +292,7 @@ void ReplicaRequests::checkpoint(ReplicaId replica, OnReply<wire::CheckpointAnsw
 void ReplicaRequests::state_part(ReplicaId replica, consensus::StateRequest request,
                                  OnReply<consensus::StateChunk> done) {
     auto take = [done = std::move(done)](const Result<wire::StateAnswer>& answered) {
-        done(answered.map([](const wire::StateAnswer& answer) { return answer.chunk; }));
+        done(answered.transform([](const wire::StateAnswer& answer) { return answer.chunk; }));
     };
     client_.state_->submit_request<wire::StateAnswer>(replica, wire::StateAsk{0, std::move(request)}, std::move(take),
                                                       /*excludes_network=*/true);

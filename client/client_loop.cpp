@@ -546,7 +546,7 @@ void Client::State::start_request(consensus::MemberNumber number, wire::ClientMe
                                   std::function<void(Result<wire::ReplicaMessage>)> done) {
     const auto index = index_of(number);
     if (!index) {
-        return done(tl::unexpected(index.error()));
+        return done(std::unexpected(index.error()));
     }
     const ReplicaIndex replica = *index;
     const std::uint64_t nonce = next_nonce++;

@@ -169,7 +169,7 @@ struct Client::State final : LinkObserver {
         start_request(number, std::move(message), timeout,
                       [done = std::move(done)](const Result<wire::ReplicaMessage>& answered) {
                           if (!answered) {
-                              done(tl::unexpected(answered.error()));
+                              done(std::unexpected(answered.error()));
                           } else if (const auto* reply = std::get_if<Reply>(&*answered)) {
                               done(*reply);
                           } else {

@@ -135,7 +135,7 @@ Result<fs::path> make_set_aside_directory(const fs::path& data) {
             return aside;
         }
         if (made.error().code != Errc::conflict) {
-            return tl::unexpected(made.error());
+            return std::unexpected(made.error());
         }
     }
 }

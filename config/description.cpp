@@ -142,7 +142,7 @@ class DescriptionReader {
     }
 
     [[nodiscard]] Result<crypto::PublicKey> key(std::string_view field) {
-        return bytes<32>(field).map([](const auto& read) { return crypto::PublicKey{read}; });
+        return bytes<32>(field).transform([](const auto& read) { return crypto::PublicKey{read}; });
     }
 
     [[nodiscard]] Result<std::uint16_t> port(std::string_view field) {

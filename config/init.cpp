@@ -292,7 +292,7 @@ class Initializer {
             return key->public_key;
         }
         if (key.error().code != Errc::not_found) {
-            return tl::unexpected(key.error());
+            return std::unexpected(key.error());
         }
         const crypto::KeyFile fresh{std::string(kind), name, crypto::Identity::generate()};
         TRY(crypto::write_key_file(path, fresh));

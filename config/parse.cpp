@@ -307,7 +307,7 @@ Result<std::string> read_cluster_file(const std::filesystem::path& file) {
                                          "; check the path, or create one with: loyal cluster init " +
                                          directory.string());
     }
-    return size.map([&](std::size_t bytes) { return string_of({buffer.get(), bytes}); });
+    return size.transform([&](std::size_t bytes) { return string_of({buffer.get(), bytes}); });
 }
 
 }  // namespace
@@ -323,7 +323,7 @@ Result<Cluster> parse_cluster(std::string_view text, const std::filesystem::path
 Result<Cluster> load_cluster(const std::filesystem::path& path) {
     const std::filesystem::path file = TRY(cluster_file_at(path));
     const std::string text = TRY(read_cluster_file(file));
-    return parse_cluster(text, file).map(with_cached_epochs);
+    return parse_cluster(text, file).transform(with_cached_epochs);
 }
 
 ExaminedCluster examine_cluster(std::string_view text, const std::filesystem::path& file) {

@@ -201,7 +201,7 @@ std::optional<pid_t> read_pid(const fs::path& path) {
     return pid && *pid > 1 ? pid : std::nullopt;
 }
 
-tl::unexpected<Error> system_refusal(const std::string& what, int error) {
+std::unexpected<Error> system_refusal(const std::string& what, int error) {
     return fail(Errc::internal, fmt::format("{}: {}", what, std::strerror(error)));
 }
 
@@ -292,7 +292,7 @@ Result<ProcessHandle> start_daemon(const fs::path& program, const Daemon& daemon
     const Result<void> written = write_new_file(daemon.pid_file, view_of(fmt::format("{}\n", pid)), 0644);
     if (!written) {
         (void)process->signal(SIGTERM);
-        return tl::unexpected(written.error());
+        return std::unexpected(written.error());
     }
     return std::move(*process);
 }

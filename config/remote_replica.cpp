@@ -218,7 +218,7 @@ Result<void> RemoteReplica::install(const Cluster& cluster, bool is_new) const {
 }
 
 Result<RemoteProcess> RemoteReplica::process() const {
-    return shell_->call({"state"}).map(remote_process_of);
+    return shell_->call({"state"}).transform(remote_process_of);
 }
 
 Result<std::string> RemoteReplica::stop(std::uint64_t grace_ms) const {

@@ -105,7 +105,7 @@ Result<std::unique_ptr<SshShell>> SshShell::open(const std::string& host, std::s
         if (stop == nullptr || !*stop) {
             login.error().message += fmt::format("\ncheck that `ssh {} true` works without a prompt", host);
         }
-        return tl::unexpected(login.error());
+        return std::unexpected(login.error());
     }
     shell->is_responsive_ = true;
     return shell;
@@ -139,7 +139,7 @@ void SshShell::enqueue(std::string_view text, Pending pending) {
         break_off("an argument contains a line break");
     }
     if (broken_) {
-        return pending.on_reply(tl::unexpected(*broken_));
+        return pending.on_reply(std::unexpected(*broken_));
     }
     if (idle()) {
         last_activity_ = std::chrono::steady_clock::now();
@@ -216,7 +216,7 @@ void SshShell::break_off(const std::string& why) {
     (void)::shutdown(socket_.get(), SHUT_WR);
     payload_ = {};
     for (const Pending& pending : std::exchange(pending_, {})) {
-        pending.on_reply(tl::unexpected(*broken_));
+        pending.on_reply(std::unexpected(*broken_));
     }
 }
 

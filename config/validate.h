@@ -10,7 +10,7 @@
 
 namespace loyal::config {
 
-[[nodiscard]] inline tl::unexpected<Error> invalid(std::string message) {
+[[nodiscard]] inline std::unexpected<Error> invalid(std::string message) {
     return fail(Errc::invalid_argument, std::move(message));
 }
 

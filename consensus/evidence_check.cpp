@@ -10,7 +10,7 @@
 namespace loyal::consensus {
 namespace {
 
-tl::unexpected<Error> unproven(std::string why) {
+std::unexpected<Error> unproven(std::string why) {
     return fail(Errc::unauthentic, std::move(why));
 }
 

@@ -16,7 +16,7 @@
 namespace loyal::consensus {
 namespace {
 
-tl::unexpected<Error> rejected(std::string why) {
+std::unexpected<Error> rejected(std::string why) {
     return fail(Errc::unauthentic, std::move(why));
 }
 

@@ -32,7 +32,7 @@ Result<Identity> unlock_identity(const StoredKey& key, const std::filesystem::pa
     const bool tries_trimmed = !exact && is_from_file && trimmed != passphrase.text();
     Result<Identity> decrypted =
         tries_trimmed ? decrypt_seed(*encrypted, key.public_key, Passphrase(trimmed)) : std::move(exact);
-    return std::move(decrypted).map_error([&](const Error& error) {
+    return std::move(decrypted).transform_error([&](const Error& error) {
         return Error{error.code, "cannot decrypt " + path.string() + ": " + error.message};
     });
 }
@@ -57,7 +57,7 @@ Result<std::shared_ptr<const Signer>> unlock_client_key(const StoredKey& key, co
 
 Result<std::shared_ptr<const Signer>> load_client_key(const std::string& source, const PassphrasePrompt& prompt) {
     if (is_token_uri(source)) {
-        return open_token_key(source, prompt).map([](const TokenKey& key) { return key.signer; });
+        return open_token_key(source, prompt).transform([](const TokenKey& key) { return key.signer; });
     }
     const StoredKey key = TRY(read_stored_key(source));
     return unlock_client_key(key, source, prompt);

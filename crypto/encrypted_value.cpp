@@ -36,7 +36,7 @@ std::string value_named(ByteView key, ValueOf kind) {
            quoted_key(text_of(key).substr(0, shown_bytes_max)) + (key.size() > shown_bytes_max ? "..." : "");
 }
 
-tl::unexpected<Error> not_covered(const Keyring& keyring, ByteView key, ValueOf kind) {
+std::unexpected<Error> not_covered(const Keyring& keyring, ByteView key, ValueOf kind) {
     return fail(Errc::not_found,
                 value_named(key, kind) + " is encrypted, but " +
                     (keyring.keys().empty() ? "no keyring was given" : "the keyring does not list its prefix") +

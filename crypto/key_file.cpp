@@ -140,7 +140,7 @@ class KeyFileParser {
     std::string_view rest_;
 };
 
-tl::unexpected<Error> damaged(const std::filesystem::path& path, const std::string& why) {
+std::unexpected<Error> damaged(const std::filesystem::path& path, const std::string& why) {
     return fail(Errc::corrupted,
                 path.string() + " is corrupt or is not a key file: " + why + "; restore it from its backup");
 }
@@ -227,7 +227,7 @@ Result<StoredKey> parse_key_file(const std::filesystem::path& path, std::string_
         return damaged(path, "only a client key can have a passphrase or be in a token");
     }
     if (fields.token.empty()) {
-        return parse_encrypted_seed(path, fields).map(with);
+        return parse_encrypted_seed(path, fields).transform(with);
     }
     if (!is_storable_uri(fields.token)) {
         return damaged(path, "its token is not a PKCS#11 URI");

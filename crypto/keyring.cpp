@@ -12,7 +12,7 @@ namespace loyal::crypto {
 
 namespace {
 
-tl::unexpected<Error> unknown_encryption_key(const EncryptionKeyId& id) {
+std::unexpected<Error> unknown_encryption_key(const EncryptionKeyId& id) {
     return fail(Errc::invalid_argument, "the keyring has no key " + id.hex() + "; `loyal keyring show` lists its keys");
 }
 

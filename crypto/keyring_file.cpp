@@ -82,7 +82,7 @@ std::optional<std::string_view> take_labeled_line(std::string_view& rest, std::s
     return value;
 }
 
-tl::unexpected<Error> malformed_keyring(const std::string& why) {
+std::unexpected<Error> malformed_keyring(const std::string& why) {
     return fail(Errc::corrupted, why);
 }
 

@@ -191,7 +191,7 @@ struct LinkHandshake::State {
     }
 
     [[nodiscard]] Result<Signature> sign_as(FrameKind author) const {
-        return options.signer->try_sign(signed_form(author)).map_error([](const Error& error) {
+        return options.signer->try_sign(signed_form(author)).transform_error([](const Error& error) {
             return Error{Errc::unavailable, error.message};
         });
     }

@@ -68,7 +68,7 @@ void notice_exit() {
     (void)std::atexit([] { pkcs11_modules_gone = true; });
 }
 
-tl::unexpected<Error> p11_kit_failure(const std::string& what) {
+std::unexpected<Error> p11_kit_failure(const std::string& what) {
     const char* message = p11_kit().message();
     return fail(Errc::unavailable, what + ": " + (message != nullptr ? message : "p11-kit gave no reason"));
 }

@@ -201,7 +201,7 @@ Result<Bytes> Pkcs11Session::read_attribute(CK_OBJECT_HANDLE object, CK_ATTRIBUT
 }
 
 Result<bool> Pkcs11Session::has_private_key(const Pkcs11KeyName& key) {
-    return find_keys(CKO_PRIVATE_KEY, key).map([](const auto& found) { return !found.empty(); });
+    return find_keys(CKO_PRIVATE_KEY, key).transform([](const auto& found) { return !found.empty(); });
 }
 
 // By convention, the two halves of a key pair have the same ID, or else the same label.

@@ -40,7 +40,7 @@ Bytes sodium_output(std::size_t size) {
     return bytes;
 }
 
-tl::unexpected<Error> undecryptable() {
+std::unexpected<Error> undecryptable() {
     return fail(Errc::unauthentic, "the encrypted data was modified or truncated");
 }
 

@@ -101,7 +101,7 @@ Result<void> TokenSigner::open(const std::string& new_label, const PassphrasePro
 
 Result<void> TokenSigner::reconnect() const {
     if (rejected_pin_) {
-        return tl::unexpected(*rejected_pin_);
+        return std::unexpected(*rejected_pin_);
     }
     auto session = TRY(Pkcs11Session::open(uri_, false));
     if (pin_) {
@@ -111,7 +111,7 @@ Result<void> TokenSigner::reconnect() const {
         if (logged_in.error().code == Errc::permission) {
             rejected_pin_ = logged_in.error();
         }
-        return tl::unexpected(logged_in.error());
+        return std::unexpected(logged_in.error());
     }
     const Pkcs11KeyPair pair = TRY(session->find_key_pair(uri_.key_name()));
     private_key_ = pair.private_key;

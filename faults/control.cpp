@@ -9,7 +9,7 @@
 namespace loyal::faults {
 namespace {
 
-tl::unexpected<Error> refuse_line(std::string message) {
+std::unexpected<Error> refuse_line(std::string message) {
     return fail(Errc::invalid_argument, std::move(message));
 }
 

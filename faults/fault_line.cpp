@@ -20,7 +20,7 @@ constexpr std::uint64_t pause_ms_max = 3'600'000;
 constexpr std::uint64_t slow_ms_max = 60'000;
 constexpr std::uint64_t rot_bits_max = 100'000;
 
-tl::unexpected<Error> refuse(std::string message) {
+std::unexpected<Error> refuse(std::string message) {
     return fail(Errc::invalid_argument, std::move(message));
 }
 
@@ -165,7 +165,7 @@ Result<void> take_link_setting(LinkFault& fault, std::string_view word) {
         {{"drop", &fault.drop}, {"duplicate", &fault.duplicate}, {"reorder", &fault.reorder}}};
     for (const auto& [name, share] : shares) {
         if (setting.name == name) {
-            return parse_link_share(value).map_error(with_name).map(
+            return parse_link_share(value).transform_error(with_name).transform(
                 [target = share](double given) { *target = given; });
         }
     }
@@ -173,7 +173,7 @@ Result<void> take_link_setting(LinkFault& fault, std::string_view word) {
         {{"delay", &fault.delay_ms}, {"jitter", &fault.jitter_ms}}};
     for (const auto& [name, delay] : delays) {
         if (setting.name == name) {
-            return duration_up_to(value, link_delay_ms_max, "10m").map([target = delay](std::uint64_t ms) {
+            return duration_up_to(value, link_delay_ms_max, "10m").transform([target = delay](std::uint64_t ms) {
                 *target = ms;
             });
         }
@@ -182,7 +182,7 @@ Result<void> take_link_setting(LinkFault& fault, std::string_view word) {
         if (parse_link_rate(value) == 0U) {
             return refuse(quoted(word) + " has no effect; omit it");
         }
-        return parse_link_rate(value).map_error(with_name).map([&](std::uint64_t rate) { fault.rate_bytes_s = rate; });
+        return parse_link_rate(value).transform_error(with_name).transform([&](std::uint64_t rate) { fault.rate_bytes_s = rate; });
     }
     return refuse("unknown network fault " + quoted(word) +
                   "; use one of: drop=P, delay=20ms, jitter=5ms, duplicate=P, reorder=P, rate=BYTES, cut");

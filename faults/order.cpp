@@ -28,7 +28,7 @@ std::pair<std::string_view, std::string_view> first_word(std::string_view text) 
     return {all.substr(0, end), trimmed(all.substr(end))};
 }
 
-tl::unexpected<Error> refuse_order(std::string message) {
+std::unexpected<Error> refuse_order(std::string message) {
     return fail(Errc::invalid_argument, std::move(message));
 }
 
@@ -206,7 +206,7 @@ Result<Who> parse_who(std::string_view text, std::size_t replicas) {
             return Who{role, {}};
         }
     }
-    return parse_named(word, replicas).map([](std::vector<std::uint16_t> ids) {
+    return parse_named(word, replicas).transform([](std::vector<std::uint16_t> ids) {
         return Who{Who::Role::ids, std::move(ids)};
     });
 }

@@ -38,7 +38,7 @@ Result<std::string> load_traitor_file(const std::filesystem::path& path) {
 
 }  // namespace
 
-tl::unexpected<Error> fail_at_line(std::string_view file, std::size_t line, std::string_view why) {
+std::unexpected<Error> fail_at_line(std::string_view file, std::size_t line, std::string_view why) {
     const std::string message = fmt::format("{}, line {}: {}", file, line, why.substr(0, file_error_bytes_max));
     return fail(Errc::invalid_argument, terminal_safe(message, Lines::escaped));
 }

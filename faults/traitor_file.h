@@ -24,7 +24,7 @@ struct TraitorFile {
 // the rest is too long or too deeply nested for the TOML parser.
 [[nodiscard]] Result<std::string> stripped_text(const TraitorFile& file);
 // Returns an error that names the file and the line. `why` may quote the file, because it is escaped and shortened.
-[[nodiscard]] tl::unexpected<Error> fail_at_line(std::string_view file, std::size_t line, std::string_view why);
+[[nodiscard]] std::unexpected<Error> fail_at_line(std::string_view file, std::size_t line, std::string_view why);
 
 // Returns the word `script=NAME:base64:CONTENT`.
 [[nodiscard]] Result<std::string> pack_traitor_file(const TraitorFile& file);

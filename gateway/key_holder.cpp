@@ -8,7 +8,7 @@
 namespace loyal::gateway {
 
 Setup<std::shared_ptr<const crypto::Signer>> load_key(const std::string& source) {
-    return crypto::load_client_key(source).map_error([](const Error& error) {
+    return crypto::load_client_key(source).transform_error([](const Error& error) {
         // A supervisor should restart the gateway until an absent token appears, but must not repeat a wrong PIN.
         return SetupError{error.code == Errc::unavailable ? FatalCode::system : FatalCode::key,
                           {error.code, "client key: " + error.message}};
@@ -20,7 +20,7 @@ Setup<void> KeyHolder::open(ClientSettings settings, std::shared_ptr<const crypt
     client = TRY(with_exit_code(loyal::client::Client::open(std::move(settings.options)), FatalCode::system));
     raw_values = settings.raw_values;
     if (!settings.keyring.empty()) {
-        return keyring.emplace(*client, settings.keyring).load().map_error([](const Error& error) {
+        return keyring.emplace(*client, settings.keyring).load().transform_error([](const Error& error) {
             return SetupError{FatalCode::key, {error.code, "--keyring: " + error.message}};
         });
     }

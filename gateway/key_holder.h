@@ -12,11 +12,11 @@ struct SetupError {
     Error error;
 };
 template <class T>
-using Setup = tl::expected<T, SetupError>;
+using Setup = std::expected<T, SetupError>;
 
 template <class T>
 [[nodiscard]] Setup<T> with_exit_code(Result<T> result, FatalCode code) {
-    return std::move(result).map_error([code](const Error& error) { return SetupError{code, error}; });
+    return std::move(result).transform_error([code](const Error& error) { return SetupError{code, error}; });
 }
 
 // What the command line sets for all clients.

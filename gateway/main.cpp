@@ -191,7 +191,7 @@ T or_end(Result<T> result, FatalCode code) {
     return std::move(*result);
 }
 
-std::string or_end(tl::expected<std::string, NoServer> url) {
+std::string or_end(std::expected<std::string, NoServer> url) {
     if (!url) {
         fatal(url.error().code, url.error().message);
     }

@@ -80,7 +80,7 @@ Setup<Users::UserList> Users::read_users() {
                 "{}: the user {:?} cannot authenticate; give it a password_hash, or accept client certificates with "
                 "--trusted-ca-file",
                 options_.file, entry.name);
-            return tl::unexpected(SetupError{FatalCode::config, {Errc::invalid_argument, why}});
+            return std::unexpected(SetupError{FatalCode::config, {Errc::invalid_argument, why}});
         }
     }
     TRY(with_exit_code(options_.connections_for(entries.size()), FatalCode::system));

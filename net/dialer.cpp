@@ -69,7 +69,7 @@ struct Dialer::Race : std::enable_shared_from_this<Race> {
         }
         if (sockets.size() == addresses.size()) {
             if (connecting == 0) {
-                finish(tl::unexpected(failure));
+                finish(std::unexpected(failure));
             }
             return;
         }

@@ -26,7 +26,7 @@ namespace {
 constexpr std::size_t addresses_per_name_max = 32;
 constexpr std::size_t remembered_names_max = 4 * Resolver::lookups_max;
 
-tl::unexpected<Error> unresolved(const std::string& host, const std::string& why) {
+std::unexpected<Error> unresolved(const std::string& host, const std::string& why) {
     return fail(Errc::not_found, "cannot resolve " + host + ": " + why);
 }
 

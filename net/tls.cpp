@@ -18,7 +18,7 @@ namespace {
 constexpr long client_chain_bytes_max = 32L << 10U;
 constexpr std::uintmax_t pem_file_bytes_max = 16U << 20U;
 
-tl::unexpected<Error> unfit_file(const std::filesystem::path& file, const std::string& what) {
+std::unexpected<Error> unfit_file(const std::filesystem::path& file, const std::string& what) {
     const unsigned long error = ERR_get_error();
     const char* reason = ERR_reason_error_string(error);
     ERR_clear_error();

@@ -29,7 +29,7 @@ constexpr milliseconds answer_leaves_after{50};
 // With a shorter uptime, an operator could not reach the replica to clear the fault.
 constexpr std::uint64_t crash_every_ms_min = 200;
 
-tl::unexpected<Error> refuse_order(std::string message) {
+std::unexpected<Error> refuse_order(std::string message) {
     return fail(Errc::invalid_argument, std::move(message));
 }
 

@@ -183,7 +183,7 @@ loyal::Result<FirstFault> choose_fault(const Arguments& arguments, const Host& h
 
 loyal::Result<void> check_fault(const Arguments& arguments, const Host& host) {
     const FirstFault first = TRY(choose_fault(arguments, host));
-    return loyal::replica::check_first_fault(first.line, host).map_error([&](const loyal::Error& why) {
+    return loyal::replica::check_first_fault(first.line, host).transform_error([&](const loyal::Error& why) {
         return loyal::Error{why.code, first.source + ": " + why.message};
     });
 }

@@ -215,7 +215,7 @@ Result<std::unique_ptr<ActionRecorder>> Replica::first_model() {
 
 Result<void> Replica::begin_first_fault() {
     if (!first_fault_) {
-        return tl::unexpected(first_fault_.error());
+        return std::unexpected(first_fault_.error());
     }
     const faults::Fault fault = TRY(faults::parse_fault(options_.fault));
     if (std::holds_alternative<faults::Mend>(fault)) {

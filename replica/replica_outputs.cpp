@@ -215,7 +215,7 @@ void Replica::execute(consensus::BlockPtr block) {
 
 void Replica::admit(LinkId link, crypto::Verified<consensus::Envelope> envelope) {
     if (!workers_.executor) {
-        workers_.executor_results.push(AdmitDone{link, std::move(envelope), tl::unexpected(recovering_error())});
+        workers_.executor_results.push(AdmitDone{link, std::move(envelope), std::unexpected(recovering_error())});
         return;
     }
     const std::size_t operations = envelope->count, bytes = envelope->bytes.size();
@@ -239,7 +239,7 @@ void Replica::read(LinkId link, wire::Read request, consensus::Height lock) {
         return;  // closed meanwhile
     }
     if (!workers_.executor) {
-        workers_.executor_results.push(ReadDone{link, std::move(request), lock, tl::unexpected(recovering_error())});
+        workers_.executor_results.push(ReadDone{link, std::move(request), lock, std::unexpected(recovering_error())});
         return;
     }
     if (ExecutorTask task = ReadTask{link, *client, std::move(request), lock}; !execute_here(task)) {

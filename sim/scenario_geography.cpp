@@ -149,7 +149,7 @@ Result<void> check_load_fault(const Mix& mix) {
     for (consensus::ReplicaIndex each(load.faulty); each.value < load.faulty + load.faulty_count; each = each.next()) {
         faults::FaultContext context{membership, each, key, 0, {}};
         context.client_names.emplace("c0", consensus::ClientId());
-        if (auto made = faults::make_fault(*fault, context).map([](const auto&) {}); !made) {
+        if (auto made = faults::make_fault(*fault, context).transform([](const auto&) {}); !made) {
             return made;
         }
     }

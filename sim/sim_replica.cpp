@@ -670,7 +670,7 @@ void SimReplica::admit(LinkId link, crypto::Verified<consensus::Envelope> envelo
         return;
     }
     submit(requests_, [this, link, envelope = std::move(envelope)] {
-        auto result = driver_ ? driver_->admit(*envelope) : tl::unexpected(replica::recovering_error());
+        auto result = driver_ ? driver_->admit(*envelope) : std::unexpected(replica::recovering_error());
         if (!result && driver_ && !has_failed() && !is_conversion_ending(*state_.machine, result.error())) {
             check_explained("admit", result.error());
         }
@@ -697,7 +697,7 @@ void SimReplica::read(LinkId link, wire::Read request, consensus::Height lock) {
         if (client == links_.end()) {
             return;  // The connection has closed in the meantime.
         }
-        auto answer = driver_ ? driver_->read(client->second, request) : tl::unexpected(replica::recovering_error());
+        auto answer = driver_ ? driver_->read(client->second, request) : std::unexpected(replica::recovering_error());
         if (!answer && answer.error().code != Errc::permission && answer.error().code != Errc::invalid_argument &&
             answer.error().code != Errc::unavailable) {
             check_explained("read", answer.error());
@@ -714,7 +714,7 @@ void SimReplica::read_changes(LinkId link, std::uint64_t ticket, kvstore::Change
     submit(requests_, [this, link, ticket, query = std::move(query)] {
         if (!driver_) {
             return deliver(
-                [this, ticket] { node_->changes_read(ticket, tl::unexpected(replica::recovering_error()), {}); });
+                [this, ticket] { node_->changes_read(ticket, std::unexpected(replica::recovering_error()), {}); });
         }
         const auto client = links_.find(link);
         const bool allowed =

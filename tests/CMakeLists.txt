@@ -17,8 +17,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT LOYAL_SANITIZE)
     file(CONFIGURE OUTPUT empty.cpp CONTENT "")
     add_library(test_headers OBJECT ${CMAKE_CURRENT_BINARY_DIR}/empty.cpp)
     target_link_libraries(test_headers PRIVATE GTest::gmock rapidcheck loyal_flags)
-    target_precompile_headers(test_headers PRIVATE <chrono> <deque> <filesystem> <fstream> <future> <random> <span>
-        <thread> <variant> <gmock/gmock.h> <gtest/gtest.h> <nlohmann/json.hpp> <rapidcheck.h> <tl/expected.hpp>)
+    target_precompile_headers(test_headers PRIVATE <chrono> <deque> <expected> <filesystem> <fstream> <future> <random>
+        <span> <thread> <variant> <gmock/gmock.h> <gtest/gtest.h> <nlohmann/json.hpp> <rapidcheck.h>)
     loyal_test_code(test_headers)
 endif()
 

@@ -228,7 +228,7 @@ std::optional<Result<ReplicaMessage>> decode_with_large_result(ByteView frame) {
     if (!parts || !parse(head, parts->before, "replica frame") || !head.has_result()) {
         return std::nullopt;
     }
-    return read_reply_from(head).map([&](ReplicaMessage&& message) {
+    return read_reply_from(head).transform([&](ReplicaMessage&& message) {
         std::get<ReadReply>(message).result.emplace(parts->value.begin(), parts->value.end());
         return std::move(message);
     });

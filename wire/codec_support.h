@@ -82,7 +82,7 @@ template <class Message>
     return {};
 }
 
-[[nodiscard]] inline tl::unexpected<Error> malformed(const char* message, const std::string& why) {
+[[nodiscard]] inline std::unexpected<Error> malformed(const char* message, const std::string& why) {
     return fail(Errc::invalid_argument, std::string(message) + ": " + why);
 }
 // Fails if `value` is greater than `most`. `what` names the value in the error message.

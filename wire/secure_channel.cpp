@@ -116,7 +116,7 @@ Result<void> SecureChannel::State::on_opening_frame(ByteView frame, Received& go
             refusal.push_back(answer.error().code == Errc::permission ? refused_key : refused_other);
             refusal.insert(refusal.end(), text.begin(), text.end());
         }
-        return tl::unexpected(answer.error());
+        return std::unexpected(answer.error());
     }
     if (answer->has_value()) {
         const Bytes out = opening_frame(kind_handshake, **answer);

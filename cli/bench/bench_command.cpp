@@ -130,7 +130,7 @@ Answer<BenchClients> open_bench_clients(const Globals& globals, const config::Cl
     constexpr std::size_t connecting_together = 8;
     std::vector<std::shared_ptr<client::EventLoop>> loops(std::min(threads, keys.size()));
     for (auto& loop : loops) {
-        loop = TRY(client::EventLoop::start().map_error(failure_of));
+        loop = TRY(client::EventLoop::start().transform_error(failure_of));
     }
     BenchClients clients;
     bool is_reachable = true;  // Once false, stop waiting for handshakes: each group would only time out.
@@ -138,7 +138,7 @@ Answer<BenchClients> open_bench_clients(const Globals& globals, const config::Cl
         client::ClientOptions options = TRY(client_options_of(cluster, key));
         options.timeout_ms = globals.timeout_or(default_timeout_ms);
         options.event_loop = loops[clients.size() % loops.size()];
-        auto opened = TRY(client::Client::open(std::move(options)).map_error(failure_of));
+        auto opened = TRY(client::Client::open(std::move(options)).transform_error(failure_of));
         TRY(apply_keyring(globals, keyring, *opened));
         clients.push_back(std::move(opened));
         if (is_reachable && clients.size() % connecting_together == 0) {
@@ -167,7 +167,7 @@ Answer<void> check_no_other_keys(const WorkloadShape& shape, client::Client& cli
         if (!page) {
             Failure failure = failure_of_read(page.error());
             failure.message.insert(0, "cannot read --prefix to check that it holds no other data: ");
-            return tl::unexpected(std::move(failure));
+            return std::unexpected(std::move(failure));
         }
         for (const kvstore::Item& item : page->range.items) {
             if (!is_bench_record(shape, text_of(item.key), text_of(item.value))) {
@@ -193,7 +193,7 @@ Answer<bool> has_all_keys(const WorkloadShape& shape, client::Client& client) {
     std::uint64_t found = 1;
     for (const auto& page : client::RangePages(client, others, 0, {}, {}, client::PageRevisions::latest)) {
         if (!page) {
-            return tl::unexpected(failure_of_read(page.error()));
+            return std::unexpected(failure_of_read(page.error()));
         }
         found += page->range.count;
     }

@@ -347,7 +347,7 @@ Answer<void> BenchEngine::load(const std::atomic<bool>& stop) {
     if (state.fatal) {
         Failure failure = *state.fatal;
         failure.message = "preloading the keys failed: " + failure.message;
-        return tl::unexpected(std::move(failure));
+        return std::unexpected(std::move(failure));
     }
     if (!drained) {
         return refuse(Exit::maybe_applied, "timed_out",
@@ -391,10 +391,10 @@ Answer<BenchReport> BenchEngine::run(const std::function<void(const BenchProgres
     (void)state.drain();
     const std::lock_guard lock(state.mutex);
     if (state.fatal) {
-        return tl::unexpected(*state.fatal);
+        return std::unexpected(*state.fatal);
     }
     if (state.answered == 0 && state.last) {
-        return tl::unexpected(*state.last);
+        return std::unexpected(*state.last);
     }
     BenchReport report = state.report;
     report.seconds = static_cast<double>(std::max(now_ns(), warm) - warm) / static_cast<double>(second_ns);

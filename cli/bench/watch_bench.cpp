@@ -110,7 +110,7 @@ class WatchBench {
     }
     [[nodiscard]] Answer<void> failure() const {
         if (ended_) {
-            return tl::unexpected(*ended_);
+            return std::unexpected(*ended_);
         }
         return {};
     }

@@ -69,7 +69,7 @@ void add_client_rows(std::vector<std::vector<std::string>>& rows, const config::
 Answer<config::Parties> parties_in(const AssembleArguments& arguments) {
     config::Parties parties;
     for (const std::string& file : arguments.files) {
-        parties.replicas.push_back(TRY(config::load_description(file).map_error(input_failure_of)));
+        parties.replicas.push_back(TRY(config::load_description(file).transform_error(input_failure_of)));
     }
     for (const std::string& text : arguments.clients) {
         const std::size_t equals = text.rfind('=');
@@ -80,7 +80,7 @@ Answer<config::Parties> parties_in(const AssembleArguments& arguments) {
                             "admin, auditor and backup, such as alice.toml=read,write",
                             text));
         }
-        auto description = TRY(config::load_description(text.substr(0, equals)).map_error(input_failure_of));
+        auto description = TRY(config::load_description(text.substr(0, equals)).transform_error(input_failure_of));
         parties.clients.push_back({std::move(description), *rights});
     }
     if (arguments.approvals) {
@@ -103,13 +103,13 @@ Answer<Exit> assemble(const Globals& globals, const AssembleArguments& arguments
             "--ungoverned lets any one admin key read or delete all data, discard its history and remove any client");
     }
     const auto there = config::load_cluster(file);
-    const config::Cluster cluster = TRY(config::assemble_cluster(parties, arguments.options).map_error(failure_of));
+    const config::Cluster cluster = TRY(config::assemble_cluster(parties, arguments.options).transform_error(failure_of));
     TRY(check_tolerates_a_fault(cluster.fault_model, cluster.replicas.size(), arguments.fewer_faults)
-            .map_error(failure_of));
+            .transform_error(failure_of));
     const std::string text = config::render_cluster(cluster);
     if (!there || config::render_cluster(there->founded()) != text) {
-        TRY(make_directories(directory).map_error(input_failure_of));
-        TRY(write_new_file(file, view_of(text), 0644).map_error(input_failure_of));
+        TRY(make_directories(directory).transform_error(input_failure_of));
+        TRY(write_new_file(file, view_of(text), 0644).transform_error(input_failure_of));
     }
     for (const std::string& warning : config::warnings_about(cluster.fault_model, cluster.replicas.size())) {
         print_error("warning: " + warning + "\n");
@@ -131,7 +131,7 @@ struct CheckArguments {
 };
 
 Answer<std::string> holder_of(const config::Cluster& cluster, const std::filesystem::path& path, Json& more) {
-    const crypto::PublicKey key = TRY(public_key_in(path).map_error(input_failure_of));
+    const crypto::PublicKey key = TRY(public_key_in(path).transform_error(input_failure_of));
     for (const config::ReplicaEntry& replica : cluster.replicas) {
         if (replica.public_key == key) {
             more["key"] = {{"replica", replica.id}, {"name", replica.stem()}};
@@ -188,7 +188,7 @@ Answer<config::Cluster> load_checked_cluster(const std::filesystem::path& path) 
 }
 
 Answer<config::Description> check_described(const config::Cluster& cluster, const std::string& file) {
-    const config::Description described = TRY(config::load_description(file).map_error(input_failure_of));
+    const config::Description described = TRY(config::load_description(file).transform_error(input_failure_of));
     const auto is_client = [&cluster](const std::string& name, const crypto::PublicKey& key, std::uint8_t rights) {
         return std::ranges::any_of(cluster.clients, [&](const auto& each) {
             return each.name == name && each.public_key == key && (each.rights & rights) == rights;

@@ -37,7 +37,7 @@ Answer<Connection> connect_as_admin(const Globals& globals) {
     return connect(globals, {.fallback_key = "admin"});
 }
 
-tl::unexpected<Failure> refuse_beyond_organization(const std::string& note = "") {
+std::unexpected<Failure> refuse_beyond_organization(const std::string& note = "") {
     return refuse(
         Exit::not_allowed, "not_allowed",
         "not applied: in a governed cluster, only an organization's admin manages its clients, and only within "
@@ -70,7 +70,7 @@ Answer<void> check_name_is_unreserved(client::Client& client, const std::string&
 }
 
 Answer<client::WriteResult> change(client::Client& client, kvstore::Operation operation) {
-    TRY(kvstore::check_operation(operation).map_error(failure_of));
+    TRY(kvstore::check_operation(operation).transform_error(failure_of));
     const bool is_revocation = std::holds_alternative<kvstore::RightRevoke>(operation);
     const bool needs_policy = kvstore::feature_version_of(operation) >= consensus::feature_version_organization_limits;
     const auto* added = std::get_if<kvstore::ClientAdd>(&operation);
@@ -262,7 +262,7 @@ Answer<Exit> add_client(const Globals& globals, const AuthOptions& options) {
     Connection connection = TRY(connect_as_admin(globals));
     const kvstore::RightGrant grant{options.client, prefix, rights};
     // Fail early, so that the client is not added without its permissions.
-    TRY(rights == 0 ? Answer<void>() : kvstore::check_operation(grant).map_error(failure_of));
+    TRY(rights == 0 ? Answer<void>() : kvstore::check_operation(grant).transform_error(failure_of));
     if (rights != 0 && prefix.size() > limits::key_bytes_max) {
         // Send any request, so that the client learns whether the state was converted to a format with long keys.
         TRY(known_clients(*connection.client));
@@ -292,7 +292,7 @@ Answer<Exit> remove_client(const Globals& globals, const AuthOptions& options) {
 }
 
 Answer<kvstore::Grant> named_grant(const AuthOptions& options) {
-    const std::uint8_t rights = TRY(config::parse_rights(options.rights).map_error(input_failure_of));
+    const std::uint8_t rights = TRY(config::parse_rights(options.rights).transform_error(input_failure_of));
     return kvstore::Grant{TRY(options.keys.read_prefix(options.form)), rights};
 }
 
@@ -325,11 +325,11 @@ template <class Right>
 Answer<Exit> take_right(const Globals& globals, const AuthOptions& options, std::string_view verb) {
     const kvstore::Grant grant = TRY(named_grant(options));
     const Right right{options.client, grant.prefix, grant.rights};
-    TRY(kvstore::check_operation(right).map_error(input_failure_of));
+    TRY(kvstore::check_operation(right).transform_error(input_failure_of));
     Connection connection = TRY(connect_as_admin(globals));
     const auto clients = options.keys.narrow ? std::vector<kvstore::ClientRecord>() : known_clients(*connection.client);
     if (!clients && clients.error().exit != Exit::not_allowed) {
-        return tl::unexpected(clients.error());
+        return std::unexpected(clients.error());
     }
     const std::vector<consensus::ClientAction> taken{{.kind = consensus::ClientAction::Kind::revoke,
                                                       .client = options.client,
@@ -339,7 +339,7 @@ Answer<Exit> take_right(const Globals& globals, const AuthOptions& options, std:
     Answer<client::WriteResult> done = change(*connection.client, right);
     if (!done) {
         done.error().message += left.empty() || done.error().exit != Exit::negative ? "" : ". Note that " + left;
-        return tl::unexpected(done.error());
+        return std::unexpected(done.error());
     }
     left = clients ? left : reported_access(done->outcome.result, options);
     const std::string what = access_text(grant, options.form);
@@ -356,7 +356,7 @@ Answer<Exit> take_right(const Globals& globals, const AuthOptions& options, std:
 Answer<Exit> limit_guest(const Globals& globals, const std::string& guest, const std::string& size) {
     kvstore::GuestLimit limit{guest == kvstore::guest_without_organization ? "" : guest};
     if (size != "default") {
-        limit.bytes = TRY(config::read_quota(size).map_error(failure_of));
+        limit.bytes = TRY(config::read_quota(size).transform_error(failure_of));
     }
     Connection connection = TRY(connect_as_admin(globals));
     const client::WriteResult done = TRY(change(*connection.client, limit));

@@ -137,7 +137,7 @@ Answer<backup::TakeReport> take_into_file(const Connection& connection, const Ba
     Result<backup::TakeReport> taken = backup::take_backup(options, source);
     connection.client->close();
     progress.clear();
-    return std::move(taken).map_error(backup_failure);
+    return std::move(taken).transform_error(backup_failure);
 }
 
 void print_taken(const Globals& globals, const config::Cluster& cluster, const backup::TakeOptions& options,
@@ -196,7 +196,7 @@ Answer<Exit> run_backup(const Globals& globals, const BackupArguments& arguments
     std::optional<backup::BackupDirectory> directory;
     if (!arguments.directory.empty()) {
         directory = TRY(backup::BackupDirectory::open(arguments.directory, connection.cluster.cluster_id)
-                            .map_error(input_failure_of));
+                            .transform_error(input_failure_of));
         const auto now = std::chrono::system_clock::now().time_since_epoch();
         options.path = directory->path_at(static_cast<std::uint64_t>(now / std::chrono::milliseconds(1)));
     }
@@ -265,7 +265,7 @@ Answer<void> verify_restored(const Globals& globals, const BackupVerifyArguments
                              const backup::BackupFacts& facts, const backup::Decryption& decryption) {
     const config::Cluster restored = TRY(load_cluster_of(arguments.restored));
     const backup::RestoreCheck check =
-        TRY(backup::check_restored(file, decryption, facts, restored, arguments.skipped).map_error(input_failure_of));
+        TRY(backup::check_restored(file, decryption, facts, restored, arguments.skipped).transform_error(input_failure_of));
     const bool is_governed = restored.founded().policy.has_value();
     if (!is_governed && !arguments.ungoverned && facts.cluster.membership().configuration().policy) {
         return refuse(Exit::negative, "changes_not_accepted",
@@ -311,8 +311,8 @@ Answer<void> verify_file(const Globals& globals, const BackupVerifyArguments& ar
     };
     Result<backup::BackupFacts> verified = backup::verify_backup(file, check_origin, show, {}, decryption);
     progress.clear();
-    TRY(origin.value_or(Result<void>()).map_error(origin_failure_of));
-    const backup::BackupFacts facts = TRY(std::move(verified).map_error(input_failure_of));
+    TRY(origin.value_or(Result<void>()).transform_error(origin_failure_of));
+    const backup::BackupFacts facts = TRY(std::move(verified).transform_error(input_failure_of));
     if (arguments.skipped != 0) {
         return verify_restored(globals, arguments, file, facts, decryption);
     }
@@ -335,7 +335,7 @@ Answer<Exit> verify_files(const Globals& globals, const BackupVerifyArguments& a
             continue;
         }
         if (arguments.files.size() == 1) {
-            return tl::unexpected(verified.error());
+            return std::unexpected(verified.error());
         }
         print_error(describe(verified.error(), globals.format == OutputFormat::json));
         first = first.value_or(verified.error());

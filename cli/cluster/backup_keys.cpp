@@ -60,7 +60,7 @@ Answer<backup::Decryption> decryption_of(const std::string& key_file) {
     if (key_file.empty()) {
         return backup::Decryption();
     }
-    crypto::Identity identity = TRY(decryption_key(key_file).map_error(input_failure_of));
+    crypto::Identity identity = TRY(decryption_key(key_file).transform_error(input_failure_of));
     return backup::Decryption{std::make_shared<const crypto::Identity>(std::move(identity))};
 }
 

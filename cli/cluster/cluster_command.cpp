@@ -64,8 +64,8 @@ Answer<config::Cluster> create(const fs::path& directory, InitArguments& argumen
     }
     TRY(take_clients(arguments));
     TRY(check_tolerates_a_fault(arguments.options.fault_model, arguments.options.replicas, arguments.fewer_faults)
-            .map_error(failure_of));
-    config::InitReport report = TRY(config::init_cluster(directory, arguments.options).map_error(failure_of));
+            .transform_error(failure_of));
+    config::InitReport report = TRY(config::init_cluster(directory, arguments.options).transform_error(failure_of));
     for (const std::string& warning : report.warnings) {
         print_error("warning: " + warning + "\n");
     }
@@ -239,8 +239,8 @@ Answer<StartedCluster> start_cluster_over_ssh(const Globals& globals, ClusterArg
         return refuse_input("--base-port 0 finds free ports only on this machine; with --ssh, give a port");
     }
     const config::SshLayout layout =
-        TRY(config::new_ssh_layout(options.hosts, arguments.ssh.directory.value_or(".")).map_error(failure_of));
-    options.hosts = TRY(config::addresses_of_hosts(layout).map_error(failure_of));
+        TRY(config::new_ssh_layout(options.hosts, arguments.ssh.directory.value_or(".")).transform_error(failure_of));
+    options.hosts = TRY(config::addresses_of_hosts(layout).transform_error(failure_of));
     options.replicas = arguments.init.has("--replicas") ? options.replicas : options.hosts.size();
     std::error_code ignored;
     if (fs::exists(file_of(directory), ignored)) {
@@ -256,13 +256,13 @@ Answer<StartedCluster> start_cluster_over_ssh(const Globals& globals, ClusterArg
     const bool had_keys = fs::exists(directory / "keys", ignored);
     (void)catch_interrupt(SecondInterrupt::ends_program);
     config::Cluster cluster = TRY(create(directory, arguments.init));
-    Answer<UpResult> result = config::save_ssh_layout(cluster.directory, layout).map_error(failure_of).and_then([&] {
+    Answer<UpResult> result = config::save_ssh_layout(cluster.directory, layout).transform_error(failure_of).and_then([&] {
         return bring_up_on_hosts(cluster, layout, globals, numbers_of(arguments.only),
                                  OnFailure::caller_deletes_cluster);
     });
     if (!result) {
         (void)wipe_directory(cluster, had_keys);
-        return tl::unexpected(std::move(result.error()));
+        return std::unexpected(std::move(result.error()));
     }
     return StartedCluster{std::move(cluster), std::move(*result)};
 }

@@ -121,7 +121,7 @@ Result<std::vector<fs::path>> remove_cluster_files(const config::Cluster& cluste
 }  // namespace
 
 Answer<void> delete_cluster(const config::Cluster& cluster, bool keep_keys) {
-    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
+    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).transform_error(failure_of));
     // These locks are held until the files are deleted, so that no replica can start in the meantime.
     std::vector<kvstore::DataLock> data_locks;
     for (const config::DirectoryReplica& replica : config::replicas_of_directory(cluster)) {

@@ -22,7 +22,7 @@ namespace fs = std::filesystem;
 
 constexpr const char* wipe_instead = "to delete it anyway, use `loyal cluster down` and `loyal cluster wipe`";
 
-tl::unexpected<Failure> refuse_reset(const std::string& cause, const char* remedy) {
+std::unexpected<Failure> refuse_reset(const std::string& cause, const char* remedy) {
     return refuse(Exit::usage, "conflict", fmt::format("the cluster was not reset, because {}; {}", cause, remedy));
 }
 

@@ -46,7 +46,7 @@ GatewayOptions chosen_gateway_options(const Globals& globals, const GatewayArgum
 // Identifies a key file by its public key, because the file may be copied, moved or replaced while the gateway runs.
 Answer<std::string> identity_of_key(const std::string& key) {
     if (!crypto::is_token_uri(key)) {
-        const crypto::PublicKey public_key = TRY(public_key_in(key).map_error(input_failure_of));
+        const crypto::PublicKey public_key = TRY(public_key_in(key).transform_error(input_failure_of));
         return to_hex(public_key.bytes);
     }
     if (key.find("pin-value") != std::string::npos) {
@@ -64,9 +64,9 @@ Answer<config::ProcessHandle> start_gateway_with(const config::Cluster& cluster,
     for (const auto& [option, value] : options) {
         settings += fmt::format("{} {}\n", option, value);
     }
-    TRY(replace_file(config::gateway_file(cluster, "settings"), view_of(settings), 0600).map_error(failure_of));
+    TRY(replace_file(config::gateway_file(cluster, "settings"), view_of(settings), 0600).transform_error(failure_of));
     options["--key"] = key;
-    return config::start_gateway(cluster, options).map_error(failure_of);
+    return config::start_gateway(cluster, options).transform_error(failure_of);
 }
 
 Answer<void> check_running_gateway(const config::Cluster& cluster, const Globals& globals, GatewayOptions options) {
@@ -97,7 +97,7 @@ Answer<void> check_running_gateway(const config::Cluster& cluster, const Globals
 
 Answer<GatewayLine> bring_gateway_up(const config::Cluster& cluster, const Globals& globals,
                                      const GatewayArguments& arguments) {
-    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
+    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).transform_error(failure_of));
     const GatewayOptions options = chosen_gateway_options(globals, arguments);
     std::optional<config::ProcessHandle> process = config::find_gateway(cluster);
     if (process) {

@@ -191,7 +191,7 @@ Answer<std::optional<consensus::Policy>> policy_of(const PolicyArguments& argume
             config::add_organization_of(policy, config::admin_name_of(each.name));
         }
     }
-    TRY(config::apply_policy_settings(policy, arguments.settings).map_error(failure_of));
+    TRY(config::apply_policy_settings(policy, arguments.settings).transform_error(failure_of));
     return policy;
 }
 

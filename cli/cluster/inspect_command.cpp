@@ -201,7 +201,7 @@ Answer<Json> inspect_in_child(const std::function<Json()>& look) {
     std::string child_output;
     const auto end = TRY(kvstore::run_in_child([&](const kvstore::SendLine& send_line) { send_line(look().dump()); },
                                                [&](std::string_view line) { child_output = line; })
-                             .map_error(failure_of));
+                             .transform_error(failure_of));
     Json found = Json::parse(child_output, nullptr, false);
     if (found.is_discarded() || !found.is_object()) {
         found = Json{{"damage", {"the inspection subprocess " + end.how}}};
@@ -323,9 +323,9 @@ Answer<Exit> inspect(const Globals& globals, const fs::path& data) {
         return lock.error().code == Errc::conflict
                    ? refuse(Exit::usage, "in_use",
                             lock.error().message + "; stop the replica before inspecting its data directory")
-                   : tl::unexpected<Failure>(failure_of(lock.error()));
+                   : std::unexpected<Failure>(failure_of(lock.error()));
     }
-    TRY(kvstore::check_lmdb_formats(data).map_error(failure_of));
+    TRY(kvstore::check_lmdb_formats(data).transform_error(failure_of));
     const Json members = inspect_epochs(cluster, data);
     const auto replica = backup::id_of(birth, cluster.membership());
     Json document = TRY(inspect_directory(cluster, data));

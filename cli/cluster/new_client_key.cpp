@@ -36,7 +36,7 @@ Answer<std::filesystem::path> move_aside(const std::filesystem::path& path) {
     if (error == ENOENT) {
         return std::filesystem::path();
     }
-    return tl::unexpected(failure_of(fail_errno("cannot move aside", path, error).value()));
+    return std::unexpected(failure_of(fail_errno("cannot move aside", path, error).value()));
 }
 
 }  // namespace
@@ -48,7 +48,7 @@ Answer<NewClientKey> NewClientKey::make(const std::filesystem::path& path, const
     const crypto::KeyFile made{"client", client, crypto::Identity::generate()};
     const crypto::PublicKey key = made.identity.public_key();
     std::filesystem::path waiting = with_suffix(path, ".new-" + to_hex(ByteView(key.bytes).first(4)));
-    TRY(crypto::write_key_file(waiting, made).map_error(input_failure_of));
+    TRY(crypto::write_key_file(waiting, made).transform_error(input_failure_of));
     return NewClientKey(path, std::move(waiting), key);
 }
 
@@ -60,9 +60,9 @@ Answer<std::filesystem::path> NewClientKey::put_in_place() const {
         error = rename_to_new(waiting_, path_);
     }
     if (error != 0) {
-        return tl::unexpected(failure_of(fail_errno("cannot create", path_, error).value()));
+        return std::unexpected(failure_of(fail_errno("cannot create", path_, error).value()));
     }
-    TRY(sync_directory_of(path_).map_error(failure_of));
+    TRY(sync_directory_of(path_).transform_error(failure_of));
     return aside;
 }
 

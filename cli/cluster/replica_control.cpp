@@ -112,13 +112,13 @@ class ReplicaStartup {
 };
 
 Answer<void> ReplicaStartup::start(const DirectoryReplicas& wanted) {
-    const std::filesystem::path loyald = TRY(config::find_program("loyald").map_error(failure_of));
+    const std::filesystem::path loyald = TRY(config::find_program("loyald").transform_error(failure_of));
     for (const config::DirectoryReplica& files : wanted) {
         if (std::optional<ProcessHandle> running = config::find_replica(cluster_, files)) {
             replicas_.push_back({files, std::move(running), false, false, ""});
             continue;
         }
-        ProcessHandle started = TRY(config::start_replica(loyald, cluster_, files).map_error(failure_of));
+        ProcessHandle started = TRY(config::start_replica(loyald, cluster_, files).transform_error(failure_of));
         replicas_.push_back({files, std::move(started), true, false, ""});
     }
     return {};
@@ -131,7 +131,7 @@ void ReplicaStartup::watch(const config::RemoteReplica& remote) {
 
 Answer<std::optional<config::ProcessExit>> ReplicaStartup::exit_of(Replica& replica) {
     if (replica.remote != nullptr) {
-        const config::RemoteProcess process = TRY(replica.remote->process().map_error(failure_of));
+        const config::RemoteProcess process = TRY(replica.remote->process().transform_error(failure_of));
         replica.remote_pid = process.pid;
         return process.pid ? std::nullopt : std::optional(process.exit);
     }
@@ -386,7 +386,7 @@ Answer<UpResult> bring_up(const config::Cluster& cluster, const Globals& globals
                       "--only {}: no longer a member of this cluster; `loyal members` lists the current members",
                       list_of(only)));
     }
-    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
+    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).transform_error(failure_of));
     ReplicaStartup starting(cluster, globals);
     TRY(starting.start(wanted));
     TRY(starting.wait());
@@ -406,7 +406,7 @@ Answer<UpResult> await_remote_replicas(const config::Cluster& cluster, const Glo
 Answer<std::vector<ReplicaLine>> bring_down(const config::Cluster& cluster, const std::vector<MemberNumber>& only,
                                             std::uint64_t grace_ms) {
     DirectoryReplicas wanted = TRY(select_replicas(cluster, only));
-    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
+    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).transform_error(failure_of));
     std::erase_if(wanted, [&cluster](const auto& each) {
         return each.standing > DirectoryStanding::learner && !config::find_replica(cluster, each);
     });

@@ -196,7 +196,7 @@ class RestoreChecker {
             return refuse_input("--create-data: " + arguments_.create_data +
                                 " is not an empty directory; choose a new one");
         }
-        const crypto::PublicKey key = TRY(public_key_in(globals_.key).map_error(input_failure_of));
+        const crypto::PublicKey key = TRY(public_key_in(globals_.key).transform_error(input_failure_of));
         const std::vector<config::ReplicaEntry>& replicas = reproduction_.made().replicas;
         const auto own = std::ranges::find(replicas, key, &config::ReplicaEntry::public_key);
         if (own == replicas.end()) {
@@ -227,7 +227,7 @@ class RestoreChecker {
         };
         options.on_step = [this](const std::string& step) { show(step); };
         const backup::DataRestoreReport report =
-            TRY(backup::reproduce_restore(options, arguments_.own_data, reproduction_).map_error(input_failure_of));
+            TRY(backup::reproduce_restore(options, arguments_.own_data, reproduction_).transform_error(input_failure_of));
         findings_ = {
             report.from,     report.old_clients,           report.keys, report.meta.revision.value, report.skipped,
             report.meta.hlc, std::move(findings_.unproven)};
@@ -290,7 +290,7 @@ class RestoreChecker {
     Answer<void> from_backup() {
         if (!arguments_.own_data.empty()) {
             const auto own =
-                TRY(backup::Survivors::open(*findings_.old, {arguments_.own_data}).map_error(input_failure_of));
+                TRY(backup::Survivors::open(*findings_.old, {arguments_.own_data}).transform_error(input_failure_of));
             findings_.old = own->cluster();
             const backup::Survivor& survivor = own->all().front();
             for (const std::string& damage : survivor.directory.damage) {
@@ -303,7 +303,7 @@ class RestoreChecker {
         options.file = arguments_.file;
         options.decryption = TRY(decryption_of(arguments_.decrypt_with));
         options.check_origin = [this](const backup::BackupFacts& facts) {
-            return backup::check_is_of(facts, *findings_.old).map_error([this](const Error& error) {
+            return backup::check_is_of(facts, *findings_.old).transform_error([this](const Error& error) {
                 return Error{Errc::unauthentic,
                              arguments_.file + " does not belong to the cluster that you named: " + error.message};
             });
@@ -311,12 +311,12 @@ class RestoreChecker {
         options.directory = scratch_;
         options.on_progress = [this](double fraction) { show(ProgressLine::bar(fraction)); };
         const backup::RestoreReport report =
-            TRY(backup::reproduce_restore(options, reproduction_).map_error(input_failure_of));
+            TRY(backup::reproduce_restore(options, reproduction_).transform_error(input_failure_of));
         const backup::BackupFacts& from = report.from;
         // No signature covers the settings in the backup's own cluster.toml, so only its certificates are used.
         const config::Cluster old =
             TRY(config::with_epoch_certificates(*findings_.old, from.cluster.membership().epoch_certificates_from({}))
-                    .map_error(input_failure_of));
+                    .transform_error(input_failure_of));
         findings_ = {old,
                      report.old_clients,
                      from.keys,
@@ -340,7 +340,7 @@ class RestoreChecker {
         };
         options.on_obstacle = etcd_obstacle_printer(progress_);
         const backup::EtcdRestoreReport report =
-            TRY(backup::reproduce_restore(options, reproduction_).map_error(input_failure_of));
+            TRY(backup::reproduce_restore(options, reproduction_).transform_error(input_failure_of));
         findings_.keys = report.keys;
         findings_.revision = report.etcd_revision;
         findings_.skipped = report.revision.value + 1 - report.etcd_revision;
@@ -369,7 +369,7 @@ Answer<Exit> check_restore(const Globals& globals, const RestoreCheckArguments& 
     if (!arguments.file.empty() && ::access(arguments.file.c_str(), R_OK) != 0) {
         return refuse_input(fail_errno("cannot read", arguments.file, errno).value().message);
     }
-    TRY(backup::check_not_packed(arguments.file).map_error(input_failure_of));
+    TRY(backup::check_not_packed(arguments.file).transform_error(input_failure_of));
     const config::Cluster made = TRY(load_checked_cluster(arguments.path));
     if (made.genesis_state.is_zero()) {
         return refuse(Exit::integrity, "not_authentic",
@@ -383,8 +383,8 @@ Answer<Exit> check_restore(const Globals& globals, const RestoreCheckArguments& 
                         "0.5.0 or later",
                         config::restore_parameters_name));
     }
-    auto parameters = TRY(std::move(loaded).map_error(input_failure_of));
-    auto reproduction = TRY(backup::Reproduction::of(made, std::move(parameters)).map_error(input_failure_of));
+    auto parameters = TRY(std::move(loaded).transform_error(input_failure_of));
+    auto reproduction = TRY(backup::Reproduction::of(made, std::move(parameters)).transform_error(input_failure_of));
     return RestoreChecker(globals, arguments, made, std::move(reproduction)).run();
 }
 

@@ -73,7 +73,7 @@ Result<void> check_chosen_size(const RestoreArguments& arguments, consensus::Fau
 Answer<std::vector<config::Description>> described_members(const RestoreArguments& arguments) {
     std::vector<config::Description> members;
     for (const std::string& file : arguments.members) {
-        auto member = TRY(config::load_description(file).map_error(input_failure_of));
+        auto member = TRY(config::load_description(file).transform_error(input_failure_of));
         members.push_back(std::move(member));
     }
     return members;
@@ -227,7 +227,7 @@ Answer<Exit> restore_file(const Globals& globals, const RestoreArguments& argume
     };
     Result<backup::RestoreReport> done = backup::restore_backup(options);
     progress.clear();
-    const backup::RestoreReport report = TRY(std::move(done).map_error(input_failure_of));
+    const backup::RestoreReport report = TRY(std::move(done).transform_error(input_failure_of));
     const backup::BackupFacts& from = report.from;
     const Restored restored{from.cluster,  from.meta, from.keys, report.made, from.proved_by_signatures(),
                             report.skipped};
@@ -258,8 +258,8 @@ Answer<Exit> restore_etcd_file(const Globals& globals, const RestoreArguments& a
     if (arguments.keep_clients || !arguments.decrypt_with.empty()) {
         return refuse_input("restore: --keep-clients and --decrypt-with do not apply to an etcd snapshot; omit them");
     }
-    TRY(check_etcd_origin(globals, arguments.origin, arguments.file).map_error(origin_failure_of));
-    TRY(check_chosen_size(arguments, consensus::FaultModel::byzantine).map_error(failure_of));
+    TRY(check_etcd_origin(globals, arguments.origin, arguments.file).transform_error(origin_failure_of));
+    TRY(check_chosen_size(arguments, consensus::FaultModel::byzantine).transform_error(failure_of));
     const auto members = TRY(described_members(arguments));
     const auto has_admin = [](const config::Description& member) { return member.admin_key.has_value(); };
     if (std::ranges::count_if(members, has_admin) > 1 && !arguments.etcd.policy.governed && !arguments.ungoverned) {
@@ -364,7 +364,7 @@ Answer<Exit> restore_directories(const Globals& globals, const RestoreArguments&
     ProgressLine progress;
     backup::DataRestoreOptions options;
     options.cluster = TRY(cluster_of_data(globals, arguments.data.front()));
-    TRY(check_chosen_size(arguments, options.cluster.fault_model).map_error(failure_of));
+    TRY(check_chosen_size(arguments, options.cluster.fault_model).transform_error(failure_of));
     options.directories.assign(arguments.data.begin(), arguments.data.end());
     options.directory = arguments.directory;
     options.init = arguments.init.options;
@@ -388,7 +388,7 @@ Answer<Exit> restore_directories(const Globals& globals, const RestoreArguments&
     };
     Result<backup::DataRestoreReport> done = backup::restore_from_data(options);
     progress.clear();
-    const backup::DataRestoreReport report = TRY(std::move(done).map_error(data_restore_failure));
+    const backup::DataRestoreReport report = TRY(std::move(done).transform_error(data_restore_failure));
     const bool is_proved =
         report.from.fault_model == consensus::FaultModel::byzantine && report.basis <= backup::StateBasis::checkpoint;
     const Restored restored{report.from, report.meta, report.keys, report.made, is_proved, report.skipped};
@@ -442,7 +442,7 @@ Answer<Exit> restore_cluster(const Globals& globals, RestoreArguments& arguments
         }
     }
     if (expects_etcd) {
-        TRY(backup::check_not_packed(arguments.file).map_error(input_failure_of));
+        TRY(backup::check_not_packed(arguments.file).transform_error(input_failure_of));
         return refuse_input("restore: --above-revision, --governed and --lease-owner need an etcd snapshot, and " +
                             arguments.file + " is not one; to keep the policy of a backup, use --keep-clients");
     }

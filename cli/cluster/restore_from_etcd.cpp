@@ -154,7 +154,7 @@ Answer<void> restore_from_etcd(const Globals& globals, const std::filesystem::pa
     options.above_revision = arguments.above_revision;
     options.policy = TRY(policy_of(arguments.policy, members));
     if (arguments.lease_owner.ends_with(".toml")) {
-        const auto owner = TRY(config::load_description(arguments.lease_owner).map_error(input_failure_of));
+        const auto owner = TRY(config::load_description(arguments.lease_owner).transform_error(input_failure_of));
         if (!owner.is_client()) {
             return refuse_input(
                 "--lease-owner: " + arguments.lease_owner +
@@ -164,7 +164,7 @@ Answer<void> restore_from_etcd(const Globals& globals, const std::filesystem::pa
     } else if (!arguments.lease_owner.empty()) {
         options.lease_owner = arguments.lease_owner;
     }
-    const std::optional<std::string> loss = TRY(backup::why_etcd_may_lack_writes(file).map_error(input_failure_of));
+    const std::optional<std::string> loss = TRY(backup::why_etcd_may_lack_writes(file).transform_error(input_failure_of));
     if (loss && !may_lose_writes) {
         return refuse(Exit::negative, "may_lose_writes",
                       "acknowledged writes may be missing: " + *loss +
@@ -185,7 +185,7 @@ Answer<void> restore_from_etcd(const Globals& globals, const std::filesystem::pa
     options.on_obstacle = etcd_obstacle_printer(progress);
     Result<backup::EtcdRestoreReport> done = backup::restore_etcd(options);
     progress.clear();
-    const backup::EtcdRestoreReport report = TRY(std::move(done).map_error(input_failure_of));
+    const backup::EtcdRestoreReport report = TRY(std::move(done).transform_error(input_failure_of));
     if (loss) {
         print_error("warning: acknowledged writes may be missing: " + *loss + "\n");
     }

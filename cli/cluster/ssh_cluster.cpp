@@ -42,10 +42,10 @@ bool has_never_run(const config::Cluster& cluster, const RemoteReplica& replica)
 // Makes the hosts keep their directories. The local ones go first, so that no replica is ever initialized twice.
 Answer<void> commit_installation(const config::Cluster& cluster, const std::vector<RemoteReplica>& hosts) {
     for (const RemoteReplica& host : hosts) {
-        TRY(config::remove_data_directory(cluster.data_path(host.id())).map_error(failure_of));
+        TRY(config::remove_data_directory(cluster.data_path(host.id())).transform_error(failure_of));
     }
     for (const RemoteReplica& host : hosts) {
-        TRY(host.run("keep").map_error(failure_of));
+        TRY(host.run("keep").transform_error(failure_of));
     }
     return {};
 }
@@ -78,8 +78,8 @@ Answer<UpResult> install_and_start(const config::Cluster& cluster, const config:
                                    const Globals& globals, std::vector<RemoteReplica>& hosts,
                                    std::vector<const RemoteReplica*>& started, OnFailure on_failure) {
     const std::atomic<bool>& stop = catch_interrupt(SecondInterrupt::ends_program);
-    const config::ProgramFiles program = TRY(config::read_program_files().map_error(failure_of));
-    TRY(config::on_each_host(hosts, [&](RemoteReplica& host) { return host.connect(&stop); }).map_error(failure_of));
+    const config::ProgramFiles program = TRY(config::read_program_files().transform_error(failure_of));
+    TRY(config::on_each_host(hosts, [&](RemoteReplica& host) { return host.connect(&stop); }).transform_error(failure_of));
     const auto install = [&](const RemoteReplica& host) -> Result<void> {
         if (TRY(host.process()).pid) {
             return {};
@@ -87,16 +87,16 @@ Answer<UpResult> install_and_start(const config::Cluster& cluster, const config:
         TRY(host.copy_program(program, &stop));
         return host.install(cluster, has_never_run(cluster, host));
     };
-    TRY(config::on_each_host(hosts, install).map_error(failure_of));
+    TRY(config::on_each_host(hosts, install).transform_error(failure_of));
     const bool is_new = has_never_run(cluster, hosts.front());
     // A replica may vote as soon as it starts, so its data must then last as long as the cluster.
     if (on_failure == OnFailure::cluster_stays) {
         TRY(commit_installation(cluster, hosts));
     }
     for (const RemoteReplica& host : hosts) {
-        if (!stop && !TRY(host.process().map_error(failure_of)).pid) {
+        if (!stop && !TRY(host.process().transform_error(failure_of)).pid) {
             started.push_back(&host);
-            TRY(host.run("start").map_error(failure_of));
+            TRY(host.run("start").transform_error(failure_of));
         }
     }
     UpResult result = TRY(await_remote_replicas(cluster, globals, hosts));
@@ -111,7 +111,7 @@ Answer<UpResult> install_and_start(const config::Cluster& cluster, const config:
 }  // namespace
 
 Answer<std::optional<config::SshLayout>> ssh_layout_of(const config::Cluster& cluster) {
-    auto layout = TRY(config::load_ssh_layout(cluster.directory).map_error(input_failure_of));
+    auto layout = TRY(config::load_ssh_layout(cluster.directory).transform_error(input_failure_of));
     if (layout && layout->hosts.size() != cluster.founded().replicas.size()) {
         return refuse_input(fmt::format("{} must list one host per replica of cluster.toml",
                                         config::ssh_layout_path(cluster.directory).string()));
@@ -131,7 +131,7 @@ Answer<UpResult> bring_up_on_hosts(const config::Cluster& cluster, const config:
         return refuse_input(
             "the replicas on these hosts are no longer members; `loyal members` lists the current ones");
     }
-    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
+    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).transform_error(failure_of));
     std::vector<const RemoteReplica*> started;
     Answer<UpResult> result = install_and_start(cluster, layout, globals, hosts, started, on_failure);
     if (result) {
@@ -153,7 +153,7 @@ Answer<UpResult> bring_up_on_hosts(const config::Cluster& cluster, const config:
 Answer<std::vector<ReplicaLine>> bring_down_on_hosts(const config::Cluster& cluster, const config::SshLayout& layout,
                                                      const std::vector<MemberNumber>& only, std::uint64_t grace_ms) {
     std::vector<RemoteReplica> hosts = TRY(selected_hosts(cluster, layout, only));
-    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
+    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).transform_error(failure_of));
     std::vector<ReplicaLine> lines(hosts.size());
     (void)config::on_each_host(hosts, [&](RemoteReplica& host) -> Result<void> {
         ReplicaLine& line = lines[static_cast<std::size_t>(&host - hosts.data())];
@@ -172,7 +172,7 @@ Answer<std::vector<ReplicaLine>> bring_down_on_hosts(const config::Cluster& clus
 
 Answer<void> remove_from_hosts(const config::Cluster& cluster, const config::SshLayout& layout) {
     std::vector<RemoteReplica> hosts = TRY(selected_hosts(cluster, layout, {}));
-    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
+    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).transform_error(failure_of));
     const Result<void> removed = config::on_each_host(hosts, [](RemoteReplica& host) -> Result<void> {
         TRY(host.connect());
         return host.run("remove");
@@ -190,8 +190,8 @@ Answer<Exit> show_log_on_host(const config::Cluster& cluster, const config::SshL
                               std::size_t lines, bool follow) {
     std::vector<RemoteReplica> hosts = TRY(selected_hosts(cluster, layout, {id}));
     RemoteReplica& host = hosts.front();
-    TRY(host.connect().map_error(failure_of));
-    TRY(host.run("log", "0").map_error(failure_of));  // Otherwise the error message would be printed as a log line.
+    TRY(host.connect().transform_error(failure_of));
+    TRY(host.run("log", "0").transform_error(failure_of));  // Otherwise the error message would be printed as a log line.
     std::atomic<bool> cannot_print = false;
     Answer<void> printed;
     config::SshRequest request{.verb = follow ? "follow" : "log", .argument = std::to_string(lines)};
@@ -204,7 +204,7 @@ Answer<Exit> show_log_on_host(const config::Cluster& cluster, const config::SshL
     };
     const Result<std::string> ended = host.shell().call(std::move(request));
     TRY(printed);
-    TRY(ended.map_error(failure_of));
+    TRY(ended.transform_error(failure_of));
     return Exit::done;
 }
 

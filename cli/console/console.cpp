@@ -97,7 +97,7 @@ Answer<std::unique_ptr<Console>> Console::open(Globals globals, Bytes prefix) {
     crypto::Keyring keyring = TRY(keyring_of(globals));
     ApproverClient approver = TRY(open_approver(globals));
     if (!keyring.keys().empty()) {
-        TRY(keyring.check_cluster(approver.client().cluster().cluster_id).map_error(input_failure_of));
+        TRY(keyring.check_cluster(approver.client().cluster().cluster_id).transform_error(input_failure_of));
     }
     approver.client().use_raw_values();  // Otherwise one value that cannot be decrypted would end a watch.
     std::unique_ptr<Console> console(new Console(std::move(approver), globals, std::move(keyring), std::move(prefix)));

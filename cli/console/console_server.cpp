@@ -27,7 +27,7 @@ Answer<std::unique_ptr<ConsoleServer>> ConsoleServer::start(const Globals& globa
     };
     const lab::WebOptions web{
         .command = "loyal console", .page = Console::page(), .port = port, .workers = console_workers};
-    self->server_ = TRY(lab::WebServer::listen(web, post).map_error(input_failure_of));
+    self->server_ = TRY(lab::WebServer::listen(web, post).transform_error(input_failure_of));
     if (cluster.experiments) {
         // Check for a cluster reset even while no page is open, so that the old cluster's client stops connecting to
         // the new replicas.

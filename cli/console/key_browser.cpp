@@ -214,7 +214,7 @@ Answer<Json> key_proof(client::Client& client, const CommandLines& commands, con
                                    {.from_checkpoint_name = "`loyal get --proof-state FILE --checkpoint`",
                                     .boundary_keys_name = "`loyal get --proof-state FILE --boundary-keys`"});
     const auto proven =
-        TRY(collected.and_then([&](const proof::Proof& each) { return verifier.check(each); }).map_error(failure_of));
+        TRY(collected.and_then([&](const proof::Proof& each) { return verifier.check(each); }).transform_error(failure_of));
     const kvstore::StateFacts& facts = std::get<proof::ProvenRecord>(proven.what).facts;
     const std::string name = proof_file_name(key, facts.revision);
     return Json{{"revision", facts.revision.value},

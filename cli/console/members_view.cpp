@@ -74,9 +74,9 @@ Answer<void> add_proposals(const Globals& globals, ApproverClient& approver, con
                            MembersDenials& denials, Json& document) {
     const client::ProposalFilter page{.count_max = key_changes_max, .bytes_max = key_changes_bytes_max};
     const ProposalList list =
-        TRY(list_proposals(approver.client(), page, denials.proposals).map_error(failure_of_read));
+        TRY(list_proposals(approver.client(), page, denials.proposals).transform_error(failure_of_read));
     if (denials.changes && !list.reads_changes) {
-        return tl::unexpected(*denials.changes);
+        return std::unexpected(*denials.changes);
     }
     ProposalFormatter formatter = formatter_for(globals, approver.client(), list.rules);
     formatter.abbreviates = true;
@@ -116,7 +116,7 @@ Json members_view(const Globals& globals, ApproverClient& approver, const Comman
     MembersSnapshot snapshot = approver.query_members();
     Answer<void> queried = denials.changes
                                ? Answer<void>()
-                               : approver.query_proposals(snapshot, QueryTimeout::brief).map_error(failure_of_read);
+                               : approver.query_proposals(snapshot, QueryTimeout::brief).transform_error(failure_of_read);
     if (!queried && queried.error().exit == Exit::not_allowed) {
         denials.changes = queried.error();
     }

@@ -185,7 +185,7 @@ class Exporter {
             .begin = item.key, .limit = 2, .keys_only = true, .history = true, .authors = true, .seals = true};
         history.revision = revision;
         const client::ReadResult versions = client_.read_sync(history);
-        TRY(client::answer_to(versions).map_error(std::bind_front(&Exporter::read_failure, this)));
+        TRY(client::answer_to(versions).transform_error(std::bind_front(&Exporter::read_failure, this)));
         return std::ranges::any_of(versions.range.items, [&item](const kvstore::Item& version) {
             return version.revision >= item.revision && version.seal.has(kvstore::seal_system);
         });
@@ -232,10 +232,10 @@ class Exporter {
                             sink_.is_file() ? "--resume " : "")};
     }
 
-    [[nodiscard]] tl::unexpected<Failure> incomplete(Failure failure, const Exported& exported) {
+    [[nodiscard]] std::unexpected<Failure> incomplete(Failure failure, const Exported& exported) {
         progress_.clear();
         if (failure.exit == Exit::usage && sink_.remove_new_file()) {
-            return tl::unexpected(std::move(failure));  // The corrected command must be able to create the file.
+            return std::unexpected(std::move(failure));  // The corrected command must be able to create the file.
         }
         if (sink_.is_file()) {
             (void)sink_.sync();  // keep the records written so far
@@ -244,7 +244,7 @@ class Exporter {
             fmt::format("the export is incomplete; it stopped after {} records: {}{}",
                         sink_.records_before() + exported.records, failure.message,
                         sink_.is_file() && !is_compacted_ ? "; run the same command with --resume to continue" : "");
-        return tl::unexpected(std::move(failure));
+        return std::unexpected(std::move(failure));
     }
 
     [[nodiscard]] TransferProgress progress_of(const Exported& exported) const {

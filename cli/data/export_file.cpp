@@ -43,7 +43,7 @@ bool is_cut_short(const std::string& entry, const LineReader& lines, FileFormat 
 
 }  // namespace
 
-tl::unexpected<Failure> ExportFile::failed(int error) const {
+std::unexpected<Failure> ExportFile::failed(int error) const {
     return refuse(Exit::internal, error == ENOSPC ? "disk_full" : "io",
                   fmt::format("cannot write {}: {}", path_.string(), std::strerror(error)));
 }
@@ -73,7 +73,7 @@ Answer<ExportFile> ExportFile::resume(const std::filesystem::path& path, FileFor
     }
     ExportFile opened(path, std::move(file));
     TRY(opened.check(format, prefix));
-    TRY(make_private_file(path).map_error(input_failure_of));
+    TRY(make_private_file(path).transform_error(input_failure_of));
     return opened;
 }
 
@@ -156,7 +156,7 @@ Answer<void> ExportFile::append(std::string_view text) {
 }
 
 Answer<void> ExportFile::sync() {
-    return sync_file(file_.get(), path_).and_then([this] { return sync_directory_of(path_); }).map_error(failure_of);
+    return sync_file(file_.get(), path_).and_then([this] { return sync_directory_of(path_); }).transform_error(failure_of);
 }
 
 }  // namespace loyal::cli

@@ -42,7 +42,7 @@ class ExportFile {
     ExportFile(std::filesystem::path path, FileHandle file) : path_(std::move(path)), file_(std::move(file)) {}
     [[nodiscard]] Answer<void> check(FileFormat format, ByteView prefix);
     [[nodiscard]] Answer<void> check_record(std::string_view text, FileFormat format, ByteView prefix);
-    [[nodiscard]] tl::unexpected<Failure> failed(int error) const;
+    [[nodiscard]] std::unexpected<Failure> failed(int error) const;
 
     std::filesystem::path path_;
     FileHandle file_;

@@ -51,15 +51,15 @@ Answer<std::optional<kvstore::Revision>> ExportRevision::to_resume(std::optional
 Answer<void> ExportRevision::save(std::optional<kvstore::Revision> revision) const {
     if (revision) {
         const std::string line = fmt::format("{} {}\n", cluster_id_, revision->value);
-        return replace_file(path_, view_of(line), 0600).map_error(failure_of);
+        return replace_file(path_, view_of(line), 0600).transform_error(failure_of);
     }
     if (::unlink(path_.c_str()) == 0) {
-        return sync_directory_of(path_).map_error(failure_of);
+        return sync_directory_of(path_).transform_error(failure_of);
     }
     if (errno == ENOENT || errno == ENAMETOOLONG) {
         return {};
     }
-    return tl::unexpected(failure_of(fail_errno("cannot remove", path_, errno).value()));
+    return std::unexpected(failure_of(fail_errno("cannot remove", path_, errno).value()));
 }
 
 }  // namespace loyal::cli

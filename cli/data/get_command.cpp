@@ -226,7 +226,7 @@ Answer<Exit> get(const Globals& globals, const GetOptions& options) {
             return is_cut ? Failure{Exit::negative, "compacted", failure.why} : failure_of_read(failure);
         };
         client::ReadResult page;
-        const bool got = TRY(pages.next(page).map_error(failed));
+        const bool got = TRY(pages.next(page).transform_error(failed));
         if (!got) {
             printer.finish(pages.more());
             TRY(undecryptable.check());

@@ -174,7 +174,7 @@ Answer<client::ReadResult> read_with_receipt(const Globals& globals, const Conne
     TRY(check_result(result));
     client::ReadResult page;
     page.ok = true;
-    page.range = TRY(kvstore::decode_range_result(result.outcome.result).map_error(failure_of));
+    page.range = TRY(kvstore::decode_range_result(result.outcome.result).transform_error(failure_of));
     TRY(save_receipt(globals, connection, range, result, file));
     return page;
 }
@@ -210,7 +210,7 @@ Answer<std::optional<Bytes>> journal_of_key(client::Client& client, const Bytes&
     if (!prefix && prefix.error().cause.verdict == client::Verdict::refused) {
         return std::nullopt;  // The replicas are of a release without journals.
     }
-    return std::move(prefix).map_error(failure_of_journal);
+    return std::move(prefix).transform_error(failure_of_journal);
 }
 
 // Prints a change like a version in the store's history. `created` is the revision of the put that created the key.
@@ -248,7 +248,7 @@ Answer<void> print_copies(const Globals& globals, client::Client& client, const 
                                            return (range.revision && change.entry.revision > *range.revision) ||
                                                   visit(change);
                                        })
-            .map_error(failure_of_journal);
+            .transform_error(failure_of_journal);
     };
     // Only JSON output shows the revision that created the key. Versions are read newest first, so an extra pass has to
     // find the creations beforehand.
@@ -290,10 +290,10 @@ Answer<Exit> prove_history(const Globals& globals, const Connection& connection,
     const auto proof =
         TRY(proof::collect_range_proof(*connection.client, verifier, range, globals.timeout_or(default_timeout_ms),
                                        current_state_options(options.boundary_keys))
-                .map_error(failure_of));
-    const auto proven = TRY(verifier.check(proof).map_error(failure_of));
+                .transform_error(failure_of));
+    const auto proven = TRY(verifier.check(proof).transform_error(failure_of));
     const auto& record = std::get<proof::ProvenRecord>(proven.what);
-    auto journals = TRY(proof::journals_in(record).map_error(failure_of));
+    auto journals = TRY(proof::journals_in(record).transform_error(failure_of));
     TRY(save_proof(proof, options.proof_state));
     if (const std::string note = RestoreNote(connection.cluster, &record).text();
         !note.empty() && globals.format != OutputFormat::json) {

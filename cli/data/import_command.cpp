@@ -63,13 +63,13 @@ struct Input {
         failure.message.insert(0, name + ": ");
         return failure;
     }
-    [[nodiscard]] tl::unexpected<Failure> unsent(Failure failure) const {
+    [[nodiscard]] std::unexpected<Failure> unsent(Failure failure) const {
         failure.message += stored_lines == 0 ? "; nothing was sent, and 0 records were stored"
                                              : fmt::format(
                                                    "; nothing was sent in this run, and the first {} lines were "
                                                    "imported earlier; correct the line and run the same command again",
                                                    stored_lines);
-        return tl::unexpected(named(std::move(failure)));
+        return std::unexpected(named(std::move(failure)));
     }
 };
 
@@ -422,7 +422,7 @@ Answer<Exit> import_records(const Globals& globals, const ImportOptions& options
         if (promises_no_change && sent.summary.done + sent.summary.unknown > 0) {
             failure->exit = Exit::maybe_applied;
         }
-        return tl::unexpected(std::move(*failure));
+        return std::unexpected(std::move(*failure));
     }
     if (resumption) {
         resumption->remove();

@@ -22,7 +22,7 @@ namespace {
 constexpr int import_state_version = 1;
 constexpr std::size_t import_state_bytes_max = 64U << 10U;
 
-tl::unexpected<Failure> refuse_state(const std::string& path, const std::string& why) {
+std::unexpected<Failure> refuse_state(const std::string& path, const std::string& why) {
     return refuse_input(fmt::format(
         "{} is not a usable import state file: {}; give --resume a different file, or delete this one to start over",
         path, why));
@@ -103,14 +103,14 @@ Answer<std::optional<ImportState>> read_import_state(const std::filesystem::path
         return std::optional<ImportState>();
     }
     if (!size) {
-        return tl::unexpected(input_failure_of(size.error()));
+        return std::unexpected(input_failure_of(size.error()));
     }
     ImportState state = TRY(decode_import_state(text_of(ByteView(buffer).first(*size)), path.string()));
     return std::optional<ImportState>(std::move(state));
 }
 
 Answer<void> write_import_state(const std::filesystem::path& path, const ImportState& state) {
-    return replace_file(path, view_of(encode(state)), 0600).map_error([&path](const Error& error) {
+    return replace_file(path, view_of(encode(state)), 0600).transform_error([&path](const Error& error) {
         return Failure{Exit::internal, error.code == Errc::disk_full ? "disk_full" : "io",
                        fmt::format("cannot write the state file {}: {}", path.string(), error.message)};
     });

@@ -64,7 +64,7 @@ Answer<void> check_output_for_position() {
 
 Answer<proof::JournalReader> open_journal(const JournalOptions& options, client::Client& client, const Bytes& prefix,
                                           const SavedPosition& saved) {
-    const auto covering = TRY(proof::journal_covering(client, prefix).map_error(failure_of_journal));
+    const auto covering = TRY(proof::journal_covering(client, prefix).transform_error(failure_of_journal));
     const std::string name = shown_key(text_of(prefix));
     if (covering != prefix && saved.entry.number != 0) {
         return refuse(Exit::integrity, "journal_diverged",
@@ -92,7 +92,7 @@ Answer<proof::JournalReader> open_journal(const JournalOptions& options, client:
                       "reading the journal needs the auditor role or permission to read all of " + name +
                           "; use --as or --key to select another client");
     }
-    return std::move(reader).map_error(failure_of_journal);
+    return std::move(reader).transform_error(failure_of_journal);
 }
 
 class JournalFeed {
@@ -116,7 +116,7 @@ class JournalFeed {
         const std::string cluster = SavedPosition::cluster_tag(connection_.cluster.cluster_id);
         const bool compares = options_.compare || (!options_.no_compare && at_.compared != cluster);
         if (compares) {
-            TRY(reader_.compare_with_state().map_error(failure_of_journal));
+            TRY(reader_.compare_with_state().transform_error(failure_of_journal));
             at_.compared = cluster;
         }
         TRY(options_.follow ? follow() : options_.proof_file().empty() ? catch_up() : catch_up_with_proof());
@@ -170,17 +170,17 @@ class JournalFeed {
             return {};
         }
         if (::fdatasync(STDOUT_FILENO) != 0 && errno != EINVAL && errno != EROFS) {
-            return tl::unexpected(failure_of(fail_sync("standard output", errno).value()));
+            return std::unexpected(failure_of(fail_sync("standard output", errno).value()));
         }
         stored_ = text;
-        return replace_file(options_.position_file, view_of(text + "\n"), 0600).map_error(input_failure_of);
+        return replace_file(options_.position_file, view_of(text + "\n"), 0600).transform_error(input_failure_of);
     }
 
     [[nodiscard]] Answer<void> print_page(std::uint64_t last) {
         const auto read =
             reader_.read_page(at_.entry, last, [this](proof::JournalChange& change) { print_change(change); });
         TRY(save_position());
-        return read.map_error(failure_of_journal);
+        return read.transform_error(failure_of_journal);
     }
 
     [[nodiscard]] bool is_interrupted() const { return interrupted_ != nullptr && *interrupted_; }
@@ -193,14 +193,14 @@ class JournalFeed {
     }
 
     [[nodiscard]] Answer<void> catch_up() {
-        const proof::JournalPosition head = TRY(reader_.head().map_error(failure_of_journal));
+        const proof::JournalPosition head = TRY(reader_.head().transform_error(failure_of_journal));
         newest_ = head.number;
         return head == at_.entry ? save_position() : print_through(std::min(newest_, last_));
     }
 
     // The proof comes first, so that the output ends exactly at the newest entry of the proof's snapshot.
     [[nodiscard]] Answer<void> catch_up_with_proof() {
-        const proof::JournalPosition head = TRY(reader_.head().map_error(failure_of_journal));
+        const proof::JournalPosition head = TRY(reader_.head().transform_error(failure_of_journal));
         newest_ = head.number;
         const std::uint64_t first =
             options_.proof.empty() ? std::max<std::uint64_t>(after_, 1) : std::min(newest_, last_);
@@ -211,7 +211,7 @@ class JournalFeed {
             TRY(proof::collect_range_proof(*connection_.client, proof::ProofVerifier(connection_.cluster), range,
                                            globals_.timeout_or(default_timeout_ms),
                                            current_state_options(options_.boundary_keys))
-                    .map_error(failure_of));
+                    .transform_error(failure_of));
         const proof::JournalPosition proven = TRY(newest_proven_entry(collected, prefix_, connection_.cluster));
         TRY(print_through(proven.number));
         if (at_.entry != proven) {

@@ -51,9 +51,9 @@ Answer<proof::JournalPosition> newest_proven_entry(const proof::Proof& proof, co
     const auto invalid = [](const Error& error) {
         return Failure{Exit::integrity, "unproven", "the proof of the journal is not valid: " + error.message};
     };
-    const proof::Proven proven = TRY(proof::ProofVerifier(cluster).check(proof).map_error(invalid));
+    const proof::Proven proven = TRY(proof::ProofVerifier(cluster).check(proof).transform_error(invalid));
     if (const auto* record = std::get_if<proof::ProvenRecord>(&proven.what)) {
-        TRY(proof::journals_in(*record).map_error(invalid));
+        TRY(proof::journals_in(*record).transform_error(invalid));
     }
     return newest_entry_in(proof, prefix);
 }
@@ -65,7 +65,7 @@ Answer<SavedPosition> read_position_file(const std::string& file, const Bytes& p
         return SavedPosition();
     }
     if (!size && size.error().code != Errc::invalid_argument) {
-        return tl::unexpected(input_failure_of(size.error()));
+        return std::unexpected(input_failure_of(size.error()));
     }
     return parse_position(text_of(ByteView(buffer).first(size.value_or(0))), prefix, file + " holds no position");
 }
@@ -80,7 +80,7 @@ Answer<SavedPosition> position_argument(const std::string& argument, const Bytes
     if (size <= position_bytes_max) {
         return read_position_file(argument, prefix);
     }
-    const proof::Proof proof = TRY(proof::read_proof_file(argument).map_error(input_failure_of));
+    const proof::Proof proof = TRY(proof::read_proof_file(argument).transform_error(input_failure_of));
     const bool is_earlier = proof.cluster_id != cluster.cluster_id && !cluster.genesis_cluster.is_zero();
     const proof::JournalPosition entry =
         TRY(is_earlier ? newest_entry_in(proof, prefix) : newest_proven_entry(proof, prefix, cluster));

@@ -83,7 +83,7 @@ Answer<Exit> keep_alive(const Globals& globals, const std::string& text, bool on
         const bool may_be_saved =
             good_until && BootClock::now() < *good_until && !answer && answer.error().exit != Exit::negative;
         if (!answer && !may_be_saved) {
-            return tl::unexpected(answer.error());
+            return std::unexpected(answer.error());
         }
         std::chrono::milliseconds wait(500);
         if (answer) {
@@ -107,7 +107,7 @@ Answer<Exit> keep_alive(const Globals& globals, const std::string& text, bool on
 Answer<kvstore::LeaseReport> read_report(client::Client& client, const kvstore::LeaseQuery& query) {
     const client::ReadResult read = client.read_sync(query);
     TRY(check_result(read));
-    return kvstore::decode_lease_report(read.result).map_error(failure_of);
+    return kvstore::decode_lease_report(read.result).transform_error(failure_of);
 }
 
 Json state_json(const kvstore::LeaseState& lease) {

@@ -24,7 +24,7 @@ namespace loyal::cli {
 
 namespace {
 
-tl::unexpected<Failure> refuse_proof(const Error& error, const std::string& file) {
+std::unexpected<Failure> refuse_proof(const Error& error, const std::string& file) {
     return refuse(Exit::integrity, "no_proof",
                   fmt::format("the proof file {} was not written: {}", file, error.message));
 }
@@ -62,7 +62,7 @@ Answer<Exit> get_ordered(const Globals& globals, const Connection& connection, c
     range.begin = key;
     const client::WriteResult result = connection.client->write_sync(range);
     TRY(check_result(result));
-    auto found = TRY(kvstore::decode_range_result(result.outcome.result).map_error(failure_of));
+    auto found = TRY(kvstore::decode_range_result(result.outcome.result).transform_error(failure_of));
     TRY(save_receipt(globals, connection, range, result, file));
     std::optional<kvstore::Item> item;
     if (!found.items.empty()) {
@@ -137,8 +137,8 @@ Answer<Exit> get_with_state_proof(const Globals& globals, const Connection& conn
     const proof::ProofVerifier verifier(connection.cluster);
     const auto proof = TRY(proof::collect_state_proof(*connection.client, verifier, key,
                                                       globals.timeout_or(default_timeout_ms), state_options_of(files))
-                               .map_error(failure_of));
-    auto proven = TRY(verifier.check(proof).map_error(failure_of));
+                               .transform_error(failure_of));
+    auto proven = TRY(verifier.check(proof).transform_error(failure_of));
     TRY(decrypt_proven(globals, proven));
     TRY(save_proof(proof, file));
     const auto& record = std::get<proof::ProvenRecord>(proven.what);
@@ -240,7 +240,7 @@ Answer<void> decrypt_proven(const Globals& globals, proof::Proven& proven) {
         undecryptable.note(key, value);
         return {};
     };
-    return proof::for_each_value(proven, warn).map_error(failure_of);
+    return proof::for_each_value(proven, warn).transform_error(failure_of);
 }
 
 void add_proof_option(CLI::App* command, std::string& file) {
@@ -321,8 +321,8 @@ Answer<Exit> get_range_with_proof(const Globals& globals, const kvstore::Range& 
     const auto proof =
         TRY(proof::collect_range_proof(*connection.client, verifier, {range.begin, *range.end, limit, range.reverse},
                                        globals.timeout_or(default_timeout_ms), state_options_of(files))
-                .map_error(failure_of));
-    auto proven = TRY(verifier.check(proof).map_error(failure_of));
+                .transform_error(failure_of));
+    auto proven = TRY(verifier.check(proof).transform_error(failure_of));
     TRY(decrypt_proven_silently(globals, proven));
     TRY(save_proof(proof, file));
     auto& record = std::get<proof::ProvenRecord>(proven.what);

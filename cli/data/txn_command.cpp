@@ -176,7 +176,7 @@ Answer<void> check_printable(client::Client& client, const std::vector<kvstore::
                 break;
             }
             if (!page) {
-                return tl::unexpected(failure_of_write(page.error()));
+                return std::unexpected(failure_of_write(page.error()));
             }
             for (const kvstore::Item& item : page->range.items) {
                 bytes += kvstore::item_bytes(item.key, item.value);
@@ -211,7 +211,7 @@ Answer<kvstore::TxnResult> complete_results(client::Client& client, const kvstor
     if (!whole && !result.parts && std::ranges::none_of(branch, is_read)) {
         return result;  // The outcome of the writes is known, even if this client may not read the keys.
     }
-    return TRY(std::move(whole).map_error(failure_of_write)).result;
+    return TRY(std::move(whole).transform_error(failure_of_write)).result;
 }
 
 Answer<Exit> run_txn(const Globals& globals, const TxnOptions& options) {
@@ -252,7 +252,7 @@ Answer<Exit> run_txn(const Globals& globals, const TxnOptions& options) {
         Failure& failure = complete.error();
         failure.message = fmt::format("the transaction was applied at revision {}, but {}",
                                       written.outcome.revision.value, failure.message);
-        return tl::unexpected(std::move(failure));
+        return std::unexpected(std::move(failure));
     }
     return result->succeeded ? Exit::done : Exit::negative;
 }

@@ -416,7 +416,7 @@ Answer<void> TxnScript::take(std::string_view line, std::uint64_t number) {
         taken = add(line);
     }
     if (!taken) {
-        return tl::unexpected(in_line(number, taken.error()));
+        return std::unexpected(in_line(number, taken.error()));
     }
     return {};
 }

@@ -574,7 +574,7 @@ Answer<std::size_t> count_proven_values(proof::Proven& proven, bool (*matches)(B
         count += matches(value) ? 1U : 0U;
         return {};
     };
-    TRY(proof::for_each_value(proven, visit).map_error(failure_of));
+    TRY(proof::for_each_value(proven, visit).transform_error(failure_of));
     return count;
 }
 
@@ -624,7 +624,7 @@ Answer<VerifiedFile> verify_file(const Globals& globals, const proof::ProofVerif
     if (!proof) {
         Failure failure = input_failure_of(proof.error());
         failure.exit = proof.error().code == Errc::corrupted ? Exit::integrity : Exit::usage;
-        return tl::unexpected(std::move(failure));
+        return std::unexpected(std::move(failure));
     }
     const auto unproven = [&](const Error& error) {
         const bool is_foreign = proof->cluster_id != verifier.membership().context.cluster_id;
@@ -632,10 +632,10 @@ Answer<VerifiedFile> verify_file(const Globals& globals, const proof::ProofVerif
             Exit::integrity, "unproven",
             fmt::format("{} is not a valid proof{}: {}", file, is_foreign ? " for this cluster" : "", error.message)};
     };
-    proof::Proven proven = TRY(verifier.check(*proof).map_error(unproven));
+    proof::Proven proven = TRY(verifier.check(*proof).transform_error(unproven));
     VerifiedFile verified{std::move(proven)};
     if (const auto* record = std::get_if<proof::ProvenRecord>(&verified.proven.what)) {
-        verified.journals = TRY(proof::journals_in(*record).map_error(unproven));
+        verified.journals = TRY(proof::journals_in(*record).transform_error(unproven));
     }
     if (const Result<void> met = check_expectations(expected, verified.proven, verified.journals); !met) {
         return refuse(Exit::negative, "unexpected_proof",
@@ -724,7 +724,7 @@ Answer<Exit> verify_copy(const Globals& globals, const VerifyOptions& options, c
     const crypto::Keyring keyring = TRY(keyring_of(globals));
     TRY(options.copy == "-" ? check_standard_input() : Answer<void>());
     const proof::CheckedCopy copy =
-        TRY(proof::check_journal_copy(*options.copy, journal, options.from, keyring).map_error(failure_of_copy));
+        TRY(proof::check_journal_copy(*options.copy, journal, options.from, keyring).transform_error(failure_of_copy));
     const auto& record = std::get<proof::ProvenRecord>(verified.proven.what);
     const Bytes& prefix = journal.changes.back().entry.prefix;
     const RestoreNote restore(cluster, &record);
@@ -791,13 +791,13 @@ Answer<Exit> verify(const Globals& globals, const VerifyOptions& options) {
     for (const std::string& file : options.files) {
         const Answer<VerifiedFile> verified = verify_file(globals, verifier, expected, file);
         const Answer<void> printed =
-            verified ? print_verified(globals, options, cluster, file, *verified) : tl::unexpected(verified.error());
+            verified ? print_verified(globals, options, cluster, file, *verified) : std::unexpected(verified.error());
         if (printed) {
             continue;
         }
         const Failure& failure = printed.error();
         if (options.files.size() == 1) {
-            return tl::unexpected(failure);
+            return std::unexpected(failure);
         }
         worst = std::max(worst, failure.exit);
         if (is_json && !verified) {

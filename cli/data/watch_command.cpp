@@ -229,7 +229,7 @@ Answer<Exit> watch(const Globals& globals, const WatchArguments& arguments) {
     const std::optional<Failure> failure = interrupted ? std::nullopt : printer.failure();
     connection.client->close();
     if (failure) {
-        return tl::unexpected(*failure);
+        return std::unexpected(*failure);
     }
     return Exit::done;
 }

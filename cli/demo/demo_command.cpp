@@ -75,7 +75,7 @@ bool selects_another_cluster(const Globals& globals) {
 Answer<config::Cluster> start_demo_cluster(const Globals& globals, config::InitOptions options) {
     options.base_port = 0;
     options.experiments = true;
-    config::InitReport created = TRY(config::init_cluster(globals.cluster, options).map_error(failure_of));
+    config::InitReport created = TRY(config::init_cluster(globals.cluster, options).transform_error(failure_of));
     for (const std::string& warning : created.warnings) {
         print_error("warning: " + warning + "\n");
     }

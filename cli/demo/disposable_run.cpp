@@ -55,7 +55,7 @@ Answer<Exit> run_disposable(const std::function<Exit(const std::filesystem::path
     const bool has_terminal = ::tcgetattr(STDIN_FILENO, &terminal) == 0;
 
     const std::filesystem::path directory = TRY(make_demo_directory());
-    const auto janitor = TRY(lab::Janitor::hire(directory, false).map_error(failure_of));
+    const auto janitor = TRY(lab::Janitor::hire(directory, false).transform_error(failure_of));
     const pid_t parent = ::getpid();
     const pid_t child = ::fork();
     if (child < 0) {

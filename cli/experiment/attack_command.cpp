@@ -89,7 +89,7 @@ Answer<void> save_attack(const lab::AttackReport& report, const std::filesystem:
         };
         TRY(lab::export_attack_messages(report.runs[i], path_if(arguments.messages, "messages", "jsonl"),
                                         path_if(arguments.shiviz, "shiviz", "log"))
-                .map_error(failure_of));
+                .transform_error(failure_of));
     }
     return {};
 }
@@ -101,7 +101,7 @@ Answer<Exit> run_attack(const Globals& globals, const AttackArguments& arguments
     }
     const lab::AttackReport report =
         TRY((arguments.replay.empty() ? search_with_progress(arguments, json) : replay_attack_file(arguments.replay))
-                .map_error(input_failure_of));
+                .transform_error(input_failure_of));
     const std::filesystem::path directory = arguments.out.empty() ? "loyal-lab/" + report.name : arguments.out;
     // The files come first, because printing kills the process if the output has no reader.
     const Answer<void> saved = report.found ? save_attack(report, directory, arguments) : Answer<void>();

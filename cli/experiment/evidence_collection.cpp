@@ -67,10 +67,10 @@ Answer<CollectedEvidence> collect(client::Client& client, const config::Cluster&
     }
     // Fewer denials could all come from Byzantine replicas.
     if (denials.size() >= all.quorum.w && all.proofs.empty()) {
-        return tl::unexpected<Failure>(denials.back());
+        return std::unexpected<Failure>(denials.back());
     }
     if (denials.size() + errors.size() == cluster.replicas.size()) {
-        return tl::unexpected<Failure>(errors.back());
+        return std::unexpected<Failure>(errors.back());
     }
     return all;
 }

@@ -161,7 +161,7 @@ Json shown_json(const std::vector<proof::ShownStatement>& shown) {
 Answer<Exit> show_evidence(const Globals& globals, const EvidenceOptions& options) {
     const HeldEvidence held = TRY(find(globals, options.id));
     if (!options.file.empty()) {
-        TRY(proof::write_evidence_file(options.file, held.charge).map_error(input_failure_of));
+        TRY(proof::write_evidence_file(options.file, held.charge).transform_error(input_failure_of));
     }
     const std::vector<proof::ShownStatement> shown = proof::statements_of(held.charge);
     if (globals.format == OutputFormat::json) {
@@ -182,7 +182,7 @@ Answer<Exit> show_evidence(const Globals& globals, const EvidenceOptions& option
 
 Answer<Exit> save_evidence(const Globals& globals, const EvidenceOptions& options) {
     const HeldEvidence held = TRY(find(globals, options.id));
-    TRY(proof::write_evidence_file(options.file, held.charge).map_error(input_failure_of));
+    TRY(proof::write_evidence_file(options.file, held.charge).transform_error(input_failure_of));
     if (globals.format == OutputFormat::json) {
         Json document = evidence_json(held.charge);
         document["file"] = options.file;
@@ -202,7 +202,7 @@ Answer<Exit> verify_evidence(const Globals& globals, const EvidenceOptions& opti
                                                : input_failure_of(error);
     };
     const proof::Charge charge =
-        TRY(proof::verify_evidence_file(options.file, cluster.membership()).map_error(failure_of_file));
+        TRY(proof::verify_evidence_file(options.file, cluster.membership()).transform_error(failure_of_file));
     if (globals.format == OutputFormat::json) {
         Json document = evidence_json(charge);
         document["proven"] = true;

@@ -99,7 +99,7 @@ Answer<Json> collect_traitor_report(client::Client& client, std::optional<std::c
         }
     }
     if (worst && all.replicas.empty()) {
-        return tl::unexpected(*worst);
+        return std::unexpected(*worst);
     }
     return traitor_report(all);
 }

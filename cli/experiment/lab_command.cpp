@@ -197,8 +197,8 @@ Result<lab::Run> run_variant(const lab::Scenario& variant, lab::Runner runner, c
 }
 
 Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& arguments) {
-    const std::string text = TRY(text_to_run(arguments).map_error(input_failure_of));
-    const lab::Scenario scenario = TRY(lab::parse_scenario(text, arguments.scenario).map_error(input_failure_of));
+    const std::string text = TRY(text_to_run(arguments).transform_error(input_failure_of));
+    const lab::Scenario scenario = TRY(lab::parse_scenario(text, arguments.scenario).transform_error(input_failure_of));
     const std::vector<lab::Scenario> variants = scenario.runs();
     std::vector<lab::Runner> runners;
     for (const lab::Scenario& variant : variants) {
@@ -213,7 +213,7 @@ Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& argumen
     // An interrupted run must finish its cleanup, so that no replica process or fault is left behind.
     const std::atomic<bool>& stop = catch_interrupt(SecondInterrupt::is_ignored);
     if (placement) {
-        TRY(lab::prepare_placement(*placement, variants, &stop).map_error(input_failure_of));
+        TRY(lab::prepare_placement(*placement, variants, &stop).transform_error(input_failure_of));
     }
     const fs::path directory = arguments.out.empty() ? fs::path("loyal-lab") / scenario.name : fs::path(arguments.out);
     TRY(make_out_directory(directory));
@@ -238,7 +238,7 @@ Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& argumen
         if (!run && runs.empty()) {
             Failure failure = input_failure_of(run.error());
             failure.message = fmt::format("scenario {}: {}", scenario.name, failure.message);
-            return tl::unexpected<Failure>(std::move(failure));
+            return std::unexpected<Failure>(std::move(failure));
         }
         if (runs.empty()) {
             TRY(remove_earlier_run(directory, arguments));
@@ -267,7 +267,7 @@ Answer<Exit> list_scenarios(const Globals& globals) {
     std::vector<std::vector<std::string>> rows = {{"NAME", "N", "MODEL", "RUNS", "TITLE"}};
     for (const lab::ShippedScenario& shipped : lab::shipped_scenarios()) {
         const lab::Scenario scenario =
-            TRY(lab::parse_scenario(shipped.text, std::string(shipped.name) + ".toml").map_error(failure_of));
+            TRY(lab::parse_scenario(shipped.text, std::string(shipped.name) + ".toml").transform_error(failure_of));
         const std::vector<lab::Scenario> runs = scenario.runs();
         const lab::Scenario& first = runs.front();
         const std::string runners = !first.runs_simulated ? "real" : !first.runs_real ? "sim" : "real, sim";
@@ -313,7 +313,7 @@ Answer<Exit> report_again(const fs::path& directory) {
     constexpr std::uintmax_t scenario_bytes_max = 1U << 20U, record_bytes_max = 1U << 30U;
     std::string text = TRY(read_text(directory / "scenario.toml", scenario_bytes_max));
     const lab::Scenario scenario =
-        TRY(lab::parse_scenario(text, (directory / "scenario.toml").string()).map_error(input_failure_of));
+        TRY(lab::parse_scenario(text, (directory / "scenario.toml").string()).transform_error(input_failure_of));
     std::vector<lab::Run> runs;
     const std::vector<lab::Scenario> variants = scenario.runs();
     for (std::size_t i = 0; i < variants.size(); ++i) {

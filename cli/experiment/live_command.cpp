@@ -70,12 +70,12 @@ Answer<void> check_no_cluster(const CLI::App& program, const Globals& globals) {
 
 Answer<Exit> serve_live(const Globals& globals, LiveArguments arguments) {
     if (!arguments.live.name.empty()) {
-        arguments.live.text = TRY(lab::scenario_text(arguments.live.name).map_error(input_failure_of));
+        arguments.live.text = TRY(lab::scenario_text(arguments.live.name).transform_error(input_failure_of));
     }
-    const auto live = TRY(lab::Live::open(arguments.live).map_error(input_failure_of));
+    const auto live = TRY(lab::Live::open(arguments.live).transform_error(input_failure_of));
     const auto post = [&live](const std::string& path, const std::string& body) { return live->post(path, body); };
     const lab::WebOptions web{.command = "loyal lab live", .page = lab::Live::page(), .port = arguments.port};
-    const auto server = TRY(lab::WebServer::listen(web, post).map_error(input_failure_of));
+    const auto server = TRY(lab::WebServer::listen(web, post).transform_error(input_failure_of));
     const std::atomic<bool>& stop = catch_interrupt(SecondInterrupt::is_ignored);
     const BrokenPipeAsError broken_pipe;
     if (globals.format == OutputFormat::json) {
@@ -93,7 +93,7 @@ Answer<Exit> serve_live(const Globals& globals, LiveArguments arguments) {
 }
 
 Answer<Exit> export_site(const Globals& globals, const std::filesystem::path& directory) {
-    const auto pages = TRY(lab::write_site(directory).map_error(input_failure_of));
+    const auto pages = TRY(lab::write_site(directory).transform_error(input_failure_of));
     if (globals.format == OutputFormat::json) {
         print_json({{"directory", directory.string()}, {"pages", pages}});
     } else {

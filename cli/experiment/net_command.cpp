@@ -108,7 +108,7 @@ Answer<Exit> show(const Globals& globals) {
         const Answer<std::vector<AdminResponse>> responses = control.give({admin_command});
         if (!responses) {
             if (responses.error().exit != Exit::not_applied) {
-                return tl::unexpected<Failure>(responses.error());
+                return std::unexpected<Failure>(responses.error());
             }
             list.push_back(Json{{"from", admin_command.replica}, {"reachable", false}});
             rows.push_back({fmt::format("{} -> all", admin_command.replica), "unreachable"});
@@ -179,7 +179,7 @@ Answer<Exit> heal(const Globals& globals, const NetOptions& options) {
 }
 
 Answer<std::uint64_t> parse_delay(const std::string& text) {
-    return faults::parse_duration_ms(text).map_error(
+    return faults::parse_duration_ms(text).transform_error(
         [](const Error& error) { return refuse_input(error.message).value(); });
 }
 
@@ -213,7 +213,7 @@ void add_share(CLI::App& group, CommandContext& context, const char* name, const
         ->required();
     when_chosen(command, context, [&context, options, share] {
         return change_links(context.globals, between(options), [options, share](faults::LinkFault& fault) {
-            return faults::parse_link_share(options->value).map_error(input_failure_of).map([&](double value) {
+            return faults::parse_link_share(options->value).transform_error(input_failure_of).transform([&](double value) {
                 fault.*share = value;
             });
         });
@@ -247,7 +247,7 @@ void add_rate(CLI::App& group, CommandContext& context) {
         ->required();
     when_chosen(command, context, [&context, options] {
         return change_links(context.globals, between(options), [options](faults::LinkFault& fault) {
-            return faults::parse_link_rate(options->value).map_error(input_failure_of).map([&](std::uint64_t rate) {
+            return faults::parse_link_rate(options->value).transform_error(input_failure_of).transform([&](std::uint64_t rate) {
                 fault.rate_bytes_s = rate;
             });
         });

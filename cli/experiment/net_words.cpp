@@ -51,7 +51,7 @@ Answer<std::vector<NetLink>> links_between(const std::string& a, const std::stri
 Answer<std::vector<NetLink>> links_of_partition(const std::vector<std::string>& words, bool one_way,
                                                 const ReplicaNumbers& replicas) {
     const auto lists =
-        TRY(faults::partition_groups(fmt::format("{}", fmt::join(words, " "))).map_error(input_failure_of));
+        TRY(faults::partition_groups(fmt::format("{}", fmt::join(words, " "))).transform_error(input_failure_of));
     std::vector<std::vector<MemberNumber>> groups;
     std::set<MemberNumber> named;
     for (const std::string& list : lists) {

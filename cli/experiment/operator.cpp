@@ -26,7 +26,7 @@ using Clock = std::chrono::steady_clock;
 constexpr std::uint64_t status_look_ms = 2'000, epoch_look_ms = 250;
 constexpr std::chrono::milliseconds look_again_after{100};
 
-tl::unexpected<Failure> refuse_unreachable(const std::map<MemberNumber, std::string>& unreachable,
+std::unexpected<Failure> refuse_unreachable(const std::map<MemberNumber, std::string>& unreachable,
                                            const std::string& consequence) {
     std::string text;
     for (const auto& [id, why] : unreachable) {
@@ -74,7 +74,7 @@ std::string separate_cluster_advice(const std::filesystem::path& in_use) {
         directory);
 }
 
-tl::unexpected<Failure> refuse_without_experiments(const config::Cluster& cluster, const std::filesystem::path& path) {
+std::unexpected<Failure> refuse_without_experiments(const config::Cluster& cluster, const std::filesystem::path& path) {
     std::string message = "this cluster does not allow injected faults.\n" + separate_cluster_advice(cluster.directory);
     if (!cluster.membership().configuration().policy) {
         message += fmt::format(
@@ -292,7 +292,7 @@ Answer<std::vector<AdminResponse>> Operator::give(const std::vector<Order>& orde
         }
     }
     if (failed) {
-        return tl::unexpected<Failure>(failure_of_order(failed->first, failed->second, responses));
+        return std::unexpected<Failure>(failure_of_order(failed->first, failed->second, responses));
     }
     return responses;
 }

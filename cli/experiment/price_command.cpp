@@ -86,11 +86,11 @@ Answer<void> Measurement::check_processes() {
 }
 
 Answer<void> Measurement::start() {
-    cluster_ = TRY(lab::LabCluster::create(scenario_, {}).map_error(failure_of));
+    cluster_ = TRY(lab::LabCluster::create(scenario_, {}).transform_error(failure_of));
     for (std::uint16_t id = 0; id < side_.n; ++id) {
-        TRY(cluster_->start(id).map_error(failure_of));
+        TRY(cluster_->start(id).transform_error(failure_of));
     }
-    client_ = TRY(cluster_->open_client("lab", price_timeout_ms).map_error(failure_of));
+    client_ = TRY(cluster_->open_client("lab", price_timeout_ms).transform_error(failure_of));
     return await_level(start_limit);
 }
 
@@ -126,7 +126,7 @@ Answer<std::vector<lab::Costs>> Measurement::costs() {
             return refuse(Exit::not_applied, "unavailable",
                           fmt::format("replica {} is unreachable: {}", status.replica.value, status.why));
         }
-        const lab::Costs counters = TRY(lab::costs_of_status(health::parse_status(status)).map_error(failure_of));
+        const lab::Costs counters = TRY(lab::costs_of_status(health::parse_status(status)).transform_error(failure_of));
         all.push_back(counters);
     }
     return all;
@@ -138,7 +138,7 @@ Answer<void> Measurement::measure_idle() {
     const std::vector<lab::Costs> before = TRY(costs());
     std::this_thread::sleep_for(std::chrono::duration<double>(options_.idle_seconds));
     const std::vector<lab::Costs> after = TRY(costs());
-    side_.idle = TRY(lab::costs_between(before, after).map_error(failure_of));
+    side_.idle = TRY(lab::costs_between(before, after).transform_error(failure_of));
     side_.idle_seconds = std::chrono::duration<double>(Clock::now() - begin).count();
     return check_processes();
 }
@@ -160,7 +160,7 @@ Answer<void> Measurement::measure_load(double seconds, bool counts,
         return level;
     }
     const std::vector<lab::Costs> after = TRY(costs());
-    side_.busy = TRY(lab::costs_between(before, after).map_error(failure_of));
+    side_.busy = TRY(lab::costs_between(before, after).transform_error(failure_of));
     const BenchTally& puts = report.by_op[static_cast<std::size_t>(BenchOp::put)];
     side_.seconds = report.seconds;
     side_.operations = puts.latency_ns.count();

@@ -256,11 +256,11 @@ Answer<Exit> sweep_scenario(const Globals& globals, SweepArguments arguments) {
     const std::shared_ptr<lab::Placement> placement = TRY(placement_of(globals, arguments.placement));
     arguments.options.placement = placement.get();
     arguments.options.real = arguments.options.real || placement != nullptr;
-    TRY(complete_sweep_arguments(arguments).map_error(input_failure_of));
-    const std::string text = TRY(lab::scenario_text(arguments.scenario).map_error(input_failure_of));
+    TRY(complete_sweep_arguments(arguments).transform_error(input_failure_of));
+    const std::string text = TRY(lab::scenario_text(arguments.scenario).transform_error(input_failure_of));
     TRY(check_sweep_outputs(arguments));
     const bool json = globals.format == OutputFormat::json;
-    const lab::Sweep sweep = TRY(sweep_with_progress(text, arguments, json).map_error(input_failure_of));
+    const lab::Sweep sweep = TRY(sweep_with_progress(text, arguments, json).transform_error(input_failure_of));
     const bool as_grid = lab::varies_traitors(sweep);
     // The files come first, because printing kills the process if the output has no reader.
     const Answer<void> saved = write_sweep_files(sweep, arguments);

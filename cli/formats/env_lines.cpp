@@ -57,7 +57,7 @@ class EnvReader {
                                       "out the value, or give --keep-variables to import it as written");
             }
             const Answer<void> taken = checked_record(bytes_of(name), bytes_of(value)).and_then(on_record);
-            TRY(taken.map_error([&](const Failure& failure) { return in_line(start_, failure); }));
+            TRY(taken.transform_error([&](const Failure& failure) { return in_line(start_, failure); }));
         }
     }
 

@@ -19,7 +19,7 @@ Answer<Reading> read_etcdctl_lines(const TextFile& text, const Dialect& dialect,
         if (wants_value) {
             has_values = has_values || !line->empty();
             const Answer<void> taken = checked_record(bytes_of(key), bytes_of(*line)).and_then(on_record);
-            TRY(taken.map_error([&](const Failure& failure) { return in_line(lines.number() - 1, failure); }));
+            TRY(taken.transform_error([&](const Failure& failure) { return in_line(lines.number() - 1, failure); }));
         } else if (*line <= key) {
             return refuse_in_line(lines.number(), "expected a key that sorts after the previous key" + remedy);
         } else {
@@ -30,7 +30,7 @@ Answer<Reading> read_etcdctl_lines(const TextFile& text, const Dialect& dialect,
         return refuse_in_line(lines.number() - 1, "no value follows this key" + remedy);
     }
     if (!key.empty() && !has_values && !dialect.empty_values) {
-        return tl::unexpected(in_line(text.lines_before + 1, refuse_keys_only().value()));
+        return std::unexpected(in_line(text.lines_before + 1, refuse_keys_only().value()));
     }
     return Reading{{"the output of `etcdctl get`", "one line per value"}, {}};
 }

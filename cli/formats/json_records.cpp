@@ -91,7 +91,7 @@ class JsonRecords {
             parse_json([&] { return chunks.next(); }, line_,
                        [this](const JsonNode& node, std::span<const JsonNode> parents) { return take(node, parents); });
         if (!parsed) {
-            return tl::unexpected(in_line(line_, parsed.error()));
+            return std::unexpected(in_line(line_, parsed.error()));
         }
         if (etcd_keys_) {
             reading_.warnings.emplace_back(
@@ -99,7 +99,7 @@ class JsonRecords {
                 "without an error, and fencing tokens can fall; `loyal restore` moves an etcd snapshot with them");
         }
         if (etcd_keys_ && !has_etcd_values_ && !dialect_.empty_values) {
-            return tl::unexpected(in_line(etcd_keys_.first_line, refuse_keys_only().value()));
+            return std::unexpected(in_line(etcd_keys_.first_line, refuse_keys_only().value()));
         }
         reading_.as = {as_};
         return reading_;
@@ -171,7 +171,7 @@ class JsonRecords {
         const Answer<std::optional<Record>> record = record_to_import(node, list);
         if (!record) {
             line_ = node.line;
-            return tl::unexpected(record.error());
+            return std::unexpected(record.error());
         }
         return *record ? on_record_(**record) : Answer<void>();
     }

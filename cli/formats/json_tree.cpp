@@ -216,7 +216,7 @@ Answer<void> parse_json(const JsonSource& source, std::uint64_t& line, const OnJ
         sound = Json::sax_parse(stream, &builder, Json::input_format_t::json, false);
     }
     if (!lines.rest() || !sound) {
-        return tl::unexpected(lines.rest() ? builder.failure() : lines.rest().error());
+        return std::unexpected(lines.rest() ? builder.failure() : lines.rest().error());
     }
     return {};
 }

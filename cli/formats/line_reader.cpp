@@ -14,8 +14,8 @@ Failure in_line(std::uint64_t line, Failure failure) {
     return failure;
 }
 
-tl::unexpected<Failure> refuse_in_line(std::uint64_t line, const std::string& why) {
-    return tl::unexpected(in_line(line, refuse_input(why).value()));
+std::unexpected<Failure> refuse_in_line(std::uint64_t line, const std::string& why) {
+    return std::unexpected(in_line(line, refuse_input(why).value()));
 }
 
 Answer<bool> LineReader::fill() {

@@ -16,7 +16,7 @@ namespace loyal::cli {
 
 // Returns `failure` with the line number prepended to its message, as in "line 3: ...".
 [[nodiscard]] Failure in_line(std::uint64_t line, Failure failure);
-[[nodiscard]] tl::unexpected<Failure> refuse_in_line(std::uint64_t line, const std::string& why);
+[[nodiscard]] std::unexpected<Failure> refuse_in_line(std::uint64_t line, const std::string& why);
 
 // The maximum length of an input line. The largest valid key-value record fits, even if each of its bytes is written as
 // a 6-byte JSON escape.

@@ -23,7 +23,7 @@ Answer<bool> copies_leased_key(ByteView key, LeasedKeys choice) {
     return choice == LeasedKeys::keep;
 }
 
-tl::unexpected<Failure> refuse_keys_only() {
+std::unexpected<Failure> refuse_keys_only() {
     return refuse_input(
         "no key has a value, as in the output of `etcdctl get --keys-only`; get the keys again without --keys-only, or "
         "give --empty-values to store them with empty values");

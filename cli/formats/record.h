@@ -85,6 +85,6 @@ struct Reading {
 // neither.
 [[nodiscard]] Answer<bool> copies_leased_key(ByteView key, LeasedKeys choice);
 // Returns the error for etcdctl output in which no key has a value.
-[[nodiscard]] tl::unexpected<Failure> refuse_keys_only();
+[[nodiscard]] std::unexpected<Failure> refuse_keys_only();
 
 }  // namespace loyal::cli

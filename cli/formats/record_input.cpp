@@ -145,7 +145,7 @@ Answer<void> check_repeated_keys(const RecordInput& input) {
             return {};
         }
         if (const Answer<void> checked = repeated.check(**record, reader.lines().number()); !checked) {
-            return tl::unexpected(in_line(reader.lines().number(), checked.error()));
+            return std::unexpected(in_line(reader.lines().number(), checked.error()));
         }
     }
 }
@@ -245,7 +245,7 @@ Answer<std::optional<Record>> RecordReader::next() {
             "the line does not end with a newline, so it may be truncated; add a newline if it is complete");
     }
     if (!record) {
-        return tl::unexpected(in_line(lines_.number(), record.error()));
+        return std::unexpected(in_line(lines_.number(), record.error()));
     }
     if (survey_) {
         TRY(check_streamed(*line));

@@ -187,7 +187,7 @@ Answer<void> feed_rows(RowParser& parser, Chunks chunks) {
 Answer<LineTally> read_rows(const TextFile& text, const RowSyntax& syntax, const OnRow& on_row) {
     RowParser parser(syntax, text.lines_before + 1, on_row);
     if (const Answer<void> fed = feed_rows(parser, Chunks(text)); !fed) {
-        return tl::unexpected(in_line(parser.row_line(), fed.error()));
+        return std::unexpected(in_line(parser.row_line(), fed.error()));
     }
     return parser.comments();
 }

@@ -18,7 +18,7 @@ namespace {
 constexpr std::size_t chunk_bytes = Chunks::bytes_max;
 constexpr std::chrono::milliseconds head_wait(250);
 
-tl::unexpected<Failure> unreadable_input() {
+std::unexpected<Failure> unreadable_input() {
     return refuse_input(fmt::format("cannot read the input: {}", std::strerror(errno)));
 }
 
@@ -27,7 +27,7 @@ std::string scratch_directory() {
     return named != nullptr && *named != '\0' ? named : "/tmp";
 }
 
-tl::unexpected<Failure> no_scratch_file(int error) {
+std::unexpected<Failure> no_scratch_file(int error) {
     return refuse(Exit::internal, error == ENOSPC ? "disk_full" : "io",
                   fmt::format("cannot write a temporary copy of the input in {}: {}; set TMPDIR to another directory",
                               scratch_directory(), std::strerror(error)));

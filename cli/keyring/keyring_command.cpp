@@ -80,7 +80,7 @@ Answer<Exit> print_keyring(const Globals& globals, const crypto::Keyring& keyrin
 
 // Warns about each key that is in the keyring although NAME.retired lists it.
 Answer<void> warn_of_readded_keys(const Globals& globals, const crypto::Keyring& keyring) {
-    const auto retired = TRY(crypto::read_retired_ids(globals.keyring).map_error(input_failure_of));
+    const auto retired = TRY(crypto::read_retired_ids(globals.keyring).transform_error(input_failure_of));
     for (const crypto::EncryptionKeyId& id : retired) {
         if (keyring.find(id) != nullptr) {
             print_error(fmt::format(
@@ -93,21 +93,21 @@ Answer<void> warn_of_readded_keys(const Globals& globals, const crypto::Keyring&
 }
 
 Answer<crypto::Keyring> load_keyring(const Globals& globals) {
-    crypto::Keyring keyring = TRY(crypto::read_keyring_file(globals.keyring).map_error(input_failure_of));
+    crypto::Keyring keyring = TRY(crypto::read_keyring_file(globals.keyring).transform_error(input_failure_of));
     TRY(warn_of_readded_keys(globals, keyring));
     return keyring;
 }
 
 Answer<Exit> change_keyring(const Globals& globals, const KeyringArguments& arguments,
                             const std::function<Result<void>(crypto::Keyring&)>& change) {
-    const auto keyring = TRY(crypto::update_keyring_file(globals.keyring, change).map_error(input_failure_of));
+    const auto keyring = TRY(crypto::update_keyring_file(globals.keyring, change).transform_error(input_failure_of));
     TRY(warn_of_readded_keys(globals, keyring));
     return print_keyring(globals, keyring, arguments.form);
 }
 
 Answer<void> check_selected_cluster(const Globals& globals, const crypto::Keyring& keyring) {
     const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
-    return keyring.check_cluster(cluster.cluster_id).map_error(failure_of);
+    return keyring.check_cluster(cluster.cluster_id).transform_error(failure_of);
 }
 
 // The record comes before the keyring, so that an interrupted command leaves no keyring whose prefix takes plaintext.
@@ -115,7 +115,7 @@ Answer<void> record_new_prefix(const Globals& globals, const KeyringArguments& a
     if (arguments.no_record) {
         return {};
     }
-    return record_prefixes(globals, {prefix}).map_error([](Failure failure) {
+    return record_prefixes(globals, {prefix}).transform_error([](Failure failure) {
         failure.message +=
             ". The keyring was not written; with --no-record it is, but clients without it can then store plaintext";
         return failure;
@@ -126,13 +126,13 @@ Answer<Exit> new_keyring(const Globals& globals, const KeyringArguments& argumen
     const Bytes prefix = TRY(decode_text(arguments.prefix, arguments.form, "prefix"));
     const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
     crypto::Keyring keyring = crypto::Keyring::generate(cluster.cluster_id);
-    TRY(keyring.add_prefix(prefix).map_error(failure_of));
+    TRY(keyring.add_prefix(prefix).transform_error(failure_of));
     // A wrong path must not leave a recorded prefix without a keyring.
-    TRY(crypto::write_keyring_file(globals.keyring, keyring).map_error(input_failure_of));
+    TRY(crypto::write_keyring_file(globals.keyring, keyring).transform_error(input_failure_of));
     std::error_code ignored;  // The second write reports a file that is left.
     std::filesystem::remove(globals.keyring, ignored);
     TRY(record_new_prefix(globals, arguments, prefix));
-    TRY(crypto::write_keyring_file(globals.keyring, keyring).map_error(input_failure_of));
+    TRY(crypto::write_keyring_file(globals.keyring, keyring).transform_error(input_failure_of));
     if (globals.format != OutputFormat::json) {
         print_error("note: keep a copy of this file; without it, neither the cluster nor a backup can be decrypted\n");
     }
@@ -146,8 +146,8 @@ Answer<Exit> show_keyring(const Globals& globals, const KeyringArguments& argume
 
 Answer<Exit> add_keyring_prefix(const Globals& globals, const KeyringArguments& arguments) {
     const Bytes prefix = TRY(decode_text(arguments.prefix, arguments.form, "prefix"));
-    crypto::Keyring trial = TRY(crypto::read_keyring_file(globals.keyring).map_error(input_failure_of));
-    TRY(trial.add_prefix(prefix).map_error(failure_of));
+    crypto::Keyring trial = TRY(crypto::read_keyring_file(globals.keyring).transform_error(input_failure_of));
+    TRY(trial.add_prefix(prefix).transform_error(failure_of));
     TRY(arguments.no_record ? Answer<void>() : check_selected_cluster(globals, trial));
     TRY(record_new_prefix(globals, arguments, prefix));
     return change_keyring(globals, arguments, [&](crypto::Keyring& keyring) { return keyring.add_prefix(prefix); });
@@ -207,7 +207,7 @@ Answer<client::ReencryptReport> visit_encrypted_values(const Globals& globals, c
                                           "again to continue",
                                           rewritten));
     }
-    return std::move(report).map_error(failure_of_write);
+    return std::move(report).transform_error(failure_of_write);
 }
 
 Answer<Exit> reencrypt_values(const Globals& globals, const KeyringArguments& arguments) {
@@ -251,8 +251,8 @@ Answer<Exit> retire_keyring_key(const Globals& globals, const KeyringArguments& 
     crypto::EncryptionKeyId id;
     TRY(hex_argument(arguments.key_id, "key ID", id.bytes));
     // Unlike load_keyring(), this does not warn about a re-added key, which the command may be about to remove.
-    const crypto::Keyring before = TRY(crypto::read_keyring_file(globals.keyring).map_error(input_failure_of));
-    TRY(crypto::Keyring(before).remove_key(id).map_error(failure_of));
+    const crypto::Keyring before = TRY(crypto::read_keyring_file(globals.keyring).transform_error(input_failure_of));
+    TRY(crypto::Keyring(before).remove_key(id).transform_error(failure_of));
     const client::ReencryptReport report = TRY(visit_encrypted_values(globals, before, {.dry_run = true}));
     if (const auto used = report.values_by_key.find(id); used != report.values_by_key.end()) {
         return refuse(Exit::negative, "key_in_use",
@@ -272,9 +272,9 @@ Answer<Exit> share_keyring(const Globals& globals, const KeyringArguments& argum
     crypto::PublicKey recipient;
     TRY(hex_argument(arguments.public_key, "public key", recipient.bytes));
     const crypto::Keyring keyring = TRY(load_keyring(globals));
-    TRY(keyring.check_active().map_error(failure_of));  // The recipient would not know that the key is retired.
-    const std::string sealed = TRY(crypto::seal_keyring_with_retired(keyring, recipient).map_error(failure_of));
-    TRY(write_new_file(arguments.file, view_of(sealed), 0644).map_error(input_failure_of));
+    TRY(keyring.check_active().transform_error(failure_of));  // The recipient would not know that the key is retired.
+    const std::string sealed = TRY(crypto::seal_keyring_with_retired(keyring, recipient).transform_error(failure_of));
+    TRY(write_new_file(arguments.file, view_of(sealed), 0644).transform_error(input_failure_of));
     const std::string fingerprint = crypto::keyring_fingerprint_with_retired(keyring);
     if (globals.format == OutputFormat::json) {
         print_json({{"file", arguments.file}, {"fingerprint", fingerprint}});
@@ -295,7 +295,7 @@ void warn_of_senders_retired_key(const crypto::EncryptionKeyId& id) {
 
 // Applies NAME.retired, which can outlive its keyring file, to the sender's copy.
 Answer<crypto::Keyring> without_retired_keys(const Globals& globals, crypto::Keyring received) {
-    const auto retired = TRY(crypto::read_retired_ids(globals.keyring).map_error(input_failure_of));
+    const auto retired = TRY(crypto::read_retired_ids(globals.keyring).transform_error(input_failure_of));
     if (std::binary_search(retired.begin(), retired.end(), received.active())) {
         return refuse(Exit::usage, "conflict",
                       fmt::format("{}.retired lists the sender's active key {} as retired; have the sender activate a "
@@ -304,9 +304,9 @@ Answer<crypto::Keyring> without_retired_keys(const Globals& globals, crypto::Key
     }
     for (const crypto::EncryptionKeyId& id : retired) {
         if (received.find(id) == nullptr) {
-            TRY(received.add_retired(id).map_error(failure_of));
+            TRY(received.add_retired(id).transform_error(failure_of));
         } else {
-            TRY(received.remove_key(id).map_error(failure_of));
+            TRY(received.remove_key(id).transform_error(failure_of));
             warn_of_senders_retired_key(id);
         }
     }
@@ -362,20 +362,20 @@ Answer<Exit> accept_keyring(const Globals& globals, const KeyringArguments& argu
     std::array<std::uint8_t, 16> fingerprint{};
     TRY(hex_argument(arguments.fingerprint, "fingerprint", fingerprint));
     Bytes text(crypto::keyring_file_bytes_max);
-    const std::size_t size = TRY(read_file(arguments.file, text, Secrecy::open_to_all).map_error(input_failure_of));
+    const std::size_t size = TRY(read_file(arguments.file, text, Secrecy::open_to_all).transform_error(input_failure_of));
     text.resize(size);
     const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
     const crypto::Identity identity =
-        TRY(decryption_key(key_path_of(globals, cluster, "default")).map_error(input_failure_of));
+        TRY(decryption_key(key_path_of(globals, cluster, "default")).transform_error(input_failure_of));
     const crypto::Keyring received =
-        TRY(crypto::open_sealed_keyring(text_of(text), identity, to_hex(fingerprint)).map_error(failure_of));
+        TRY(crypto::open_sealed_keyring(text_of(text), identity, to_hex(fingerprint)).transform_error(failure_of));
     if (std::error_code ignored; std::filesystem::exists(globals.keyring, ignored)) {
         return change_keyring(globals, arguments, [&](crypto::Keyring& keyring) {
             return merge_received(received, arguments.retire, keyring);
         });
     }
     const crypto::Keyring created = TRY(without_retired_keys(globals, received));
-    TRY(crypto::write_keyring_file(globals.keyring, created).map_error(input_failure_of));
+    TRY(crypto::write_keyring_file(globals.keyring, created).transform_error(input_failure_of));
     return print_keyring(globals, created, arguments.form);
 }
 

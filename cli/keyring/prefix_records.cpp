@@ -29,7 +29,7 @@ Answer<AnnouncedPrefixes> announced_prefixes(const Globals& globals, client::Cli
     const auto deadline =
         std::chrono::steady_clock::now() + std::chrono::milliseconds(globals.timeout_or(default_timeout_ms));
     do {
-        TRY(client::answer_to(client.read_sync(kvstore::UsageQuery{})).map_error(failure_of_read));
+        TRY(client::answer_to(client.read_sync(kvstore::UsageQuery{})).transform_error(failure_of_read));
         if (AnnouncedPrefixes list = client.encrypted_prefixes(); is_awaited(list)) {
             return list;
         }
@@ -61,7 +61,7 @@ Answer<void> change_record(const Globals& globals, client::Client& client, const
                                   "or --key, or use `loyal propose encryption` if the prefix has no admin",
                                   prefix));
     }
-    TRY(client::answer_to(result).map_error(failure_of_write));
+    TRY(client::answer_to(result).transform_error(failure_of_write));
     const auto is_applied = [&change](const AnnouncedPrefixes& list) {
         return change.remove ? std::ranges::count(list, change.prefix, &client::AnnouncedPrefix::prefix) == 0
                              : is_protected(list, change.prefix);

@@ -168,13 +168,13 @@ Answer<Exit> hold_lock(const Globals& globals, const LockOptions& options, const
     const BrokenPipeAsError broken_pipe;
     const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::is_ignored);
     client::Lock queue =
-        TRY(client::Lock::enter(*connection.client, options.name, request.terms).map_error(failure_of_write));
+        TRY(client::Lock::enter(*connection.client, options.name, request.terms).transform_error(failure_of_write));
     const client::Answer<void> turn =
         queue.wait_for_turn({request.wait_ms, Cancellation([&] { return interrupted.load(); }).token()});
     if (!turn) {
         const kvstore::Status status = turn.error().status;
         if (status != kvstore::Status::no_lock && status != kvstore::Status::no_lease) {
-            return tl::unexpected(failure_of_read(turn.error()));
+            return std::unexpected(failure_of_read(turn.error()));
         }
         return refuse(interrupted ? Exit::negative : static_cast<Exit>(options.conflict_exit_code), "lock_not_held",
                       turn.error().why);
@@ -199,7 +199,7 @@ Answer<Exit> evict_from_lock(const Globals& globals, const LockOptions& options)
     client::Client& client = *connection.client;
     // Eviction needs only the leases, so it must work without the keyring of an encrypted value.
     const kvstore::LockReport lock =
-        TRY(client::read_lock(client, options.name, {.raw_values = true}).map_error(failure_of_read));
+        TRY(client::read_lock(client, options.name, {.raw_values = true}).transform_error(failure_of_read));
     if (!client.cluster().membership().configuration().policy) {
         return refuse(Exit::negative, "not_governed",
                       "this cluster is not governed, so an admin frees a lock with `loyal lease revoke`; `loyal elect "
@@ -250,7 +250,7 @@ Answer<Exit> show_leader(const Globals& globals, const LockOptions& options) {
     TRY(check_lock_name(options.name));
     Connection connection = TRY(connect(globals));
     if (!options.observe) {
-        const auto report = TRY(client::read_lock(*connection.client, options.name).map_error(failure_of_read));
+        const auto report = TRY(client::read_lock(*connection.client, options.name).transform_error(failure_of_read));
         if (report.queue.empty()) {
             return refuse(Exit::negative, "no_leader", fmt::format("election {} has no leader", options.name));
         }
@@ -264,7 +264,7 @@ Answer<Exit> show_leader(const Globals& globals, const LockOptions& options) {
             client::next_leader(*connection.client, options.name, shown, {.stop = cancellation.token()});
         if (!report) {
             return cancellation.token().stop_requested() ? Answer<Exit>(Exit::done)
-                                                         : tl::unexpected(failure_of_read(report.error()));
+                                                         : std::unexpected(failure_of_read(report.error()));
         }
         print_leader(globals, options, *report);
         shown = report->token;

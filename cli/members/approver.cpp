@@ -38,11 +38,11 @@ Answer<ApproverClient> open_approver(const Globals& globals) {
     const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
     client::ClientOptions options = TRY(client_options_of(cluster, key_path_of(globals, cluster, "admin")));
     options.timeout_ms = std::min(globals.timeout_or(members_step_ms), members_step_ms);
-    return ApproverClient::open(std::move(options)).map_error(failure_of);
+    return ApproverClient::open(std::move(options)).transform_error(failure_of);
 }
 
 Answer<kvstore::Status> take_step(ApproverClient& approver, ChangeStep step, const consensus::Configuration& next) {
-    const client::WriteResult result = TRY(approver.send_step(step, next).map_error(failure_of));
+    const client::WriteResult result = TRY(approver.send_step(step, next).transform_error(failure_of));
     const kvstore::Status status = result.outcome.status;
     if (result.certainty == client::Certainty::maybe_applied) {
         return refuse(Exit::maybe_applied, "timed_out",
@@ -117,7 +117,7 @@ Answer<void> require_shared_records(client::Client& client) {
     return {};
 }
 
-tl::unexpected<Failure> refuse_no_approver(const consensus::Configuration& configuration) {
+std::unexpected<Failure> refuse_no_approver(const consensus::Configuration& configuration) {
     return refuse(
         Exit::not_allowed, "not_allowed",
         fmt::format("this key cannot approve membership changes; use --as or --key to select one of the approvers: {}",

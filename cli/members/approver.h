@@ -26,7 +26,7 @@ using ChangeStep = kvstore::MembersStep::Kind;
 [[nodiscard]] Answer<void> require_shared_records(client::Client& client);
 
 // Returns the failure (exit code 5) for a key that may not approve membership changes. The message lists the approvers.
-[[nodiscard]] tl::unexpected<Failure> refuse_no_approver(const consensus::Configuration& configuration);
+[[nodiscard]] std::unexpected<Failure> refuse_no_approver(const consensus::Configuration& configuration);
 // Lists the possible causes of Status::no_client for these actions. The replicas do not say which one applies.
 [[nodiscard]] std::string why_inapplicable(const consensus::Actions& actions);
 

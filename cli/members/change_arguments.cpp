@@ -39,7 +39,7 @@ Answer<MemberNumber> typed_replica(const std::string& word) {
 }
 
 Answer<config::Description> typed_description(const std::string& file) {
-    return config::load_description(file).map_error(input_failure_of);
+    return config::load_description(file).transform_error(input_failure_of);
 }
 
 Answer<void> read_timer_reset(TimerRequest& request, const std::string& value) {
@@ -135,7 +135,7 @@ Answer<std::pair<MemberNumber, consensus::Address>> read_move(const std::string&
         return refuse_input("0 is not a valid base port; specify the port on which the replica will listen for peers");
     }
     const std::string host = to.left.empty() ? entry->advertise : to.left;
-    const consensus::Address address = TRY(config::address_at(host, port).map_error(failure_of));
+    const consensus::Address address = TRY(config::address_at(host, port).transform_error(failure_of));
     return std::pair(
         number, to.right ? address : consensus::Address{host, entry->peer_port, entry->client_port, entry->http_port});
 }

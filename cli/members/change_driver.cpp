@@ -26,9 +26,9 @@ struct ChosenChange {
 Answer<ChosenChange> choose_change(ApproverClient& approver, const std::string& id) {
     ChosenChange chosen{approver.query_members()};
     // A party to a rule need not be allowed to read the membership changes.
-    const Answer<void> queried = approver.query_proposals(chosen.snapshot).map_error(failure_of_read);
+    const Answer<void> queried = approver.query_proposals(chosen.snapshot).transform_error(failure_of_read);
     TRY(!queried && queried.error().exit == Exit::not_allowed ? Answer<void>() : queried);
-    chosen.list = TRY(list_proposals(approver.client(), {.id = id}).map_error(failure_of_read));
+    chosen.list = TRY(list_proposals(approver.client(), {.id = id}).transform_error(failure_of_read));
     TRY(chosen.list.reads_changes ? Answer<void>() : queried);
     std::vector<std::string> ids;
     for (const consensus::Proposal& proposal : chosen.snapshot.proposals) {
@@ -59,15 +59,15 @@ Answer<std::optional<ProposalRecord>> find_past_proposal(const Globals& globals,
         return found;
     }
     TRY(supported);
-    const kvstore::RuleBook rules = TRY(read_prefix_rules(client).map_error(failure_of_read));
-    found = TRY(find_proposal(client, rules, id).map_error(failure_of_read));
+    const kvstore::RuleBook rules = TRY(read_prefix_rules(client).transform_error(failure_of_read));
+    found = TRY(find_proposal(client, rules, id).transform_error(failure_of_read));
     if (found) {
         return found;
     }
     // If the ID is short, or the proposal's rule has been removed, only a search of the whole history finds it.
     const ProposalList past = TRY(client::ProposalFeed(client)
                                       .start(true, globals.timeout_or(default_timeout_ms), {id})
-                                      .map_error(failure_of_read));
+                                      .transform_error(failure_of_read));
     for (const ProposalRecord& record : past.records) {
         if (record.ended.value != 0) {
             found = record;
@@ -87,7 +87,7 @@ Answer<void> check_change_id(const std::string& id) {
     return {};
 }
 
-tl::unexpected<Failure> refuse_unknown_change(const std::string& id) {
+std::unexpected<Failure> refuse_unknown_change(const std::string& id) {
     return refuse(
         Exit::negative, "not_found",
         id.empty()
@@ -180,7 +180,7 @@ Exit report_withdrawal(const Globals& globals, const std::string& id, ProposalSt
     return Exit::done;
 }
 
-tl::unexpected<Failure> refuse_decided_change() {
+std::unexpected<Failure> refuse_decided_change() {
     return refuse(
         Exit::negative, "too_late",
         "that change is already decided and cannot be withdrawn or rejected; propose another change to undo it");

@@ -28,6 +28,6 @@ struct ChangeChoice : WaitOptions {
 // `state` is that of the change after the withdrawal, and `approvers` are the parties whose approvals remain.
 [[nodiscard]] Exit report_withdrawal(const Globals& globals, const std::string& id, client::ProposalState state,
                                      const std::vector<std::string>& approvers);
-[[nodiscard]] tl::unexpected<Failure> refuse_decided_change();
+[[nodiscard]] std::unexpected<Failure> refuse_decided_change();
 
 }  // namespace loyal::cli

@@ -86,7 +86,7 @@ class ChangeFollower {
         }
         MembersSnapshot snapshot = approver_.query_members();
         const Answer<void> queried =
-            approver_.query_proposals(snapshot, QueryTimeout::brief).map_error(failure_of_read);
+            approver_.query_proposals(snapshot, QueryTimeout::brief).transform_error(failure_of_read);
         // If the change removes the caller's own key, the new epoch may refuse it before it has learned of that epoch.
         const bool is_locked_out = !queried && queried.error().exit == Exit::not_allowed &&
                                    now_.approver(approver_.key()) != nullptr &&
@@ -190,7 +190,7 @@ class ChangeFollower {
         return Exit::done;
     }
 
-    [[nodiscard]] tl::unexpected<Failure> stop_waiting() {
+    [[nodiscard]] std::unexpected<Failure> stop_waiting() {
         print_document();
         const std::string removed = removed_replicas_text(now_, next_);
         const std::string where = progress_.state == "in_force"
@@ -336,7 +336,7 @@ void ChangePoller::pause() {
     std::this_thread::sleep_for(std::exchange(pause_, std::min(pause_ + 10ms, 1000ms)));
 }
 
-tl::unexpected<Failure> refuse_change_over(const std::string& id, const std::string& why) {
+std::unexpected<Failure> refuse_change_over(const std::string& id, const std::string& why) {
     return refuse(Exit::negative, "change_over", fmt::format("change {} was not applied: {}", id, why));
 }
 

@@ -72,7 +72,7 @@ class ChangePoller {
     const std::atomic<bool>& interrupted_;
     std::chrono::milliseconds pause_{50};
 };
-[[nodiscard]] tl::unexpected<Failure> refuse_change_over(const std::string& id, const std::string& why);
+[[nodiscard]] std::unexpected<Failure> refuse_change_over(const std::string& id, const std::string& why);
 
 // Waits for the membership change from the configuration `now` to `next` to complete, and prints its progress. The
 // change is complete when a quorum of the new members confirms it. If `now` and `next` are equal, it waits for a quorum

@@ -23,7 +23,7 @@
 namespace loyal::cli {
 namespace {
 
-tl::unexpected<Failure> refuse_second_change(const std::string& which) {
+std::unexpected<Failure> refuse_second_change(const std::string& which) {
     return refuse(Exit::negative, "another_change",
                   which +
                       " is already approved, and only one membership change can run at a time; wait for it (see `loyal "
@@ -261,7 +261,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
     Waiting waiting = waiting_of(globals, arguments);
     const std::uint64_t lifetime_ms = TRY(lifetime_ms_of(arguments));
     ChangeRequest request = TRY(read_change_request(arguments.words));
-    const MembersSnapshot snapshot = TRY(approver.query().map_error(failure_of_read));
+    const MembersSnapshot snapshot = TRY(approver.query().transform_error(failure_of_read));
     const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
     const auto active = TRY(check_active_approver(snapshot.configuration, clients, approver.key()));
     LocalLearners learners(snapshot.cluster);
@@ -271,7 +271,7 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
         !snapshot.proposals.empty() && snapshot.proposals.front().approved ? &snapshot.proposals.front() : nullptr;
     std::optional<consensus::Configuration> next =
         TRY(next_configuration(snapshot.cluster, snapshot.configuration, active, snapshot.timers, request)
-                .map_error(std::bind_front(failure_of_change, snapshot.cluster)));
+                .transform_error(std::bind_front(failure_of_change, snapshot.cluster)));
     if (!next) {
         print(globals.format == OutputFormat::json
                   ? ""
@@ -336,7 +336,7 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice, 
     const bool approves = !proposal.approved && !client::has_approved(proposal, approver.key());
     if (approves) {
         TRY(client::check_members_differ(snapshot.cluster, next)
-                .map_error(std::bind_front(failure_of_change, snapshot.cluster)));
+                .transform_error(std::bind_front(failure_of_change, snapshot.cluster)));
         TRY(check_permissions_end(snapshot, active, next));
         print_error(
             client::has_approved(proposal, proposal.author) ? "" : "note: the proposer has withdrawn its approval\n");
@@ -354,7 +354,7 @@ Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice, 
 Answer<Exit> withdraw_change(const Globals& globals, ApproverClient& approver, const consensus::Proposal& proposal) {
     const std::string id = change_id(proposal.roster);
     const kvstore::Status status = TRY(take_step(approver, ChangeStep::withdraw, proposal.roster));
-    const MembersSnapshot after = TRY(approver.query().map_error(failure_of_read));
+    const MembersSnapshot after = TRY(approver.query().transform_error(failure_of_read));
     if (status == kvstore::Status::exists || after.epoch_made_by(id)) {
         return refuse_decided_change();
     }

@@ -56,7 +56,7 @@ Answer<void> add_departures(std::vector<std::string>& lines, client::Client& cli
                             const consensus::Configuration& now, const consensus::Configuration& next,
                             const std::string& sponsor) {
     const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(client, true));
-    const kvstore::RuleBook book = TRY(read_prefix_rules(client).map_error(failure_of_read));
+    const kvstore::RuleBook book = TRY(read_prefix_rules(client).transform_error(failure_of_read));
     kvstore::ClientDirectory before;
     for (const kvstore::ClientRecord& each : clients) {
         if (each.affiliation) {

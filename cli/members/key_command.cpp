@@ -29,7 +29,7 @@ Answer<KeyProtection> protection_of(const NewKeyArguments& arguments, const KeyF
     KeyProtection protection{std::nullopt, arguments.token};
     if (arguments.passphrase || !arguments.passphrase_file.empty()) {
         const std::filesystem::path& key = arguments.client ? files.key : files.admin_key;
-        protection.passphrase = TRY(new_passphrase(arguments.passphrase_file, key.string()).map_error(failure_of));
+        protection.passphrase = TRY(new_passphrase(arguments.passphrase_file, key.string()).transform_error(failure_of));
     }
     return protection;
 }
@@ -79,7 +79,7 @@ Answer<Exit> new_key(const Globals& globals, const NewKeyArguments& arguments) {
                 "use --host HOST to set the address at which others reach this replica, or --client to create a client "
                 "key");
         }
-        address = TRY(config::address_at(arguments.host, arguments.base_port).map_error(input_failure_of));
+        address = TRY(config::address_at(arguments.host, arguments.base_port).transform_error(input_failure_of));
         files.admin_key = arguments.no_admin_key ? "" : directory / (config::admin_name_of(arguments.name) + ".key");
     }
     const KeyProtection protection = TRY(protection_of(arguments, files));
@@ -152,7 +152,7 @@ void add_passphrase_commands(CLI::App& group, CommandContext& context) {
                     "Read the new passphrase from the first line of this file (default: prompt for it)")
         ->type_name("FILE");
     when_chosen(command, context, [&context, arguments] {
-        return protect_key_file(arguments->file, arguments->passphrase_file).map([&] {
+        return protect_key_file(arguments->file, arguments->passphrase_file).transform([&] {
             return print_protection(context.globals, arguments->file, true);
         });
     });
@@ -160,7 +160,7 @@ void add_passphrase_commands(CLI::App& group, CommandContext& context) {
     command = add_command(group, "unprotect", "Remove the passphrase from a key file", "loyal key unprotect alice.key");
     add_path_option(command, "file", arguments->file, "The key file")->required();
     when_chosen(command, context, [&context, arguments] {
-        return unprotect_key_file(arguments->file).map([&] {
+        return unprotect_key_file(arguments->file).transform([&] {
             return print_protection(context.globals, arguments->file, false);
         });
     });

@@ -41,15 +41,15 @@ Result<void> rewrite_key_file(const std::filesystem::path& path, const crypto::S
 }  // namespace
 
 Answer<void> protect_key_file(const std::filesystem::path& path, const std::string& passphrase_file) {
-    crypto::StoredKey key = TRY(decrypted_client_key(path).map_error(input_failure_of));
-    const crypto::Passphrase passphrase = TRY(new_passphrase(passphrase_file, path.string()).map_error(failure_of));
-    key.secret = TRY(crypto::encrypt_seed(std::get<crypto::Identity>(key.secret), passphrase).map_error(failure_of));
-    return rewrite_key_file(path, key).map_error(failure_of);
+    crypto::StoredKey key = TRY(decrypted_client_key(path).transform_error(input_failure_of));
+    const crypto::Passphrase passphrase = TRY(new_passphrase(passphrase_file, path.string()).transform_error(failure_of));
+    key.secret = TRY(crypto::encrypt_seed(std::get<crypto::Identity>(key.secret), passphrase).transform_error(failure_of));
+    return rewrite_key_file(path, key).transform_error(failure_of);
 }
 
 Answer<void> unprotect_key_file(const std::filesystem::path& path) {
-    const crypto::StoredKey key = TRY(decrypted_client_key(path).map_error(input_failure_of));
-    return rewrite_key_file(path, key).map_error(failure_of);
+    const crypto::StoredKey key = TRY(decrypted_client_key(path).transform_error(input_failure_of));
+    return rewrite_key_file(path, key).transform_error(failure_of);
 }
 
 }  // namespace loyal::cli

@@ -44,7 +44,7 @@ Answer<consensus::Address> unused_address(const config::Cluster& cluster) {
         used.insert({replica.entry.peer_port, replica.entry.client_port, replica.entry.http_port});
     }
     for (int tries = 0; tries < 100; ++tries) {
-        const auto at = TRY(config::address_at(cluster.replicas.front().advertise, 0).map_error(failure_of));
+        const auto at = TRY(config::address_at(cluster.replicas.front().advertise, 0).transform_error(failure_of));
         if (!used.contains(at.peer_port) && !used.contains(at.client_port) && !used.contains(at.http_port)) {
             return at;
         }
@@ -70,12 +70,12 @@ Answer<config::Description> LocalLearners::describe(MemberNumber number) {
             "a new replica can be created automatically only if the whole cluster runs from this directory; run `loyal "
             "key new NAME --host HOST` on the new machine and pass the public description file that it writes");
     }
-    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster_).map_error(failure_of));
+    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster_).transform_error(failure_of));
     const std::string name = config::learner_name(cluster_, number);
     const KeyFiles files{
         cluster_.directory / "keys" / (name + ".key"), config::learner_description(cluster_, name), {}};
     if (std::filesystem::exists(files.description, ignored)) {
-        return config::load_description(files.description).map_error(input_failure_of);
+        return config::load_description(files.description).transform_error(input_failure_of);
     }
     std::filesystem::remove(files.key, ignored);  // left over: never proposed, or from a wiped cluster
     const consensus::Address address = TRY(unused_address(cluster_));
@@ -91,10 +91,10 @@ bool is_local_learner(const config::Cluster& cluster, const crypto::PublicKey& k
 Answer<void> start_local_learners(const config::Cluster& cluster, const consensus::Configuration& next) {
     for (const config::DirectoryReplica& learner : local_learners(cluster)) {
         if (next.member(learner.entry.public_key) != nullptr) {
-            const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
+            const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).transform_error(failure_of));
             if (!config::find_replica(cluster, learner)) {
-                const std::filesystem::path loyald = TRY(config::find_program("loyald").map_error(failure_of));
-                TRY(config::start_replica(loyald, cluster, learner).map_error(failure_of));
+                const std::filesystem::path loyald = TRY(config::find_program("loyald").transform_error(failure_of));
+                TRY(config::start_replica(loyald, cluster, learner).transform_error(failure_of));
             }
         }
     }

@@ -89,7 +89,7 @@ struct PendingChanges {
 
     Answer<void> add_other_proposals(const Globals& globals, ApproverClient& approver,
                                      const MembersSnapshot& snapshot) {
-        const ProposalList list = TRY(list_proposals(approver.client()).map_error(failure_of_read));
+        const ProposalList list = TRY(list_proposals(approver.client()).transform_error(failure_of_read));
         ProposalFormatter formatter = formatter_for(globals, approver.client(), list.rules);
         formatter.abbreviates = true;
         for (const ProposalRecord& record : list.records) {
@@ -108,7 +108,7 @@ Answer<Exit> show_members(const Globals& globals) {
     ApproverClient approver = TRY(open_approver(globals));
     MembersSnapshot snapshot = approver.query_members();
     TRY(check_key_is_known(snapshot));
-    const Answer<void> queried = approver.query_proposals(snapshot).map_error(failure_of_read);
+    const Answer<void> queried = approver.query_proposals(snapshot).transform_error(failure_of_read);
     const bool is_denied = !queried && queried.error().exit == Exit::not_allowed;
     PendingChanges pending;
     pending.add_membership_changes(approver, snapshot);
@@ -150,7 +150,7 @@ Answer<Exit> export_members(const Globals& globals, const std::string& file) {
         print(text);
         return Exit::done;
     }
-    TRY(write_new_file(file, view_of(text), 0644).map_error(input_failure_of));
+    TRY(write_new_file(file, view_of(text), 0644).transform_error(input_failure_of));
     if (globals.format == OutputFormat::json) {
         print_json({{"file", file}, {"cluster_id", snapshot.cluster.cluster_id.hex()}, {"epoch", epoch}});
     } else {

@@ -83,7 +83,7 @@ Result<PlannedKey> plan_key(const std::filesystem::path& path, const std::string
 Result<FileHandle> lock_directory_of(const std::filesystem::path& file) {
     const std::filesystem::path directory = file.has_parent_path() ? file.parent_path() : ".";
     if (const Result<void> made = make_directory(directory, 0700); !made && made.error().code != Errc::conflict) {
-        return tl::unexpected(made.error());
+        return std::unexpected(made.error());
     }
     FileHandle lock(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     while (::flock(lock.get(), LOCK_EX) != 0 && errno == EINTR) {
@@ -140,13 +140,13 @@ Answer<config::Description> make_keys(const std::string& name, const std::option
             fmt::format("the admin key's name, {}, is longer than the limit of {} characters; choose a shorter name",
                         admin_name, limits::client_name_bytes_max));
     }
-    const FileHandle lock = TRY(lock_directory_of(files.description).map_error(input_failure_of));
+    const FileHandle lock = TRY(lock_directory_of(files.description).transform_error(input_failure_of));
     const auto interrupted = config::load_description(unfinished_description(files));
     const KeyProtection unprotected;
     PlannedKey own =
         TRY(plan_key(files.key, address ? "replica" : "client", name,
                      interrupted ? std::optional(interrupted->key) : std::nullopt, address ? unprotected : protection)
-                .map_error(input_failure_of));
+                .transform_error(input_failure_of));
     config::Description description{name, own.file.public_key, address, std::nullopt};
     crypto::fill_random(description.nonce);
     std::vector<PlannedKey> keys;
@@ -154,13 +154,13 @@ Answer<config::Description> make_keys(const std::string& name, const std::option
     if (!files.admin_key.empty()) {
         PlannedKey admin = TRY(plan_key(files.admin_key, "client", admin_name,
                                         interrupted ? interrupted->admin_key : std::nullopt, protection)
-                                   .map_error(input_failure_of));
+                                   .transform_error(input_failure_of));
         description.admin_key = admin.file.public_key;
         keys.push_back(std::move(admin));
     }
     const std::array<const crypto::Signer*, 2> signers{keys.front().signer.get(), keys.back().signer.get()};
-    const std::string text = TRY(config::sign_description(description, signers).map_error(failure_of));
-    TRY(write_key_files(keys, text, files).map_error(input_failure_of));
+    const std::string text = TRY(config::sign_description(description, signers).transform_error(failure_of));
+    TRY(write_key_files(keys, text, files).transform_error(input_failure_of));
     return description;
 }
 
@@ -173,7 +173,7 @@ KeyFiles next_key_files(const std::filesystem::path& key) {
 }
 
 Answer<config::Description> make_next_key(const std::filesystem::path& key) {
-    const crypto::KeyFile now = TRY(crypto::read_key_file(key).map_error(input_failure_of));
+    const crypto::KeyFile now = TRY(crypto::read_key_file(key).transform_error(input_failure_of));
     if (now.kind != "replica") {
         return refuse_input(
             fmt::format("{} is a client key, and only replica keys can be rotated this way; generate a new client key "
@@ -195,14 +195,14 @@ Answer<config::Description> make_next_key(const std::filesystem::path& key) {
     Result<crypto::KeyFile> found = crypto::read_key_file(files.key);
     if (!found && found.error().code == Errc::not_found) {
         found = crypto::KeyFile{now.kind, now.name, crypto::Identity::generate()};
-        TRY(crypto::write_key_file(files.key, *found).map_error(input_failure_of));
+        TRY(crypto::write_key_file(files.key, *found).transform_error(input_failure_of));
     }
-    const crypto::KeyFile next = TRY(std::move(found).map_error(input_failure_of));
+    const crypto::KeyFile next = TRY(std::move(found).transform_error(input_failure_of));
     description.key = next.identity.public_key();
     crypto::fill_random(description.nonce);
     const std::array<const crypto::Signer*, 2> signers{&next.identity, &now.identity};
-    const std::string text = TRY(config::sign_description(description, signers).map_error(failure_of));
-    TRY(replace_file(files.description, view_of(text), 0644).map_error(input_failure_of));
+    const std::string text = TRY(config::sign_description(description, signers).transform_error(failure_of));
+    TRY(replace_file(files.description, view_of(text), 0644).transform_error(input_failure_of));
     return description;
 }
 

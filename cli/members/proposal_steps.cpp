@@ -178,13 +178,13 @@ client::Answer<bool> was_created_before(client::Client& client, const kvstore::K
     }
     const auto applied = find_applied_change(client, change, keyring);
     if (!applied && applied.error().status != kvstore::Status::mismatch) {
-        return tl::unexpected(applied.error());
+        return std::unexpected(applied.error());
     }
     return applied && applied->has_value();
 }
 
 Answer<ProposalRecord> latest_state_of(client::Client& client, const ProposalRecord& record) {
-    return reread_proposal(client, record).map_error([](const client::Failure& failure) {
+    return reread_proposal(client, record).transform_error([](const client::Failure& failure) {
         return failure.status == kvstore::Status::compacted
                    ? Failure{Exit::maybe_applied, "outcome_unknown", failure.why}
                    : failure_of_read(failure);
@@ -243,7 +243,7 @@ Answer<Exit> follow_proposal(ApproverClient& approver, const ProposalFormatter& 
         poller.pause();
         const Answer<ProposalRecord> latest = latest_state_of(approver.client(), record);
         if (!latest && latest.error().exit != Exit::not_applied) {
-            return tl::unexpected(latest.error());
+            return std::unexpected(latest.error());
         }
         record = latest.value_or(record);
         poller.print_new({latest ? formatter.progress(record) : "the cluster is not responding; still waiting"},
@@ -296,7 +296,7 @@ Answer<Exit> follow_proposal(ApproverClient& approver, const ProposalFormatter& 
 
 Answer<void> look_up_revision(client::Client& client, const Bytes& key, kvstore::Revision& revision) {
     if (revision.value == present_revision) {
-        Answer<kvstore::Revision> read = read_revision_of(client, key).map_error(failure_of_read);
+        Answer<kvstore::Revision> read = read_revision_of(client, key).transform_error(failure_of_read);
         if (!read && read.error().exit == Exit::not_allowed) {
             read.error().message =
                 "this client may not read the key's revision; pass it with --revision, or select "
@@ -367,7 +367,7 @@ Answer<bool> report_if_applied(const Globals& globals, ApproverClient& approver,
                    : failure_of_read(failure);
     };
     const auto applied =
-        TRY(find_applied_change(approver.client(), *proposal.key_change(), formatter.keyring).map_error(explained));
+        TRY(find_applied_change(approver.client(), *proposal.key_change(), formatter.keyring).transform_error(explained));
     if (applied) {
         const std::string result = report_applied(globals, approver, formatter, proposal, *applied);
         print(globals.format == OutputFormat::json ? ""
@@ -392,11 +392,11 @@ client::Answer<bool> report_if_current(const Globals& globals, ApproverClient& a
     return current.has_value();
 }
 
-tl::unexpected<Failure> refuse_unlisted(const ProposalFormatter& formatter,
+std::unexpected<Failure> refuse_unlisted(const ProposalFormatter& formatter,
                                         const std::optional<kvstore::PrefixRule>& rule,
                                         const client::Failure& failure) {
     if (failure.status != kvstore::Status::denied) {
-        return tl::unexpected(failure_of_read(failure));
+        return std::unexpected(failure_of_read(failure));
     }
     return rule ? refuse(Exit::not_allowed, "not_allowed",
                          "proposing a change needs the read permission on the rule's whole prefix, " +
@@ -415,10 +415,10 @@ Answer<kvstore::PrefixRule> prepare_key_change(const Globals& globals, const cry
     }
     formatter.keyring = TRY(keyring_of(globals));
     if (!formatter.keyring.keys().empty()) {
-        TRY(formatter.keyring.check_cluster(cluster).map_error(failure_of));
+        TRY(formatter.keyring.check_cluster(cluster).transform_error(failure_of));
     }
     if (change.value && !globals.raw_values) {
-        TRY(crypto::encrypt_value(formatter.keyring, change.key, *change.value).map_error(failure_of));
+        TRY(crypto::encrypt_value(formatter.keyring, change.key, *change.value).transform_error(failure_of));
     }
     return *rule;
 }
@@ -476,9 +476,9 @@ Answer<bool> is_needless(const Globals& globals, ApproverClient& approver, const
                    : refuse_unlisted(formatter, rule, failure).value();
     };
     // A creation is looked up first, so that one which happens in between is reported as the current value.
-    const bool was_created = TRY(was_created_before(approver.client(), change, formatter.keyring).map_error(explained));
+    const bool was_created = TRY(was_created_before(approver.client(), change, formatter.keyring).transform_error(explained));
     const bool is_current =
-        TRY(report_if_current(globals, approver, formatter, proposal, "nothing was proposed").map_error(explained));
+        TRY(report_if_current(globals, approver, formatter, proposal, "nothing was proposed").transform_error(explained));
     if (!is_current && was_created) {
         return refuse(Exit::negative, "repeated",
                       "nothing was proposed: the key was created with this value before, and has changed since; pass "
@@ -494,7 +494,7 @@ Answer<Exit> propose_without_epoch(const Globals& globals, ApproverClient& appro
                                    std::vector<kvstore::Action> actions, std::uint64_t lifetime_ms,
                                    const ProposedOperations& operations, const Waiting& waiting) {
     client::Client& client = approver.client();
-    kvstore::RuleBook rules = TRY(read_prefix_rules(client).map_error(failure_of_read));
+    kvstore::RuleBook rules = TRY(read_prefix_rules(client).transform_error(failure_of_read));
     ProposalFormatter formatter = formatter_for(globals, client, std::move(rules));
     std::optional<kvstore::PrefixRule> rule;
     if (auto* change = std::get_if<kvstore::KeyChange>(&actions.front())) {
@@ -505,7 +505,7 @@ Answer<Exit> propose_without_epoch(const Globals& globals, ApproverClient& appro
     if (is_done) {
         return Exit::done;
     }
-    TRY(kvstore::check_proposal(proposal).map_error(failure_of));
+    TRY(kvstore::check_proposal(proposal).transform_error(failure_of));
     warn_of_unowned_prefixes(formatter.configuration, proposal);
     Answer<Exit> outcome = submit_and_follow(globals, approver, formatter, proposal, rule, operations.once, waiting);
     // Other parties may have completed the same change meanwhile, which then refused this one or made it stale.
@@ -530,7 +530,7 @@ Answer<bool> needs_epoch(ApproverClient& approver, const MembersSnapshot& snapsh
     }
     const Answer<void> supported = require_shared_records(approver.client());
     if (!supported && supported.error().exit != Exit::negative) {
-        return tl::unexpected(supported.error());
+        return std::unexpected(supported.error());
     }
     return !supported;
 }
@@ -565,7 +565,7 @@ Answer<Exit> propose_operations(const Globals& globals, const ProposedOperations
     consensus::Actions on_clients;
     std::string left;
     if (operations.words.actions != consensus::Actions()) {
-        const MembersSnapshot snapshot = TRY(approver.query().map_error(failure_of_read));
+        const MembersSnapshot snapshot = TRY(approver.query().transform_error(failure_of_read));
         const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
         on_clients = TRY(actions_with_organizations(operations.words, clients));
         left = remaining_access(clients, on_clients.clients, operations.revoked);

@@ -51,7 +51,7 @@ Answer<Exit> show_proposals(const Globals& globals, const ProposalsOptions& opti
         .only_key_changes = true, .key = bytes_of(options.prefix.value_or("")), .is_prefix = true};
     ProposalList list = TRY((options.prefix ? list_proposals(approver.client(), below)
                                             : feed.start(options.past, globals.timeout_or(default_timeout_ms)))
-                                .map_error(failure_of_read));
+                                .transform_error(failure_of_read));
     if (options.prefix && !list.reads_changes) {
         return refuse(Exit::not_allowed, "not_allowed",
                       "listing the changes of keys needs the auditor role, or the read permission on the whole prefix "
@@ -64,7 +64,7 @@ Answer<Exit> show_proposals(const Globals& globals, const ProposalsOptions& opti
     }
     const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
     while (!interrupted && !output_is_closed()) {
-        list = TRY(feed.poll().map_error(failure_of_read));
+        list = TRY(feed.poll().transform_error(failure_of_read));
         if (list.records.empty()) {
             std::this_thread::sleep_for(100ms);
         } else {

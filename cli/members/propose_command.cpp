@@ -44,9 +44,9 @@ void append_client_action(ProposedOperations& operations, consensus::ClientActio
 
 Answer<void> read_rights_action(const TypedAction& typed, ProposedOperations& operations, ActionKind kind,
                                 const std::string& client) {
-    const std::uint8_t rights = TRY(config::parse_rights(typed.rights).map_error(failure_of));
+    const std::uint8_t rights = TRY(config::parse_rights(typed.rights).transform_error(failure_of));
     const Bytes prefix = TRY(typed.keys.read_prefix(typed.form));
-    TRY(kvstore::check_operation(kvstore::RightGrant{client, prefix, rights}).map_error(failure_of));
+    TRY(kvstore::check_operation(kvstore::RightGrant{client, prefix, rights}).transform_error(failure_of));
     if (kind == ActionKind::grant && (rights & config::right_admin) != 0) {
         return refuse_input(
             "the admin permission cannot be granted across organizations; to give a prefix to another organization, "
@@ -61,7 +61,7 @@ Answer<void> read_rights_action(const TypedAction& typed, ProposedOperations& op
 }
 
 Answer<void> read_added_client(const TypedAction& typed, ProposedOperations& operations) {
-    const config::Description description = TRY(config::load_description(typed.subject).map_error(input_failure_of));
+    const config::Description description = TRY(config::load_description(typed.subject).transform_error(input_failure_of));
     if (!description.is_client()) {
         return refuse_input(typed.subject + " describes a replica; create a client with `loyal key new NAME --client`");
     }

@@ -34,13 +34,13 @@ Json prefix_rule_json(const kvstore::PrefixRule& rule) {
 Answer<kvstore::ShareReport> read_shares(client::Client& client) {
     const client::ReadResult read = client.read_sync(kvstore::ShareQuery{});
     TRY(check_result(read));
-    return kvstore::decode_share_report(read.result).map_error(failure_of);
+    return kvstore::decode_share_report(read.result).transform_error(failure_of);
 }
 
 Answer<Exit> list_prefix_rules(const Globals& globals, TextForm form) {
     const Connection connection = TRY(connect(globals, {.fallback_key = "admin"}));
     TRY(require_shared_records(*connection.client));
-    kvstore::RuleBook book = TRY(read_prefix_rules(*connection.client).map_error(failure_of_read));
+    kvstore::RuleBook book = TRY(read_prefix_rules(*connection.client).transform_error(failure_of_read));
     std::ranges::stable_sort(book.rules, {}, &kvstore::PrefixRule::prefix);
     const kvstore::JournalList journals = TRY(read_journaled_prefixes(*connection.client));
     Json document = {{"rules", Json::array()}, {"journals", Json::array()}, {"journal_shares", Json::array()}};
@@ -159,7 +159,7 @@ Answer<kvstore::PrefixRule> RuleArguments::rule() const {
     }
     result.parties = parties;
     std::ranges::sort(result.parties);
-    TRY(kvstore::check_rule(result).map_error(failure_of));
+    TRY(kvstore::check_rule(result).transform_error(failure_of));
     return result;
 }
 

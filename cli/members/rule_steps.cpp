@@ -114,16 +114,16 @@ Answer<kvstore::JournalList> read_journaled_prefixes(client::Client& client) {
         .begin = bytes_of(kvstore::journals_key), .limit = 1, .history = true, .authors = true, .seals = true};
     const client::ReadResult read = client.read_sync(newest, {.raw_values = true});
     if (const Answer<void> checked = check_result(read); !checked && checked.error().exit != Exit::not_allowed) {
-        return tl::unexpected(checked.error());
+        return std::unexpected(checked.error());
     }
     if (read.range.items.empty() || !read.range.items.front().seal.has(kvstore::seal_system)) {
         return kvstore::JournalList();
     }
-    return kvstore::decode_journal_list(read.range.items.front().value).map_error(failure_of);
+    return kvstore::decode_journal_list(read.range.items.front().value).transform_error(failure_of);
 }
 
 Answer<void> complete_erasure(client::Client& client, kvstore::RecordErasure& erasure) {
-    const kvstore::RuleBook rules = TRY(read_prefix_rules(client).map_error(failure_of_read));
+    const kvstore::RuleBook rules = TRY(read_prefix_rules(client).transform_error(failure_of_read));
     const kvstore::PrefixRule* rule = rules.covering(erasure.key);
     ErasureScope scope = erasure_scope(erasure, rule, nullptr);
     if (scope == ErasureScope::depends_on_journals) {

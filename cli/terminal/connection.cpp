@@ -39,7 +39,7 @@ Answer<config::Cluster> load_cluster_of(const std::filesystem::path& path) {
                 "`loyal cluster up {}--replicas 4`",
                 path.string(), is_default ? "" : fmt::format("'{}' ", directory.empty() ? "." : directory.string()));
         }
-        return tl::unexpected(std::move(failure));
+        return std::unexpected(std::move(failure));
     }
     return std::move(*cluster);
 }
@@ -63,14 +63,14 @@ void warn_of_cache_error(const Error& error) {
 }
 
 Answer<client::ClientOptions> client_options_of(const config::Cluster& cluster, const std::filesystem::path& key) {
-    auto signer = TRY(unlocked_key(key).map_error([](Error error) {
+    auto signer = TRY(unlocked_key(key).transform_error([](Error error) {
         error.message.insert(0, "client key: ");
         if (error.code == Errc::not_found) {
             error.message += "; select a client key with --as NAME or --key FILE";
         }
         return input_failure_of(error);
     }));
-    client::ClientOptions options = TRY(client::options_for_signer(cluster, std::move(signer)).map_error(failure_of));
+    client::ClientOptions options = TRY(client::options_for_signer(cluster, std::move(signer)).transform_error(failure_of));
     options.on_cache_error = warn_of_cache_error;
     return options;
 }
@@ -80,7 +80,7 @@ Answer<std::unique_ptr<client::Client>> sign_in(const config::Cluster& cluster, 
     client::ClientOptions options = TRY(client_options_of(cluster, key));
     options.timeout_ms = timeout_ms;
     options.fail_fast = fail_fast;
-    return client::Client::open(std::move(options)).map_error(failure_of);
+    return client::Client::open(std::move(options)).transform_error(failure_of);
 }
 
 namespace {

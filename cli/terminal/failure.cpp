@@ -114,15 +114,15 @@ std::string_view applied_of(Exit exit) {
 
 }  // namespace
 
-tl::unexpected<Failure> refuse(Exit exit, std::string code, std::string message) {
-    return tl::unexpected(Failure{exit, std::move(code), std::move(message)});
+std::unexpected<Failure> refuse(Exit exit, std::string code, std::string message) {
+    return std::unexpected(Failure{exit, std::move(code), std::move(message)});
 }
 
-tl::unexpected<Failure> refuse_input(std::string message) {
+std::unexpected<Failure> refuse_input(std::string message) {
     return refuse(Exit::usage, "bad_input", std::move(message));
 }
 
-tl::unexpected<Failure> refuse_malformed_answer() {
+std::unexpected<Failure> refuse_malformed_answer() {
     return refuse(Exit::integrity, "no_agreement", "a quorum of replicas returned the same malformed response");
 }
 
@@ -185,11 +185,11 @@ Failure failure_of_read(const client::Failure& failure) {
 }
 
 Answer<void> check_result(const client::WriteResult& result) {
-    return client::answer_to(result).map_error(failure_of_write);
+    return client::answer_to(result).transform_error(failure_of_write);
 }
 
 Answer<void> check_result(const client::ReadResult& result) {
-    return client::answer_to(result).map_error(failure_of_read);
+    return client::answer_to(result).transform_error(failure_of_read);
 }
 
 std::string describe(const Failure& failure, bool as_json) {

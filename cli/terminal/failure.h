@@ -3,10 +3,9 @@
 // code.
 #pragma once
 
+#include <expected>
 #include <string>
 #include <string_view>
-
-#include <tl/expected.hpp>
 
 #include "base/result.h"
 
@@ -40,16 +39,16 @@ struct Failure {
 inline constexpr std::string_view rule_violation_code = "rule_violation";
 
 template <class T>
-using Answer = tl::expected<T, Failure>;
+using Answer = std::expected<T, Failure>;
 
 // Builds an error with the given exit code, error code and message. Any function that returns an Answer<T> can return
 // it.
-[[nodiscard]] tl::unexpected<Failure> refuse(Exit exit, std::string code, std::string message);
+[[nodiscard]] std::unexpected<Failure> refuse(Exit exit, std::string code, std::string message);
 // Returns the failure for invalid usage or input: exit code 2, error code "bad_input".
-[[nodiscard]] tl::unexpected<Failure> refuse_input(std::string message);
+[[nodiscard]] std::unexpected<Failure> refuse_input(std::string message);
 // Returns the failure (exit code 6) for a response that a quorum of replicas agreed on but that cannot be decoded.
-[[nodiscard]] tl::unexpected<Failure> refuse_malformed_answer();
-// Converts a library Error to a Failure. Typical use: TRY(read_thing().map_error(failure_of)).
+[[nodiscard]] std::unexpected<Failure> refuse_malformed_answer();
+// Converts a library Error to a Failure. Typical use: TRY(read_thing().transform_error(failure_of)).
 [[nodiscard]] Failure failure_of(const Error& error);
 // Converts an error about a file or directory that the user specified to a Failure. Unlike failure_of(), it reports a
 // missing file or an I/O error as invalid input (exit code 2).

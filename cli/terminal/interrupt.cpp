@@ -103,7 +103,7 @@ void raise_deferred_signal() {
     }
 }
 
-tl::unexpected<Failure> refuse_interrupted(std::string message) {
+std::unexpected<Failure> refuse_interrupted(std::string message) {
     exit_by_signal_later(last_signal);
     return refuse(static_cast<Exit>(128 + last_signal), "interrupted", std::move(message));
 }

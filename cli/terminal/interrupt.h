@@ -36,7 +36,7 @@ void exit_by_signal_later(int number);
 // Carries out exit_by_signal_later(), if it was called.
 void raise_deferred_signal();
 // Returns the failure of a command that the caught signal has cut short, and calls exit_by_signal_later().
-[[nodiscard]] tl::unexpected<Failure> refuse_interrupted(std::string message);
+[[nodiscard]] std::unexpected<Failure> refuse_interrupted(std::string message);
 
 // Turns a condition, such as the flag of catch_interrupt(), into a std::stop_token. A thread polls the condition,
 // because a signal handler may not request the stop itself.

@@ -8,7 +8,7 @@ Answer<crypto::Keyring> keyring_of(const Globals& globals) {
     if (globals.keyring.empty() || globals.raw_values) {
         return crypto::Keyring();
     }
-    return crypto::read_keyring_file(globals.keyring).map_error([](Error error) {
+    return crypto::read_keyring_file(globals.keyring).transform_error([](Error error) {
         error.message.insert(0, "keyring: ");
         return input_failure_of(error);
     });
@@ -18,7 +18,7 @@ Answer<void> apply_keyring(const Globals& globals, const crypto::Keyring& keyrin
     if (globals.raw_values) {
         client.use_raw_values();
     }
-    return keyring.keys().empty() ? Answer<void>() : client.use_keyring(keyring).map_error(failure_of);
+    return keyring.keys().empty() ? Answer<void>() : client.use_keyring(keyring).transform_error(failure_of);
 }
 
 }  // namespace loyal::cli

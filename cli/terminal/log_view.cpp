@@ -18,7 +18,7 @@ namespace loyal::cli {
 
 namespace {
 
-tl::unexpected<Failure> cannot(const std::filesystem::path& path) {
+std::unexpected<Failure> cannot(const std::filesystem::path& path) {
     return refuse(Exit::internal, "io", fmt::format("cannot read {}: {}", path.string(), std::strerror(errno)));
 }
 

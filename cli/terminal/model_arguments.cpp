@@ -122,7 +122,7 @@ Answer<void> refuse_etcdctl_lease(const std::string& text) {
 
 Answer<kvstore::LeaseId> lease_argument(const std::string& text) {
     TRY(refuse_etcdctl_lease(text));
-    return number_argument(text, "a lease ID").map([](std::uint64_t id) { return kvstore::LeaseId(id); });
+    return number_argument(text, "a lease ID").transform([](std::uint64_t id) { return kvstore::LeaseId(id); });
 }
 
 Answer<kvstore::Fence> fence_argument(const std::string& text) {

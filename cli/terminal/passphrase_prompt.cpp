@@ -50,7 +50,7 @@ Result<crypto::Passphrase> new_passphrase(const std::string& file, const std::st
     if (!first) {
         return first.error().code == Errc::not_found
                    ? fail(Errc::invalid_argument, first.error().message + "; use --passphrase-file FILE")
-                   : tl::unexpected(first.error());
+                   : std::unexpected(first.error());
     }
     const crypto::Passphrase second = TRY(prompt_for_passphrase("same passphrase again"));
     if (first->text() != second.text()) {

@@ -42,20 +42,20 @@ Result<crypto::Identity> decryption_key(const std::filesystem::path& key) {
                          "the key is in a PKCS#11 token, so it can only sign, not decrypt; the data must be encrypted "
                          "to a key that is stored in a file, with or without a passphrase"};
     if (crypto::is_token_uri(key.native())) {
-        return tl::unexpected(in_token);
+        return std::unexpected(in_token);
     }
     const crypto::StoredKey stored = TRY(crypto::read_stored_key(key));
     if (std::holds_alternative<crypto::TokenReference>(stored.secret)) {
-        return tl::unexpected(in_token);
+        return std::unexpected(in_token);
     }
     return crypto::unlock_identity(stored, key, prompt_for_passphrase);
 }
 
 Result<crypto::PublicKey> public_key_in(const std::filesystem::path& key) {
     if (crypto::is_token_uri(key.native())) {
-        return unlocked_key(key).map([](const SharedSigner& signer) { return signer->public_key(); });
+        return unlocked_key(key).transform([](const SharedSigner& signer) { return signer->public_key(); });
     }
-    return crypto::read_stored_key(key).map([](const crypto::StoredKey& stored) { return stored.public_key; });
+    return crypto::read_stored_key(key).transform([](const crypto::StoredKey& stored) { return stored.public_key; });
 }
 
 }  // namespace loyal::cli

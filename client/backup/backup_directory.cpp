@@ -31,7 +31,7 @@ Result<void> delete_backup_files(const std::vector<std::filesystem::path>& files
 Result<BackupDirectory> BackupDirectory::open(const std::filesystem::path& path, const crypto::Digest& cluster_id) {
     const Result<void> made = make_directory(path, 0700).and_then([&] { return sync_directory(path / ".."); });
     if (!made && made.error().code != Errc::conflict) {
-        return tl::unexpected(made.error());
+        return std::unexpected(made.error());
     }
     FileHandle lock(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     if (!lock.valid()) {

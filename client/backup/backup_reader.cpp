@@ -43,7 +43,7 @@ struct BackupReader::State {
     // destroyed first.
     std::future<Result<Section>> ahead;
 
-    [[nodiscard]] tl::unexpected<Error> damaged(const std::string& why) const { return corrupt_backup(path, why); }
+    [[nodiscard]] std::unexpected<Error> damaged(const std::string& why) const { return corrupt_backup(path, why); }
     [[nodiscard]] Result<std::size_t> read_plain(std::span<std::uint8_t> out) const {
         return decrypting ? decrypting->read(out) : read_some(file.get(), out, path);
     }

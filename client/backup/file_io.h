@@ -29,7 +29,7 @@ inline constexpr std::string_view partial_suffix = ".partial";
     return section_bytes >= large_bytes ? std::launch::async | std::launch::deferred : std::launch::deferred;
 }
 
-[[nodiscard]] inline tl::unexpected<Error> corrupt_backup(const std::filesystem::path& path, const std::string& why) {
+[[nodiscard]] inline std::unexpected<Error> corrupt_backup(const std::filesystem::path& path, const std::string& why) {
     return fail(Errc::corrupted, path.string() + " is corrupt, truncated or not a backup: " + why);
 }
 

@@ -11,7 +11,7 @@
 namespace loyal::backup {
 namespace {
 
-tl::unexpected<Error> not_reproduced(const std::string& why) {
+std::unexpected<Error> not_reproduced(const std::string& why) {
     return fail(Errc::unauthentic, why + "; do not start the new cluster");
 }
 

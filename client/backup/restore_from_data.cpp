@@ -240,7 +240,7 @@ Result<void> DataRestoring::from_checkpoint(const Chain& chain, const kvstore::C
         TRY(replay->load(*holder, checkpoint));
     }
     // An error from here on would occur with any directory, so it is not reported as corruption of this one.
-    TRY(execute(*replay, chain).map_error([](const Error& error) {
+    TRY(execute(*replay, chain).transform_error([](const Error& error) {
         return Error{is_damage(error) ? Errc::unauthentic : error.code, error.message};
     }));
     state_ = std::move(replay);
@@ -332,7 +332,7 @@ Result<void> DataRestoring::from_own_states(const Chain& chain) {
             return replay->root();
         }();
         if (!root && !is_damage(root.error())) {
-            return tl::unexpected(root.error());
+            return std::unexpected(root.error());
         }
         if (!root) {
             note_damage(survivor, root.error().message);

@@ -121,7 +121,7 @@ Result<ProvenRoot> RootFinder::newest_checkpoint() {
         return newest_checkpoint();
     }
     if (!best) {
-        return tl::unexpected(why_no_checkpoint());
+        return std::unexpected(why_no_checkpoint());
     }
     return ProvenRoot{best->root(), best->block.hlc, SectionKind::proof, consensus::encode_checkpoint_proof(*best),
                       membership_.epoch()};
@@ -199,7 +199,7 @@ Result<ProvenRoot> RootFinder::snapshot_from(consensus::Height height, std::uint
                               kvstore::encode_snapshot_proof(*agreed), membership_.epoch()};
         }
         if (denials_ >= membership_.quorum().w) {
-            return tl::unexpected(*last_error_);
+            return std::unexpected(*last_error_);
         }
         std::this_thread::sleep_for(poll_pause);
     }
@@ -213,7 +213,7 @@ Result<ProvenRoot> RootFinder::find() {
         return await_checkpoint();
     }
     if (membership_.checkpoint_interval == 0) {
-        return tl::unexpected(why_no_checkpoint());
+        return std::unexpected(why_no_checkpoint());
     }
     const auto height = TRY(source_.keep_state());
     follow_members();

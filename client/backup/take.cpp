@@ -217,7 +217,7 @@ Result<bool> Taking::fetch_from_members() {
         }
     }
     if (fetch.failed()) {
-        return tl::unexpected(*fetch.failed());
+        return std::unexpected(*fetch.failed());
     }
     if (fetch.target() != proof_.root) {  // The older state was complete before the fetcher switched.
         proof_ = std::move(*replaced_);

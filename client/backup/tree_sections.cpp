@@ -30,12 +30,12 @@ Result<std::uint64_t> write_tree_sections(BackupWriter& writer, const TreeStream
         return {};
     };
     const auto add_record = [&](const kvstore::StateRecord& record) {
-        return begin_item(SectionKind::tree_records).map([&] {
+        return begin_item(SectionKind::tree_records).transform([&] {
             out.number(static_cast<std::uint8_t>(record.table)).sized(record.key).sized(record.content);
         });
     };
     const auto add_version = [&](ByteView encoded) {
-        return begin_item(SectionKind::versions).map([&] { out.sized(encoded); });
+        return begin_item(SectionKind::versions).transform([&] { out.sized(encoded); });
     };
     TRY(stream({add_record, add_version}));
     TRY(end_section());

@@ -25,7 +25,7 @@ class Verification {
     [[nodiscard]] Result<BackupFacts> run(const Decryption& decryption);
 
  private:
-    [[nodiscard]] tl::unexpected<Error> wrong(const std::string& why) const {
+    [[nodiscard]] std::unexpected<Error> wrong(const std::string& why) const {
         return fail(Errc::corrupted, path_.string() + " cannot be trusted: " + why);
     }
     // Reports the error of a decoder or a check as a fault of the file.
@@ -214,7 +214,7 @@ Result<BackupFacts> Verification::run(const Decryption& decryption) {
     return read_cluster()
         .and_then([this] { return read_proof(); })
         .and_then([this] { return read_state(); })
-        .map([this] { return std::move(facts_); });
+        .transform([this] { return std::move(facts_); });
 }
 
 }  // namespace

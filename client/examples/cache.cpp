@@ -6,7 +6,7 @@
 int main() {
     const auto client = loyal::client::Client::open("loyal-cluster", "default").value();
     const auto config = loyal::client::PrefixCopy::open(*client, "config/").value();
-    loyal::throw_if_failed(config.wait_for(put_key(*client, "config/color", "green").value()));
+    config.wait_for(put_key(*client, "config/color", "green").value()).value();
     const auto now = config.contents();
     for (const auto& [key, item] : now.items) {
         std::cout << key << " is " << item.value_text() << '\n';

@@ -33,7 +33,7 @@ asio::awaitable<void> serve(Client& client) {
     Transaction txn;
     txn.if_value("mood", "fine").then.erase("mood");
     std::cout << "deleted: " << (co_await async_commit(client, txn, {}, use_awaitable)).value().succeeded() << '\n';
-    loyal::throw_if_failed(co_await async_leave(lock, {}, use_awaitable));
+    (co_await async_leave(lock, {}, use_awaitable)).value();
 }
 
 int main() {

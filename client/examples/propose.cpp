@@ -25,7 +25,7 @@ int main() {
         return 1;
     }
     const kv::Proposal proposal = draft_proposal(client, rule, {change}, /*lifetime_ms=*/3'600'000);
-    loyal::throw_if_failed(kv::check_proposal(proposal));
+    kv::check_proposal(proposal).value();
 
     // Another party approves with give_approval(), or with `loyal proposals approve`.
     const StepOutcome step = submit_proposal(client, rules, proposal, /*keyring=*/{}).value();

@@ -14,9 +14,9 @@ add_library(loyalkv SHARED ${objects})
 add_library(loyalkv_static STATIC ${objects})
 foreach(suffix "" _static)
     set_target_properties(loyalkv${suffix} PROPERTIES OUTPUT_NAME loyalkv EXPORT_NAME client${suffix} LINKER_LANGUAGE CXX)
-    target_compile_features(loyalkv${suffix} INTERFACE cxx_std_20)
+    target_compile_features(loyalkv${suffix} INTERFACE cxx_std_23)
     target_include_directories(loyalkv${suffix} SYSTEM INTERFACE $<BUILD_INTERFACE:${CMAKE_CURRENT_BINARY_DIR}/include>)
-    target_link_libraries(loyalkv${suffix} PUBLIC tl::expected Threads::Threads PRIVATE
+    target_link_libraries(loyalkv${suffix} PUBLIC Threads::Threads PRIVATE
         "$<BUILD_INTERFACE:PkgConfig::sodium;PkgConfig::xxhash;protobuf::libprotobuf-lite;fmt::fmt;tomlplusplus::tomlplusplus>")
     add_library(LoyalKV::client${suffix} ALIAS loyalkv${suffix})
 endforeach()

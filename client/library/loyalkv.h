@@ -27,12 +27,10 @@
 
 namespace loyal {
 
-// Throws like value(), which older versions of tl::expected lack for a result without a value.
+// Equivalent to result.value().
 template <class E>
-void throw_if_failed(const tl::expected<void, E>& result) {
-    if (!result) {
-        throw tl::bad_expected_access<E>(result.error());
-    }
+void throw_if_failed(const std::expected<void, E>& result) {
+    result.value();
 }
 
 }  // namespace loyal

@@ -105,7 +105,7 @@ Answer<void> ApproverClient::query_proposals(MembersSnapshot& snapshot, QueryTim
         TRY(answer_to(read));
         auto decoded = consensus::decode_governance(read.result);
         if (!decoded) {
-            return tl::unexpected(Failure{.verdict = Verdict::maybe_applied,
+            return std::unexpected(Failure{.verdict = Verdict::maybe_applied,
                                           .why = "a quorum of replicas returned the same malformed response",
                                           .integrity = true});
         }

@@ -22,8 +22,8 @@ using consensus::MemberNumber;
 using consensus::StateFormat;
 using Cause = ChangeRefusal::Cause;
 
-tl::unexpected<ChangeRefusal> refuse_change(Cause cause, std::string why, MemberNumber replica = {}) {
-    return tl::unexpected(ChangeRefusal{cause, {Errc::invalid_argument, std::move(why)}, replica});
+std::unexpected<ChangeRefusal> refuse_change(Cause cause, std::string why, MemberNumber replica = {}) {
+    return std::unexpected(ChangeRefusal{cause, {Errc::invalid_argument, std::move(why)}, replica});
 }
 
 ChangeRefusal refusal_of_error(const Error& error) {
@@ -203,7 +203,7 @@ class ConfigurationDraft {
         for (consensus::Organization& each : next_.policy->organizations) {
             each.admin = successor_of_admin(each).value_or(each.admin);
         }
-        return config::apply_policy_settings(*next_.policy, request_.policy_settings).map_error(refusal_of_error);
+        return config::apply_policy_settings(*next_.policy, request_.policy_settings).transform_error(refusal_of_error);
     }
 
     // If the admin is no longer an approver, returns the only new approver that has the organization's name.
@@ -293,7 +293,7 @@ ChangeResult<std::optional<consensus::Configuration>> next_configuration(const c
     next.expires = consensus::Hlc(0, request.keep_permissions ? kvstore::keeps_permissions_counter : std::uint16_t{0});
     TRY(check_tolerance(cluster.fault_model, now.members.size(), next.members.size(), request.fewer_faults));
     TRY(check_members_differ(cluster, next));
-    TRY(consensus::check_successor(cluster.fault_model, now, next).map_error(refusal_of_error));
+    TRY(consensus::check_successor(cluster.fault_model, now, next).transform_error(refusal_of_error));
     return std::optional(next);
 }
 
@@ -324,7 +324,7 @@ ChangeResult<void> check_members_differ(const config::Cluster& cluster, const co
             return refuse_change(Cause::other, "two approvers would have the name " + approver.name);
         }
     }
-    return next.policy ? config::check_governed_approvals(next.approvals).map_error(refusal_of_error)
+    return next.policy ? config::check_governed_approvals(next.approvals).transform_error(refusal_of_error)
                        : ChangeResult<void>();
 }
 

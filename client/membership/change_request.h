@@ -75,7 +75,7 @@ struct ChangeRefusal {
     consensus::MemberNumber replica = {};
 };
 template <class T>
-using ChangeResult = tl::expected<T, ChangeRefusal>;
+using ChangeResult = std::expected<T, ChangeRefusal>;
 
 // Applies a membership change request to the current configuration `now`, and returns the resulting configuration.
 // Returns nullopt if the request would change nothing. The caller must set the result's expiry time, and keep

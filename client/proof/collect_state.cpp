@@ -273,7 +273,7 @@ Result<Proof> StateCollection::first_page(const PageRequest& request, Clock::tim
     }
     // If f+1 replicas have no checkpoint, a Byzantine replica must not hide that by sending a different error.
     const bool is_confirmed = unavailable.size() >= quorum.w && why.code != Errc::unavailable;
-    return tl::unexpected(is_confirmed ? unavailable.front() : why);
+    return std::unexpected(is_confirmed ? unavailable.front() : why);
 }
 
 Result<Proof> StateCollection::first_snapshot_page(const PageRequest& request, consensus::Height height,
@@ -299,7 +299,7 @@ Result<Proof> StateCollection::first_snapshot_page(const PageRequest& request, c
             break;
         }
         if (!given->second && given->second.error().code == Errc::permission && ++denials == members.quorum().w) {
-            return tl::unexpected(given->second.error());
+            return std::unexpected(given->second.error());
         }
         kvstore::StateProof* state = given->second ? &given->second->proof : nullptr;
         if (state == nullptr || !state->vouched || !state->tree || !signers_.root_signature_ok(*state->vouched)) {
@@ -363,7 +363,7 @@ Result<kvstore::RangeProof> StateCollection::next_page(const kvstore::StateRoot&
         --missing;
         auto& [from, answer] = *given;
         Result<void> accepted =
-            !answer         ? tl::unexpected(answer.error())
+            !answer         ? std::unexpected(answer.error())
             : !answer->page ? fail(Errc::unauthentic, "it is not a page")
                             : accept_page(*answer->page, root, request, Clock::now() + (deadline - Clock::now()) / 2);
         if (accepted) {
@@ -375,7 +375,7 @@ Result<kvstore::RangeProof> StateCollection::next_page(const kvstore::StateRoot&
                                                              : accepted.error();
         }
     }
-    return tl::unexpected(why);
+    return std::unexpected(why);
 }
 
 std::uint32_t page_limit_of(std::uint64_t keys) {
@@ -425,7 +425,7 @@ Result<Proof> StateCollection::finish(Proof proof, const StateProofOptions& opti
     }
     const auto checked = TRY(kvstore::check_range_proof(state.tree->range, state.root().root));
     if (const Result<void> signed_all = sign_gaps(state.root(), checked.gaps, deadline); !signed_all) {
-        return tl::unexpected(with_remedy(signed_all.error(), options.boundary_keys ? "" : options.boundary_keys_name,
+        return std::unexpected(with_remedy(signed_all.error(), options.boundary_keys ? "" : options.boundary_keys_name,
                                           "proves that with the names of the nearest other keys instead"));
     }
     TRY(attach_gaps(proof));
@@ -494,7 +494,7 @@ Result<Proof> await_first_page(client::Client& client, const config::Cluster& cl
                                const PageRequest& request, const StateProofOptions& options,
                                Clock::time_point deadline) {
     if (!options.from_checkpoint) {
-        return await_snapshot_page(client, cluster, collection, request, deadline).map_error([&](const Error& error) {
+        return await_snapshot_page(client, cluster, collection, request, deadline).transform_error([&](const Error& error) {
             const bool may_help = error.code != Errc::permission && cluster.checkpoint_interval > 0;
             return with_remedy(error, may_help ? options.from_checkpoint_name : "",
                                "proves the last checkpoint instead, which lacks recent writes");

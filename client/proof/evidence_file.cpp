@@ -23,7 +23,7 @@ constexpr std::uintmax_t file_bytes_max = 2 * limits::evidence_bytes_max + (std:
 constexpr JsonBounds evidence_bounds{.depth = 8, .members = 64, .values = 256};  // The file is one flat object.
 constexpr std::uint8_t evidence_kinds = 7;
 
-tl::unexpected<Error> altered(std::string message) {
+std::unexpected<Error> altered(std::string message) {
     return fail(Errc::unauthentic, std::move(message));
 }
 

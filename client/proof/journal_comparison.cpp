@@ -156,7 +156,7 @@ class JournalReader::Comparison {
             lacks_copy_[name->number] = false;
             const kvstore::Item* item = TRY(copies_.peek());
             if (has_values_) {
-                last = TRY(decode_journal_record(*item).map_error(detail::inconsistency_of));
+                last = TRY(decode_journal_record(*item).transform_error(detail::inconsistency_of));
                 if (name->number <= start_.number) {
                     taken.history.add(last);
                 } else if (last.entry.kind == kvstore::JournalEntry::Kind::erasure) {
@@ -211,7 +211,7 @@ class JournalReader::Comparison {
             copies_.seek(kvstore::journal_copy_key(key, std::max(start_.number, taken.last.entry.number) + 1));
             TRY(take_copies(key, taken));
         }
-        TRY(check().map_error(detail::inconsistency_of));
+        TRY(check().transform_error(detail::inconsistency_of));
         if (item == nullptr) {
             return true;
         }

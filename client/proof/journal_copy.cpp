@@ -214,7 +214,7 @@ class CopyChecker {
     [[nodiscard]] const Copied* find(std::uint64_t number) const {
         return number >= first_ && number - first_ < entries_.size() ? &entries_[number - first_] : nullptr;
     }
-    [[nodiscard]] tl::unexpected<Error> altered(std::string_view why) const {
+    [[nodiscard]] std::unexpected<Error> altered(std::string_view why) const {
         return fail(Errc::corrupted, fmt::format("line {} of the copy was altered: {}", line_number_, why));
     }
 

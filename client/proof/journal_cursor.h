@@ -7,11 +7,11 @@
 
 namespace loyal::proof::detail {
 
-inline tl::unexpected<JournalFailure> journal_failure(JournalFailure::Kind kind, std::string why) {
-    return tl::unexpected(JournalFailure{kind, {.why = std::move(why), .integrity = true}});
+inline std::unexpected<JournalFailure> journal_failure(JournalFailure::Kind kind, std::string why) {
+    return std::unexpected(JournalFailure{kind, {.why = std::move(why), .integrity = true}});
 }
 
-inline tl::unexpected<JournalFailure> inconsistent(std::string why) {
+inline std::unexpected<JournalFailure> inconsistent(std::string why) {
     return journal_failure(JournalFailure::Kind::inconsistent, std::move(why));
 }
 
@@ -21,7 +21,7 @@ inline JournalFailure inconsistency_of(const Error& error) {
 
 inline JournalAnswer<kvstore::RangeResult> page_of(client::ReadResult result) {
     if (client::Answer<void> answer = client::answer_to(result); !answer) {
-        return tl::unexpected(JournalFailure{JournalFailure::Kind::read, std::move(answer.error())});
+        return std::unexpected(JournalFailure{JournalFailure::Kind::read, std::move(answer.error())});
     }
     return std::move(result.range);
 }

@@ -25,7 +25,7 @@ JournalAnswer<JournalChange> record_in(client::ReadResult result, const std::str
     if (page.items.empty()) {
         return inconsistent(name + " is missing");
     }
-    return decode_journal_record(page.items.front()).map_error(inconsistency_of);
+    return decode_journal_record(page.items.front()).transform_error(inconsistency_of);
 }
 
 JournalAnswer<JournalChange> read_entry(client::Client& client, ByteView prefix, std::uint64_t number) {
@@ -109,7 +109,7 @@ JournalAnswer<std::optional<Bytes>> journal_covering(client::Client& client, Byt
     if (!item) {
         return std::nullopt;
     }
-    const auto list = TRY(kvstore::decode_journal_list(item->value).map_error(inconsistency_of));
+    const auto list = TRY(kvstore::decode_journal_list(item->value).transform_error(inconsistency_of));
     const Bytes* prefix = list.covering(key);
     return prefix != nullptr ? std::optional(*prefix) : std::nullopt;
 }
@@ -132,7 +132,7 @@ JournalAnswer<void> read_key_history(client::Client& client, ByteView prefix, By
         }
         for (const kvstore::Item& item : page.items) {
             JournalChange change = TRY(range.keys_only ? entry_of_copy(client, prefix, item)
-                                                       : decode_journal_record(item).map_error(inconsistency_of));
+                                                       : decode_journal_record(item).transform_error(inconsistency_of));
             if (values == JournalValues::omitted) {
                 change.value.reset();
             }
@@ -160,7 +160,7 @@ JournalAnswer<JournalPosition> JournalReader::head() const {
     if (item == nullptr) {
         return journal_failure(JournalFailure::Kind::diverged, "the journal no longer contains any entry");
     }
-    const JournalChange newest = TRY(decode_journal_record(*item).map_error(inconsistency_of));
+    const JournalChange newest = TRY(decode_journal_record(*item).transform_error(inconsistency_of));
     return JournalPosition{newest.entry.number, newest.hash};
 }
 
@@ -188,7 +188,7 @@ JournalAnswer<std::vector<JournalChange>> JournalReader::entries_after(JournalPo
         if (item == nullptr || item->key != kvstore::journal_entry_key(prefix_, position.number + 1)) {
             return inconsistent(entry_name(position.number + 1) + " is missing");
         }
-        JournalChange change = TRY(decode_journal_record(*item).map_error(inconsistency_of));
+        JournalChange change = TRY(decode_journal_record(*item).transform_error(inconsistency_of));
         if (change.entry.previous != position.hash) {
             return inconsistent(entry_name(position.number) + " does not have the hash that its successor names");
         }
@@ -219,7 +219,7 @@ JournalAnswer<void> JournalReader::read_while(JournalPosition& position, std::ui
     std::deque<std::future<client::ReadResult>> copies;
     const auto take_copy = [&](std::uint64_t number) -> JournalAnswer<JournalChange> {
         if (const auto found = adjacent.find(number); found != adjacent.end()) {
-            return decode_journal_record(found->second).map_error(inconsistency_of);
+            return decode_journal_record(found->second).transform_error(inconsistency_of);
         }
         client::ReadResult result = copies.front().get();
         copies.pop_front();

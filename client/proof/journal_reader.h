@@ -29,7 +29,7 @@ struct JournalFailure {
     return failure.cause.why;
 }
 template <class T>
-using JournalAnswer = tl::expected<T, JournalFailure>;
+using JournalAnswer = std::expected<T, JournalFailure>;
 
 // The auditor role may read a journal only without its values.
 enum class JournalValues : std::uint8_t { omitted, included };

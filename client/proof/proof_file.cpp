@@ -25,7 +25,7 @@ constexpr std::uint8_t kind_state = 2;
 constexpr std::size_t checksum_bytes = 32;
 constexpr std::size_t head_bytes = 8 + 2 + 1 + 32 + 4;
 
-tl::unexpected<Error> damaged(const std::string& why) {
+std::unexpected<Error> damaged(const std::string& why) {
     return fail(Errc::corrupted, "a corrupt proof file: " + why);
 }
 
@@ -204,11 +204,11 @@ Result<Proof> read_proof_file(const std::filesystem::path& path) {
     std::error_code error;
     const std::uintmax_t whole = std::filesystem::file_size(path, error);
     if (!error && whole > proof_bytes_max) {
-        TRY(check_large_file(path, whole).map_error(with_path));
+        TRY(check_large_file(path, whole).transform_error(with_path));
     }
     Bytes buffer(error ? 0 : whole);
     const auto size = TRY(read_file(path, buffer, Secrecy::open_to_all));
-    return decode_proof(ByteView(buffer).first(size)).map_error(with_path);
+    return decode_proof(ByteView(buffer).first(size)).transform_error(with_path);
 }
 
 }  // namespace loyal::proof

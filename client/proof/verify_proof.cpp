@@ -14,7 +14,7 @@ namespace loyal::proof {
 
 namespace {
 
-tl::unexpected<Error> not_proven(const std::string& why) {
+std::unexpected<Error> not_proven(const std::string& why) {
     return fail(Errc::unauthentic, why);
 }
 

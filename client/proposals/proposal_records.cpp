@@ -90,7 +90,7 @@ Answer<std::optional<ProposalScope>> readable_scope(Client& client, ProposalScop
             return std::optional(scope);
         }
         if (read.error().status != kvstore::Status::denied) {
-            return tl::unexpected(read.error());
+            return std::unexpected(read.error());
         }
         if (denied != nullptr) {
             denied->emplace(scope.prefix, has_values);
@@ -627,7 +627,7 @@ Answer<ProposalRecord> reread_proposal(Client& client, ProposalRecord record) {
     const kvstore::RuleBook rules = TRY(read_prefix_rules(client));
     std::optional<ProposalRecord> latest = TRY(read_proposal(client, rules, scope, record));
     if (!latest) {
-        return tl::unexpected(Failure{Verdict::maybe_applied, kvstore::Status::compacted,
+        return std::unexpected(Failure{Verdict::maybe_applied, kvstore::Status::compacted,
                                       fmt::format("change {} has ended, but its history is compacted; check whether it "
                                                   "took effect before you propose it again",
                                                   record.id())});
@@ -731,7 +731,7 @@ Answer<ProposalList> ProposalFeed::start(bool past, std::uint64_t stall_ms, cons
         TRY(replay(stream, now, stall_ms));
     }
     if (streams_.empty()) {
-        return tl::unexpected(Failure{Verdict::refused, kvstore::Status::denied,
+        return std::unexpected(Failure{Verdict::refused, kvstore::Status::denied,
                                       "this client may not read any proposals; that needs an approver, an auditor, or "
                                       "the read permission on the whole prefix of an `approved` rule"});
     }
@@ -808,12 +808,12 @@ Answer<void> ProposalFeed::replay(Stream& stream, kvstore::Revision until, std::
         } else if (changes.error().status == kvstore::Status::compacted) {
             TRY(watch(stream, changes.error().revision));
         } else {
-            return tl::unexpected(changes.error());
+            return std::unexpected(changes.error());
         }
         if (stream.watcher->revision() > before) {
             advanced = std::chrono::steady_clock::now();
         } else if (std::chrono::steady_clock::now() > advanced + std::chrono::milliseconds(stall_ms)) {
-            return tl::unexpected(Failure{
+            return std::unexpected(Failure{
                 Verdict::not_applied, {}, "the replicas did not send the history of the proposals within the timeout"});
         }
     }

@@ -121,7 +121,7 @@ Answer<std::optional<kvstore::Item>> find_journaled_change(Client& client, const
         // A client that may only write the key cannot read its copies.
         const bool has_page = TRY(!read && read.error().status == kvstore::Status::denied ? false : read);
         if (!has_page && !found && is_erased) {
-            return tl::unexpected(Failure{Verdict::refused, kvstore::Status::mismatch,
+            return std::unexpected(Failure{Verdict::refused, kvstore::Status::mismatch,
                                           "an approved change of this key and revision was applied, and its value is "
                                           "erased, so this may repeat it"});
         }
@@ -225,7 +225,7 @@ Answer<std::optional<kvstore::Item>> find_current_result(Client& client, const k
     }
     const Result<void> decrypted = crypto::decrypt_value(keyring, change.key, newest.value);
     if (change.value && newest.revision == change.revision && !decrypted && decrypted.error().code == Errc::not_found) {
-        return tl::unexpected(Failure{Verdict::refused, kvstore::Status::mismatch,
+        return std::unexpected(Failure{Verdict::refused, kvstore::Status::mismatch,
                                       "the key may already have this value, because its current one is encrypted with "
                                       "a key that this client lacks"});
     }

@@ -14,7 +14,7 @@ Answer<void> in_words(Failure failure, bool denied, ByteView result) {
     if (failure.why.empty()) {
         failure.why = to_string(failure.status);
     }
-    return tl::unexpected(std::move(failure));
+    return std::unexpected(std::move(failure));
 }
 
 }  // namespace

@@ -33,7 +33,7 @@ struct Failure {
 }
 
 template <class T>
-using Answer = tl::expected<T, Failure>;
+using Answer = std::expected<T, Failure>;
 
 // Converts a result of Client into an Answer, which holds a Failure unless the verdict is success.
 [[nodiscard]] Answer<void> answer_to(const WriteResult& result);

@@ -23,7 +23,7 @@ Answer<bool> delete_key(Client& client, std::string_view key, const CallOptions&
     if (result.outcome.status == kvstore::Status::not_found) {
         return false;
     }
-    return answer_to(result).map([] { return true; });
+    return answer_to(result).transform([] { return true; });
 }
 
 Answer<std::uint64_t> delete_prefix(Client& client, std::string_view prefix, const CallOptions& call) {
@@ -34,7 +34,7 @@ Answer<std::uint64_t> delete_prefix(Client& client, std::string_view prefix, con
         delete_range(client, {bytes_of(prefix), kvstore::end_of_prefix(view_of(prefix))}, std::move(done),
                      {.call = call, .stops_between_parts = true});
     };
-    return wait_for_callback<Answer<DeletedRange>>(client, start).map([](const DeletedRange& deleted) {
+    return wait_for_callback<Answer<DeletedRange>>(client, start).transform([](const DeletedRange& deleted) {
         return deleted.done.keys;
     });
 }

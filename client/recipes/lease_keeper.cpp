@@ -106,7 +106,7 @@ Answer<std::unique_ptr<LeaseKeeper>> LeaseKeeper::grant(Client& client, Millisec
     BootClock::time_point sent = BootClock::now();
     const WriteResult granted = client.write_sync(kvstore::LeaseGrant{ttl_ms}, call);
     TRY(answer_to(granted));
-    const kvstore::LeaseId lease(TRY(kvstore::decode_count(granted.outcome.result).map_error(undecodable)));
+    const kvstore::LeaseId lease(TRY(kvstore::decode_count(granted.outcome.result).transform_error(undecodable)));
     // After a slow grant, as during a failover, the lease would be lost before its first renewal completes.
     if (const auto now = BootClock::now(); now - sent > milliseconds(ttl_ms.count()) / 2) {
         sent = now;

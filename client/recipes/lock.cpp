@@ -19,13 +19,13 @@ constexpr milliseconds poll_min(20), poll_max(1'000), observe_every(200);
 // Long enough to send a revocation before the program exits, and short enough for a call that was canceled.
 constexpr milliseconds canceled_leave_max(250);
 
-tl::unexpected<Failure> not_held(kvstore::Status status, std::string why) {
-    return tl::unexpected(Failure{Verdict::refused, status, std::move(why)});
+std::unexpected<Failure> not_held(kvstore::Status status, std::string why) {
+    return std::unexpected(Failure{Verdict::refused, status, std::move(why)});
 }
 
 Answer<kvstore::LockReport> report_in(const ReadResult& read) {
     TRY(answer_to(read));
-    return kvstore::decode_lock_report(read.result).map_error(undecodable);
+    return kvstore::decode_lock_report(read.result).transform_error(undecodable);
 }
 
 }  // namespace
@@ -56,7 +56,7 @@ class Lock::Position {
     // Fails unless the lock is held.
     [[nodiscard]] Answer<void> held() const {
         if (std::optional<Failure> loss = keeper->loss()) {
-            return tl::unexpected(std::move(*loss));
+            return std::unexpected(std::move(*loss));
         }
         return token != 0
                    ? Answer<void>()
@@ -94,7 +94,7 @@ class Lock::Position {
             was_readable_ = true;
             find_in(*report);
         } else if (report.error().verdict == Verdict::not_applied) {
-            return tl::unexpected(report.error());
+            return std::unexpected(report.error());
         } else if (token == 0) {
             keeper->lose(report.error());
         } else if (read.denied && was_readable_) {
@@ -160,7 +160,7 @@ Answer<Lock> Lock::enter(Client& client, std::string_view name, const LockTerms&
         client.write_sync(kvstore::LockAcquire{position->name, position->keeper->lease(), bytes_of(terms.value)}, call);
     position->was_canceled = call.stop.stop_requested();
     TRY(answer_to(entered));
-    const kvstore::LockPlace place = TRY(kvstore::decode_lock_place(entered.outcome.result).map_error(undecodable));
+    const kvstore::LockPlace place = TRY(kvstore::decode_lock_place(entered.outcome.result).transform_error(undecodable));
     position->move_to(place.ahead, place.token);
     position->follow();
     return Lock(std::move(position));

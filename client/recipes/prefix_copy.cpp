@@ -87,7 +87,7 @@ class PrefixCopy::Follower {
             TRY(list());
         }
         if (stopping_.stop_requested()) {
-            return tl::unexpected(Failure{Verdict::not_applied, {}, "the list was canceled"});
+            return std::unexpected(Failure{Verdict::not_applied, {}, "the list was canceled"});
         }
         thread_ = start_library_thread([this] { run(); });
         return {};
@@ -104,10 +104,10 @@ class PrefixCopy::Follower {
         RangePages pages(client, range_, 0, std::nullopt, call_);
         for (const Answer<ReadResult>& page : pages) {
             if (!page) {
-                return tl::unexpected(page.error());
+                return std::unexpected(page.error());
             }
             if (page->undecryptable) {
-                return tl::unexpected(Failure{.verdict = Verdict::refused,
+                return std::unexpected(Failure{.verdict = Verdict::refused,
                                               .status = kvstore::Status::invalid,
                                               .why = "a value under the prefix cannot be decrypted; check the keyring",
                                               .undecryptable = true});
@@ -197,7 +197,7 @@ PrefixCopy::Follower& PrefixCopy::follower() const {
 
 Answer<PrefixCopy> PrefixCopy::open(Client& client, std::string_view prefix, const CallOptions& call) {
     if (call.raw_values) {
-        return tl::unexpected(Failure{Verdict::refused, kvstore::Status::invalid,
+        return std::unexpected(Failure{Verdict::refused, kvstore::Status::invalid,
                                       "a watch has no `raw_values`; call Client::use_raw_values() instead"});
     }
     auto follower = std::make_unique<Follower>(client, prefix, call);
@@ -232,7 +232,7 @@ Answer<void> PrefixCopy::wait_for(kvstore::Revision revision, const CallOptions&
         return {};
     }
     const State now = keys.state();
-    return tl::unexpected(Failure{Verdict::not_applied,
+    return std::unexpected(Failure{Verdict::not_applied,
                                   {},
                                   "the copy has only reached revision " + std::to_string(now.revision.value) +
                                       (now.is_connected ? "" : ": " + now.why),

@@ -36,7 +36,7 @@ class RangeDelete : public std::enable_shared_from_this<RangeDelete> {
     void take_write(const WriteResult& written) {
         result_.revision = written.outcome.revision;
         const Answer<std::uint64_t> keys = answer_to(written).and_then(
-            [&] { return kvstore::decode_count(written.outcome.result).map_error(undecodable); });
+            [&] { return kvstore::decode_count(written.outcome.result).transform_error(undecodable); });
         if (!keys) {
             return keys.error().status == kvstore::Status::too_large ? read_rules() : give_up(keys.error());
         }
@@ -49,7 +49,7 @@ class RangeDelete : public std::enable_shared_from_this<RangeDelete> {
                 DeletedRange{std::get<kvstore::DeleteDone>(std::move(whole->result.parts->front())), whole->revision});
         }
         if (whole.error().status != kvstore::Status::too_large) {
-            return done_(tl::unexpected(std::move(whole.error())));
+            return done_(std::unexpected(std::move(whole.error())));
         }
         read_whole_paced(client_, {keys_.key, keys_.end}, then(&RangeDelete::take_previous), call_, options_.gate);
     }
@@ -138,7 +138,7 @@ class RangeDelete : public std::enable_shared_from_this<RangeDelete> {
         if (parts_) {
             cause.pending = nullptr;  // The result of one part would not be that of the delete.
         }
-        done_(tl::unexpected(std::move(cause)));
+        done_(std::unexpected(std::move(cause)));
     }
 
     Client& client_;

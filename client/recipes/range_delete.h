@@ -32,8 +32,8 @@ struct RangeDeleteOptions {
 void delete_range(Client& client, kvstore::Delete keys, OnDeletedRange done, RangeDeleteOptions options = {});
 
 // An empty prefix usually comes from a variable that was not set.
-[[nodiscard]] inline tl::unexpected<Failure> empty_prefix_refused() {
-    return tl::unexpected(Failure{Verdict::refused, kvstore::Status::invalid,
+[[nodiscard]] inline std::unexpected<Failure> empty_prefix_refused() {
+    return std::unexpected(Failure{Verdict::refused, kvstore::Status::invalid,
                                   "the prefix is empty; to delete all keys, use a kvstore::Delete with empty bounds"});
 }
 

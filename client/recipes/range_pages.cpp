@@ -28,7 +28,7 @@ RangePages::RangePages(Client& client, kvstore::Range range, std::uint64_t limit
 RangePages::Iterator& RangePages::Iterator::operator++() {
     const Answer<bool> got = page_ ? pages_->next(*page_) : Answer<bool>(false);
     if (!got) {
-        page_ = tl::unexpected(got.error());
+        page_ = std::unexpected(got.error());
     } else if (!*got) {
         pages_ = nullptr;
     }
@@ -42,7 +42,7 @@ Answer<bool> RangePages::next(ReadResult& page) {
     } else if (reader_->is_done()) {
         return false;
     } else if (reader_->rest().selection) {
-        return tl::unexpected(Failure{Verdict::refused, kvstore::Status::invalid,
+        return std::unexpected(Failure{Verdict::refused, kvstore::Status::invalid,
                                       "a range with a selection cannot be read page by page; use read_whole()"});
     } else {
         page = reader_->next_sync();
@@ -53,7 +53,7 @@ Answer<bool> RangePages::next(ReadResult& page) {
                 "the revision being read was compacted during the read, so the result is incomplete; retry, or keep "
                 "more revisions (history_revisions)";
         }
-        return tl::unexpected(std::move(answer.error()));
+        return std::unexpected(std::move(answer.error()));
     }
     store_revision_ = store_revision_.value_or(page.revision);
     revision_ = reader_->rest().revision;

@@ -23,7 +23,7 @@ class Reencryption {
     [[nodiscard]] Answer<void> visit_prefix(const Bytes& prefix) {
         const kvstore::Range range{prefix, kvstore::end_of_prefix(prefix)};
         for (const Answer<ReadResult>& page : RangePages(client_, range, 0, {}, call_, PageRevisions::latest)) {
-            TRY(page ? visit(page->range.items) : tl::unexpected(page.error()));
+            TRY(page ? visit(page->range.items) : std::unexpected(page.error()));
         }
         return {};
     }
@@ -87,7 +87,7 @@ class Reencryption {
                 continue;
             }
             TRY(answer_to(written));
-            const auto result = TRY(kvstore::decode_txn_result(written.outcome.result).map_error(undecodable));
+            const auto result = TRY(kvstore::decode_txn_result(written.outcome.result).transform_error(undecodable));
             if (result.succeeded) {
                 ++report_.rewritten;
                 ++report_.values_by_key[keyring_.active()];
@@ -117,7 +117,7 @@ Answer<ReencryptReport> reencrypt(Client& client, const crypto::Keyring& keyring
     // Values under a retired active key would otherwise count as up to date.
     const auto may_encrypt = [&] { return options.dry_run ? Result<void>() : keyring.check_active(); };
     if (const Result<void> fits = keyring.check_cluster(client.cluster().cluster_id).and_then(may_encrypt); !fits) {
-        return tl::unexpected(Failure{Verdict::refused, kvstore::Status::invalid, fits.error().message});
+        return std::unexpected(Failure{Verdict::refused, kvstore::Status::invalid, fits.error().message});
     }
     Reencryption run(client, keyring, options, std::move(call));
     for (const Bytes& prefix : keyring.prefixes()) {

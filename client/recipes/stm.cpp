@@ -70,7 +70,7 @@ class StmRun final : public Stm {
             body(*this);
         } catch (const Ended&) {  // NOLINT(bugprone-empty-catch): `failure_` has the cause
         }
-        return failure_ ? tl::unexpected(*failure_) : Answer<void>();
+        return failure_ ? std::unexpected(*failure_) : Answer<void>();
     }
     [[nodiscard]] bool has_writes() const { return !writes_.empty(); }
     [[nodiscard]] kvstore::Revision revision() const { return snapshot_.revision.value_or(kvstore::Revision()); }
@@ -166,7 +166,7 @@ Answer<kvstore::Revision> transact(Client& client, const std::function<void(Stm&
         StmRun run(client, call, std::exchange(known, {}));
         if (Answer<void> ran = run.run(body); !ran) {
             if (ran.error().status != kvstore::Status::compacted) {
-                return tl::unexpected(std::move(ran.error()));
+                return std::unexpected(std::move(ran.error()));
             }
             continue;
         }
@@ -177,7 +177,7 @@ Answer<kvstore::Revision> transact(Client& client, const std::function<void(Stm&
             client.write(run.transaction(), std::bind_front(wait_for_outcome, std::ref(client), call.stop, done), call);
         });
         TRY(answer_to(written));
-        kvstore::TxnResult result = TRY(kvstore::decode_txn_result(written.outcome.result).map_error(undecodable));
+        kvstore::TxnResult result = TRY(kvstore::decode_txn_result(written.outcome.result).transform_error(undecodable));
         if (result.succeeded) {
             return written.outcome.revision;
         }

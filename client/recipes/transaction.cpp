@@ -89,7 +89,7 @@ OnWrite Transaction::completing(Client& client, kvstore::Txn txn, OnCommitted do
     return [&client, txn = std::move(txn), done = std::move(done), call = std::move(call)](const WriteResult& written) {
         const auto finish = [txn, written, done](Answer<WholeTxn> whole) {
             done(
-                std::move(whole).map([&](WholeTxn&& each) { return Committed(txn, written, std::move(each.result)); }));
+                std::move(whole).transform([&](WholeTxn&& each) { return Committed(txn, written, std::move(each.result)); }));
         };
         complete_write(client, txn, written, finish, call);
     };
@@ -101,7 +101,7 @@ void Transaction::commit(Client& client, OnCommitted done, const CallOptions& ca
         return done(empty_prefix_refused());
     }
     if (!kvstore::is_consistent(txn)) {
-        return done(tl::unexpected(
+        return done(std::unexpected(
             Failure{Verdict::refused, kvstore::Status::invalid,
                     "a branch of the transaction puts the same key twice, or both puts and deletes it"}));
     }

@@ -74,7 +74,7 @@ struct Watcher::Inbox {
 
 Answer<Watcher> Watcher::open(Client& client, WatchOptions watched, const CallOptions& call) {
     if (watched.end && !watched.end->empty() && text_of(*watched.end) <= text_of(watched.begin)) {
-        return tl::unexpected(Failure{Verdict::refused, kvstore::Status::invalid,
+        return std::unexpected(Failure{Verdict::refused, kvstore::Status::invalid,
                                       "the range is empty; its end key must sort after its start key"});
     }
     const ReadResult now = client.read_sync(kvstore::Range{watched.begin, watched.end, 1, false, true},
@@ -136,7 +136,7 @@ Answer<std::vector<kvstore::Change>> Watcher::next(const CallOptions& call) {
     std::unique_lock lock(inbox->mutex);
     inbox->changed.wait_until(lock, call.stop, end_of_wait(call), [&] { return inbox->is_ready(); });
     if (inbox->changes.empty() && inbox->ended) {
-        return tl::unexpected(*inbox->ended);
+        return std::unexpected(*inbox->ended);
     }
     revision_ = std::max(revision_, inbox->upto);
     if (inbox->is_full()) {

@@ -10,8 +10,8 @@ namespace loyal::client {
 
 namespace {
 
-tl::unexpected<Failure> whole_too_large() {
-    return tl::unexpected(Failure{
+std::unexpected<Failure> whole_too_large() {
+    return std::unexpected(Failure{
         Verdict::refused, kvstore::Status::too_large,
         "the result is larger than " + std::to_string(whole_bytes_max >> 20U) + " MiB; read the range page by page"});
 }
@@ -57,7 +57,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
  private:
     void take(const ReadResult& page) {
         if (const Answer<void> answer = answer_to(page); !answer) {
-            return done_(tl::unexpected(answer.error()));
+            return done_(std::unexpected(answer.error()));
         }
         const RangeSource& source = sources_.back();
         const bool is_count = reader_->rest().count_only;
@@ -198,7 +198,7 @@ class WholeRead : public std::enable_shared_from_this<WholeRead> {
                        "a compaction interrupted each attempt to read the range at one revision; compact less often, "
                        "keep more revisions, or read a smaller range"};
         }
-        done_(tl::unexpected(std::move(failure)));
+        done_(std::unexpected(std::move(failure)));
     }
 
     Client& client_;

@@ -27,7 +27,7 @@ class Completion : public std::enable_shared_from_this<Completion> {
         if (!steps || (result.parts &&
                        !std::equal(steps->begin(), steps->end(), result.parts->begin(), result.parts->end(), fits))) {
             return done_(
-                tl::unexpected(undecodable({Errc::invalid_argument, "result that does not match the transaction"})));
+                std::unexpected(undecodable({Errc::invalid_argument, "result that does not match the transaction"})));
         }
         steps_ = std::move(*steps);
         is_lost_ = !result.parts;
@@ -130,7 +130,7 @@ class Completion : public std::enable_shared_from_this<Completion> {
                        .undecryptable = failure.undecryptable,
                        .applied = true};
         }
-        done_(tl::unexpected(std::move(failure)));
+        done_(std::unexpected(std::move(failure)));
     }
 
     Client& client_;
@@ -154,9 +154,9 @@ void make_whole(Client& client, kvstore::Txn txn, WholeTxn answer, OnWholeTxn do
 void complete_write(Client& client, kvstore::Txn txn, const WriteResult& written, OnWholeTxn done, CallOptions call,
                     PageGate gate) {
     auto result = answer_to(written).and_then(
-        [&] { return kvstore::decode_txn_result(written.outcome.result).map_error(undecodable); });
+        [&] { return kvstore::decode_txn_result(written.outcome.result).transform_error(undecodable); });
     if (!result) {
-        return done(tl::unexpected(std::move(result.error())));
+        return done(std::unexpected(std::move(result.error())));
     }
     std::make_shared<Completion>(client, std::move(txn), WholeTxn{std::move(*result), written.outcome.revision},
                                  std::move(done), std::move(call), std::move(gate))

@@ -220,7 +220,7 @@ Result<std::unique_ptr<FaultModel>> make_script(const FaultContext& context, con
 
 // Does not parse the TOML (make_script() does), because a replica calls this before it checks the sender's permission.
 Result<void> check_script(const std::string& argument) {
-    return unpack_traitor_file(argument).map([](const TraitorFile&) {});
+    return unpack_traitor_file(argument).transform([](const TraitorFile&) {});
 }
 
 }  // namespace

@@ -69,7 +69,7 @@ class RuleParser {
     }
 
  private:
-    [[nodiscard]] tl::unexpected<Error> refuse(const toml::node& node, std::string_view why) const {
+    [[nodiscard]] std::unexpected<Error> refuse(const toml::node& node, std::string_view why) const {
         return fail_at_line(file_, node.source().begin.line, why);
     }
 

@@ -32,7 +32,7 @@ Result<std::set<ReplicaIndex>> parse_ids(std::string_view text) {
 
 template <class T>
 Result<void> form_of(const Result<T>& parsed) {
-    return parsed ? Result<void>() : Result<void>(tl::unexpected(parsed.error()));
+    return parsed ? Result<void>() : Result<void>(std::unexpected(parsed.error()));
 }
 
 bool is_hex(std::string_view word) {

@@ -64,13 +64,13 @@ void Backend::enter(Access access, const LanePtr& lane, const client::CallOption
                                    options.stop};
     if (window.refuses(request)) {
         return lane->add([pinned = pin(), take = std::move(take)] {
-            take(tl::unexpected(
+            take(std::unexpected(
                 client::Failure{client::Verdict::refused, kvstore::Status::exhausted,
                                 "the requests that wait in the gateway fill its memory budget; retry later"}));
         });
     }
     request.start = [pinned = pin(), take = std::move(take)](Reservation part) {
-        part ? take(std::move(part)) : take(tl::unexpected(client::Failure{.why = "the request was not sent"}));
+        part ? take(std::move(part)) : take(std::unexpected(client::Failure{.why = "the request was not sent"}));
     };
     window.enter(std::move(request));
 }
@@ -170,7 +170,7 @@ void Backend::read_revision(client::CallOptions options, std::function<void(clie
     options.exact_revision = true;
     auto done = [this, take = std::move(take)](const client::ReadResult& read) {
         if (read.replicas.empty()) {
-            return take(tl::unexpected(client::answer_to(read).error()));
+            return take(std::unexpected(client::answer_to(read).error()));
         }
         newest_ = std::max(newest_, read.revision);
         take(read.revision);  // A denial that the replicas agree on also carries the revision.
@@ -321,7 +321,7 @@ client::Answer<void> Backend::check_ordering(const client::SessionStatus& status
         }
     }
     if (const std::uint64_t ms = shared.stall.duration_ms(now); ms >= timeout_ms) {
-        return tl::unexpected(client::Failure{.why = fmt::format("no write was ordered in the last {} ms", ms)});
+        return std::unexpected(client::Failure{.why = fmt::format("no write was ordered in the last {} ms", ms)});
     }
     return {};
 }
@@ -390,7 +390,7 @@ void Backend::probe_quorum(OnQuorum take) {
         if (read || (since_ms && std::chrono::milliseconds(static_cast<std::int64_t>(*since_ms)) < waited)) {
             return take(orders);
         }
-        take(tl::unexpected(read.error()));
+        take(std::unexpected(read.error()));
     };
     auto done = [this, evaluate = std::move(evaluate), began = Clock::now()](const client::Answer<void>& read) mutable {
         refresh_status([this, next = std::move(evaluate), began, read] { next(read, status_, Clock::now() - began); },
@@ -399,7 +399,7 @@ void Backend::probe_quorum(OnQuorum take) {
     const auto pending = std::make_shared<OnQuorum>(std::move(done));  // The first result empties it.
     read_revision({probe_timeout_ms()}, [pending](const client::Answer<kvstore::Revision>& read) {
         if (*pending) {
-            std::exchange(*pending, nullptr)(read.map([](kvstore::Revision) {}));
+            std::exchange(*pending, nullptr)(read.transform([](kvstore::Revision) {}));
         }
     });
     repeat_probe(pending, 200);

@@ -174,7 +174,7 @@ class RangeRead : public std::enable_shared_from_this<RangeRead> {
         page_part_.reset();
         window_part_.reset();
         list_.reset();
-        std::exchange(done_, nullptr)(tl::unexpected(failure), {});
+        std::exchange(done_, nullptr)(std::unexpected(failure), {});
     }
 
     Backend& backend_;

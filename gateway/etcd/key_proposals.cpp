@@ -72,7 +72,7 @@ Reply<std::uint64_t> lifetime_ms_until(std::int64_t expires_s) {
     return static_cast<std::uint64_t>(expires_s * 1'000 - now_ms);
 }
 
-tl::unexpected<Ending> refuse_unreadable_proposals() {
+std::unexpected<Ending> refuse_unreadable_proposals() {
     return refuse(
         Code::permission_denied,
         "this needs the read permission on the whole prefix of the `approved` rule; grant it to the user's client");
@@ -82,7 +82,7 @@ ProposalError error_of_proposal_read(const client::Failure& failure) {
     return failure.status == kvstore::Status::denied ? ProposalError(refuse_unreadable_proposals().value()) : failure;
 }
 
-tl::unexpected<Ending> refuse_closed_proposal(ProposalState state) {
+std::unexpected<Ending> refuse_closed_proposal(ProposalState state) {
     return refuse(Code::failed_precondition,
                   fmt::format("nothing was approved: the proposal {}; read the key and propose again",
                               state == ProposalState::stale ? "is stale, because its key, rule or cluster has changed"
@@ -92,16 +92,16 @@ tl::unexpected<Ending> refuse_closed_proposal(ProposalState state) {
                                                                   : "is no longer pending"));
 }
 
-tl::unexpected<Ending> refuse_applied_change() {
+std::unexpected<Ending> refuse_applied_change() {
     return refuse(Code::failed_precondition, "the change has already been applied; propose another one to undo it");
 }
 
 // Explains the statuses of kvstore/state/proposal_executor.h.
-tl::unexpected<ProposalError> refuse_proposal_step(const client::StepOutcome& step) {
-    const auto refused = [](Code code, const char* why) { return tl::unexpected<ProposalError>(Ending{code, why}); };
+std::unexpected<ProposalError> refuse_proposal_step(const client::StepOutcome& step) {
+    const auto refused = [](Code code, const char* why) { return std::unexpected<ProposalError>(Ending{code, why}); };
     const client::Failure failure = client::answer_to(*step.failed).error();
     if (failure.violates_rule || failure.verdict != client::Verdict::refused) {
-        return tl::unexpected<ProposalError>(failure);
+        return std::unexpected<ProposalError>(failure);
     }
     switch (failure.status) {
         case kvstore::Status::denied:
@@ -120,8 +120,8 @@ tl::unexpected<ProposalError> refuse_proposal_step(const client::StepOutcome& st
             return refused(Code::failed_precondition,
                            "the replicas rejected the proposal's expiry time; check expires and the gateway's clock");
         case kvstore::Status::not_found:
-            return tl::unexpected<ProposalError>(refuse_closed_proposal(step.record.state).value());
-        default: return tl::unexpected<ProposalError>(failure);
+            return std::unexpected<ProposalError>(refuse_closed_proposal(step.record.state).value());
+        default: return std::unexpected<ProposalError>(failure);
     }
 }
 
@@ -178,7 +178,7 @@ ProposalReply<void> check_value_differs(client::Client& client, const kvstore::K
     }
     const auto current = client::find_current_result(client, change, keyring);
     if (!current && current.error().status != kvstore::Status::mismatch) {
-        return tl::unexpected(error_of_proposal_read(current.error()));
+        return std::unexpected(error_of_proposal_read(current.error()));
     }
     if (current && (!*current || (*current)->revision != change.revision)) {
         return {};
@@ -205,16 +205,16 @@ std::string own_party(const ProposalRecord& record, ApprovalState state) {
 
 }  // namespace
 
-tl::expected<std::string, std::string> plain_value(const crypto::Keyring* keyring, ByteView key, Bytes value) {
+std::expected<std::string, std::string> plain_value(const crypto::Keyring* keyring, ByteView key, Bytes value) {
     const Result<void> decrypted = keyring != nullptr ? crypto::decrypt_value(*keyring, key, value) : Result<void>();
     if (decrypted) {
         return string_of(value);
     }
     if (decrypted.error().code == Errc::not_found) {
-        return tl::unexpected<std::string>(
+        return std::unexpected<std::string>(
             "the value is encrypted, and the user lacks its keyring or key; give the user the writer's keyring");
     }
-    return tl::unexpected(fmt::format("the value {}; it must be written or proposed again with the keyring",
+    return std::unexpected(fmt::format("the value {}; it must be written or proposed again with the keyring",
                                       crypto::has_encrypted_value_marker(value)
                                           ? "is not a valid ciphertext for this key"
                                           : "is plaintext under an encrypted prefix"));
@@ -225,11 +225,11 @@ tl::expected<std::string, std::string> plain_value(const crypto::Keyring* keyrin
 ProposalReply<etcd::Proposal> KeyProposals::propose(const etcd::ProposeRequest& request) {
     kvstore::KeyChange change = TRY(requested_change(request));
     if (change.value && keyring_) {
-        TRY(crypto::encrypt_value(*keyring_, change.key, *change.value).map_error(invalid_proposal));
+        TRY(crypto::encrypt_value(*keyring_, change.key, *change.value).transform_error(invalid_proposal));
     }
     kvstore::Proposal proposal;
     proposal.actions.emplace_back(change);
-    TRY(kvstore::check_proposal(proposal).map_error(invalid_proposal));
+    TRY(kvstore::check_proposal(proposal).transform_error(invalid_proposal));
 
     rules_ = TRY(client::read_prefix_rules(client_));
     const kvstore::Revision after = inner(request.after_revision());
@@ -384,7 +384,7 @@ ProposalReply<std::optional<etcd::Proposal>> KeyProposals::find_applied(const kv
         return refuse(Code::failed_precondition,
                       found.error().why + "; if it is a new change, pass the current revision as after_revision");
     }
-    const std::optional<kvstore::Item> version = TRY(found.map_error(error_of_proposal_read));
+    const std::optional<kvstore::Item> version = TRY(found.transform_error(error_of_proposal_read));
     if (!version) {
         return std::nullopt;
     }
@@ -394,7 +394,7 @@ ProposalReply<std::optional<etcd::Proposal>> KeyProposals::find_applied(const kv
     applied.mutable_approved_by()->Add(version->seal.approvers.begin(), version->seal.approvers.end());
     if (const kvstore::PrefixRule* rule = rules_.covering(change.key)) {
         const std::string id =
-            TRY(id_approved_before(client_, *rule, version->revision).map_error(error_of_proposal_read));
+            TRY(id_approved_before(client_, *rule, version->revision).transform_error(error_of_proposal_read));
         const std::optional<ProposalRecord> record =
             TRY(is_full_proposal_id(id) ? client::find_proposal(client_, rules_, id, true)
                                         : std::optional<ProposalRecord>());
@@ -446,7 +446,7 @@ ProposalReply<etcd::Proposal> KeyProposals::submit(const kvstore::KeyChange& cha
                 return describe(record);
             }
         }
-        return tl::unexpected(lifetime_ms.error());
+        return std::unexpected(lifetime_ms.error());
     }
     const kvstore::Proposal proposal = client::draft_proposal(client_, rule, {change}, *lifetime_ms);
     TRY(check_not_canceled());
@@ -472,7 +472,7 @@ ProposalReply<std::vector<ProposalRecord>> KeyProposals::proposals_of(const kvst
     client::ProposalFilter filter{.selects = is_same};
     filter.narrow_to(change);
     return client::list_proposals_under(client_, rules_, rules_.covering(change.key), filter)
-        .map_error(error_of_proposal_read);
+        .transform_error(error_of_proposal_read);
 }
 
 ProposalReply<void> KeyProposals::withdraw_duplicates(const ProposalRecord& record, const std::string& party) {

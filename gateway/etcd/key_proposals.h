@@ -10,10 +10,10 @@ namespace loyal::gateway {
 // Either the gateway's own refusal, or a failure that Backend::fail() translates.
 using ProposalError = std::variant<Ending, client::Failure>;
 template <class T>
-using ProposalReply = tl::expected<T, ProposalError>;
+using ProposalReply = std::expected<T, ProposalError>;
 
 // Decrypts a value, unless `keyring` is null. Returns the text of the field `value_error` if that fails.
-[[nodiscard]] tl::expected<std::string, std::string> plain_value(const crypto::Keyring* keyring, ByteView key,
+[[nodiscard]] std::expected<std::string, std::string> plain_value(const crypto::Keyring* keyring, ByteView key,
                                                                  Bytes value);
 
 class KeyProposals {

@@ -137,7 +137,7 @@ bool count_operations(const etcd::TxnRequest& txn, std::size_t& left) {
 void execute_range_delete(client::Client& client, kvstore::Txn txn, client::OnWholeTxn done, client::CallOptions call,
                           client::PageGate gate) {
     auto take = [done = std::move(done)](client::Answer<client::DeletedRange> answer) {
-        done(std::move(answer).map([](client::DeletedRange&& deleted) {
+        done(std::move(answer).transform([](client::DeletedRange&& deleted) {
             client::WholeTxn whole{{}, deleted.revision};
             whole.result.parts.emplace().emplace_back(std::move(deleted.done));
             return whole;

@@ -47,7 +47,7 @@ struct LeasePages {
             return done({}, result.revision);
         }
         const auto page = client::answer_to(result).and_then(
-            [&] { return kvstore::decode_lease_report(result.result).map_error(client::undecodable); });
+            [&] { return kvstore::decode_lease_report(result.result).transform_error(client::undecodable); });
         if (!backend.goes_on(*call, page)) {
             return;
         }
@@ -123,7 +123,7 @@ class KeepAlives final : public Handler, public std::enable_shared_from_this<Kee
     // etcd's clients count the TTL from when the response arrives, but the lease runs from its block's timestamp. The
     // whole seconds that the renewal `took` are therefore subtracted. A TTL of 0 would mean that the lease has expired.
     void answer(std::int64_t id, const client::WriteResult& written, std::chrono::milliseconds took) {
-        const auto left_ms = count_in(written).map([took](std::uint64_t ms) {
+        const auto left_ms = count_in(written).transform([took](std::uint64_t ms) {
             const std::uint64_t least_ms = std::min<std::uint64_t>(ms, 1'000);
             return ms - std::min(ms - least_ms, static_cast<std::uint64_t>(took.count()));
         });
@@ -153,7 +153,7 @@ class KeepAlives final : public Handler, public std::enable_shared_from_this<Kee
 
 client::Answer<std::uint64_t> count_in(const client::WriteResult& written) {
     TRY(client::answer_to(written));
-    return kvstore::decode_count(written.outcome.result).map_error(client::undecodable);
+    return kvstore::decode_count(written.outcome.result).transform_error(client::undecodable);
 }
 
 Reply<void> serve_grant(Backend& backend, const CallPtr& call, const etcd::LeaseGrantRequest& request) {

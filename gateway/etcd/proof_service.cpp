@@ -83,7 +83,7 @@ class ProofHandler final : public Handler {
         backend_.proof_thread.add([&client = backend_.client(), request, timeout_ms, gone = call_->gone.get_token(),
                                    done]() mutable {
             done(gone.stop_requested() ? Result<Bytes>(fail(Errc::unavailable, "the request was canceled"))
-                                       : collect_requested_proof(client, request, timeout_ms).map(proof::encode_proof));
+                                       : collect_requested_proof(client, request, timeout_ms).transform(proof::encode_proof));
         });
     }
 

@@ -41,7 +41,7 @@ void QueueFollower::read_again() {
     const client::CallOptions options = Backend::options_of(*call_);
     auto start = [&backend = backend_, keys = keys_, options, done](const client::Answer<Reservation>& part) {
         if (!part) {
-            return done(tl::unexpected(client::Failure{.why = part.error().why}));
+            return done(std::unexpected(client::Failure{.why = part.error().why}));
         }
         client::read_whole(backend.client(), keys,
                            backend.back<Found>([done, part](const Found& found) { done(found); }), options);

@@ -72,9 +72,9 @@ ProposalError error_of_journal(const proof::JournalFailure& failure) {
 ProposalReply<proof::JournalReader> open_journal(client::Client& client, const etcd::JournalRequest& request,
                                                  bool has_position) {
     const Bytes prefix = bytes_of(request.prefix());
-    const std::optional<Bytes> covering = TRY(proof::journal_covering(client, prefix).map_error(error_of_journal));
+    const std::optional<Bytes> covering = TRY(proof::journal_covering(client, prefix).transform_error(error_of_journal));
     if (covering != prefix && has_position) {
-        return tl::unexpected(error_of_journal(
+        return std::unexpected(error_of_journal(
             {proof::JournalFailure::Kind::diverged, {.why = "the cluster no longer contains this journal"}}));
     }
     if (covering != prefix) {
@@ -87,7 +87,7 @@ ProposalReply<proof::JournalReader> open_journal(client::Client& client, const e
         request.keys_only() || client.read_sync(kvstore::Range{kvstore::journal_copies_prefix(prefix)}).denied;
     return proof::JournalReader::open(client, prefix,
                                       omits_values ? proof::JournalValues::omitted : proof::JournalValues::included)
-        .map_error(error_of_journal);
+        .transform_error(error_of_journal);
 }
 
 void describe_entry(etcd::JournalEntry& described, const proof::JournalChange& change, const crypto::Keyring* keyring) {
@@ -177,7 +177,7 @@ ProposalReply<etcd::JournalResponse> read_journal(client::Client& client, const 
     };
     proof::SavedPosition at =
         TRY(request.after().empty() ? proof::SavedPosition()
-                                    : proof::SavedPosition::parse(request.after(), prefix).map_error(malformed));
+                                    : proof::SavedPosition::parse(request.after(), prefix).transform_error(malformed));
     const config::Cluster cluster = client.cluster();
     if (at.is_from_other_cluster(cluster.cluster_id) && cluster.genesis_cluster.is_zero()) {
         return refuse(
@@ -185,13 +185,13 @@ ProposalReply<etcd::JournalResponse> read_journal(client::Client& client, const 
             "the position is from another cluster, and this one was not restored from it; check the gateway's address");
     }
     const proof::JournalReader reader = TRY(open_journal(client, request, at.entry.number != 0));
-    TRY(reader.read_page(at.entry, at.entry.number, {}).map_error(error_of_journal));  // This only checks the position.
+    TRY(reader.read_page(at.entry, at.entry.number, {}).transform_error(error_of_journal));  // This only checks the position.
     if (const std::string tag = proof::SavedPosition::cluster_tag(cluster.cluster_id);
         !request.no_compare() && at.compared != tag) {
-        TRY(reader.compare_with_state().map_error(error_of_journal));
+        TRY(reader.compare_with_state().transform_error(error_of_journal));
         at.compared = tag;
     }
-    const proof::JournalPosition head = TRY(reader.head().map_error(error_of_journal));
+    const proof::JournalPosition head = TRY(reader.head().transform_error(error_of_journal));
     const std::uint64_t last = std::min(head.number, at.entry.number + limit);
 
     etcd::JournalResponse response;
@@ -203,7 +203,7 @@ ProposalReply<etcd::JournalResponse> read_journal(client::Client& client, const 
         return bytes < journal_page_bytes;
     };
     while (at.entry.number < last && bytes < journal_page_bytes) {
-        TRY(reader.read_while(at.entry, last, add).map_error(error_of_journal));
+        TRY(reader.read_while(at.entry, last, add).transform_error(error_of_journal));
     }
     response.set_position(at.text(prefix));
     response.set_more(at.entry.number < head.number);

@@ -50,9 +50,9 @@ struct Ending {
     std::string message;
 };
 template <class T>
-using Reply = tl::expected<T, Ending>;
-[[nodiscard]] inline tl::unexpected<Ending> refuse(Code code, std::string message) {
-    return tl::unexpected(Ending{code, std::move(message)});
+using Reply = std::expected<T, Ending>;
+[[nodiscard]] inline std::unexpected<Ending> refuse(Code code, std::string message) {
+    return std::unexpected(Ending{code, std::move(message)});
 }
 
 // One field of a response in Protobuf's encoding, including its tag. Any number of responses can share it.

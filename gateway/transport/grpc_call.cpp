@@ -93,7 +93,7 @@ Reply<std::unique_ptr<Message>> decode_request(const Message& type, std::string_
             return refuse(Code::internal, "grpc: failed to decompress the received message: invalid gzip data");
         }
         if (inflated->size() > bytes_max) {
-            return tl::unexpected(request_too_large(inflated->size(), bytes_max, true));
+            return std::unexpected(request_too_large(inflated->size(), bytes_max, true));
         }
         bytes = *inflated;
     }
@@ -223,7 +223,7 @@ Reply<void> GrpcCall::take(std::string_view bytes, char compressed) {
             return {};
         }
         if (request.error().code != Code::resource_exhausted) {
-            return tl::unexpected(request.error());
+            return std::unexpected(request.error());
         }
     }
     take_later(bytes, compressed != 0);

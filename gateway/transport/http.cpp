@@ -379,7 +379,7 @@ class Http final : public Protocol {
         const std::string_view type = request[http::field::content_type];
         if (method->is_strict &&
             (upgrades || !boost::beast::iequals(type.substr(0, type.find_first_of("; ")), "application/json"))) {
-            return tl::unexpected(needs_json_post);
+            return std::unexpected(needs_json_post);
         }
         const std::string_view key = request[http::field::sec_websocket_key];
         if (upgrades && (key.empty() || request[http::field::sec_websocket_version] != "13")) {

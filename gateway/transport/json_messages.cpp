@@ -51,7 +51,7 @@ void keep_known(json& value, const google::protobuf::Descriptor* type) {
     }
 }
 
-tl::unexpected<Ending> bad_json(const std::string& why) {
+std::unexpected<Ending> bad_json(const std::string& why) {
     return refuse(Code::invalid_argument, why.substr(0, quoted_bytes_max));
 }
 
@@ -102,7 +102,7 @@ Reply<std::vector<std::unique_ptr<Message>>> requests_in(const std::string& body
                             std::string(status.message()));
         }
         if (const std::size_t bytes = requests.back()->ByteSizeLong(); bytes > request_bytes_max) {
-            return tl::unexpected(request_too_large(bytes, request_bytes_max));
+            return std::unexpected(request_too_large(bytes, request_bytes_max));
         }
     }
     if (requests.empty() && !method.streams) {

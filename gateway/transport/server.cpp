@@ -28,10 +28,10 @@ constexpr std::chrono::seconds drain_time(3);
 constexpr std::size_t pending_connections_max = 1024;
 
 template <class T>
-using Started = tl::expected<T, NoServer>;
+using Started = std::expected<T, NoServer>;
 
-tl::unexpected<NoServer> no_server(FatalCode code, std::string message) {
-    return tl::unexpected(NoServer{code, std::move(message)});
+std::unexpected<NoServer> no_server(FatalCode code, std::string message) {
+    return std::unexpected(NoServer{code, std::move(message)});
 }
 
 Started<tcp::endpoint> endpoint_of(const std::string& option, const std::string& text) {
@@ -225,7 +225,7 @@ Server::~Server() {
     loop_->state.turns.stop();  // Its tasks own connections.
 }
 
-tl::expected<std::string, NoServer> Server::listen(const ServerOptions& options) {
+std::expected<std::string, NoServer> Server::listen(const ServerOptions& options) {
     const tcp::endpoint at = TRY(endpoint_of("--listen", options.listen));
     const bool authenticates = options.has_users || !options.client_authority.empty();
     if (!at.address().is_loopback() && (options.certificate.empty() || !authenticates)) {
@@ -261,7 +261,7 @@ tl::expected<std::string, NoServer> Server::listen(const ServerOptions& options)
     return url;
 }
 
-tl::expected<std::string, NoServer> Server::listen_for_metrics(const std::string& url, Routes& routes) {
+std::expected<std::string, NoServer> Server::listen_for_metrics(const std::string& url, Routes& routes) {
     const std::string option = "--listen-metrics-urls";
     const bool uses_tls = url.starts_with("https://");
     if (!uses_tls && !url.starts_with("http://")) {

@@ -40,10 +40,10 @@ class Server {
 
     // Starts listening and returns the server's URL. A non-loopback address requires TLS, and either client
     // certificates or users.
-    [[nodiscard]] tl::expected<std::string, NoServer> listen(const ServerOptions& options);
+    [[nodiscard]] std::expected<std::string, NoServer> listen(const ServerOptions& options);
     // Also serves `routes` at `url`, which may have any address, and returns that URL with the chosen port. Call it
     // after listen(), whose TLS settings apply to an https URL. `routes` must outlive the server.
-    [[nodiscard]] tl::expected<std::string, NoServer> listen_for_metrics(const std::string& url, Routes& routes);
+    [[nodiscard]] std::expected<std::string, NoServer> listen_for_metrics(const std::string& url, Routes& routes);
     // Serves requests until SIGTERM or SIGINT, and then gives unary calls a few seconds to finish. Calls `tick`
     // immediately and then at every tick_interval. After closing the connections, it keeps running posted tasks for as
     // long as `lingers` returns true.

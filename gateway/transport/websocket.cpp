@@ -30,8 +30,8 @@ struct FrameHeader {
     std::uint64_t payload_bytes = 0;
 };
 
-tl::unexpected<WebSocketError> invalid_frame(const std::string& why, CloseStatus status = CloseStatus::protocol_error) {
-    return tl::unexpected(WebSocketError{status, {Code::invalid_argument, "invalid WebSocket frame: " + why}});
+std::unexpected<WebSocketError> invalid_frame(const std::string& why, CloseStatus status = CloseStatus::protocol_error) {
+    return std::unexpected(WebSocketError{status, {Code::invalid_argument, "invalid WebSocket frame: " + why}});
 }
 
 FrameResult<void> check_utf8(std::string_view text) {
@@ -138,7 +138,7 @@ FrameResult<std::optional<WebSocketReader::Received>> WebSocketReader::next(std:
         }
         if (!header->is_control && header->payload_bytes > message_bytes_max_ - buffered_bytes()) {
             const std::uint64_t bytes = header->payload_bytes + buffered_bytes();
-            return tl::unexpected(WebSocketError{CloseStatus::too_big, request_too_large(bytes, message_bytes_max_)});
+            return std::unexpected(WebSocketError{CloseStatus::too_big, request_too_large(bytes, message_bytes_max_)});
         }
         if (in.size() - header->bytes < header->payload_bytes) {
             return std::nullopt;

@@ -28,7 +28,7 @@ struct WebSocketError {
     Ending ending;
 };
 template <class T>
-using FrameResult = tl::expected<T, WebSocketError>;
+using FrameResult = std::expected<T, WebSocketError>;
 
 // Returns the status for a call that has ended with `code`.
 [[nodiscard]] CloseStatus close_status_of(Code code);

@@ -85,7 +85,7 @@ class ConvertingCheckpoints final : public Checkpoints {
 
     Result<std::uint64_t> give_back_room() override {
         const std::uint64_t bytes = TRY(tree_->give_back_room());
-        return linked_ ? linked_->give_back_room().map([&](std::uint64_t more) { return bytes + more; }) : bytes;
+        return linked_ ? linked_->give_back_room().transform([&](std::uint64_t more) { return bytes + more; }) : bytes;
     }
 
     Result<void> evict_for_compaction(std::uint64_t bytes_min) override {
@@ -120,7 +120,7 @@ class ConvertingCheckpoints final : public Checkpoints {
                                                             !options_.grid.has(roots.front().height)));
         }
         const auto txn = TRY(store_.begin_read());
-        return read_tree_roots(*txn).map([](const TreeRoots& roots) { return roots.phase == TreePhase::converted; });
+        return read_tree_roots(*txn).transform([](const TreeRoots& roots) { return roots.phase == TreePhase::converted; });
     }
 
     [[nodiscard]] Result<bool> erase_linked_tables(std::size_t records_max) {
@@ -129,7 +129,7 @@ class ConvertingCheckpoints final : public Checkpoints {
             const auto txn = TRY(store_.begin_write());
             const std::size_t erased = TRY(erase_from(*txn, next_erased_, {}, records_max * erased_per_record));
             if (erased > 0) {
-                return txn->commit(Durability::lazy).map([] { return true; });
+                return txn->commit(Durability::lazy).transform([] { return true; });
             }
             ++next_erased_;
         }
@@ -191,7 +191,7 @@ Result<std::unique_ptr<Checkpoints>> Checkpoints::open(Store& state, CheckpointO
     return std::make_unique<ConvertingCheckpoints>(state, options, std::move(linked), std::move(tree));
 }
 
-tl::unexpected<Error> Checkpoints::no_checkpoint(Height height) {
+std::unexpected<Error> Checkpoints::no_checkpoint(Height height) {
     return fail(Errc::not_found, "this replica has no checkpoint at height " + std::to_string(height.value));
 }
 

@@ -132,7 +132,7 @@ class Checkpoints {
     [[nodiscard]] virtual Result<ScrubStep> scrub(std::size_t records_max) = 0;
 
  protected:
-    [[nodiscard]] static tl::unexpected<Error> no_checkpoint(consensus::Height height);
+    [[nodiscard]] static std::unexpected<Error> no_checkpoint(consensus::Height height);
 };
 
 // Checkpoints::open() calls this function for a state of format 2. It is defined in kvstore/format2/.

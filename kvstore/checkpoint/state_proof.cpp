@@ -31,10 +31,10 @@ constexpr std::size_t neighbours_max = 64U << 10U;  // a bucket of a state of fo
 constexpr std::size_t record_bytes_max = limits::value_bytes_max + 64;
 constexpr std::size_t vote_bytes = 8 + 2 * (8 + 32) + 2 + 64;
 
-tl::unexpected<Error> refuse_proof(const char* why) {
+std::unexpected<Error> refuse_proof(const char* why) {
     return fail(Errc::invalid_argument, std::string("invalid state proof: ") + why);
 }
-tl::unexpected<Error> not_proven(const std::string& why) {
+std::unexpected<Error> not_proven(const std::string& why) {
     return fail(Errc::unauthentic, why);
 }
 

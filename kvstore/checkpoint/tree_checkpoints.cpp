@@ -205,7 +205,7 @@ class TreeCheckpoints final : public Checkpoints {
             } else if (step.error().code == Errc::corrupted) {
                 total.damage = step.error().message;
             } else {
-                return tl::unexpected(step.error());
+                return std::unexpected(step.error());
             }
         }
         return total;

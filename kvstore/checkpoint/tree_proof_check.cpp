@@ -9,7 +9,7 @@ namespace loyal::kvstore {
 
 namespace {
 
-tl::unexpected<Error> invalid_tree_proof(const char* why) {
+std::unexpected<Error> invalid_tree_proof(const char* why) {
     return fail(Errc::unauthentic, why);
 }
 

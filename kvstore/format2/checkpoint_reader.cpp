@@ -43,7 +43,7 @@ Result<std::optional<crypto::Digest>> CheckpointReader::leaf(const LeafName& nam
     }
     const auto content =
         changed ? Result<std::optional<ByteView>>(changed->content) : linked_table(table).find(txn_, key);
-    return content.map([&](const std::optional<ByteView>& found) {
+    return content.transform([&](const std::optional<ByteView>& found) {
         return found ? std::optional(leaf_digest(table, key, *found)) : std::nullopt;
     });
 }

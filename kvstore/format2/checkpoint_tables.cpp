@@ -22,7 +22,7 @@ constexpr std::size_t kept_max = 2;
 // The fixed part of a leaf in the table `leaves`: name, digest, table and key length.
 constexpr std::size_t leaf_head_bytes = 16 + 32 + 1 + 4;
 
-tl::unexpected<Error> malformed_in(std::string_view table) {
+std::unexpected<Error> malformed_in(std::string_view table) {
     return fail(Errc::corrupted, "malformed record in the table " + std::string(table));
 }
 
@@ -45,7 +45,7 @@ Result<std::optional<ByteView>> read_verified(const ReadTxn& txn, TableIndex tab
     if (!checksummed) {
         return std::optional<ByteView>();
     }
-    return crypto::verify_checksum(name, key, *checksummed).map([](ByteView content) {
+    return crypto::verify_checksum(name, key, *checksummed).transform([](ByteView content) {
         return std::optional(content);
     });
 }
@@ -120,7 +120,7 @@ Result<std::optional<PreRecord>> find_pre(const ReadTxn& txn, Height checkpoint,
     if (!checksummed) {
         return std::optional<PreRecord>();
     }
-    return open_pre({key, *checksummed}).map([](const PreRecord& record) { return std::optional(record); });
+    return open_pre({key, *checksummed}).transform([](const PreRecord& record) { return std::optional(record); });
 }
 
 Result<void> PreCursor::start(Bucket from) {
@@ -138,7 +138,7 @@ Result<void> PreCursor::advance() {
 Result<void> PreCursor::settle(const Result<std::optional<RawEntry>>& found) {
     record_.reset();
     if (!found) {
-        return tl::unexpected(found.error());
+        return std::unexpected(found.error());
     }
     if (!*found) {
         return {};
@@ -148,7 +148,7 @@ Result<void> PreCursor::settle(const Result<std::optional<RawEntry>>& found) {
         return {};
     }
     at_.assign((*found)->key.begin(), (*found)->key.end());
-    return open_pre(**found).map([&](const PreRecord& record) { record_ = record; });
+    return open_pre(**found).transform([&](const PreRecord& record) { record_ = record; });
 }
 
 // ---- leaves

@@ -75,7 +75,7 @@ template <class Take>
         TRY(take(bucket, (*entry)->value));
         entry = txn.seek(table, (*entry)->key, true);
     }
-    return entry ? Result<void>() : Result<void>(tl::unexpected(entry.error()));
+    return entry ? Result<void>() : Result<void>(std::unexpected(entry.error()));
 }
 [[nodiscard]] Bytes checksummed_leaves(Bucket bucket, const BucketLeaves& leaves);
 [[nodiscard]] Result<BucketLeaves> open_leaves(Bucket bucket, ByteView checksummed);

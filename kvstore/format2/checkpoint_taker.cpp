@@ -55,7 +55,7 @@ Result<void> CheckpointTaker::load() {
         heights.push_back(progress_.taking);
     }
     const auto take = [&](Bucket bucket, ByteView checksummed) -> Result<void> {
-        return open_node(bucket, checksummed).map([&](const BucketNode& node) {
+        return open_node(bucket, checksummed).transform([&](const BucketNode& node) {
             for (const Height height : heights) {
                 trees_[height].set_bucket(bucket, node.at(height));
             }
@@ -121,7 +121,7 @@ Result<bool> CheckpointTaker::work(std::size_t records_max) {
         return due;
     }
     if (*due) {
-        return take(std::max<std::size_t>(records_max, 1)).map([] { return true; });
+        return take(std::max<std::size_t>(records_max, 1)).transform([] { return true; });
     }
     return forget(std::max<std::size_t>(records_max, 1));
 }
@@ -131,7 +131,7 @@ Result<bool> CheckpointTaker::is_due() const {
         return true;
     }
     auto txn = TRY(store_.begin_read());
-    return read_meta(*txn).map(
+    return read_meta(*txn).transform(
         [this](const std::optional<StateMeta>& meta) { return meta && meta->height >= next_checkpoint(); });
 }
 
@@ -180,7 +180,7 @@ Result<CheckpointTaker::ChangedBucket> CheckpointTaker::read_bucket(const ReadTx
     auto leaves = read_leaves(txn, result.bucket);
     const auto node = read_node(txn, result.bucket);
     if (!leaves || !node) {
-        return tl::unexpected(!leaves ? leaves.error() : node.error());
+        return std::unexpected(!leaves ? leaves.error() : node.error());
     }
     if (digest_of_bucket(*leaves) != node->newest.digest) {
         return fail(Errc::corrupted, "the leaves of bucket " + std::to_string(result.bucket) +
@@ -266,7 +266,7 @@ Result<bool> CheckpointTaker::forget(std::size_t records_max) {
         auto txn = TRY(store_.begin_read());
         const auto first = to_forget(*txn);
         if (!first || !*first) {
-            return first.map([](const std::optional<Bytes>&) { return false; });
+            return first.transform([](const std::optional<Bytes>&) { return false; });
         }
     }
     auto begun = TRY(store_.begin_write());
@@ -278,7 +278,7 @@ Result<bool> CheckpointTaker::forget(std::size_t records_max) {
         }
         TRY(txn.erase(pre_table, *key));
     }
-    return write_progress(txn, progress_).and_then([&] { return txn.commit(Durability::lazy); }).map([&] {
+    return write_progress(txn, progress_).and_then([&] { return txn.commit(Durability::lazy); }).transform([&] {
         released_ = false;
         return true;
     });

@@ -157,7 +157,7 @@ Result<std::vector<Leaf>> StoredCheckpoints::leaves(Height checkpoint, Bucket bu
         return fail(Errc::invalid_argument, "the state's Merkle tree has no bucket " + std::to_string(bucket));
     }
     const auto reading = TRY(begin(checkpoint));
-    return reading.leaves(bucket).map([](const BucketLeaves& leaves) { return leaves_of(leaves); });
+    return reading.leaves(bucket).transform([](const BucketLeaves& leaves) { return leaves_of(leaves); });
 }
 
 Result<std::vector<StateRecord>> StoredCheckpoints::records(Height checkpoint, const std::vector<LeafName>& names,
@@ -197,7 +197,7 @@ Result<std::vector<StateRecord>> StoredCheckpoints::records(Height checkpoint, c
 
 Result<std::unique_ptr<Checkpoints>> open_linked_checkpoints(Store& state, const CheckpointOptions& options) {
     auto checkpoints = std::make_unique<StoredCheckpoints>(state, options);
-    return checkpoints->load().map([&] { return std::unique_ptr<Checkpoints>(std::move(checkpoints)); });
+    return checkpoints->load().transform([&] { return std::unique_ptr<Checkpoints>(std::move(checkpoints)); });
 }
 
 }  // namespace loyal::kvstore

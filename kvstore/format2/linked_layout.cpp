@@ -85,7 +85,7 @@ class LinkedLayout final : public KeyLayout {
             return missing_change(id);
         }
         ChangeView change = *found;
-        return fill_previous(change).map([&] { return change; });
+        return fill_previous(change).transform([&] { return change; });
     }
 
     Result<std::vector<ChangeView>> changes_in(ByteView history_record) override {

@@ -33,13 +33,13 @@ Result<Bytes> read_leaves(const Checkpoints& checkpoints, const StateRequest& re
 Result<Bytes> read_linked_part(const Checkpoints& checkpoints, const StateRequest& request) {
     switch (request.part) {
         case StatePart::subtree:
-            return checkpoints.subtree(request.checkpoint, request.index).map([](const auto& digests) {
+            return checkpoints.subtree(request.checkpoint, request.index).transform([](const auto& digests) {
                 return encode_subtree(digests);
             });
         case StatePart::leaves: return read_leaves(checkpoints, request);
         case StatePart::records:
             return checkpoints.records(request.checkpoint, request.names, limits::state_chunk_bytes_max)
-                .map([](const auto& records) { return encode_records(records); });
+                .transform([](const auto& records) { return encode_records(records); });
     }
     return fail(Errc::invalid_argument, "the state request names an unknown kind of part");
 }

@@ -47,7 +47,7 @@ Link link_to(const std::optional<RawEntry>& before) {
     return before ? link_of(before->key) : Link{};
 }
 
-tl::unexpected<Error> LinkedTable::damaged(ByteView key, const char* what) const {
+std::unexpected<Error> LinkedTable::damaged(ByteView key, const char* what) const {
     constexpr std::size_t shown_bytes_max = 32;
     const std::string shown = key.empty()   ? std::string("the beginning")
                               : is_end(key) ? std::string("the end")
@@ -82,13 +82,13 @@ Result<std::optional<LinkedEntry>> LinkedTable::get(const ReadTxn& txn, ByteView
     if (!value) {
         return std::optional<LinkedEntry>();
     }
-    return open({key, *value}).map([](const LinkedEntry& entry) { return std::optional(entry); });
+    return open({key, *value}).transform([](const LinkedEntry& entry) { return std::optional(entry); });
 }
 
 Result<std::optional<LinkedEntry>> LinkedTable::above(const ReadTxn& txn, ByteView key) const {
     const auto next = TRY(txn.seek(index_, key));
     if (!next) {
-        return expect_untouched(txn, key).map([] { return std::optional<LinkedEntry>(); });
+        return expect_untouched(txn, key).transform([] { return std::optional<LinkedEntry>(); });
     }
     const auto before = TRY(txn.seek_before(index_, key));
     if (!key_less(key, next->key) || (before && !key_less(before->key, key))) {
@@ -103,7 +103,7 @@ Result<std::optional<LinkedEntry>> LinkedTable::above(const ReadTxn& txn, ByteVi
 }
 
 Result<void> LinkedTable::prove_absent(const ReadTxn& txn, ByteView key) const {
-    return above(txn, key).map([](const std::optional<LinkedEntry>&) {});
+    return above(txn, key).transform([](const std::optional<LinkedEntry>&) {});
 }
 
 Result<std::optional<ByteView>> LinkedTable::find(const ReadTxn& txn, ByteView key) const {
@@ -114,7 +114,7 @@ Result<std::optional<ByteView>> LinkedTable::find(const ReadTxn& txn, ByteView k
     if (entry) {
         return std::optional(entry->content);
     }
-    return prove_absent(txn, key).map([] { return std::optional<ByteView>(); });
+    return prove_absent(txn, key).transform([] { return std::optional<ByteView>(); });
 }
 
 // ---- Writing
@@ -166,7 +166,7 @@ Result<void> LinkedTable::insert(WriteTxn& txn, ByteView key, ByteView content) 
 }
 
 Result<void> LinkedTable::remove(WriteTxn& txn, ByteView key, const Link& link) const {
-    return remove_before(txn, key, link, {}).map([](bool) {});
+    return remove_before(txn, key, link, {}).transform([](bool) {});
 }
 
 Result<bool> LinkedTable::remove_before(WriteTxn& txn, ByteView key, const Link& link, ByteView then) const {
@@ -285,7 +285,7 @@ Result<void> LinkedCursor::step_back(ByteView below, const Link& link) {
     if (!before) {
         return {};
     }
-    return table_.open(*before).map([&](const LinkedEntry& entry) { entry_ = entry; });
+    return table_.open(*before).transform([&](const LinkedEntry& entry) { entry_ = entry; });
 }
 
 // ---- The functions of kv_tables.h that access linked tables
@@ -312,7 +312,7 @@ Result<std::optional<StateMeta>> read_meta(const ReadTxn& txn) {
     if (!content) {
         return std::optional<StateMeta>();
     }
-    return decode_meta(*content).map([](StateMeta&& meta) { return std::optional(std::move(meta)); });
+    return decode_meta(*content).transform([](StateMeta&& meta) { return std::optional(std::move(meta)); });
 }
 
 }  // namespace loyal::kvstore

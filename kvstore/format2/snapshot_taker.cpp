@@ -159,7 +159,7 @@ Result<bool> SnapshotTaker::forget(std::size_t records_max) {
         }
         TRY(txn->erase(pre_table, *stale));
     }
-    return txn->commit(Durability::lazy).map([] { return true; });
+    return txn->commit(Durability::lazy).transform([] { return true; });
 }
 
 }  // namespace loyal::kvstore

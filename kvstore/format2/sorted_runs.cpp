@@ -65,7 +65,7 @@ Result<RunEntry> decode(crypto::CanonicalReader& in) {
 
 Result<std::uint32_t> next_run(const ReadTxn& txn) {
     const auto last = TRY(txn.seek_before(runs_table, {}));
-    return last ? parse_block_key(last->key).map([](BlockId id) { return id.run + 1; }) : Result<std::uint32_t>(0);
+    return last ? parse_block_key(last->key).transform([](BlockId id) { return id.run + 1; }) : Result<std::uint32_t>(0);
 }
 
 // Reads one run from front to back, over several transactions.
@@ -195,7 +195,7 @@ Result<void> Merge::load() {
         runs_.emplace_back(id);
         first = txn->seek(runs_table, block_key({id.run + 1, 0}));
     }
-    return first ? Result<void>() : Result<void>(tl::unexpected(first.error()));
+    return first ? Result<void>() : Result<void>(std::unexpected(first.error()));
 }
 
 bool Merge::is_merged(const RunEntry& entry) const {
@@ -285,7 +285,7 @@ Result<void> Merge::write_batch(Durability durability) {
 }
 
 Result<bool> Merge::step(Durability durability) {
-    return read_batch().and_then([&] { return write_batch(durability); }).map([this] { return !whole_; });
+    return read_batch().and_then([&] { return write_batch(durability); }).transform([this] { return !whole_; });
 }
 
 }  // namespace
@@ -332,7 +332,7 @@ Result<void> merge_runs(Store& store, std::size_t batch_bytes, std::uint64_t bat
     for (std::uint64_t batch = 1; more && *more; ++batch) {
         more = merge.step(batch % batches_per_sync == 0 ? Durability::synced : Durability::lazy);
     }
-    return more.map([](bool) {});
+    return more.transform([](bool) {});
 }
 
 }  // namespace loyal::kvstore

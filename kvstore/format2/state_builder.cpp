@@ -17,7 +17,7 @@ using consensus::Height;
 // Syncing once per this many batches limits how much an interrupted transfer must fetch again.
 constexpr std::uint64_t batches_per_sync = 8;
 
-tl::unexpected<Error> misfit(Bucket bucket, const char* why) {
+std::unexpected<Error> misfit(Bucket bucket, const char* why) {
     return fail(Errc::invalid_argument, "bucket " + std::to_string(bucket) + " of the state being assembled: " + why);
 }
 
@@ -102,7 +102,7 @@ Result<void> StoredBuilder::load(const StateRoot& target) {
             return fail(Errc::conflict, "cannot assemble a state in this store: it is not empty");
         }
         const auto take = [this](Bucket bucket, ByteView stored) -> Result<void> {
-            return open_node(bucket, stored).map([&](const BucketNode& node) {
+            return open_node(bucket, stored).transform([&](const BucketNode& node) {
                 tree_.set_bucket(bucket, node.newest.digest);
             });
         };
@@ -115,10 +115,10 @@ Result<void> StoredBuilder::load(const StateRoot& target) {
 Result<std::vector<Leaf>> StoredBuilder::leaves(Bucket bucket) const {
     if (const auto waiting = pending_.find(bucket); waiting != pending_.end()) {
         return waiting->second.leaves.empty() ? std::vector<Leaf>()
-                                              : open_leaves(bucket, waiting->second.leaves).map(leaves_of);
+                                              : open_leaves(bucket, waiting->second.leaves).transform(leaves_of);
     }
     auto txn = TRY(store_.begin_read());
-    return read_leaves(*txn, bucket).map(leaves_of);
+    return read_leaves(*txn, bucket).transform(leaves_of);
 }
 
 // Returns `leaves` with the table and key of each leaf, which are taken from `records` or from `before`.
@@ -269,7 +269,7 @@ Result<void> StoredBuilder::check_target() {
         return wrong_root(target_, tree_.root());
     }
     const auto txn = store_.begin_read();
-    return txn ? check_height(**txn, target_.height) : Result<void>(tl::unexpected(txn.error()));
+    return txn ? check_height(**txn, target_.height) : Result<void>(std::unexpected(txn.error()));
 }
 
 Result<void> StoredBuilder::finish() {
@@ -304,7 +304,7 @@ Result<void> StoredBuilder::retarget(const StateRoot& target) {
 Result<std::unique_ptr<StateBuilder>> StateBuilder::begin(Store& store, const CheckpointOptions& options,
                                                           const StateRoot& target, const BuilderLimits& limits) {
     auto builder = std::make_unique<StoredBuilder>(store, options, limits);
-    return builder->load(target).map([&] { return std::unique_ptr<StateBuilder>(std::move(builder)); });
+    return builder->load(target).transform([&] { return std::unique_ptr<StateBuilder>(std::move(builder)); });
 }
 
 }  // namespace loyal::kvstore

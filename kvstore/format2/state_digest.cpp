@@ -30,7 +30,7 @@ bool is_table(std::uint8_t number) {
            number <= static_cast<std::uint8_t>(StateTable::clients);
 }
 
-tl::unexpected<Error> refuse_chunk(const char* why) {
+std::unexpected<Error> refuse_chunk(const char* why) {
     return fail(Errc::invalid_argument, std::string("invalid state chunk: ") + why);
 }
 

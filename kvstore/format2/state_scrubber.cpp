@@ -36,13 +36,13 @@ Result<Checkpoints::ScrubStep> StateScrubber::step(std::size_t records_max) {
     auto txn = TRY(store_.begin_read());
     const auto meta = read_meta(*txn);
     if (!meta && meta.error().code != Errc::corrupted) {
-        return tl::unexpected(meta.error());
+        return std::unexpected(meta.error());
     }
     complete_ = meta && *meta ? (*meta)->height : consensus::Height(0);
     while (step.records < records_max && !step.wrapped) {
         const auto more = check_next(*txn);
         if (!more && more.error().code != Errc::corrupted) {
-            return tl::unexpected(more.error());
+            return std::unexpected(more.error());
         }
         if (!more) {
             step.damage = more.error().message;
@@ -89,7 +89,7 @@ Result<void> StateScrubber::check_leaf(const ReadTxn& txn, const RootedTable& ro
     const CheckpointReader reader(txn, taker_.kept().back().height, complete_, taker_.grid());
     const auto changed = reader.changed_since(name);
     if (!changed || *changed) {
-        return changed.map([](bool) {});
+        return changed.transform([](bool) {});
     }
     const auto leaves = TRY(read_leaves(txn, bucket_of(name)));
     const Leaf expected{name, leaf_digest(rooted.id, entry.key, entry.content)};

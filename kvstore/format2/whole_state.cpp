@@ -93,7 +93,7 @@ Result<void> check_height(const ReadTxn& txn, Height expected) {
                                            " instead of " + std::to_string(expected.value));
 }
 
-tl::unexpected<Error> wrong_root(const StateRoot& expected, const crypto::Digest& root) {
+std::unexpected<Error> wrong_root(const StateRoot& expected, const crypto::Digest& root) {
     return fail(Errc::corrupted, "the assembled state for height " + std::to_string(expected.height.value) +
                                      " has the root " + root.hex() + " instead of " + expected.root.hex());
 }

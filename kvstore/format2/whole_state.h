@@ -11,7 +11,7 @@ namespace loyal::kvstore {
 
 // Checks that the meta record has the height `expected`.
 [[nodiscard]] Result<void> check_height(const ReadTxn& txn, consensus::Height expected);
-[[nodiscard]] tl::unexpected<Error> wrong_root(const StateRoot& expected, const crypto::Digest& root);
+[[nodiscard]] std::unexpected<Error> wrong_root(const StateRoot& expected, const crypto::Digest& root);
 [[nodiscard]] Result<void> check_whole_state(const ReadTxn& txn, const Salt& salt, const StateRoot& expected);
 
 }  // namespace loyal::kvstore

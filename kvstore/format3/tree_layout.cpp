@@ -79,7 +79,7 @@ class TreeLayout final : public KeyLayout {
     Result<KeyView> version_in(ByteView key_record) override {
         const KeyEntry entry = TRY(decode_key_entry(key_record));
         last_entry_ = entry.version;
-        return read(entry.version.id).map([](const Version& version) { return version.now; });
+        return read(entry.version.id).transform([](const Version& version) { return version.now; });
     }
 
     // A key's entry has the digest of its newest version. An older version is hashed.
@@ -100,7 +100,7 @@ class TreeLayout final : public KeyLayout {
         view_.count_scanned(1);
         const Version version = TRY(read(id));
         ChangeView change = change_of(version);
-        return fill_previous(change).map([&] { return change; });
+        return fill_previous(change).transform([&] { return change; });
     }
 
     Result<std::vector<ChangeView>> changes_in(ByteView history_record) override {

@@ -234,7 +234,7 @@ Result<std::vector<consensus::Evidence>> ConsensusLog::evidence() const {
             suspect.record = number;
             note_damage(suspect, one.error());  // skip it, because other replicas hold the evidence too
         } else {
-            return tl::unexpected(one.error());
+            return std::unexpected(one.error());
         }
     }
     return found;

@@ -96,7 +96,7 @@ Result<void> ConsensusLog::load_records(const View& view, const LogRecords::Foun
         record = next_without_body(view, expected);
     }
     if (!record && record.error().code != Errc::corrupted) {
-        return tl::unexpected(record.error());
+        return std::unexpected(record.error());
     }
     if (!record) {
         damage_.add(record.error().message);
@@ -332,7 +332,7 @@ Result<std::vector<BlockPtr>> ConsensusLog::recover_blocks(const View& view, con
         } else if (block.error().code == Errc::corrupted) {
             note_damage(suspect, block.error());
         } else {
-            return tl::unexpected(block.error());
+            return std::unexpected(block.error());
         }
     }
     return blocks;

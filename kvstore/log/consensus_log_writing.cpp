@@ -395,7 +395,7 @@ Result<void> ConsensusLog::erase_step() {
     const std::lock_guard at_rest(commit_mutex_);
     const auto has_more = records_->clear_deleted(!erase_pass_);
     if (!has_more) {
-        return has_more.error().code == Errc::disk_full ? Result<void>() : tl::unexpected(has_more.error());
+        return has_more.error().code == Errc::disk_full ? Result<void>() : std::unexpected(has_more.error());
     }
     erase_pass_ = *has_more ? std::optional(height) : std::nullopt;
     if (!*has_more) {
@@ -563,7 +563,7 @@ Result<void> ConsensusLog::confirm(Gap gap) const {
     for (LogSequence at = gap.first; at <= gap.last; ++at) {
         const auto stored = view->read(at);
         if (!stored && stored.error().code != Errc::corrupted) {
-            return tl::unexpected(stored.error());
+            return std::unexpected(stored.error());
         }
         if (!stored || !*stored) {
             note_damaged_record(at, Error{Errc::corrupted, "the record is missing"}, {});

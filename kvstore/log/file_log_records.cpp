@@ -240,7 +240,7 @@ struct FileLogRecords::Load {
 };
 
 Result<bool> FileLogRecords::is_in(const fs::path& directory) {
-    return LogFile::numbers_in(directory).map([](const auto& numbers) { return !numbers.empty(); });
+    return LogFile::numbers_in(directory).transform([](const auto& numbers) { return !numbers.empty(); });
 }
 
 Result<void> FileLogRecords::remove(const fs::path& directory) {
@@ -449,7 +449,7 @@ Result<bool> FileLogRecords::clear_deleted(bool is_first) {
         return true;  // The read error may be transient, and a copy made now would replace an intact record.
     }
     if (!live->records.empty()) {
-        return write([&](const View&) -> Result<Group> { return std::move(*live); }).map([] { return true; });
+        return write([&](const View&) -> Result<Group> { return std::move(*live); }).transform([] { return true; });
     }
     if (const std::lock_guard guard(mutex_); places_.has_earlier()) {
         return true;  // A reader may still need the old frames.

@@ -18,7 +18,7 @@ std::optional<LogSequence> value_at(const Map& map, const Key& key) {
     return found == map.end() ? std::nullopt : std::optional<LogSequence>(found->second);
 }
 
-tl::unexpected<Error> second_commit(Height height) {
+std::unexpected<Error> second_commit(Height height) {
     return fail(Errc::conflict, "two different blocks are committed at height " + std::to_string(height.value));
 }
 

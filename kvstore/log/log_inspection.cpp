@@ -38,7 +38,7 @@ Result<void> inspect_records(const LogRecords& log, const consensus::ClusterCont
         record = view->next((*record)->number + 1);
     }
     if (!record && record.error().code != Errc::corrupted) {
-        return tl::unexpected(record.error());
+        return std::unexpected(record.error());
     }
     return {};
 }

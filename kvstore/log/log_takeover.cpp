@@ -122,7 +122,7 @@ Result<TakenOverLog> take_over_released_log(const fs::path& directory, const con
         done.votes_lost = log->votes().votes_lost;
         if (const Result<void> copied = copy_log(StoreLogRecords(*store), repair, directory); !copied) {
             TRY(FileLogRecords::remove(directory));
-            return tl::unexpected(copied.error());
+            return std::unexpected(copied.error());
         }
     }
     std::error_code error;

@@ -17,7 +17,7 @@ using consensus::View;
 using crypto::CanonicalReader;
 using crypto::CanonicalWriter;
 
-tl::unexpected<Error> malformed(const std::string& what) {
+std::unexpected<Error> malformed(const std::string& what) {
     return fail(Errc::corrupted, "malformed " + what);
 }
 
@@ -177,24 +177,24 @@ Result<std::optional<consensus::LogRecord>> open_any_record(LogSequence number, 
         case RecordKind::mark:
         case RecordKind::lost: return Opened();
         case RecordKind::lock:
-            return consensus::decode_certificate(content).map([](consensus::Certificate&& certificate) {
+            return consensus::decode_certificate(content).transform([](consensus::Certificate&& certificate) {
                 return Opened(consensus::LockRecord{std::move(certificate)});
             });
         case RecordKind::new_view:
-            return consensus::decode_new_view(content).map(
+            return consensus::decode_new_view(content).transform(
                 [](consensus::NewView&& message) { return Opened(consensus::NewViewRecord{std::move(message)}); });
         case RecordKind::view_change:
-            return consensus::decode_view_change(content).map([](consensus::ViewChange&& message) {
+            return consensus::decode_view_change(content).transform([](consensus::ViewChange&& message) {
                 return Opened(consensus::ViewChangeRecord{std::move(message)});
             });
         case RecordKind::commit:
-            return decode_commit(content).map(
+            return decode_commit(content).transform(
                 [](consensus::CommitRecord&& commit) { return Opened(std::move(commit)); });
         case RecordKind::evidence:
-            return consensus::decode_evidence(content).map(
+            return consensus::decode_evidence(content).transform(
                 [](consensus::Evidence&& evidence) { return Opened(consensus::EvidenceRecord{std::move(evidence)}); });
         case RecordKind::installed:
-            return consensus::decode_header(content).map(
+            return consensus::decode_header(content).transform(
                 [](const consensus::Header& header) { return Opened(consensus::InstalledRecord{header}); });
         case RecordKind::block: break;
     }

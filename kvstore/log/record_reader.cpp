@@ -38,7 +38,7 @@ Result<std::optional<LogRecords::Record>> next_without_body(const LogRecords::Vi
 Result<ByteView> RecordReader::bytes(LogSequence number, std::size_t bytes_max) const {
     const auto found = view_.read(number, bytes_max);
     if (!found) {
-        return tl::unexpected(damage_of(number, found.error()));
+        return std::unexpected(damage_of(number, found.error()));
     }
     if (!*found) {
         return fail(Errc::corrupted, name_of_record(number) + " is missing");
@@ -48,7 +48,7 @@ Result<ByteView> RecordReader::bytes(LogSequence number, std::size_t bytes_max) 
 
 Result<std::optional<consensus::LogRecord>> RecordReader::any(LogSequence number) const {
     const auto stored = TRY(bytes(number));
-    return open_any_record(number, stored).map_error([&](Error&& error) {
+    return open_any_record(number, stored).transform_error([&](Error&& error) {
         return damage_of(number, std::move(error));
     });
 }
@@ -57,7 +57,7 @@ Result<BlockPtr> RecordReader::block(const crypto::Digest& id, LogSequence numbe
     const auto stored = bytes(number);
     if (!stored) {
         suspect = {number, id, true, {}};
-        return tl::unexpected(stored.error());
+        return std::unexpected(stored.error());
     }
     auto block = open_block(context_, number, *stored);
     if (block && (*block)->id == id) {
@@ -65,12 +65,12 @@ Result<BlockPtr> RecordReader::block(const crypto::Digest& id, LogSequence numbe
     }
     const auto head = open_block_head(context_, *stored);
     suspect = {number, id, !head || head->ref.id != id, {}};
-    return tl::unexpected(damage_of(number, block ? another_block() : block.error()));
+    return std::unexpected(damage_of(number, block ? another_block() : block.error()));
 }
 
 Result<Header> RecordReader::header(const crypto::Digest& id, LogSequence number, Suspect& suspect) const {
     const auto head = bytes(number, block_head_bytes).and_then([&](ByteView stored) {
-        return open_block_head(context_, stored).map_error([&](Error&& error) {
+        return open_block_head(context_, stored).transform_error([&](Error&& error) {
             return damage_of(number, std::move(error));
         });
     });
@@ -78,7 +78,7 @@ Result<Header> RecordReader::header(const crypto::Digest& id, LogSequence number
         return head->header;
     }
     suspect = {number, id, true, {}};
-    return tl::unexpected(head ? damage_of(number, another_block()) : head.error());
+    return std::unexpected(head ? damage_of(number, another_block()) : head.error());
 }
 
 Result<std::optional<consensus::Certificate>> RecordReader::certificate(consensus::Height height, LogSequence number,
@@ -87,7 +87,7 @@ Result<std::optional<consensus::Certificate>> RecordReader::certificate(consensu
     if (!commit) {
         suspect.record = number;
         suspect.certificate = height;
-        return tl::unexpected(commit.error());
+        return std::unexpected(commit.error());
     }
     return std::move(commit->certificate);
 }

@@ -23,7 +23,7 @@ Result<CopyRead> read_copy(const ReadTxn& txn, TableIndex table, std::string_vie
         if (stored.error().code == Errc::corrupted) {
             return CopyRead{true, {}, stored.error().message};
         }
-        return tl::unexpected(stored.error());
+        return std::unexpected(stored.error());
     }
     if (!*stored) {
         return CopyRead{};
@@ -86,7 +86,7 @@ class StoreView final : public LogRecords::View {
     Result<LogRecords::FoundState> voting_state() const override {
         const auto end = last();
         if (!end && end.error().code != Errc::corrupted) {
-            return tl::unexpected(end.error());
+            return std::unexpected(end.error());
         }
         const CopyRead a = TRY(read_copy(*txn_, vote_a_table, vote_a_table_name));
         const CopyRead b = TRY(read_copy(*txn_, vote_b_table, vote_b_table_name));

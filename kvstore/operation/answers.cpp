@@ -19,7 +19,7 @@ using crypto::CanonicalWriter;
 constexpr std::size_t item_bytes_min = 2 + 1 + 4 + 5 * 8;
 constexpr std::size_t lease_bytes = 8 + 16 + 3 * 8;
 
-tl::unexpected<Error> malformed_answer(const char* what) {
+std::unexpected<Error> malformed_answer(const char* what) {
     return fail(Errc::invalid_argument, std::string("malformed ") + what);
 }
 

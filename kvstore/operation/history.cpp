@@ -20,7 +20,7 @@ constexpr std::uint8_t change_flags =
     change_deleted | change_had_previous | change_previous_dropped | change_previous_apart | change_has_author;
 constexpr std::size_t history_key_bytes = 12;
 
-tl::unexpected<Error> malformed_history() {
+std::unexpected<Error> malformed_history() {
     return fail(Errc::corrupted, "malformed record in the key history");
 }
 

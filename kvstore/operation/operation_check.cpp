@@ -14,7 +14,7 @@ namespace loyal::kvstore {
 
 namespace {
 
-tl::unexpected<Error> out_of_bounds(std::string why) {
+std::unexpected<Error> out_of_bounds(std::string why) {
     return fail(Errc::invalid_argument, std::move(why));
 }
 

@@ -19,7 +19,7 @@ static_assert(limits::block_ops_max <= std::size_t{1} << path_max);
 constexpr std::size_t operation_bytes_max = limits::envelope_bytes_max;
 constexpr std::size_t result_bytes_max = limits::range_bytes_max + 64;
 
-tl::unexpected<Error> refuse_receipt(const char* why) {
+std::unexpected<Error> refuse_receipt(const char* why) {
     return fail(Errc::invalid_argument, std::string("invalid receipt: ") + why);
 }
 

@@ -97,7 +97,7 @@ class Converter {
     // The keys point into the read transaction of `view_`.
     Result<void> select_old_versions(LowestIds<OldVersion>& lowest) {
         TRY(each_record(StateTable::keys, [&](ByteView key, ByteView content) {
-            return decode_key_record(content).map([&](const KeyView& current) {
+            return decode_key_record(content).transform([&](const KeyView& current) {
                 if (is_old(current.id) && !current.deleted()) {
                     lowest.offer({current.id, key, {}});
                 }

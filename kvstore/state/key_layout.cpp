@@ -25,7 +25,7 @@ Result<std::optional<HistoryRecord>> history_record_at(StateView& view, const Ch
     return found;
 }
 
-tl::unexpected<Error> missing_change(const ChangeId& id) {
+std::unexpected<Error> missing_change(const ChangeId& id) {
     return fail(Errc::corrupted,
                 "the key history is missing a change at revision " + std::to_string(id.revision.value));
 }

@@ -85,6 +85,6 @@ struct HistoryRecord {
 };
 // Returns the last history record that starts at or before the change `id`, or nullopt if there is none.
 [[nodiscard]] Result<std::optional<HistoryRecord>> history_record_at(StateView& view, const ChangeId& id);
-[[nodiscard]] tl::unexpected<Error> missing_change(const ChangeId& id);
+[[nodiscard]] std::unexpected<Error> missing_change(const ChangeId& id);
 
 }  // namespace loyal::kvstore

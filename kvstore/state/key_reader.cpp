@@ -100,7 +100,7 @@ Result<std::optional<KeyView>> KeyReader::record(ByteView key) {
     if (!content) {
         return std::optional<KeyView>();
     }
-    return view_.layout().version_in(*content).map([](const KeyView& view) { return std::optional(view); });
+    return view_.layout().version_in(*content).transform([](const KeyView& view) { return std::optional(view); });
 }
 
 Result<std::optional<KeyView>> KeyReader::find(ByteView key) {
@@ -191,7 +191,7 @@ Result<std::optional<Revision>> KeyReader::revision_of(const Range& range) {
     if (!range.at) {
         return range.revision;
     }
-    return revision_at(*range.at).map([](Revision revision) { return std::optional(revision); });
+    return revision_at(*range.at).transform([](Revision revision) { return std::optional(revision); });
 }
 
 Result<consensus::Hlc> KeyReader::time_of(Revision revision) {

@@ -88,7 +88,7 @@ Result<Status> release_lock(StateWriter& writer, ByteView name, LeaseId lease, L
     if (lock.queue.empty() && writer.reclaims_locks()) {
         TRY(writer.free_locks().add(writer, name, end));
     }
-    return writer.detach(lease, LeaseItem::lock, name).map([] { return Status::ok; });
+    return writer.detach(lease, LeaseItem::lock, name).transform([] { return Status::ok; });
 }
 
 Result<void> delete_free_lock(StateWriter& writer, ByteView name, std::uint64_t token) {

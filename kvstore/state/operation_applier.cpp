@@ -144,7 +144,7 @@ Result<Applied> OperationApplier::put(Caller& caller, const Put& put) {
         status = check_lease(caller, put.lease, true);
     }
     if (!status) {
-        return tl::unexpected(status.error());
+        return std::unexpected(status.error());
     }
     if (*status == Status::ok && put.ttl_ms != 0) {
         *status = TRY(may_grant_for(caller, std::array{&put}));
@@ -281,10 +281,10 @@ Result<Applied> OperationApplier::compare_and_set(const CompareAndSet& cas) {
         if (auto refusal = refusal_for_space({&growth, 1})) {
             return std::move(*refusal);
         }
-        return writer_.put_key(cas.key, *cas.value, LeaseId()).map([] { return Applied{}; });
+        return writer_.put_key(cas.key, *cas.value, LeaseId()).transform([] { return Applied{}; });
     }
     // If the key is absent as expected and should stay absent, nothing changes.
-    return previous ? writer_.delete_key(cas.key).map([](bool) { return Applied{}; }) : Result<Applied>(Applied{});
+    return previous ? writer_.delete_key(cas.key).transform([](bool) { return Applied{}; }) : Result<Applied>(Applied{});
 }
 
 // ---- Queries
@@ -303,7 +303,7 @@ Result<Applied> OperationApplier::query(Caller& caller, const Query& query) {
                              writer_.clients().find(caller.client)};
     QueryAnswer answer;
     const auto read = [&] {
-        return answer_query(source, query, limits::range_bytes_max).map([&](QueryAnswer&& found) {
+        return answer_query(source, query, limits::range_bytes_max).transform([&](QueryAnswer&& found) {
             answer = std::move(found);
         });
     };
@@ -351,7 +351,7 @@ Result<Applied> OperationApplier::grant(const Caller& caller, const LeaseGrant& 
     if (writer_.leases().contains(grant.id)) {
         return refused(Status::exists);
     }
-    return writer_.grant(caller.client, grant.ttl_ms, grant.id).map([](LeaseId id) {
+    return writer_.grant(caller.client, grant.ttl_ms, grant.id).transform([](LeaseId id) {
         return Applied{Status::ok, encode_count(id.value), false};
     });
 }
@@ -396,7 +396,7 @@ Result<Applied> OperationApplier::revoke(const Caller& caller, const LeaseRevoke
             return refused(Status::no_session);
         }
     }
-    return end_lease(revoke.lease, LockEnd::released, all_keys).map([](std::uint64_t keys) {
+    return end_lease(revoke.lease, LockEnd::released, all_keys).transform([](std::uint64_t keys) {
         return Applied{Status::ok, encode_count(keys), false};
     });
 }
@@ -414,18 +414,18 @@ Result<std::uint64_t> OperationApplier::end_lease(LeaseId id, LockEnd end, bool 
     const auto keys = writer_.items_of(id, LeaseItem::key);
     const auto locks = writer_.items_of(id, LeaseItem::lock);
     if (!keys || !locks) {
-        return tl::unexpected(keys ? locks.error() : keys.error());
+        return std::unexpected(keys ? locks.error() : keys.error());
     }
     const bool is_abandoned = writer_.leases().owned_by(consensus::ClientId()).contains(id);
     for (const Bytes& key : *keys) {
         if (!all_keys && writer_.is_full()) {
-            return put_off(id).map([&] { return keys->size(); });
+            return put_off(id).transform([&] { return keys->size(); });
         }
         TRY(end_leased_key(key, is_abandoned));
     }
     for (const Bytes& name : *locks) {
         if (writer_.meter().is_spent() && &name != &locks->front()) {
-            return put_off(id).map([&] { return keys->size(); });
+            return put_off(id).transform([&] { return keys->size(); });
         }
         TRY(release_lock(writer_, name, id, end));
     }
@@ -467,7 +467,7 @@ Result<void> OperationApplier::end_leased_key(const Bytes& key, bool is_abandone
             return writer_.keep_without_lease(key);
         }
     }
-    return writer_.delete_key(key).map([](bool) {});
+    return writer_.delete_key(key).transform([](bool) {});
 }
 
 Result<Applied> OperationApplier::keep_alive(const Caller& caller, const LeaseKeepAlive& keep) {
@@ -489,7 +489,7 @@ Result<Applied> OperationApplier::acquire(const Caller& caller, const LockAcquir
     if (!acquire.value.empty()) {
         writer_.note_writer(acquire.name);
     }
-    return acquire_lock(writer_, acquire, caller.client).map([](const LockAnswer& answer) {
+    return acquire_lock(writer_, acquire, caller.client).transform([](const LockAnswer& answer) {
         if (answer.exceeded_quota) {
             return over_quota(*answer.exceeded_quota);
         }
@@ -508,7 +508,7 @@ Result<Applied> OperationApplier::release(const Caller& caller, const LockReleas
             return refused(status);
         }
     }
-    return release_lock(writer_, release.name, release.lease, LockEnd::released).map([](Status done) {
+    return release_lock(writer_, release.name, release.lease, LockEnd::released).transform([](Status done) {
         return refused(done);
     });
 }

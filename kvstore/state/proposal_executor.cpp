@@ -432,7 +432,7 @@ Result<void> ProposalExecutor::execute() {
         } else if (const auto* change = std::get_if<KeyChange>(&action)) {
             const Seal approved{.flags = seal_approved, .approvers = approvers_};
             TRY(change->value ? writer_.put_key(change->key, *change->value, LeaseId(), approved)
-                              : writer_.delete_key(change->key, approved).map([](bool) {}));
+                              : writer_.delete_key(change->key, approved).transform([](bool) {}));
         } else if (const auto* idle = std::get_if<LockIdleTime>(&action)) {
             writer_.free_locks().set_idle_time(writer_, idle->ms);
         } else if (const auto* encryption = std::get_if<PrefixEncryption>(&action);

@@ -80,7 +80,7 @@ Result<QueryAnswer> list_leases(const QuerySource& source, const LeaseQuery& que
         const auto id = parse_lease_key(key);
         const auto lease = decode_lease(content);
         if (!id || !lease) {
-            return tl::unexpected(id ? lease.error() : id.error());
+            return std::unexpected(id ? lease.error() : id.error());
         }
         if (report.leases.size() == page_of(query.limit)) {
             report.more = true;
@@ -342,7 +342,7 @@ Result<QueryAnswer> answer_query(const QuerySource& source, const Query& query, 
 Result<Bytes> encoded_answer_to(const QuerySource& source, const Query& query, std::size_t bytes_max) {
     const auto* range = std::get_if<Range>(&query);
     if (range == nullptr) {
-        return answer_query(source, query, bytes_max).map(encode_query_answer);
+        return answer_query(source, query, bytes_max).transform(encode_query_answer);
     }
     const auto found = TRY(source.reader.range(*range, bytes_max));
     return found.status == Status::ok ? encode_range_answer(found.range)

@@ -107,13 +107,13 @@ class StoreSource final : public Source {
     ByteView key() const override { return key_; }
     std::optional<ByteView> content() const override { return cursor_->content(); }
     Result<void> advance() override {
-        return cursor_->advance().map([this] { settle(); });
+        return cursor_->advance().transform([this] { settle(); });
     }
     Result<void> skip_to(ByteView bound) override {
         if (key_.empty() || !precedes(key_, bound, reverse_)) {
             return {};
         }
-        return cursor_->skip_to(bound).map([this] { settle(); });
+        return cursor_->skip_to(bound).transform([this] { settle(); });
     }
 
  private:
@@ -218,7 +218,7 @@ Result<std::shared_ptr<const ExecutedWindow>> StateView::session(const SessionKe
     if (!content) {
         return Pointer();
     }
-    return decode_session(*content).map(
+    return decode_session(*content).transform(
         [](ExecutedWindow&& session) -> Pointer { return std::make_shared<const ExecutedWindow>(std::move(session)); });
 }
 

@@ -142,7 +142,7 @@ Result<bool> StateWriter::delete_without_entry(ByteView key, const Seal& extra) 
     change.now.id = next_change();
     change.now.timestamp = meta_.hlc;
     TRY(record(change, replaced, &extra));
-    return lease.value == 0 ? Result<bool>(true) : detach(lease, LeaseItem::key, key).map([] { return true; });
+    return lease.value == 0 ? Result<bool>(true) : detach(lease, LeaseItem::key, key).transform([] { return true; });
 }
 
 Result<void> StateWriter::keep_without_lease(ByteView key) {
@@ -186,7 +186,7 @@ Result<void> StateWriter::set_prefix_rules(RuleBook book) {
 Result<void> StateWriter::set_closed_prefixes(std::vector<ClosedPrefix> closed) {
     live_.closed_prefixes = std::move(closed);
     if (live_.closed_prefixes.empty()) {
-        return delete_key(view_of(closed_key)).map([](bool) {});
+        return delete_key(view_of(closed_key)).transform([](bool) {});
     }
     return put_key(view_of(closed_key), encode_closed_prefixes(live_.closed_prefixes), LeaseId(), Seal{seal_system});
 }
@@ -212,7 +212,7 @@ Result<std::optional<LeaseRecord>> StateWriter::lease(LeaseId id) {
     if (!content) {
         return std::optional<LeaseRecord>();
     }
-    return decode_lease(*content).map([](const LeaseRecord& lease) { return std::optional(lease); });
+    return decode_lease(*content).transform([](const LeaseRecord& lease) { return std::optional(lease); });
 }
 
 Result<LeaseId> StateWriter::grant(const consensus::ClientId& owner, std::uint64_t ttl_ms, LeaseId chosen) {

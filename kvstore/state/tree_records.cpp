@@ -52,7 +52,7 @@ Result<std::optional<StateMeta>> TreeRecords::meta() {
     if (root_.node.number == 0) {
         return std::optional<StateMeta>();
     }
-    return decode_meta(content.value_or(ByteView())).map([](StateMeta&& meta) {
+    return decode_meta(content.value_or(ByteView())).transform([](StateMeta&& meta) {
         return std::optional(std::move(meta));
     });
 }

@@ -91,7 +91,7 @@ class WorkMeter {
         const bool outer = std::exchange(interruptible_, !prepaid_);
         const Result<void> done = read();
         interruptible_ = outer;
-        return std::exchange(unwinding_, false) ? Result<bool>(false) : done.map([] { return true; });
+        return std::exchange(unwinding_, false) ? Result<bool>(false) : done.transform([] { return true; });
     }
     // Runs the function `work` without metering or interrupting it. The caller must already have charged its cost.
     template <class Work>

@@ -82,7 +82,7 @@ LmdbStore::Environment::~Environment() {
     }
 }
 
-tl::unexpected<Error> LmdbStore::Environment::error(int rc, const std::string& what) const {
+std::unexpected<Error> LmdbStore::Environment::error(int rc, const std::string& what) const {
     // LMDB hides a failure to read the list of tables, and rejects the transaction's next call instead.
     if (rc == MDB_BAD_TXN && map && map->has_zeros()) {
         return fail(Errc::corrupted, "cannot " + what + " in " + path + ": a page is unreadable");
@@ -92,7 +92,7 @@ tl::unexpected<Error> LmdbStore::Environment::error(int rc, const std::string& w
                           (code == Errc::disk_full && rc == EIO ? "the disk is full" : mdb_strerror(rc)));
 }
 
-tl::unexpected<Error> LmdbStore::Environment::sync_error(int rc) const {
+std::unexpected<Error> LmdbStore::Environment::sync_error(int rc) const {
     sync_failure = rc;
     return fail(Errc::io, "cannot sync " + path + ": " + mdb_strerror(rc));
 }

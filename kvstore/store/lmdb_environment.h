@@ -46,9 +46,9 @@ struct LmdbStore::Environment {
     // Records that this process has the directory open, until this object is destroyed. Asserts that it was not open.
     void register_directory(const std::string& canonical_path);
 
-    [[nodiscard]] tl::unexpected<Error> error(int rc, const std::string& what) const;
+    [[nodiscard]] std::unexpected<Error> error(int rc, const std::string& what) const;
     // A failed sync is never retried, whatever its cause, because the contents of the disk are unknown.
-    [[nodiscard]] tl::unexpected<Error> sync_error(int rc) const;
+    [[nodiscard]] std::unexpected<Error> sync_error(int rc) const;
     // Syncs the data file, or fails at once if a sync has failed before. The kernel reports a lost write only once, so
     // another thread's sync could succeed, and report lost data as durable, before the process has exited.
     [[nodiscard]] Result<void> sync();

@@ -170,7 +170,7 @@ Result<void> open_environment(Environment& environment, const LmdbOptions& optio
 
 }  // namespace
 
-tl::unexpected<Error> no_address_space(const std::filesystem::path& directory, std::size_t map_bytes) {
+std::unexpected<Error> no_address_space(const std::filesystem::path& directory, std::size_t map_bytes) {
     rlimit limit{};
     const bool limited = ::getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
     return fail(
@@ -187,7 +187,7 @@ tl::unexpected<Error> no_address_space(const std::filesystem::path& directory, s
 Result<std::unique_ptr<LmdbStore>> LmdbStore::open(const LmdbOptions& options) {
     TRY(check_lmdb_library());
     if (const auto made = make_directory(options.path, 0700); !made && made.error().code != Errc::conflict) {
-        return tl::unexpected(made.error());
+        return std::unexpected(made.error());
     }
     std::error_code error;
     const std::filesystem::path canonical = std::filesystem::canonical(options.path, error);
@@ -207,7 +207,7 @@ LmdbStore::LmdbStore(std::unique_ptr<Environment> environment) : environment_(st
 LmdbStore::~LmdbStore() = default;
 
 Result<std::unique_ptr<ReadTxn>> LmdbStore::begin_read() {
-    return environment_->take_reader().map([this](MDB_txn* txn) { return wrap_read_txn(*environment_, txn); });
+    return environment_->take_reader().transform([this](MDB_txn* txn) { return wrap_read_txn(*environment_, txn); });
 }
 
 Result<std::unique_ptr<WriteTxn>> LmdbStore::begin_write() {
@@ -244,7 +244,7 @@ Result<bool> LmdbStore::clear_unused_space(bool is_first) {
     if (done.needs_commit) {
         TRY(commit_something());
     }
-    return done.has_more ? Result<bool>(true) : sync().map([] { return false; });
+    return done.has_more ? Result<bool>(true) : sync().transform([] { return false; });
 }
 
 // Forces a commit by rewriting one small record unchanged.

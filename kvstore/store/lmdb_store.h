@@ -71,6 +71,6 @@ class LmdbStore final : public Store {
 };
 
 // Returns the Errc::system error for a map that does not fit in the address space. It names the limit and the remedy.
-[[nodiscard]] tl::unexpected<Error> no_address_space(const std::filesystem::path& directory, std::size_t map_bytes);
+[[nodiscard]] std::unexpected<Error> no_address_space(const std::filesystem::path& directory, std::size_t map_bytes);
 
 }  // namespace loyal::kvstore

@@ -58,7 +58,7 @@ class Lookup {
         MDB_val value{};
         auto found = move(table, at, value, key.empty() ? MDB_FIRST : MDB_SET_RANGE);
         if (!found) {
-            return tl::unexpected(found.error());
+            return std::unexpected(found.error());
         }
         const ByteView at_view = view_of_value(at);
         if (*found && after && std::equal(at_view.begin(), at_view.end(), key.begin(), key.end())) {
@@ -121,7 +121,7 @@ class Lookup {
     }
     static Result<std::optional<RawEntry>> entry(const Result<bool>& found, const MDB_val& key, const MDB_val& value) {
         if (!found) {
-            return tl::unexpected(found.error());
+            return std::unexpected(found.error());
         }
         if (!*found) {
             return std::optional<RawEntry>();

@@ -60,7 +60,7 @@ class File {
     }
 
  private:
-    [[nodiscard]] tl::unexpected<Error> refused() const {
+    [[nodiscard]] std::unexpected<Error> refused() const {
         const Errc code = errno == ENOENT                     ? Errc::not_found
                           : errno == EACCES || errno == EPERM ? Errc::permission
                           : errno == EIO                      ? Errc::corrupted
@@ -104,8 +104,8 @@ class Walk {
         std::optional<ByteView> to;    // and below this
     };
 
-    static tl::unexpected<Error> wrong(std::string what) { return fail(Errc::corrupted, std::move(what)); }
-    [[nodiscard]] tl::unexpected<Error> wrong_page(PageNumber page, const std::string& what) const {
+    static std::unexpected<Error> wrong(std::string what) { return fail(Errc::corrupted, std::move(what)); }
+    [[nodiscard]] std::unexpected<Error> wrong_page(PageNumber page, const std::string& what) const {
         return wrong(where_ + ": page " + std::to_string(page) + " " + what);
     }
 
@@ -474,7 +474,7 @@ class Walk {
 Result<std::optional<std::string>> walk_pages(const PageWalk& walk) {
     const Result<void> walked = Walk(walk).run();
     if (!walked && walked.error().code != Errc::corrupted) {
-        return tl::unexpected(walked.error());
+        return std::unexpected(walked.error());
     }
     return walked ? std::optional<std::string>() : std::optional(walked.error().message);
 }

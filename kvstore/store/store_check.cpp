@@ -24,7 +24,7 @@ namespace {
 
 constexpr int work_threw = 3;
 
-tl::unexpected<Error> system_error(const std::string& what) {
+std::unexpected<Error> system_error(const std::string& what) {
     return fail(Errc::io, "cannot " + what + ": " + std::system_category().message(errno));
 }
 
@@ -165,7 +165,7 @@ Result<std::optional<std::string>> check_store(const StoreCheck& check) {
     };
     const auto end = TRY(run_in_child(work, on_line));
     if (error) {
-        return tl::unexpected(*error);
+        return std::unexpected(*error);
     }
     if (damage || sound) {
         return damage;
@@ -200,7 +200,7 @@ struct ReadOnlyEnvironment {
 };
 
 // Errors that LMDB itself defines mean corruption; errno values mean a system error.
-tl::unexpected<Error> refused(int rc, const std::filesystem::path& directory) {
+std::unexpected<Error> refused(int rc, const std::filesystem::path& directory) {
     const Errc code = rc == EACCES || rc == EPERM ? Errc::permission : rc > 0 ? Errc::io : Errc::corrupted;
     return fail(code, directory.string() + ": " + mdb_strerror(rc));
 }

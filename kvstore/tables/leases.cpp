@@ -32,7 +32,7 @@ bool erase_from(LeasesByOwner& index, const consensus::ClientId& owner, LeaseId 
     return was_there;
 }
 
-tl::unexpected<Error> malformed_lease(const char* what) {
+std::unexpected<Error> malformed_lease(const char* what) {
     return fail(Errc::corrupted, std::string("malformed ") + what);
 }
 

@@ -79,7 +79,7 @@ class LinkedTable {
     [[nodiscard]] TableIndex index() const { return index_; }
     [[nodiscard]] std::string_view name() const { return name_; }
     [[nodiscard]] Result<LinkedEntry> open(const RawEntry& entry) const;
-    [[nodiscard]] tl::unexpected<Error> damaged(ByteView key, const char* what) const;
+    [[nodiscard]] std::unexpected<Error> damaged(ByteView key, const char* what) const;
     // Call this when a seek finds no record, not even the end marker. Fails with Errc::corrupted unless the state has
     // never been written to.
     [[nodiscard]] Result<void> expect_untouched(const ReadTxn& txn, ByteView key) const;

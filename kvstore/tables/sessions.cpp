@@ -36,7 +36,7 @@ Origin origin_of(const ExecutedOperation& executed) {
 constexpr std::uint8_t kind_stored = 0;
 constexpr std::uint8_t kind_repeatable = 1;
 
-tl::unexpected<Error> malformed() {
+std::unexpected<Error> malformed() {
     return fail(Errc::corrupted, "malformed session record");
 }
 

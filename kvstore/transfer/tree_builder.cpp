@@ -17,7 +17,7 @@ constexpr std::size_t scanned_per_part = 64;
 // The share of the progress that the nodes account for.
 constexpr double nodes_fraction = 0.2;
 
-tl::unexpected<Error> holds_another_state() {
+std::unexpected<Error> holds_another_state() {
     return fail(Errc::conflict, "the store for the state transfer already holds another state");
 }
 
@@ -374,7 +374,7 @@ Result<bool> TreeBuilder::open_versions() {
          ++steps) {
         const VersionRef& version = batch_[batch_opened_++];
         const auto is_in = [&](const SegmentView& segment) { return segment.find(version.id).has_value(); };
-        const bool is_local = old && segment_of(*old, version.id).map(is_in).value_or(false);
+        const bool is_local = old && segment_of(*old, version.id).transform(is_in).value_or(false);
         window_.push_back({version, is_local});
         if (!is_local) {
             report_missing({name_of_version(version.id), version.digest}, {});

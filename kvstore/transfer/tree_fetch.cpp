@@ -39,7 +39,7 @@ bool TreeFetch::work() {
     for (const TreePart& part : builder_->take_missing()) {
         wanted_.emplace_hint(wanted_.end(), part.name, Wanted{part.digest, {}});
     }
-    return succeeds(more.map([](bool) {})) && (*more || builder_->is_complete());
+    return succeeds(more.transform([](bool) {})) && (*more || builder_->is_complete());
 }
 
 void TreeFetch::move_on() {

@@ -178,7 +178,7 @@ bool holds_exactly(const RawEntry& stored, const std::vector<ChangeId>& ids) {
     return is_exact;
 }
 
-tl::unexpected<Error> lacks_a_version() {
+std::unexpected<Error> lacks_a_version() {
     return fail(Errc::corrupted, "the repaired state lacks a version");
 }
 

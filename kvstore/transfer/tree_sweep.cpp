@@ -9,7 +9,7 @@ namespace loyal::kvstore {
 
 namespace {
 
-tl::unexpected<Error> incomplete_tree(const std::string& what) {
+std::unexpected<Error> incomplete_tree(const std::string& what) {
     return fail(Errc::corrupted, "the assembled state " + what);
 }
 
@@ -52,7 +52,7 @@ class StoredVersions {
             }
             const std::size_t index = next_++;
             if (segment_.id(index) == wanted) {
-                return segment_.version(index).map([](ByteView) {});
+                return segment_.version(index).transform([](ByteView) {});
             }
             skipped.push_back(segment_.id(index));
         }

@@ -21,7 +21,7 @@ auto checksum_key_of(const ChangeId& id) {
     return crypto::little_endian(id.revision.value, id.part);
 }
 
-tl::unexpected<Error> missing_version(const ChangeId& id) {
+std::unexpected<Error> missing_version(const ChangeId& id) {
     return fail(Errc::corrupted, "version " + std::to_string(id.part) + " of revision " +
                                      std::to_string(id.revision.value) + " is missing from table tree_versions");
 }
@@ -123,7 +123,7 @@ Result<std::optional<ByteView>> find_encoded_version(const ReadTxn& txn, const C
     if (!position) {
         return std::optional<ByteView>();
     }
-    return segment.version(*position).map([](ByteView encoded) { return std::optional(encoded); });
+    return segment.version(*position).transform([](ByteView encoded) { return std::optional(encoded); });
 }
 
 // ---- SegmentBuilder

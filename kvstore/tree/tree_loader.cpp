@@ -37,7 +37,7 @@ Result<void> TreeLoader::add_version(ByteView encoded) {
 
 Result<crypto::Digest> TreeLoader::digest_of(const ChangeId& id) const {
     const auto buffered = segment_.find(id);
-    return buffered ? version_digest(*buffered) : read_encoded_version(writer_.written(), id).map(version_digest);
+    return buffered ? version_digest(*buffered) : read_encoded_version(writer_.written(), id).transform(version_digest);
 }
 
 Result<crypto::Digest> TreeLoader::finish(const TreeLabel& label) {

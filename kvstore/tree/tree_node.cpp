@@ -38,7 +38,7 @@ T load_number(ByteView bytes, std::size_t at) {
     return crypto::CanonicalReader(bytes.subspan(at)).number<T>();
 }
 
-tl::unexpected<Error> malformed_tree_node() {
+std::unexpected<Error> malformed_tree_node() {
     return fail(Errc::corrupted, "malformed node in the state's tree");
 }
 

@@ -52,7 +52,7 @@ Result<TreeScrubber::Step> TreeScrubber::step(const ReadTxn& txn) {
         stage_ = is_last ? Stage::nodes : static_cast<Stage>(static_cast<unsigned>(stage_) + 1);
         last_key_.clear();
     }
-    return records.map([&](std::uint64_t count) { return Step{count, is_last && count == 0}; });
+    return records.transform([&](std::uint64_t count) { return Step{count, is_last && count == 0}; });
 }
 
 Result<std::uint64_t> TreeScrubber::check_stored(const ReadTxn& txn) {

@@ -51,7 +51,7 @@ Result<void> check_traitor(const faults::Fault& traitor) {
     return check_lies(step, Scenario(), {});
 }
 
-tl::unexpected<Error> invalid_field(std::string_view name) {
+std::unexpected<Error> invalid_field(std::string_view name) {
     return fail(Errc::invalid_argument, fmt::format("the field \"{}\" is invalid", name));
 }
 

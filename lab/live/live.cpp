@@ -26,7 +26,7 @@ constexpr double reload_max_s = 10;
 constexpr double simulated_idle_s_max = real_lasts_s + 10;
 constexpr std::clock_t work_max = 5 * CLOCKS_PER_SEC;  // CPU time, so that a busy machine does not cut runs short
 
-tl::unexpected<Error> refuse_wish(std::string why) {
+std::unexpected<Error> refuse_wish(std::string why) {
     return fail(Errc::invalid_argument, std::move(why));
 }
 

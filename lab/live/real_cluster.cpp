@@ -52,7 +52,7 @@ void RealCluster::perform(Step step) {
 Result<RealCluster::Sight> RealCluster::look() {
     std::unique_lock lock(mutex_);
     if (error_) {
-        return tl::unexpected(*error_);
+        return std::unexpected(*error_);
     }
     if (!record_) {
         return Sight{};

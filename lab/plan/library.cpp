@@ -45,7 +45,7 @@ Result<std::string> scenario_text(const std::string& name_or_path) {
     const auto size = TRY(read_file(name_or_path, buffer, Secrecy::open_to_all));
     return with_traitor_files(string_of(ByteView(buffer).first(size)),
                               std::filesystem::path(name_or_path).parent_path())
-        .map_error([&](const Error& why) {
+        .transform_error([&](const Error& why) {
             return Error{why.code, name_or_path + ": " + why.message};
         });
 }

@@ -55,7 +55,7 @@ class ScenarioParser {
             fields.refuse("variant", "a single variant has nothing to be compared with; define at least two, or none");
         }
         if (error_) {
-            return tl::unexpected(*error_);
+            return std::unexpected(*error_);
         }
         return scenario;
     }

@@ -92,7 +92,7 @@ class Lives {
     }
 
  private:
-    static tl::unexpected<Error> refuse(const Step& step, const std::string& why) {
+    static std::unexpected<Error> refuse(const Step& step, const std::string& why) {
         return fail(Errc::invalid_argument, fmt::format("at {} s: {}", step.at_s, why));
     }
     // A replacement takes an unknown time, so the ID could mean either machine.

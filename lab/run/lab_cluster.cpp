@@ -266,11 +266,11 @@ std::vector<std::string> LabCluster::last_words(std::uint16_t id, std::size_t li
     return remote_ ? remote_->host(id).last_log_lines(lines) : config::last_lines(cluster_.log_path(id), lines);
 }
 
-tl::unexpected<Error> LabCluster::abandon(Error cause) {
+std::unexpected<Error> LabCluster::abandon(Error cause) {
     for (const std::string& failure : stop()) {
         cause.message += "\n" + failure;
     }
-    return tl::unexpected(std::move(cause));
+    return std::unexpected(std::move(cause));
 }
 
 std::vector<std::string> LabCluster::stop() {

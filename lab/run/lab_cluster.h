@@ -74,7 +74,7 @@ class LabCluster {
     // of that, and of all requests to other hosts.
     std::vector<std::string> stop();
     // Calls stop(), and returns `cause` with its errors.
-    [[nodiscard]] tl::unexpected<Error> abandon(Error cause);
+    [[nodiscard]] std::unexpected<Error> abandon(Error cause);
 
  private:
     LabCluster(std::unique_ptr<Janitor> janitor, config::Cluster cluster, std::filesystem::path loyald)

@@ -42,7 +42,7 @@ class Translation {
  private:
     using Sub = std::pair<std::size_t, PlannedFault>;  // A fault, with the index of the step that produced it.
 
-    [[nodiscard]] tl::unexpected<Error> needs_processes(const std::string& what) const {
+    [[nodiscard]] std::unexpected<Error> needs_processes(const std::string& what) const {
         return fail(Errc::invalid_argument,
                     fmt::format("{}: this scenario needs real processes for {}", from_.name, what));
     }

@@ -61,7 +61,7 @@ bool holds_another_key(const fs::path& key, std::span<const crypto::PublicKey> k
 // Writes in place, so that the secret's blocks are overwritten on file systems that allow it.
 Result<void> overwrite_key(const Result<FileHandle>& file, const fs::path& key) {
     if (!file) {
-        return tl::unexpected(file.error());
+        return std::unexpected(file.error());
     }
     std::string text(erased_note);
     text.resize(examined_key_bytes, '\n');
@@ -94,7 +94,7 @@ Result<void> erase_key(const fs::path& key, std::span<const crypto::PublicKey> o
     if (holds_another_key(key, old_keys)) {
         return fail(Errc::conflict, key.string() + " holds another key, and was kept; erase any copy of the old key");
     }
-    return overwrite_key(open_to_erase(key, old_keys), key).map_error([&](const Error& why) {
+    return overwrite_key(open_to_erase(key, old_keys), key).transform_error([&](const Error& why) {
         return not_erased(key, why);
     });
 }
@@ -123,9 +123,9 @@ Result<void> replace_key_by_next(const fs::path& key, std::span<const crypto::Pu
     TRY(sync_directory_of(key));
     const Result<void> erased = overwrite_key(old, key);
     if (!erased && is_link) {
-        return tl::unexpected(not_erased(target, erased.error()));
+        return std::unexpected(not_erased(target, erased.error()));
     }
-    return erased.map_error([](const Error& why) {
+    return erased.transform_error([](const Error& why) {
         return Error{why.code, "the old key was deleted, but its disk blocks were not overwritten: " + why.message};
     });
 }

@@ -99,7 +99,7 @@ Result<std::optional<std::uint64_t>> generation_in_force(const fs::path& data) {
         return std::optional<std::uint64_t>();
     }
     if (!size) {
-        return tl::unexpected(size.error());
+        return std::unexpected(size.error());
     }
     const std::string_view text = text_of(ByteView(buffer).first(*size));
     const auto number = text.ends_with('\n') ? number_in(text.substr(0, text.size() - 1)) : std::nullopt;
@@ -138,7 +138,7 @@ Result<std::optional<consensus::StateLost>> lost_mark(const fs::path& data, std:
         return std::optional(consensus::StateLost{size.error().message});
     }
     if (!size) {
-        return tl::unexpected(size.error());
+        return std::unexpected(size.error());
     }
     const std::string_view text = text_of(ByteView(buffer).first(*size));
     const auto [first_line, kind] = split_once(text, '\n');

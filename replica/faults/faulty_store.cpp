@@ -76,7 +76,7 @@ class FaultyWrite final : public kvstore::WriteTxn {
 };
 
 Result<std::unique_ptr<kvstore::WriteTxn>> FaultyStore::begin_write() {
-    return store_->begin_write().map([this](std::unique_ptr<kvstore::WriteTxn> inner) {
+    return store_->begin_write().transform([this](std::unique_ptr<kvstore::WriteTxn> inner) {
         return std::unique_ptr<kvstore::WriteTxn>(std::make_unique<FaultyWrite>(*this, std::move(inner)));
     });
 }

@@ -34,7 +34,7 @@ Result<std::string> kept_fault(const std::filesystem::path& data) {
     const auto size = read_file(data / file_name, buffer, Secrecy::open_to_all);
     if (!size) {
         return size.error().code == Errc::not_found ? Result<std::string>(std::string())
-                                                    : Result<std::string>(tl::unexpected(size.error()));
+                                                    : Result<std::string>(std::unexpected(size.error()));
     }
     const std::string line = string_of(ByteView(buffer).first(*size));
     if (const auto fault = faults::parse_fault(line); !fault) {

@@ -31,7 +31,7 @@ crypto::Digest key_of(SignDomain domain, ByteView content) {
     return crypto::Hasher("guard").update(ByteView(&tag, 1)).update(content).finish();
 }
 
-tl::unexpected<Error> contradiction(const char* what) {
+std::unexpected<Error> contradiction(const char* what) {
     return fail(Errc::conflict, std::string("refused to sign: ") + what);
 }
 

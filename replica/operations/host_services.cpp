@@ -105,7 +105,7 @@ StartResult<std::unique_ptr<HostServices>> HostServices::start(LocalOptions opti
     check_http_security(setup, whose.own, setup.settings.http_listen);
     check_key_expiry(setup, whose.key);
     if (!setup.errors.empty()) {
-        return tl::unexpected(setup.errors.front());
+        return std::unexpected(setup.errors.front());
     }
     // The new threads must not receive SIGTERM or SIGINT. The event loop handles them, and blocks them between epochs.
     sigset_t ending, before;
@@ -123,7 +123,7 @@ StartResult<std::unique_ptr<HostServices>> HostServices::start(LocalOptions opti
     }
     ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
     if (!errors.empty()) {
-        return tl::unexpected(errors.front());
+        return std::unexpected(errors.front());
     }
     return made;
 }

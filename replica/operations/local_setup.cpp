@@ -124,7 +124,7 @@ std::shared_ptr<const HttpAccess> read_http_access(LocalSetup& setup) {
             });
     }
     files.use("[http] token_file", settings.token_file, FatalCode::key, [&](const fs::path& file) {
-        return read_token(file).map([&](const crypto::Digest& token) { access->token = token; });
+        return read_token(file).transform([&](const crypto::Digest& token) { access->token = token; });
     });
     return access;
 }

@@ -9,7 +9,7 @@ Result<void> write_frozen(kvstore::StateMachine& machine, kvstore::Durability du
     if (!machine.freeze()) {
         return {};
     }
-    return machine.write_frozen(durability).map([&] { machine.drop_frozen(); });
+    return machine.write_frozen(durability).transform([&] { machine.drop_frozen(); });
 }
 
 Result<std::uint64_t> replay_blocks(kvstore::StateMachine& machine, const kvstore::ConsensusLog& log,
@@ -28,7 +28,7 @@ Result<std::uint64_t> replay_blocks(kvstore::StateMachine& machine, const kvstor
         }
         const auto executed = execute_before(witness, machine, ***block, kvstore::Changes::left_out);
         if (!executed) {
-            return tl::unexpected(executed.error());
+            return std::unexpected(executed.error());
         }
         if (machine.freeze_due() || machine.overlay_bytes() >= machine.flush_policy().replay_batch_bytes) {
             const auto durability = machine.freeze_due() ? kvstore::Durability::synced : kvstore::Durability::lazy;
@@ -58,7 +58,7 @@ Result<void> open_machine(const StateOptions& options, OpenState& state) {
 Result<std::uint64_t> execute_again(kvstore::StateMachine& machine, const kvstore::ConsensusLog& log,
                                     ExecutionWitness* witness, std::uint64_t blocks_max) {
     const std::uint64_t blocks = TRY(replay_blocks(machine, log, witness, blocks_max));
-    return write_frozen(machine, kvstore::Durability::lazy).map([blocks] { return blocks; });
+    return write_frozen(machine, kvstore::Durability::lazy).transform([blocks] { return blocks; });
 }
 
 Result<std::uint64_t> replay_at_startup(kvstore::StateMachine& machine, const kvstore::ConsensusLog& log,

@@ -41,12 +41,12 @@ std::optional<kvstore::ExecutedBlock> StateDriver::execute(const consensus::Bloc
 template <class Lookup>
 auto StateDriver::guarded_read(const Lookup& lookup) const -> decltype(lookup()) {
     if (port_.has_failed()) {
-        return tl::unexpected(recovering_error());
+        return std::unexpected(recovering_error());
     }
     auto result = lookup();
     if (!result && result.error().code == Errc::corrupted) {
         state_failed("cannot read the state", result.error());
-        return tl::unexpected(recovering_error());
+        return std::unexpected(recovering_error());
     }
     return result;
 }

@@ -208,7 +208,7 @@ Result<void> StateRecovery::switch_to_repair() {
         return is_possible;
     }();
     if (!prepared && prepared.error().code != Errc::corrupted) {
-        return tl::unexpected(prepared.error());
+        return std::unexpected(prepared.error());
     }
     if (!prepared) {
         report("transfer_needs_copy", " why=\"" + prepared.error().message + "\"", true);
@@ -462,14 +462,14 @@ Result<consensus::Recovered> StateRecovery::install(StateRebuilt rebuilt, OpenSt
     if (log_lacks_block) {
         consensus::Persist record;
         record.records.emplace_back(consensus::InstalledRecord{rebuilt.from.block});
-        TRY(log.append({record}).map_error(explained_as("cannot write the consensus log")));
+        TRY(log.append({record}).transform_error(explained_as("cannot write the consensus log")));
     }
-    TRY(storage.activate(rebuilt.state.generation).map_error(explained_as("cannot activate the transferred state")));
+    TRY(storage.activate(rebuilt.state.generation).transform_error(explained_as("cannot activate the transferred state")));
     storage.remove_obsolete(rebuilt.state.generation);
     active = std::move(rebuilt.state);
     // Blocks that were committed since the last replay step.
-    TRY(execute_again(*active.machine, log, witness).map_error(explained_as("cannot replay the consensus log")));
-    auto recovered = TRY(recover_with(active, log).map_error(explained_as("cannot read the consensus log")));
+    TRY(execute_again(*active.machine, log, witness).transform_error(explained_as("cannot replay the consensus log")));
+    auto recovered = TRY(recover_with(active, log).transform_error(explained_as("cannot read the consensus log")));
     if (log_lacks_block) {
         recovered.installed = rebuilt.from.block;
     }

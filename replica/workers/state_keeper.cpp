@@ -177,7 +177,7 @@ Result<wire::StateProofAnswer> StateKeeper::proof_of(const ProofTask& task) {
         !root ? std::nullopt : std::optional(names_checkpoint ? task.request.checkpoint : root->root().height);
     TRY(check_proof_request(task.request, options_.setup.checkpoints, height));
     if (!root) {
-        return tl::unexpected(root.error());
+        return std::unexpected(root.error());
     }
     const kvstore::Checkpoints* checkpoints = recovery_.servable();
     auto answer = checkpoints == nullptr ? fail(Errc::unavailable, "no state")

@@ -202,7 +202,7 @@ std::optional<VerifyPool::Begun> VerifyPool::begin(VerifyTask task) {
         return Begun{std::move(task), std::move(*begun)};
     }
     hand_over(begun ? result_of(std::move(task), VerifyOutcome(verifier_.finish(std::move(*begun))))
-                    : result_of(std::move(task), tl::unexpected(std::move(begun.error()))));
+                    : result_of(std::move(task), std::unexpected(std::move(begun.error()))));
     return std::nullopt;
 }
 
@@ -232,7 +232,7 @@ void VerifyPool::finish(Lane& lane, Lock& lock) {
     std::optional<Begun> begun = std::exchange(lane.begun, std::nullopt);
     lock.unlock();
     hand_over(begun->error
-                  ? result_of(std::move(begun->task), tl::unexpected(std::move(*begun->error)))
+                  ? result_of(std::move(begun->task), std::unexpected(std::move(*begun->error)))
                   : result_of(std::move(begun->task), VerifyOutcome(verifier_.finish(std::move(begun->checking)))));
     begun.reset();
     lock.lock();

@@ -112,7 +112,7 @@ class SimStore::Write final : public kvstore::WriteTxn {
         end();
         if (store_.failure_) {
             store_.roll_back(undo_);
-            return tl::unexpected<Error>(*store_.failure_);
+            return std::unexpected<Error>(*store_.failure_);
         }
         const DiskFaults& faults = store_.faults_;
         auto refused = store_.fails(faults.error_ppm, Errc::io, "a write failed");
@@ -175,9 +175,9 @@ Result<std::unique_ptr<kvstore::WriteTxn>> SimStore::begin_write() {
 
 Result<void> SimStore::sync() {
     if (failure_) {
-        return tl::unexpected<Error>(*failure_);
+        return std::unexpected<Error>(*failure_);
     }
-    return fails(faults_.sync_ppm, Errc::io, "a sync failed").map([this] { unsynced_.clear(); });
+    return fails(faults_.sync_ppm, Errc::io, "a sync failed").transform([this] { unsynced_.clear(); });
 }
 
 bool SimStore::crash(Random& random) {

@@ -119,7 +119,7 @@ Result<ProtocolChange> parse_protocol_change(const std::vector<std::string>& wor
         } else if (!rule_sentence(word).empty()) {
             add_once(change.without, word);
         } else if (word != "none") {
-            return tl::unexpected(unknown_rule(word));
+            return std::unexpected(unknown_rule(word));
         }
     }
     for (const char* rule : {"quorum-overlap", "quorum-available"}) {

@@ -10,7 +10,7 @@ import pytest
 from rig import PROGRAMS, ROOT, Cluster, environment
 
 LIBRARY = PROGRAMS.parent / "client/library"
-COMPILE = [os.environ.get("CXX", "c++"), "-std=c++20", "-Wall", "-Werror", f"-I{LIBRARY}/include"]
+COMPILE = [os.environ.get("CXX", "c++"), "-std=c++23", "-Wall", "-Werror", f"-I{LIBRARY}/include"]
 SHARED = [f"-L{LIBRARY}", "-lloyalkv", f"-Wl,-rpath,{LIBRARY}", "-pthread"]
 
 
@@ -57,7 +57,7 @@ def test_every_function_that_an_installed_header_declares_links_with_both_librar
     headers = [path for path in (LIBRARY / "include").rglob("*.h") if path.name != "asio.h"]  # It has only templates.
     assert 0 < len(headers) < 60
     (tmp_path / "all.cpp").write_text("".join(f'#include "{path}"\n' for path in headers))
-    dump = call("clang++-22", "-std=c++20", f"-I{LIBRARY}/include", "-fsyntax-only", "-Xclang", "-ast-dump=json",
+    dump = call("clang++-22", "-std=c++23", f"-I{LIBRARY}/include", "-fsyntax-only", "-Xclang", "-ast-dump=json",
                 "-Xclang", "-ast-dump-filter=loyal", tmp_path / "all.cpp")
     found = list(declared_functions({"inner": json.loads("[" + dump.replace("\n}\n{", "\n},{") + "]")}))
     symbols = sorted({name for name, _ in found} - {name for name, is_defined in found if is_defined})

@@ -78,7 +78,7 @@ Result<Ext4Disk> Ext4Disk::make(const fs::path& image, const fs::path& at, std::
         return fail(Errc::io, fmt::format("cannot make {}: {}", image.string(), std::strerror(errno)));
     }
     ::close(file);
-    return run_program("mkfs.ext4", {"-q", "-F", image.string()}).map([&] { return disk; });
+    return run_program("mkfs.ext4", {"-q", "-F", image.string()}).transform([&] { return disk; });
 }
 
 Result<void> Ext4Disk::mount() const {

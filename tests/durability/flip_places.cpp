@@ -147,7 +147,7 @@ FlipPlace in_record(const fs::path& data, std::uint64_t turn, std::mt19937_64& r
     for (std::size_t tried = 0; tried < all.size(); ++tried) {
         const OneTable& table = all[(turn + tried) % all.size()];
         const auto store = kvstore::open_read_only(table.environment, table.tables);
-        const auto txn = store ? (*store)->begin_read() : tl::unexpected(store.error());
+        const auto txn = store ? (*store)->begin_read() : std::unexpected(store.error());
         if (!txn) {
             throw std::runtime_error("cannot read " + table.environment.string() + ": " + txn.error().message);
         }

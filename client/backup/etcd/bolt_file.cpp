@@ -107,7 +107,7 @@ Result<BoltFile> BoltFile::open(const std::filesystem::path& path) {
     return file;
 }
 
-tl::unexpected<Error> BoltFile::damaged(const std::string& why) const {
+std::unexpected<Error> BoltFile::damaged(const std::string& why) const {
     return fail(Errc::corrupted,
                 fmt::format("{} is a damaged etcd snapshot: {}; save a new one with `etcdctl snapshot save FILE`",
                             path_.string(), why));

@@ -40,7 +40,7 @@ class BoltFile {
     [[nodiscard]] Result<bool> scan(std::string_view bucket, const OnEntry& on_entry) const;
 
     [[nodiscard]] std::uint64_t used_bytes() const { return pages_ * page_bytes_; }
-    [[nodiscard]] tl::unexpected<Error> damaged(const std::string& why) const;
+    [[nodiscard]] std::unexpected<Error> damaged(const std::string& why) const;
 
  private:
     static constexpr std::size_t sector_bytes = 512, checksum_bytes = 32;

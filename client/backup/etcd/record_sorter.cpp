@@ -31,7 +31,7 @@ class RecordSorter::RunReader {
         crypto::CanonicalReader in(sizes);
         key_.resize(in.number<std::uint32_t>());
         content_bytes_ = in.number<std::uint32_t>();
-        return read(key_).map([] { return true; });
+        return read(key_).transform([] { return true; });
     }
     [[nodiscard]] Result<void> read_content(Bytes& content) {
         content.resize(content_bytes_);
@@ -127,7 +127,7 @@ Result<void> RecordSorter::merge(const OnRecord& on_record) const {
     };
     std::priority_queue<std::size_t, std::vector<std::size_t>, decltype(is_later)> next(is_later);
     const auto advance = [&](std::size_t run) {
-        return runs[run].read_key().map([&](bool has_record) {
+        return runs[run].read_key().transform([&](bool has_record) {
             if (has_record) {
                 next.push(run);
             }

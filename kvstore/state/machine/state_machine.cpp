@@ -136,7 +136,7 @@ void StateMachine::use_format(StateFormat format) {
 
 Result<ExecutedBlock> StateMachine::execute(const consensus::Block& block, Changes changes) {
     if (failed_) {
-        return tl::unexpected(*failed_);
+        return std::unexpected(*failed_);
     }
     LOYAL_ASSERT(block.header.height == live_.meta.height.next(),
                  "blocks must be executed in height order, exactly once");

@@ -15,7 +15,7 @@ namespace {
 constexpr std::uint64_t operations_a_generation = 2'000;
 
 template <class T, class E>
-T or_throw(tl::expected<T, E> result, const char* what) {
+T or_throw(std::expected<T, E> result, const char* what) {
     if (!result) {
         throw std::runtime_error(std::string(what) + ": " + result.error().message);
     }

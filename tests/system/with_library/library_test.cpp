@@ -40,7 +40,7 @@ TEST_F(ClientLibraryEndToEnd, a_transaction_result_rebuilt_from_mvcc_history_equ
             const kvstore::Operation operation = generate.operation();
             const auto* txn = std::get_if<kvstore::Txn>(&operation);
             const auto first =
-                txn != nullptr ? await([&](auto done) { write_whole(*store, *txn, done); }) : tl::unexpected(Failure{});
+                txn != nullptr ? await([&](auto done) { write_whole(*store, *txn, done); }) : std::unexpected(Failure{});
             if (!first) {
                 continue;
             }

@@ -37,7 +37,7 @@ class CliMembershipChangeRequest : public testing::Test {
     [[nodiscard]] consensus::Configuration now() const { return cluster_.membership().configuration(); }
     [[nodiscard]] Answer<std::optional<consensus::Configuration>> granted() const {
         return next_configuration(cluster_, now(), now().approvers, cluster_.timers, request_)
-            .map_error([this](const client::ChangeRefusal& each) { return failure_of_change(cluster_, each); });
+            .transform_error([this](const client::ChangeRefusal& each) { return failure_of_change(cluster_, each); });
     }
     [[nodiscard]] consensus::Configuration next() const { return granted().value().value(); }
     [[nodiscard]] std::string refusal() const { return granted() ? "" : granted().error().message; }

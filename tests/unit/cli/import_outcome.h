@@ -38,7 +38,7 @@ inline Answer<std::string> read_to_end(RecordInput& input) {
 
 inline std::string outcome_of(int descriptor, const std::string& name, const Dialect& told) {
     Answer<RecordInput> input = open_records(descriptor, name, told);
-    const Answer<std::string> read = input ? read_to_end(*input) : tl::unexpected(input.error());
+    const Answer<std::string> read = input ? read_to_end(*input) : std::unexpected(input.error());
     EXPECT_TRUE(read || read.error().exit == Exit::usage);
     return read ? *read : read.error().message;
 }

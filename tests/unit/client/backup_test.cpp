@@ -83,7 +83,7 @@ class BackupWorld : public testing::Test {
             return Result<void>();
         };
         const auto facts = verify_backup(path(), on_record, {}, [&](ByteView encoded) {
-            return kvstore::decode_version(encoded).map(
+            return kvstore::decode_version(encoded).transform(
                 [&](const kvstore::Version& version) { found[string_of(version.key)] = string_of(version.now.value); });
         });
         ASSERT_TRUE(facts) << facts.error().message;

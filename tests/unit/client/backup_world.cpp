@@ -237,7 +237,7 @@ Result<consensus::StateChunk> Snapshot::answer(const consensus::StateRequest& re
 
 void MemorySource::checkpoint(ReplicaIndex replica, OnCheckpoint done) {
     if (const auto gone = unreachable.find(replica); gone != unreachable.end()) {
-        return done(tl::unexpected(gone->second));
+        return done(std::unexpected(gone->second));
     }
     wire::CheckpointAnswer answer;
     answer.executed = Height(2 * interval - 10);
@@ -257,7 +257,7 @@ void MemorySource::checkpoint(ReplicaIndex replica, OnCheckpoint done) {
 
 void MemorySource::snapshot(ReplicaIndex replica, Height from, OnCheckpoint done) {
     if (const auto gone = unreachable.find(replica); gone != unreachable.end()) {
-        return done(tl::unexpected(gone->second));
+        return done(std::unexpected(gone->second));
     }
     wire::CheckpointAnswer answer;
     answer.looked_at = looked_at ? looked_at(replica) : 0;
@@ -278,7 +278,7 @@ void MemorySource::part(ReplicaIndex replica, consensus::StateRequest request, O
     ++asked[replica];
     version_requests += !request.names.empty() && !kvstore::names_node(request.names.front()) ? 1U : 0U;
     if (const auto gone = unreachable.find(replica); gone != unreachable.end()) {
-        return done(tl::unexpected(gone->second));
+        return done(std::unexpected(gone->second));
     }
     auto chunk = current[replica.value]->answer(request);
     if (chunk && spoil) {

@@ -176,7 +176,7 @@ class MessageVerifierInNewEpoch : public testing::Test, protected Epochs {
     [[nodiscard]] std::string refusal(PeerMessage message, std::uint16_t from = 1,
                                       const std::vector<std::string>& rules_off = {}) const {
         const MessageVerifier verifier(membership, signatures, rules_off);
-        return why_not(verifier.verify(std::move(message), ReplicaIndex(from)).map([](const auto&) {}));
+        return why_not(verifier.verify(std::move(message), ReplicaIndex(from)).transform([](const auto&) {}));
     }
     [[nodiscard]] Blocks committed(const Membership& in, const Header& header) const {
         return {{header}, certificate(in, CertKind::commit, header.view, header), {}, {}, {}};

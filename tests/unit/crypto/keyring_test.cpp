@@ -240,7 +240,7 @@ TEST(KeyringFile, changes_of_whitespace_do_not_matter) {
     const Keyring keyring = parse_keyring(text).value();
     const std::string fingerprint = keyring_fingerprint(keyring);
     for (const std::string& variant : loyal::test::whitespace_variants(text)) {
-        EXPECT_EQ(parse_keyring(variant).map(keyring_fingerprint).value_or(""), fingerprint) << variant;
+        EXPECT_EQ(parse_keyring(variant).transform(keyring_fingerprint).value_or(""), fingerprint) << variant;
     }
     const Identity recipient = Identity::from_seed({1});
     const std::string sealed = seal_keyring(keyring, recipient.public_key()).value();
@@ -352,7 +352,7 @@ TEST(KeyringFile, is_private_and_concurrent_updates_lose_no_key) {
     std::vector<std::thread> updaters;
     for (int i = 0; i < 8; ++i) {
         updaters.emplace_back([&] {
-            EXPECT_TRUE(update_keyring_file(link, [](Keyring& keyring) { return keyring.add_key().map([](auto) {}); }));
+            EXPECT_TRUE(update_keyring_file(link, [](Keyring& keyring) { return keyring.add_key().transform([](auto) {}); }));
         });
     }
     for (std::thread& updater : updaters) {

@@ -121,11 +121,11 @@ class ModelCluster final : public ClusterPort {
     void read_whole(kvstore::Range range, const client::CallOptions&, OnRange done) override {
         defer([this, range, done] {
             client::Answer<client::WholeRange> answer =
-                tl::unexpected(client::Failure{client::Verdict::refused, status_of(range), ""});
+                std::unexpected(client::Failure{client::Verdict::refused, status_of(range), ""});
             if (status_of(range) == kvstore::Status::ok) {
                 answer = client::WholeRange{range_at(range, range.revision.value_or(revision())), revision()};
             }
-            defer([done, answer] { done(answer.map(encode_range), answer ? answer->range : kvstore::RangeResult()); });
+            defer([done, answer] { done(answer.transform(encode_range), answer ? answer->range : kvstore::RangeResult()); });
         });
     }
     void probe(kvstore::Range range, client::OnRead done) override {

@@ -50,7 +50,7 @@ LinkedStore store_of(const std::vector<std::string>& names) {
 
 Result<std::optional<std::string>> find(MemoryStore& store, std::string_view key) {
     const auto txn = must(store.begin_read());
-    return keys().find(*txn, view_of(key)).map([](const std::optional<ByteView>& content) {
+    return keys().find(*txn, view_of(key)).transform([](const std::optional<ByteView>& content) {
         return content ? std::optional(string_of(*content)) : std::nullopt;
     });
 }
@@ -64,7 +64,7 @@ Result<std::vector<std::string>> walk(MemoryStore& store, std::string_view from,
         seen.push_back(string_of(cursor.entry()->key));
     }
     if (!moved) {
-        return tl::unexpected(moved.error());
+        return std::unexpected(moved.error());
     }
     return seen;
 }

@@ -164,7 +164,7 @@ class FailingStore final : public Store {
     explicit FailingStore(Store& store) : store_(store) {}
     Result<std::unique_ptr<ReadTxn>> begin_read() override { return store_.begin_read(); }
     Result<std::unique_ptr<WriteTxn>> begin_write() override {
-        return store_.begin_write().map([this](std::unique_ptr<WriteTxn>&& txn) -> std::unique_ptr<WriteTxn> {
+        return store_.begin_write().transform([this](std::unique_ptr<WriteTxn>&& txn) -> std::unique_ptr<WriteTxn> {
             return std::make_unique<Txn>(std::move(txn), left);
         });
     }

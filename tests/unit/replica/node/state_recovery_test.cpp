@@ -78,7 +78,7 @@ class StateRecoveryTest : public ::testing::Test, public StateStorage, public Re
 
     Result<std::shared_ptr<kvstore::Store>> open(std::uint64_t generation) override {
         if (open_error_) {
-            return tl::unexpected(*open_error_);
+            return std::unexpected(*open_error_);
         }
         return stores_.try_emplace(generation, new_store()).first->second;
     }

@@ -59,7 +59,7 @@ class TestLog {
         std::unique_lock lock(mutex_);
         released_.wait(lock, [this] { return !held_; });
         if (refusal_) {
-            return tl::unexpected(*refusal_);
+            return std::unexpected(*refusal_);
         }
         ++writes_;
         return {};
