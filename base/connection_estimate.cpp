@@ -1,5 +1,7 @@
 #include "base/connection_estimate.h"
 
+#include <algorithm>
+
 namespace loyal {
 namespace {
 
@@ -55,7 +57,7 @@ std::uint64_t nth_smallest(std::vector<std::uint64_t> values, std::size_t rank) 
         return 0;
     }
     const auto place = values.begin() + static_cast<std::ptrdiff_t>(std::min(rank, values.size()) - 1);
-    std::nth_element(values.begin(), place, values.end());
+    std::ranges::nth_element(values, place);
     return *place;
 }
 

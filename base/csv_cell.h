@@ -35,7 +35,7 @@ namespace loyal {
 [[nodiscard]] inline bool looks_like_formula(std::string_view text) {
     constexpr std::array<std::string_view, 8> signs{"=", "+", "-", "@", "＝", "＋", "－", "＠"};
     text.remove_prefix(std::min(text.find_first_not_of(" \t\r\n"), text.size()));
-    return std::any_of(signs.begin(), signs.end(), [&](std::string_view sign) { return text.starts_with(sign); }) &&
+    return std::ranges::any_of(signs, [&](std::string_view sign) { return text.starts_with(sign); }) &&
            !is_decimal_number(text);
 }
 

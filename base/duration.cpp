@@ -44,7 +44,7 @@ Result<std::uint64_t> parse_duration_ms(std::string_view text, std::uint64_t ms_
             return no_duration(text, example);
         }
     }
-    const auto unit = std::find_if(units.begin(), units.end(), [&](const Unit& each) { return each.name == rest; });
+    const auto unit = std::ranges::find(units, rest, &Unit::name);
     if (unit == units.end()) {
         return no_duration(text, example);
     }

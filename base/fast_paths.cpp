@@ -35,7 +35,7 @@ Result<void> leave_out_fast_paths(std::string_view names) {
     while (!names.empty()) {
         const std::string_view name = names.substr(0, names.find(','));
         names.remove_prefix(std::min(name.size() + 1, names.size()));
-        const auto* found = std::find(path_names.begin(), path_names.end(), name);
+        const auto* found = std::ranges::find(path_names, name);
         if (found == path_names.end()) {
             return no_such_path(name);
         }

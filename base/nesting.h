@@ -68,7 +68,7 @@ inline constexpr std::size_t toml_key_parts_max = 8;
             at = text.find('\n', at);
         } else if (c == '.' && ++dots == toml_key_parts_max) {
             const std::string_view before = text.substr(0, at);
-            return static_cast<std::uint32_t>(std::count(before.begin(), before.end(), '\n') + 1);
+            return static_cast<std::uint32_t>(std::ranges::count(before, '\n') + 1);
         } else {
             dots = c == '\n' || c == '=' || c == ',' ? 0 : dots;
             ++at;

@@ -188,7 +188,7 @@ std::unique_ptr<CLI::App> parse_fast(const std::vector<std::string>& arguments, 
 // such as "[a,b]". Returns null unless the selected command runs a child program.
 std::unique_ptr<CLI::App> parse_with_program(const std::vector<std::string>& arguments, CommandContext& context,
                                              const ShellScope* scope) {
-    const auto dashes = std::find(arguments.begin(), arguments.end(), "--");
+    const auto dashes = std::ranges::find(arguments, "--");
     if (dashes == arguments.end()) {
         return nullptr;
     }
@@ -201,7 +201,7 @@ std::unique_ptr<CLI::App> parse_with_program(const std::vector<std::string>& arg
         }
         return nullptr;  // the full command line may still be valid; if not, parsing it reports the error
     }
-    if (std::none_of(context.program_takers.begin(), context.program_takers.end(),
+    if (std::ranges::none_of(context.program_takers,
                      [](const CLI::App* command) { return command->parsed(); })) {
         return nullptr;
     }

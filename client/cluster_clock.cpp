@@ -76,7 +76,7 @@ void ClusterClock::at_least(consensus::Hlc hlc, std::uint64_t now_ms) {
 }
 
 void ClusterClock::restart(consensus::Hlc hlc, std::uint64_t now_ms) {
-    std::fill(reports_.begin(), reports_.end(), Report{});
+    std::ranges::fill(reports_, Report{});
     agreed_ = {true, hlc.wall_ms(), now_ms};
 }
 
@@ -91,7 +91,7 @@ std::optional<std::uint64_t> ClusterClock::estimate_ms(std::uint64_t now_ms) con
     std::optional<std::uint64_t> estimate;
     if (carried.size() >= w_) {
         const auto nth = carried.begin() + static_cast<std::ptrdiff_t>(w_ - 1);
-        std::nth_element(carried.begin(), nth, carried.end(), std::greater<>());
+        std::ranges::nth_element(carried, nth, std::greater<>());
         estimate = *nth;
     }
     if (agreed_.given) {

@@ -62,7 +62,7 @@ void ClusterView::guess_primary() {
     if (known.empty()) {
         return;
     }
-    std::sort(known.begin(), known.end(), std::greater<>());
+    std::ranges::sort(known, std::greater<>());
     view_ = known[known.size() >= quorum.w ? quorum.w - 1 : 0];
     primary_ = consensus::primary_of(view_, quorum.n);
 }

@@ -19,7 +19,7 @@ bool holds_placeholder(const kvstore::TxnResult& result) {
         }
         return holds_placeholder(std::get<kvstore::RangeResult>(part));
     };
-    return result.parts && std::any_of(result.parts->begin(), result.parts->end(), in_part);
+    return result.parts && std::ranges::any_of(*result.parts, in_part);
 }
 
 bool holds_placeholder(const std::vector<kvstore::Change>& changes) {

@@ -21,7 +21,7 @@ consensus::Height smallest_index(const std::vector<ReadVote>& votes, std::size_t
         locks.push_back(vote.lock);
     }
     const auto nth = locks.begin() + static_cast<std::ptrdiff_t>(q - 1);
-    std::nth_element(locks.begin(), nth, locks.end());
+    std::ranges::nth_element(locks, nth);
     return *nth;
 }
 
@@ -51,7 +51,7 @@ consensus::Height executed_claim(const std::vector<ReadVote>& votes, const conse
         heights.push_back(vote.executed);
     }
     const auto nth = heights.begin() + static_cast<std::ptrdiff_t>(quorum.w - 1);
-    std::nth_element(heights.begin(), nth, heights.end(), std::greater<>());
+    std::ranges::nth_element(heights, nth, std::greater<>());
     return *nth;
 }
 

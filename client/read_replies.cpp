@@ -136,7 +136,7 @@ std::optional<std::uint64_t> ReadReplies::voted_since_ms(std::size_t q) const {
     for (const Entry& entry : entries_) {
         arrivals.push_back(entry.arrived_ms);  // 0 if the replica has not voted.
     }
-    std::sort(arrivals.begin(), arrivals.end(), std::greater<>());
+    std::ranges::sort(arrivals, std::greater<>());
     return arrivals[q - 1];
 }
 
@@ -178,7 +178,7 @@ ReadResult ReadReplies::take(const kvstore::Query& query, const Agreement& agree
     // Report the vote with the w-th lowest executed height, because some honest replica's height is not above it. It
     // indicates how old the result may be, but is not part of what was agreed.
     std::vector<ReplicaIndex> by_height = result.replicas;
-    std::sort(by_height.begin(), by_height.end(), [this](ReplicaIndex a, ReplicaIndex b) {
+    std::ranges::sort(by_height, [this](ReplicaIndex a, ReplicaIndex b) {
         return entries_[a.value].vote.executed < entries_[b.value].vote.executed;
     });
     const Entry& reported = entries_[by_height[std::min(w, by_height.size()) - 1].value];

@@ -68,10 +68,10 @@ class ReadSources {
     // can neither raise it above the slowest correct replica, nor lower it once f+1 correct ones have delivered.
     [[nodiscard]] std::uint64_t wait_ms(std::uint64_t least_ms, std::size_t bytes, std::size_t f) const {
         std::array<std::uint64_t, limits::replicas_max> times{};
-        std::transform(sources_.begin(), sources_.end(), times.begin(), [&](const Source& source) -> std::uint64_t {
+        std::ranges::transform(sources_, times.begin(), [&](const Source& source) -> std::uint64_t {
             return bytes == 0 || source.bytes == 0 ? source.took_ms : source.took_ms * bytes / source.bytes;
         });
-        std::sort(times.begin(), times.end(), std::greater<>());
+        std::ranges::sort(times, std::greater<>());
         return std::clamp(4 * times.at(f), least_ms, 16 * least_ms);
     }
 
@@ -90,7 +90,7 @@ class ReadSources {
         for (std::size_t id = 0; id < sources_.size(); ++id) {
             const auto& lanes = sources_.at(id).lanes;
             if (lanes.at(static_cast<std::size_t>(lane)).sequence <= sequence &&
-                std::any_of(lanes.begin(), lanes.end(), is_working)) {
+                std::ranges::any_of(lanes, is_working)) {
                 replicas |= ReplicaSet{1} << id;
             }
         }

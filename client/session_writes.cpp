@@ -160,7 +160,7 @@ bool SessionWrites::request_current_reports() {
     };
     const std::size_t others = waiting_.size();
     write(kvstore::UsageQuery{}, waiting_.front().deadline, done);  // Every client may make this query.
-    std::rotate(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(others), waiting_.end());
+    std::ranges::rotate(waiting_, waiting_.begin() + static_cast<std::ptrdiff_t>(others));
     return true;
 }
 

@@ -52,7 +52,7 @@ WriteResult with_decrypted_parts(const DecryptValue& decrypt, const kvstore::Txn
         result.undecryptable = holds_placeholder(answer);
         return result;
     }
-    if (std::none_of(answer.parts->begin(), answer.parts->end(), changes_keys)) {
+    if (std::ranges::none_of(*answer.parts, changes_keys)) {
         return undecryptable_write(decrypted.error());
     }
     result.certainty = Certainty::maybe_applied;

@@ -675,7 +675,7 @@ void WatchTable::receive(ReplicaIndex from, const wire::WatchProgress& progress,
     for (std::size_t replica = 0; replica < quorum_.n; ++replica) {
         claims.push_back(links_[replica].progress.upto);
     }
-    std::sort(claims.begin(), claims.end(), std::greater<>());
+    std::ranges::sort(claims, std::greater<>());
     const ChangeId credible = std::min(link.progress.upto, claims[quorum_.w - 1]);
     for (auto next = link.prompt.begin(); next != link.prompt.end();) {
         const WatchId id = *next++;  // The watch may leave the set.
@@ -726,7 +726,7 @@ void WatchTable::confirm_position(Watch& watch) {
                                               : before(stream.buffer.front().now.id));
     }
     const auto confirmed = clear.begin() + static_cast<std::ptrdiff_t>(bounds_.confirms_progress ? quorum_.w - 1 : 0);
-    std::nth_element(clear.begin(), confirmed, clear.end(), std::greater<>());
+    std::ranges::nth_element(clear, confirmed, std::greater<>());
     move_to(watch, *confirmed);
 }
 
@@ -761,7 +761,7 @@ void WatchTable::advance(WatchId id, Watch& watch) {
     if (watch.options.whole_revisions) {
         confirm_position(watch);
         drop_delivered(id, watch);
-        const auto rest = std::partition_point(changes.begin(), changes.end(), [&](const Change& change) {
+        const auto rest = std::ranges::partition_point(changes, [&](const Change& change) {
             return change.now.id.revision <= whole_revision(watch.at);
         });
         watch.held.assign(std::make_move_iterator(rest), std::make_move_iterator(changes.end()));
@@ -846,7 +846,7 @@ void WatchTable::evaluate_endings(WatchId id, Watch& watch) {
     if (oldest.size() < quorum_.q && now_ms_ < watch.compacted_since_ms + 3 * retry_ms()) {
         return;
     }
-    std::sort(oldest.begin(), oldest.end(), std::greater<>());
+    std::ranges::sort(oldest, std::greater<>());
     const Revision restart = oldest[quorum_.w - 1].next();
     end(id, WatchNews::Ending::compacted, restart,
         "the changes after revision " + std::to_string(whole_revision(watch.at).value) +

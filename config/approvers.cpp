@@ -10,8 +10,7 @@ namespace {
 using ApproversOfMembers = std::map<consensus::MemberNumber, consensus::Approver>;
 
 const consensus::Approver* approver_named(const consensus::Configuration& configuration, const std::string& name) {
-    const auto found = std::find_if(configuration.approvers.begin(), configuration.approvers.end(),
-                                    [&](const consensus::Approver& each) { return each.name == name; });
+    const auto found = std::ranges::find(configuration.approvers, name, &consensus::Approver::name);
     return found == configuration.approvers.end() ? nullptr : &*found;
 }
 
@@ -20,7 +19,7 @@ const consensus::Approver* only_approver_not_in(const consensus::Configuration& 
                                                 const consensus::Configuration& other) {
     const auto is_missing = [&](const consensus::Approver& each) { return other.approver(each.key) == nullptr; };
     const auto& all = configuration.approvers;
-    return std::count_if(all.begin(), all.end(), is_missing) == 1 ? &*std::find_if(all.begin(), all.end(), is_missing)
+    return std::ranges::count_if(all, is_missing) == 1 ? &*std::ranges::find_if(all, is_missing)
                                                                   : nullptr;
 }
 
@@ -30,7 +29,7 @@ ApproversOfMembers approvers_in_next_epoch(const ApproversOfMembers& before, con
     ApproversOfMembers after;
     const auto assign = [&after](consensus::MemberNumber number, const consensus::Approver* approver) {
         const auto is_taken = [approver](const auto& each) { return each.second.key == approver->key; };
-        if (approver != nullptr && std::none_of(after.begin(), after.end(), is_taken)) {
+        if (approver != nullptr && std::ranges::none_of(after, is_taken)) {
             after[number] = *approver;
         }
     };

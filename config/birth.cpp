@@ -53,7 +53,7 @@ std::optional<BirthRecord> parse_birth(std::string_view text) {
     birth.replica = parse_number<std::uint16_t>(field_of(text, "replica")).value_or(0);
     if (const auto key = crypto::from_base64(field_of(text, "key"));
         key && key->size() == birth.joined_with.bytes.size()) {
-        std::copy(key->begin(), key->end(), birth.joined_with.bytes.begin());
+        std::ranges::copy(*key, birth.joined_with.bytes.begin());
     }
     const std::uint8_t feature_version = parse_number<std::uint8_t>(field_of(text, "rules")).value_or(0);
     return render_birth(birth, feature_version) == text ? std::optional(BirthRecord{birth, feature_version})

@@ -65,8 +65,8 @@ consensus::Configuration founders_of(const Cluster& cluster) {
             configuration.approvers.push_back({client.name, client.public_key});
         }
     }
-    std::sort(configuration.approvers.begin(), configuration.approvers.end(),
-              [](const auto& a, const auto& b) { return a.key < b.key; });
+    std::ranges::sort(configuration.approvers,
+              {}, &consensus::Approver::key);
     return configuration;
 }
 
@@ -130,7 +130,7 @@ consensus::Membership Cluster::membership() const {
 }
 
 const ReplicaEntry* Cluster::replica(std::uint16_t id) const {
-    const auto found = std::find_if(replicas.begin(), replicas.end(), [id](const auto& each) { return each.id == id; });
+    const auto found = std::ranges::find_if(replicas, [id](const auto& each) { return each.id == id; });
     return found == replicas.end() ? nullptr : &*found;
 }
 

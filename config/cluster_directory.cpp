@@ -80,7 +80,7 @@ DirectoryReplica in_directory(const Cluster& cluster, const ReplicaEntry& entry)
 std::vector<DirectoryReplica> replicas_of_directory(const Cluster& cluster) {
     std::vector<DirectoryReplica> all;
     const auto add = [&](const ReplicaEntry& entry, Standing standing) {
-        if (std::none_of(all.begin(), all.end(), [&](const auto& each) { return each.entry.stem() == entry.stem(); })) {
+        if (std::ranges::none_of(all, [&](const auto& each) { return each.entry.stem() == entry.stem(); })) {
             all.push_back(in_directory(cluster, entry));
             all.back().standing = standing;
         }
@@ -98,7 +98,7 @@ std::vector<DirectoryReplica> replicas_of_directory(const Cluster& cluster) {
     for (const auto& [intended, entry] : made_here(cluster)) {
         add(entry, intended.epoch > now ? Standing::learner : Standing::gone);
     }
-    std::stable_sort(all.begin(), all.end(), [](const auto& a, const auto& b) { return a.standing < b.standing; });
+    std::ranges::stable_sort(all, [](const auto& a, const auto& b) { return a.standing < b.standing; });
     return all;
 }
 

@@ -34,7 +34,7 @@ crypto::Digest compute_cluster_id(const Cluster& cluster, const ProtocolRules& r
     for (const auto& client : cluster.clients) {
         clients.push_back(&client);
     }
-    std::sort(clients.begin(), clients.end(), [](auto* a, auto* b) { return a->name < b->name; });
+    std::ranges::sort(clients, [](auto* a, auto* b) { return a->name < b->name; });
     out.number(static_cast<std::uint32_t>(clients.size()));
     for (const auto* client : clients) {
         out.sized(view_of(client->name)).raw(client->public_key.bytes).number(client->rights);

@@ -104,7 +104,7 @@ Result<DirectoryContent> list_content(const fs::path& root, DirectoryKind root_k
 }
 
 bool is_set_aside(const fs::path& relative) {
-    return std::any_of(relative.begin(), relative.end(),
+    return std::ranges::any_of(relative,
                        [](const fs::path& part) { return is_numbered(part.native(), set_aside_prefix); });
 }
 

@@ -137,7 +137,7 @@ class DescriptionReader {
             return invalid(fmt::format("{}: expected {} bytes in base64", field, size));
         }
         std::array<std::uint8_t, size> out{};
-        std::copy(decoded->begin(), decoded->end(), out.begin());
+        std::ranges::copy(*decoded, out.begin());
         return out;
     }
 
@@ -170,7 +170,7 @@ Result<std::string> sign_description(const Description& description, std::span<c
     }
     text += fmt::format("nonce = \"{}\"\n", crypto::to_base64(description.nonce));
     for (const Signatory& signatory : signatories_of(description)) {
-        const auto signer = std::find_if(signers.begin(), signers.end(),
+        const auto signer = std::ranges::find_if(signers,
                                          [&](const auto* each) { return each->public_key() == signatory.key; });
         if (signer == signers.end()) {
             return fail(Errc::internal, fmt::format("the private key for {} is missing", signatory.key_field));

@@ -39,7 +39,7 @@ class Problems {
     [[nodiscard]] const std::vector<Problem>& all() const { return all_; }
     [[nodiscard]] std::vector<Problem> by_line() const {
         std::vector<Problem> sorted = all_;
-        std::stable_sort(sorted.begin(), sorted.end(), [](const auto& a, const auto& b) { return a.line < b.line; });
+        std::ranges::stable_sort(sorted, [](const auto& a, const auto& b) { return a.line < b.line; });
         return sorted;
     }
 
@@ -94,7 +94,7 @@ class Fields : public TomlReader {
     // Reads a string field that must be one of `words`, and returns its index in that list.
     [[nodiscard]] std::size_t choice(std::string_view key, Names words, const std::optional<std::string>& absent = {}) {
         const auto word = text(key, absent);
-        const auto* found = std::find(words.begin(), words.end(), word);
+        const auto* found = std::ranges::find(words, word);
         if (found == words.end()) {
             refuse(key, fmt::format("\"{}\" is not one of {}", word, listed(words)));
             return 0;
@@ -109,7 +109,7 @@ class Fields : public TomlReader {
             refuse(key, fmt::format("expected {} bytes in base64", size));
             return;
         }
-        std::copy(bytes->begin(), bytes->end(), out.begin());
+        std::ranges::copy(*bytes, out.begin());
     }
 
     // Reads a digest of 64 hexadecimal digits into `out`, which is left unchanged if the field is absent.

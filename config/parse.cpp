@@ -1,4 +1,5 @@
 // Parses and loads cluster.toml (cluster.h), and lists all of its errors for `loyald --check` (problem.h).
+#include <algorithm>
 #include <memory>
 #include <numeric>
 
@@ -114,10 +115,10 @@ class ClusterParser {
 
     void sort_replicas() {
         std::vector<std::size_t> order(replicas_.size());
-        std::iota(order.begin(), order.end(), 0);
+        std::ranges::iota(order, 0);
         const std::vector<ReplicaEntry> entries = cluster_.replicas;
         const Tables in_file = replicas_;
-        std::stable_sort(order.begin(), order.end(), [&](auto a, auto b) { return entries[a].id < entries[b].id; });
+        std::ranges::stable_sort(order, [&](auto a, auto b) { return entries[a].id < entries[b].id; });
         for (std::size_t i = 0; i < order.size(); ++i) {
             cluster_.replicas[i] = entries[order[i]];
             replicas_[i] = in_file[order[i]];
@@ -125,8 +126,8 @@ class ClusterParser {
     }
 
     [[nodiscard]] bool is_wrong(const Tables& all, std::initializer_list<std::string_view> keys) const {
-        return std::any_of(all.begin(), all.end(), [&](const toml::table* table) {
-            return std::any_of(keys.begin(), keys.end(), [&](auto key) { return problems_.has(*table, key); });
+        return std::ranges::any_of(all, [&](const toml::table* table) {
+            return std::ranges::any_of(keys, [&](auto key) { return problems_.has(*table, key); });
         });
     }
 

@@ -39,17 +39,17 @@ std::vector<std::string> sorted_prefixes(std::string_view list) {
         comma = list.find(',');
         prefixes.emplace_back(list.substr(0, comma));
     }
-    std::sort(prefixes.begin(), prefixes.end());
+    std::ranges::sort(prefixes);
     return prefixes;
 }
 
 Organization& find_or_add_organization(Policy& policy, const std::string& name) {
     std::vector<Organization>& all = policy.organizations;
-    const auto at = std::find_if(all.begin(), all.end(), [&](const Organization& each) { return each.name >= name; });
+    const auto at = std::ranges::find_if(all, [&](const Organization& each) { return each.name >= name; });
     if (at != all.end() && at->name == name) {
         return *at;
     }
-    const auto smallest = std::min_element(all.begin(), all.end(),
+    const auto smallest = std::ranges::min_element(all,
                                            [](const auto& a, const auto& b) { return a.quota_bytes < b.quota_bytes; });
     const std::uint64_t quota_bytes = all.empty() ? consensus::quota_bytes_default : smallest->quota_bytes;
     return *all.insert(at, Organization{name, "", {}, quota_bytes});
@@ -133,9 +133,9 @@ void add_organization_of(Policy& policy, const std::string& approver) {
 Result<void> apply_policy_settings(Policy& policy, std::vector<std::string> words) {
     // Apply `prefixes.*` first, because it adds organizations. Then apply `quota=`, which covers all organizations, so
     // that the quota of a single organization overrides it.
-    const auto rest = std::stable_partition(words.begin(), words.end(),
+    const auto rest = std::ranges::stable_partition(words,
                                             [](const std::string& word) { return word.starts_with("prefixes."); });
-    std::stable_partition(rest, words.end(), [](const std::string& word) { return word.starts_with("quota="); });
+    std::ranges::stable_partition(rest, [](const std::string& word) { return word.starts_with("quota="); });
     std::set<std::string> names;
     for (const std::string& word : words) {
         const std::size_t equals = word.find('=');

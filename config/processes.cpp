@@ -273,7 +273,7 @@ Result<ProcessHandle> start_daemon(const fs::path& program, const Daemon& daemon
         words.insert(words.end(), {option, value});
     }
     std::vector<char*> arguments;
-    std::transform(words.begin(), words.end(), std::back_inserter(arguments),
+    std::ranges::transform(words, std::back_inserter(arguments),
                    [](std::string& word) { return word.data(); });
     arguments.push_back(nullptr);
     pid_t pid = 0;

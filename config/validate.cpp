@@ -66,7 +66,7 @@ void find_in_keys(const Cluster& cluster, Findings& found) {
 // Normalizes the host name. Two different names for the same machine cannot be detected, except for loopback.
 std::string machine_of(const ReplicaEntry& replica) {
     std::string name = replica.advertise;
-    std::transform(name.begin(), name.end(), name.begin(),
+    std::ranges::transform(name, name.begin(),
                    [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; });
     return name == "localhost" || name == "::1" ? "127.0.0.1" : name;
 }
@@ -123,7 +123,7 @@ void find_in_hosts(const Cluster& cluster, Findings& found) {
 void find_in_faults(const Cluster& cluster, Findings& found) {
     for (std::size_t i = 0; i < cluster.replicas.size(); ++i) {
         const std::string& fault = cluster.replicas[i].fault;
-        const bool plain = std::all_of(fault.begin(), fault.end(),
+        const bool plain = std::ranges::all_of(fault,
                                        [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; });
         if (!plain) {
             found.push_back(about_replica(
@@ -285,14 +285,14 @@ std::vector<std::string> warnings_about(FaultModel model, std::size_t n) {
 }
 
 bool is_valid_instance(std::string_view instance) noexcept {
-    return instance.size() == 32 && std::all_of(instance.begin(), instance.end(), [](char c) {
+    return instance.size() == 32 && std::ranges::all_of(instance, [](char c) {
                return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
            });
 }
 
 bool is_valid_host(std::string_view host) noexcept {
     constexpr std::size_t name_chars_max = 253;  // RFC 1035
-    return !host.empty() && host.size() <= name_chars_max && std::all_of(host.begin(), host.end(), [](char c) {
+    return !host.empty() && host.size() <= name_chars_max && std::ranges::all_of(host, [](char c) {
         return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' || c == '-' ||
                c == '_' || c == ':' || c == '%';
     });

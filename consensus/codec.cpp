@@ -30,7 +30,7 @@ constexpr std::string_view timer_digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijk
 constexpr std::size_t digits_per_timer = 5, bits_per_digit = 6;
 constexpr std::size_t timers_name_bytes = timers_prefix.size() + timer_settings.size() * digits_per_timer;
 static_assert(timers_name_bytes <= limits::client_name_bytes_max);
-static_assert(std::all_of(timer_settings.begin(), timer_settings.end(), [](const TimerSetting& each) {
+static_assert(std::ranges::all_of(timer_settings, [](const TimerSetting& each) {
     return each.most >> (digits_per_timer * bits_per_digit) == 0;
 }));
 
@@ -360,7 +360,7 @@ struct LayoutReader {
             value = static_cast<Value>(in.number<std::uint8_t>());
         } else if constexpr (requires { value.bytes; }) {
             const ByteView bytes = in.raw(value.bytes.size());
-            std::copy(bytes.begin(), bytes.end(), value.bytes.begin());
+            std::ranges::copy(bytes, value.bytes.begin());
         } else {
             lay_out(*this, value);
         }

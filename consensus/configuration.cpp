@@ -11,7 +11,7 @@ namespace {
 template <class Entry, class Field>
 const Entry* entry_with(const std::vector<Entry>& entries, Field Entry::*field, const Field& value) {
     const auto found =
-        std::find_if(entries.begin(), entries.end(), [&](const Entry& each) { return each.*field == value; });
+        std::ranges::find_if(entries, [&](const Entry& each) { return each.*field == value; });
     return found == entries.end() ? nullptr : &*found;
 }
 

@@ -33,8 +33,8 @@ Result<Envelope> parse_envelope(ByteView bytes, SharedBytes owner) {
     const ByteView client = reader.raw(envelope.client.bytes.size());
     const ByteView key = reader.raw(envelope.key.bytes.size());
     if (reader.ok()) {
-        std::copy(client.begin(), client.end(), envelope.client.bytes.begin());
-        std::copy(key.begin(), key.end(), envelope.key.bytes.begin());
+        std::ranges::copy(client, envelope.client.bytes.begin());
+        std::ranges::copy(key, envelope.key.bytes.begin());
     }
     envelope.session = SessionId(reader.number<std::uint64_t>());
     envelope.seq0 = Seq(reader.number<std::uint64_t>());
@@ -93,7 +93,7 @@ Result<Envelope> make_parsed_envelope(const EnvelopeContent& content, const cryp
     if (signer != nullptr) {
         envelope.signature =
             TRY(signer->try_sign(signed_bytes({cluster_id, epoch}, SignDomain::submit, envelope.digest.view())));
-        std::copy_backward(envelope.signature.bytes.begin(), envelope.signature.bytes.end(), bytes->end());
+        std::ranges::copy_backward(envelope.signature.bytes, bytes->end());
     }
     return envelope;
 }

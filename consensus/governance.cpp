@@ -5,7 +5,7 @@
 namespace loyal::consensus {
 
 const Readiness* Proposal::readiness(const crypto::PublicKey& key) const {
-    const auto found = std::find_if(ready.begin(), ready.end(), [&](const Readiness& each) { return each.key == key; });
+    const auto found = std::ranges::find(ready, key, &Readiness::key);
     return found == ready.end() ? nullptr : &*found;
 }
 

@@ -63,8 +63,8 @@ std::optional<Timers> Membership::agreed_timers(Epoch of) const {
 }
 
 ReplicaIndex Membership::index_of(const crypto::PublicKey& key) const {
-    const auto member = std::find(replicas.begin(), replicas.end(), key);
-    const auto beyond = member == replicas.end() ? std::find(leavers.begin(), leavers.end(), key) - leavers.begin() : 0;
+    const auto member = std::ranges::find(replicas, key);
+    const auto beyond = member == replicas.end() ? std::ranges::find(leavers, key) - leavers.begin() : 0;
     return ReplicaIndex(static_cast<std::uint16_t>(member - replicas.begin() + beyond));
 }
 
@@ -87,7 +87,7 @@ MemberNumber Membership::id_of(ReplicaIndex index) const {
 }
 
 bool Membership::was_ever_member(const crypto::PublicKey& key) const {
-    return founders->member(key) != nullptr || std::any_of(handovers.begin(), handovers.end(), [&](const auto& each) {
+    return founders->member(key) != nullptr || std::ranges::any_of(handovers, [&](const auto& each) {
                return each->decision.roster.member(key) != nullptr;
            });
 }

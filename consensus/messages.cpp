@@ -35,7 +35,7 @@ const Header* header_of_base(const ClusterContext& context, const NewView& messa
     if (message.certificate && is_base(message.certificate->target)) {
         return &message.certificate->target;
     }
-    const auto found = std::find_if(message.headers.begin(), message.headers.end(), is_base);
+    const auto found = std::ranges::find_if(message.headers, is_base);
     return found == message.headers.end() ? nullptr : &*found;
 }
 

@@ -10,7 +10,7 @@ namespace {
 
 template <class Matches>
 const Organization* organization_where(const Policy& policy, const Matches& matches) {
-    const auto found = std::find_if(policy.organizations.begin(), policy.organizations.end(), matches);
+    const auto found = std::ranges::find_if(policy.organizations, matches);
     return found == policy.organizations.end() ? nullptr : &*found;
 }
 
@@ -27,7 +27,7 @@ Result<void> check_organization(const Organization& organization) {
         TRY(demand(is_plain(prefix, "/._-:@+"),
                    "a prefix of " + who + " has an invalid character; use only letters, digits and / . _ - : @ +"));
     }
-    return demand(std::is_sorted(organization.prefixes.begin(), organization.prefixes.end()),
+    return demand(std::ranges::is_sorted(organization.prefixes),
                   "the prefixes of " + who + " are out of order; sort them");
 }
 
@@ -39,7 +39,7 @@ Result<void> check_prefixes_are_disjoint(const Policy& policy) {
             owned.emplace_back(prefix, organization.name);
         }
     }
-    std::sort(owned.begin(), owned.end());
+    std::ranges::sort(owned);
     for (std::size_t i = 1; i < owned.size(); ++i) {
         if (owned[i].first.starts_with(owned[i - 1].first)) {
             return fail(Errc::invalid_argument, "the prefix " + owned[i].first + " of " + owned[i].second +
@@ -76,7 +76,7 @@ const Organization* Policy::managed_by(std::string_view approver) const {
 
 const Organization* Policy::owner_of(ByteView key) const {
     return organization_where(*this, [key](const Organization& each) {
-        return std::any_of(each.prefixes.begin(), each.prefixes.end(),
+        return std::ranges::any_of(each.prefixes,
                            [key](const std::string& prefix) { return text_of(key).starts_with(prefix); });
     });
 }
@@ -84,8 +84,8 @@ const Organization* Policy::owner_of(ByteView key) const {
 Result<void> check_policy(const Policy& policy, std::vector<std::string> approvers) {
     TRY(demand_within("the retention in milliseconds", policy.retention_ms, retention_ms_min, retention_ms_max));
     TRY(demand_within("the number of organizations", policy.organizations.size(), 1, organizations_max));
-    std::sort(approvers.begin(), approvers.end());
-    TRY(demand(std::adjacent_find(approvers.begin(), approvers.end()) == approvers.end(),
+    std::ranges::sort(approvers);
+    TRY(demand(std::ranges::adjacent_find(approvers) == approvers.end(),
                "two approvers have the same name; in a governed cluster their names must differ"));
     std::set<std::string> admins;
     const Organization* previous = nullptr;
@@ -95,7 +95,7 @@ Result<void> check_policy(const Policy& policy, std::vector<std::string> approve
                    "organization " + each.name + " is repeated or out of order; sort the organizations by name"));
         previous = &each;
         if (!each.admin.empty()) {
-            TRY(demand(std::binary_search(approvers.begin(), approvers.end(), each.admin),
+            TRY(demand(std::ranges::binary_search(approvers, each.admin),
                        each.admin + ", the admin of organization " + each.name +
                            ", is not an approver; choose an approver as its admin, or remove the organization"));
             TRY(demand(admins.insert(each.admin).second,

@@ -20,7 +20,7 @@ class RuleSet {
     explicit RuleSet(const std::vector<std::string>& off) : off_(off.begin(), off.end()) {}
     // Returns true if the protocol is still correct, because the only disabled rules are optional optimizations.
     [[nodiscard]] bool is_sound() const {
-        return std::all_of(off_.begin(), off_.end(), [](std::string_view rule) {
+        return std::ranges::all_of(off_, [](std::string_view rule) {
             return rule == "N5-wait" || rule == "N6-fast" || rule == "N9-late";
         });
     }

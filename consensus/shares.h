@@ -60,7 +60,7 @@ class Shares {
     // Returns the key that holds the most within the party that holds the most. Requires total() > 0.
     [[nodiscard]] Principal largest() const {
         const auto by_total = [](const auto& a, const auto& b) { return a.second.total < b.second.total; };
-        return largest_in(std::max_element(parties_.begin(), parties_.end(), by_total)->first);
+        return largest_in(std::ranges::max_element(parties_, by_total)->first);
     }
     // Returns the principal that must give up a holding so that `requester` can get `amount` more, or
     // nullopt if the request must be refused. The victim, or its party, holds at least twice as much as the requester
@@ -88,7 +88,7 @@ class Shares {
     [[nodiscard]] Principal largest_in(const Party& party) const {
         const auto& keys = parties_.at(party).keys;
         const auto by_amount = [](const auto& a, const auto& b) { return a.second < b.second; };
-        return {party, std::max_element(keys.begin(), keys.end(), by_amount)->first};
+        return {party, std::ranges::max_element(keys, by_amount)->first};
     }
 
     std::map<Party, Holdings> parties_;

@@ -23,7 +23,7 @@ namespace loyal::consensus {
 
 // Names are used in file paths, and names and hosts appear in log lines, so only a few safe characters are allowed.
 [[nodiscard]] inline bool is_plain(const std::string& text, std::string_view signs) {
-    return std::all_of(text.begin(), text.end(), [&](char c) {
+    return std::ranges::all_of(text, [&](char c) {
         return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
                signs.find(c) != std::string_view::npos;
     });

@@ -115,7 +115,7 @@ std::vector<Header> headers_of_reports(const Lock& highest, const std::vector<Vi
 
 bool may_be_raised(const Lock& highest, const Lock& base, const std::vector<ViewChange>& view_changes,
                    std::size_t liars, std::uint64_t window) {
-    const auto reports = std::count_if(view_changes.begin(), view_changes.end(), [&](const ViewChange& change) {
+    const auto reports = std::ranges::count_if(view_changes, [&](const ViewChange& change) {
         return may_report_above(highest, change, window) && change.last_prep.block.height >= base.block.height;
     });
     // A fast commit needs locks of its own view, so there is none above the genesis lock.

@@ -73,7 +73,7 @@ Checksum checksum_of(std::string_view table, ByteView key, ByteView first, ByteV
     constexpr std::size_t joined_bytes_max = 1024;
     if (first.size() + second.size() <= joined_bytes_max) {
         std::array<std::uint8_t, joined_bytes_max> joined{};
-        const auto end = std::copy(second.begin(), second.end(), std::copy(first.begin(), first.end(), joined.begin()));
+        const auto end = std::ranges::copy(second, std::ranges::copy(first, joined.begin()).out).out;
         return checksum_of(table, key, ByteView(joined.begin(), end));
     }
     XXH3_state_t state;
@@ -103,7 +103,7 @@ Result<ByteView> verify_checksum(std::string_view table, ByteView key, ByteView 
     }
     const ByteView content = stored.first(stored.size() - checksum_bytes);
     const ByteView found = stored.last(checksum_bytes);
-    const auto is_found = [&](const Checksum& sum) { return std::equal(sum.begin(), sum.end(), found.begin()); };
+    const auto is_found = [&](const Checksum& sum) { return std::ranges::equal(sum, found); };
     if (!is_found(checksum_of(table, key, content)) && !is_found(blake2b_checksum_of(table, key, content))) {
         return fail(Errc::corrupted, name_of_record(table, key) + " does not match its checksum");
     }

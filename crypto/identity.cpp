@@ -76,7 +76,7 @@ std::string to_base64(ByteView bytes) {
 
 std::optional<std::size_t> decode_base64(std::string_view text, std::span<std::uint8_t> out) noexcept {
     // libsodium 1.0.18 accepts some bytes above 127 as base64 digits, so reject them here.
-    const bool ascii = std::all_of(text.begin(), text.end(), [](unsigned char c) { return c > 0 && c < 0x80; });
+    const bool ascii = std::ranges::all_of(text, [](unsigned char c) { return c > 0 && c < 0x80; });
     std::size_t size = 0;
     const char* end = nullptr;
     if (!ascii || sodium_base642bin(out.data(), out.size(), text.data(), text.size(), nullptr, &size, &end,

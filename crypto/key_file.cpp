@@ -50,7 +50,7 @@ bool is_valid_kind(std::string_view kind) noexcept {
 
 bool is_storable_uri(std::string_view uri) {
     return is_token_uri(uri) && uri.size() <= TokenReference::uri_bytes_max &&
-           std::all_of(uri.begin(), uri.end(), [](char c) { return c > ' ' && c <= '~'; });
+           std::ranges::all_of(uri, [](char c) { return c > ' ' && c <= '~'; });
 }
 
 // A text buffer in locked memory, so that no copy of a secret is left on the heap.
@@ -277,7 +277,7 @@ bool is_valid_key_name(std::string_view name) noexcept {
         return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
     };
     return !name.empty() && name.size() <= limits::client_name_bytes_max && is_alphanumeric(name.front()) &&
-           std::all_of(name.begin(), name.end(),
+           std::ranges::all_of(name,
                        [&](char c) { return is_alphanumeric(c) || c == '.' || c == '_' || c == '-'; });
 }
 

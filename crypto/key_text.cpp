@@ -11,7 +11,7 @@ namespace loyal::crypto {
 CanonicalKeyText::CanonicalKeyText(std::string_view input)
     : bytes_(std::make_unique<SecretBytes>(2 * input.size() + 2)) {
     const auto append = [this](std::string_view part) {
-        std::copy(part.begin(), part.end(), bytes_->data() + size_);
+        std::ranges::copy(part, bytes_->data() + size_);
         size_ += part.size();
     };
     std::string_view open_label;  // The previous word, if it was a label.

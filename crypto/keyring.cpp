@@ -46,12 +46,12 @@ Keyring Keyring::generate(const Digest& cluster) {
 }
 
 const Keyring::Key* Keyring::find(const EncryptionKeyId& id) const {
-    const auto found = std::find_if(keys_.begin(), keys_.end(), [&](const Key& key) { return key.id == id; });
+    const auto found = std::ranges::find(keys_, id, &Key::id);
     return found == keys_.end() ? nullptr : &*found;
 }
 
 bool Keyring::is_retired(const EncryptionKeyId& id) const {
-    return std::binary_search(retired_.begin(), retired_.end(), id);
+    return std::ranges::binary_search(retired_, id);
 }
 
 Result<void> Keyring::check_active() const {
@@ -65,7 +65,7 @@ Result<void> Keyring::check_active() const {
 }
 
 bool Keyring::covers(ByteView key) const {
-    return std::any_of(prefixes_.begin(), prefixes_.end(),
+    return std::ranges::any_of(prefixes_,
                        [&](const Bytes& prefix) { return text_of(key).starts_with(text_of(prefix)); });
 }
 
@@ -74,7 +74,7 @@ bool Keyring::overlaps(ByteView begin, ByteView end) const {
     const auto starts_in_range = [&](const Bytes& prefix) {
         return text_of(begin) <= text_of(prefix) && precedes_end(prefix);
     };
-    return (precedes_end(begin) && covers(begin)) || std::any_of(prefixes_.begin(), prefixes_.end(), starts_in_range);
+    return (precedes_end(begin) && covers(begin)) || std::ranges::any_of(prefixes_, starts_in_range);
 }
 
 Result<void> Keyring::check_cluster(const Digest& cluster) const {
@@ -106,7 +106,7 @@ Result<void> Keyring::add_prefix(ByteView prefix) {
                                                 " prefixes; add a shorter prefix that covers several of them");
     }
     prefixes.emplace_back(prefix.begin(), prefix.end());
-    std::sort(prefixes.begin(), prefixes.end(), [](const Bytes& a, const Bytes& b) { return text_of(a) < text_of(b); });
+    std::ranges::sort(prefixes, [](const Bytes& a, const Bytes& b) { return text_of(a) < text_of(b); });
     prefixes_ = std::move(prefixes);
     return {};
 }
@@ -170,7 +170,7 @@ Result<void> Keyring::add_retired(const EncryptionKeyId& id) {
         return fail(Errc::invalid_argument, "a keyring has at most " + std::to_string(retired_max) +
                                                 " retired keys; export the values, and import them with a new keyring");
     }
-    retired_.insert(std::upper_bound(retired_.begin(), retired_.end(), id), id);
+    retired_.insert(std::ranges::upper_bound(retired_, id), id);
     return {};
 }
 
@@ -188,8 +188,8 @@ Result<void> Keyring::adopt(const Digest& cluster) {
 
 Result<void> Keyring::merge(const Keyring& earlier) {
     const auto is_shared = [&](const EncryptionKeyId& id) { return is_known_to(earlier, id); };
-    if (std::none_of(keys_.begin(), keys_.end(), [&](const Key& key) { return is_shared(key.id); }) &&
-        std::none_of(retired_.begin(), retired_.end(), is_shared)) {
+    if (std::ranges::none_of(keys_, [&](const Key& key) { return is_shared(key.id); }) &&
+        std::ranges::none_of(retired_, is_shared)) {
         return fail(
             Errc::conflict,
             "the two keyrings have no key in common; if the sender has retired the common keys, it must share with "
@@ -219,7 +219,7 @@ Result<void> Keyring::merge(const Keyring& earlier) {
     // The earlier copy may already have been moved to a restored cluster that this one does not know.
     merged.clusters_ = earlier.clusters_;
     for (const Digest& each : clusters_) {
-        if (std::find(earlier.clusters_.begin(), earlier.clusters_.end(), each) == earlier.clusters_.end()) {
+        if (std::ranges::find(earlier.clusters_, each) == earlier.clusters_.end()) {
             TRY(merged.adopt(each));
         }
     }

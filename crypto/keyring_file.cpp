@@ -63,7 +63,7 @@ class KeyringText {
  private:
     void append(std::string_view text) {
         LOYAL_ASSERT(text.size() <= bytes_.size() - size_, "a keyring within its limits fits its file");
-        std::copy(text.begin(), text.end(), bytes_.data() + size_);
+        std::ranges::copy(text, bytes_.data() + size_);
         size_ += text.size();
     }
 

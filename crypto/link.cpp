@@ -17,6 +17,7 @@
 
 #include <sodium.h>
 
+#include <algorithm>
 #include <array>
 #include <string>
 #include <utility>
@@ -88,8 +89,8 @@ Result<Hello> decode_hello(ByteView frame, FrameKind expected) {
     if (!in.finish() || (hello.author.role != LinkRole::replica && hello.author.role != LinkRole::client)) {
         return fail(Errc::invalid_argument, "malformed frame: HELLO with role " + std::to_string(role));
     }
-    std::copy(key.begin(), key.end(), hello.author.key.bytes.begin());
-    std::copy(ephemeral.begin(), ephemeral.end(), hello.ephemeral.begin());
+    std::ranges::copy(key, hello.author.key.bytes.begin());
+    std::ranges::copy(ephemeral, hello.ephemeral.begin());
     return hello;
 }
 

@@ -9,7 +9,7 @@
 namespace loyal::crypto {
 
 Passphrase::Passphrase(std::string_view text) : bytes_(std::make_unique<SecretBytes>(text.size())) {
-    std::copy(text.begin(), text.end(), bytes_->data());
+    std::ranges::copy(text, bytes_->data());
 }
 Passphrase::~Passphrase() = default;
 Passphrase::Passphrase(Passphrase&&) noexcept = default;

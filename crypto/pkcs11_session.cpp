@@ -34,7 +34,7 @@ void add_key_name(std::vector<CK_ATTRIBUTE>& attributes, Pkcs11KeyName& key) {
 bool is_pkcs11_refusal(CK_RV code) {
     constexpr std::array refusals{CKR_PIN_INCORRECT, CKR_PIN_INVALID,       CKR_PIN_LEN_RANGE,    CKR_PIN_EXPIRED,
                                   CKR_PIN_LOCKED,    CKR_FUNCTION_CANCELED, CKR_FUNCTION_REJECTED};
-    return std::find(refusals.begin(), refusals.end(), code) != refusals.end();
+    return std::ranges::find(refusals, code) != refusals.end();
 }
 
 bool is_final_pin_try(CK_FLAGS flags) {
@@ -51,7 +51,7 @@ class WrongPins {
     }
     [[nodiscard]] bool contains(const Pkcs11Token& token, const Passphrase& pin) {
         const std::lock_guard lock(mutex_);
-        return std::any_of(rejected_.begin(), rejected_.end(), [&](const auto& each) {
+        return std::ranges::any_of(rejected_, [&](const auto& each) {
             return each.first.slot == token.slot && each.first.label == token.label && each.second.text() == pin.text();
         });
     }

@@ -64,7 +64,7 @@ Result<StreamKey> StreamKey::open(ByteView sealed, const Identity& recipient) {
     }
     Bytes plain = TRY(open_box(sealed, recipient));
     StreamKey key;
-    std::copy(plain.begin(), plain.end(), key.bytes_->data());
+    std::ranges::copy(plain, key.bytes_->data());
     sodium_memzero(plain.data(), plain.size());
     return key;
 }

@@ -94,7 +94,7 @@ Result<void> parse_options(const Words& words, const std::vector<std::pair<std::
                            std::string_view kind) {
     for (std::size_t i = 0; i < words.size(); i += 2) {
         const auto found =
-            std::find_if(options.begin(), options.end(), [&](const auto& option) { return option.first == words[i]; });
+            std::ranges::find_if(options, [&](const auto& option) { return option.first == words[i]; });
         if (found == options.end()) {
             return refuse(quoted(kind) + " does not take " + quoted(words[i]));
         }
@@ -110,8 +110,7 @@ Result<Fault> parse_lies(const Words& words) {
     Lies lies;
     for (const std::string_view word : words) {
         Behaviour behaviour = TRY(parse_behaviour(word));
-        if (std::any_of(lies.behaviours.begin(), lies.behaviours.end(),
-                        [&](const Behaviour& each) { return each.name == behaviour.name; })) {
+        if (std::ranges::contains(lies.behaviours, behaviour.name, &Behaviour::name)) {
             return refuse(faults::quoted(behaviour.name) + " is given twice");
         }
         lies.behaviours.push_back(std::move(behaviour));

@@ -134,9 +134,9 @@ std::string quoted(std::string_view word) {
 bool has(const Fault& fault, Special special) {
     const auto* lies = std::get_if<Lies>(&fault);
     return lies != nullptr &&
-           std::any_of(lies->behaviours.begin(), lies->behaviours.end(), [&](const Behaviour& configured) {
+           std::ranges::any_of(lies->behaviours, [&](const Behaviour& configured) {
                const auto& all = behaviours();
-               return std::any_of(all.begin(), all.end(), [&](const BehaviourInfo& each) {
+               return std::ranges::any_of(all, [&](const BehaviourInfo& each) {
                    return each.name == configured.name && each.special == special;
                });
            });

@@ -39,7 +39,7 @@ Geography geography_of(std::string_view name, std::size_t sites, std::uint64_t m
 std::uint64_t Geography::longest_round_trip_ms() const {
     std::uint64_t longest = 0;
     for (const auto& row : round_trips_ms) {
-        longest = std::max(longest, *std::max_element(row.begin(), row.end()));
+        longest = std::max(longest, *std::ranges::max_element(row));
     }
     return longest;
 }

@@ -55,7 +55,7 @@ Result<std::uint64_t> parse_link_rate(std::string_view text) {
         {{"", 1.0}, {"B", 1.0}, {"kB", 1e3}, {"KiB", 1024.0}, {"MB", 1e6}, {"MiB", 1048576.0}}};
     const auto [number, rest] = parse_leading_number<double>(text);
     const std::string_view unit = rest.ends_with("/s") ? rest.substr(0, rest.size() - 2) : rest;
-    const auto* found = std::find_if(units.begin(), units.end(), [&](const auto& each) { return unit == each.first; });
+    const auto* found = std::ranges::find_if(units, [&](const auto& each) { return unit == each.first; });
     const double rate = number && found != units.end() ? *number * found->second : -1;
     if (!(rate >= 0.0 && rate <= static_cast<double>(rate_max)) || (rate > 0.0 && rate < 100.0)) {
         return fail(

@@ -100,12 +100,12 @@ Result<std::vector<Order>> parse_partition(std::string_view text, std::size_t re
                             std::to_string(named.size()) + " replicas, but must contain all " +
                             std::to_string(replicas));
     }
-    std::sort(named.begin(), named.end());
+    std::ranges::sort(named);
     std::vector<Order> orders;
     for (const auto& group : groups) {
         Links links;
         links.fault.cut = true;
-        std::set_difference(named.begin(), named.end(), group.begin(), group.end(), std::back_inserter(links.to));
+        std::ranges::set_difference(named, group, std::back_inserter(links.to));
         orders.push_back({Who{Who::Role::ids, group}, Fault(std::move(links))});
     }
     return orders;
@@ -196,7 +196,7 @@ Result<Who> parse_who(std::string_view text, std::size_t replicas) {
     const std::string_view word = trimmed(text);
     if (word == "all") {
         Who all{Who::Role::ids, std::vector<std::uint16_t>(replicas)};
-        std::iota(all.ids.begin(), all.ids.end(), std::uint16_t{0});
+        std::ranges::iota(all.ids, std::uint16_t{0});
         return all;
     }
     constexpr std::array<std::pair<std::string_view, Who::Role>, 3> roles{

@@ -168,7 +168,7 @@ const BehaviourKind* find_behaviour(std::string_view name) {
         return &traitors::script;
     }
     const auto* found =
-        std::find_if(kinds.begin(), kinds.end(), [&](const BehaviourKind* each) { return each->info.name == name; });
+        std::ranges::find_if(kinds, [&](const BehaviourKind* each) { return each->info.name == name; });
     return found == kinds.end() ? nullptr : *found;
 }
 

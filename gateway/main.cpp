@@ -62,9 +62,9 @@ struct Arguments {
 // Returns an empty string for a valid version. Clients such as Patroni parse each part as an integer.
 std::string version_problem(const std::string& version) {
     const auto is_digit = [](char each) { return each >= '0' && each <= '9'; };
-    const auto dots = std::count(version.begin(), version.end(), '.');
+    const auto dots = std::ranges::count(version, '.');
     const bool is_valid =
-        dots == 2 && std::count_if(version.begin(), version.end(), is_digit) + dots == std::ssize(version) &&
+        dots == 2 && std::ranges::count_if(version, is_digit) + dots == std::ssize(version) &&
         is_digit(version.front()) && is_digit(version.back()) && version.find("..") == std::string::npos;
     return is_valid ? "" : "the version must be three numbers, such as 3.6.0";
 }

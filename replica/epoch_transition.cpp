@@ -204,7 +204,7 @@ bool EpochTransition::is_own(const config::ReplicaEntry& entry) const {
 // A replica behind NAT or a load balancer may be unable to reach its own address, so only the other members check it.
 // A replica that changes its key and its address together still responds with the old key.
 const config::ReplicaEntry* EpochTransition::silent_address() const {
-    const auto silent = std::find_if(change_.elsewhere.begin(), change_.elsewhere.end(), [this](const auto& entry) {
+    const auto silent = std::ranges::find_if(change_.elsewhere, [this](const auto& entry) {
         if (is_own(entry)) {
             return !node_.state().is_non_voter() && !change_.listens;
         }
@@ -233,7 +233,7 @@ std::optional<ChangeReport> EpochTransition::report() const {
     const auto& proposals = state.governance->proposals;
     // Finds the oldest unexpired proposal. Expired ones can remain, because an idle cluster has no block to remove
     // them.
-    const auto waiting = std::find_if(proposals.begin(), proposals.end(),
+    const auto waiting = std::ranges::find_if(proposals,
                                       [now](const consensus::Proposal& each) { return each.roster.expires >= now; });
     if (waiting == proposals.end()) {
         return std::nullopt;

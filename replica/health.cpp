@@ -180,7 +180,7 @@ void not_executing(const Report& report, Reasons& reasons) {
 // ---- Interaction with the other replicas
 
 std::size_t refused_peers(const Report& report) {
-    return static_cast<std::size_t>(std::count_if(report.peers.statuses.begin(), report.peers.statuses.end(),
+    return static_cast<std::size_t>(std::ranges::count_if(report.peers.statuses,
                                                   [](const PeerStatus& peer) { return !peer.refused.empty(); }));
 }
 
@@ -234,8 +234,7 @@ void peers_banned(const Report& report, Reasons& reasons) {
 }
 
 bool takes_part(const Reasons& reasons) {
-    return std::none_of(reasons.begin(), reasons.end(),
-                        [](const Reason& reason) { return reason.hinders == Hinders::part; });
+    return !std::ranges::contains(reasons, Hinders::part, &Reason::hinders);
 }
 
 bool is_apart(const Report& report) {
@@ -461,8 +460,7 @@ Reason needs_outside_space(const std::string& text) {
 }  // namespace
 
 Reason reason_of(const std::string& name, const std::string& text) {
-    const auto* const known = std::find_if(std::begin(known_alarms), std::end(known_alarms),
-                                           [&name](const KnownAlarm& alarm) { return alarm.name == name; });
+    const auto* const known = std::ranges::find(known_alarms, name, &KnownAlarm::name);
     return known == std::end(known_alarms) ? Reason{name, Hinders::nothing, text, ""}
                                            : Reason{name, known->hinders, text, std::string(known->remedy)};
 }
@@ -494,8 +492,7 @@ std::vector<Reason> reasons_of(const Report& report) {
         check(report, reasons);
     }
     // The most severe reasons come first.
-    std::stable_sort(reasons.begin(), reasons.end(),
-                     [](const Reason& a, const Reason& b) { return a.hinders > b.hinders; });
+    std::ranges::stable_sort(reasons, std::greater<>(), &Reason::hinders);
     return reasons;
 }
 
@@ -528,7 +525,7 @@ std::string sentence(const Reason& reason) {
 }
 
 bool is_healthy(const std::vector<Reason>& reasons) {
-    return std::all_of(reasons.begin(), reasons.end(),
+    return std::ranges::all_of(reasons,
                        [](const Reason& reason) { return reason.hinders == Hinders::nothing; });
 }
 

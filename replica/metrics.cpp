@@ -522,7 +522,7 @@ void add_health(Page& page, const Report& report) {
                      if (!working || report.is_self(i)) {
                          return std::nullopt;
                      }
-                     return static_cast<double>(std::count(working->begin(), working->end(), report.id_of(i)));
+                     return static_cast<double>(std::ranges::count(*working, report.id_of(i)));
                  });
     page.members("loyal_member_convicted",
                  "1 for each member whose current key this replica can prove to have misbehaved.", report.convicted);

@@ -49,7 +49,7 @@ bool is_first_execution(const kvstore::Replies& replies, consensus::Height heigh
 // A block with at most one envelope means that the load is low, so the event loop can afford to wait for the write.
 bool is_short(const consensus::Persist& persist) {
     return persist.records.size() <= short_write_records &&
-           std::all_of(persist.records.begin(), persist.records.end(), [](const consensus::LogRecord& record) {
+           std::ranges::all_of(persist.records, [](const consensus::LogRecord& record) {
                const auto* written = std::get_if<consensus::BlockRecord>(&record);
                return written == nullptr ||
                       (written->block->envelopes.size() <= 1 && written->block->body->size() <= short_write_bytes);

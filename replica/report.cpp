@@ -252,13 +252,13 @@ bool may_see(const kvstore::ClientRecord* reader, const Throttled& party) {
 bool may_see(const kvstore::ClientRecord& reader, const kvstore::QuotaUse& use, const consensus::Policy& policy) {
     const consensus::Organization* owner = policy.named(use.organization);
     const auto is_accessible = [&reader](const std::string& prefix) {
-        return std::any_of(reader.grants.begin(), reader.grants.end(), [&prefix](const kvstore::Grant& grant) {
+        return std::ranges::any_of(reader.grants, [&prefix](const kvstore::Grant& grant) {
             return kvstore::overlap(grant.prefix, view_of(prefix));
         });
     };
     return (use.guest.empty() || belongs_to(reader, use.guest) || belongs_to(reader, use.organization) ||
             kvstore::may_anything(reader, kvstore::right_auditor)) &&
-           owner != nullptr && std::any_of(owner->prefixes.begin(), owner->prefixes.end(), is_accessible);
+           owner != nullptr && std::ranges::any_of(owner->prefixes, is_accessible);
 }
 
 Json reasons_json(const std::vector<Reason>& reasons) {
@@ -389,7 +389,7 @@ bool is_sustained(const Throttled& throttled) {
 
 std::vector<kvstore::QuotaUse> fullest_quotas(const Report& report) {
     std::vector<kvstore::QuotaUse> quotas = report.quotas;
-    std::stable_sort(quotas.begin(), quotas.end(), kvstore::is_fuller);
+    std::ranges::stable_sort(quotas, kvstore::is_fuller);
     quotas.resize(std::min(quotas.size(), kvstore::quotas_listed_max));
     return quotas;
 }

@@ -44,7 +44,7 @@ void StageTimes::ordered(const consensus::Block& block) {
 
 // Records the durations of all entries up to `number`, including any that were abandoned, and removes them.
 void StageTimes::finish(Begun& begun, std::uint64_t number, Stage stage, Time now) {
-    const auto end = std::find_if(begun.begin(), begun.end(), [&](const auto& one) { return one.first > number; });
+    const auto end = std::ranges::find_if(begun, [&](const auto& one) { return one.first > number; });
     for (auto one = begun.begin(); one != end; ++one) {
         add(stage, now - one->second);
     }

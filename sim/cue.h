@@ -56,10 +56,10 @@ struct Split {
 
     [[nodiscard]] bool parts(std::uint16_t from, std::uint16_t to, std::uint64_t view, std::string_view kind) const {
         const auto has = [](const auto& list, const auto& one) {
-            return std::count(list.begin(), list.end(), one) > 0;
+            return std::ranges::count(list, one) > 0;
         };
         return first_view <= view && view <= last_view && (kinds.empty() || has(kinds, kind)) &&
-               std::none_of(groups.begin(), groups.end(),
+               std::ranges::none_of(groups,
                             [&](const auto& group) { return has(group, from) && has(group, to); });
     }
 };

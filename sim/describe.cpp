@@ -1,4 +1,6 @@
 // Formats scenarios and planned faults as human-readable text.
+#include <algorithm>
+
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -26,7 +28,7 @@ const char* name_of(Failures failures) {
 }
 
 const char* name_of(MixKind kind) {
-    return std::find_if(mix_names.begin(), mix_names.end(), [kind](const MixName& each) { return each.kind == kind; })
+    return std::ranges::find(mix_names, kind, &MixName::kind)
         ->name;
 }
 

@@ -38,9 +38,9 @@ std::string some_others(Random& random, std::size_t n, std::uint16_t self) {
 
 std::optional<std::string> fellows(std::uint16_t self, const std::vector<std::uint16_t>& traitors) {
     std::vector<std::uint16_t> ids;
-    std::copy_if(traitors.begin(), traitors.end(), std::back_inserter(ids),
+    std::ranges::copy_if(traitors, std::back_inserter(ids),
                  [self](std::uint16_t id) { return id != self; });
-    std::sort(ids.begin(), ids.end());
+    std::ranges::sort(ids);
     return ids.empty() ? std::nullopt : std::optional<std::string>(fmt::format("{}", fmt::join(ids, ",")));
 }
 
@@ -50,7 +50,7 @@ std::string signed_duration(Random& random) {
 }
 
 std::string_view one_alternative(Random& random, std::string_view form) {
-    std::uint64_t skip = random.below(1 + static_cast<std::uint64_t>(std::count(form.begin(), form.end(), '|')));
+    std::uint64_t skip = random.below(1 + static_cast<std::uint64_t>(std::ranges::count(form, '|')));
     for (; skip > 0; --skip) {
         form.remove_prefix(form.find('|') + 1);
     }
@@ -75,7 +75,7 @@ std::string random_word(Random& random, std::string_view word, std::size_t n, st
     if (word == "PREFIX") {
         return fmt::format("k{}", random.below(4));
     }
-    const bool is_placeholder = std::any_of(word.begin(), word.end(), [](char c) { return c >= 'A' && c <= 'Z'; });
+    const bool is_placeholder = std::ranges::any_of(word, [](char c) { return c >= 'A' && c <= 'Z'; });
     return is_placeholder ? "" : std::string(word);
 }
 
@@ -115,8 +115,7 @@ faults::Fault random_fault(Random& random, std::size_t n, std::uint16_t self,
     // The attempts are limited, because most behaviors may be inapplicable.
     for (int attempt = 0; attempt < 100 && lies.behaviours.size() < wanted; ++attempt) {
         const BehaviourInfo& info = all.at(random.below(all.size()));
-        if (std::any_of(lies.behaviours.begin(), lies.behaviours.end(),
-                        [&](const faults::Behaviour& each) { return each.name == info.name; })) {
+        if (std::ranges::contains(lies.behaviours, info.name, &faults::Behaviour::name)) {
             continue;
         }
         if (auto argument = random_argument(random, info, n, self, traitors)) {

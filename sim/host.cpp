@@ -18,7 +18,7 @@ faults::Fault with_numbers(faults::Fault fault, const consensus::Membership& mem
     for (std::size_t i = 0; lies != nullptr && i < lies->behaviours.size(); ++i) {
         faults::Behaviour& lie = lies->behaviours[i];
         const auto& all = faults::behaviours();
-        const auto info = std::find_if(all.begin(), all.end(), [&](const auto& each) { return each.name == lie.name; });
+        const auto info = std::ranges::find_if(all, [&](const auto& each) { return each.name == lie.name; });
         if (info != all.end() && info->argument == "IDS") {
             std::istringstream indexes(std::exchange(lie.argument, {}));
             for (ReplicaIndex index; indexes >> index.value; indexes.ignore()) {

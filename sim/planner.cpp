@@ -36,7 +36,7 @@ void Planner::write_betrayal() {
     // Uses as many Byzantine replicas as two quorums must share: f+1, or more if n is not the smallest for its f.
     const consensus::Quorum quorum = s_.quorum();
     choose_traitors(2 * quorum.q - quorum.n);
-    if (std::find(s_.traitors.begin(), s_.traitors.end(), 0) == s_.traitors.end()) {
+    if (std::ranges::find(s_.traitors, 0) == s_.traitors.end()) {
         s_.traitors.front() = 0;
     }
     for (const std::uint16_t traitor : s_.traitors) {
@@ -54,7 +54,7 @@ void Planner::write_mutations(bool leaves_one_behind) {
     const std::size_t count = random_.between(1, s_.quorum().fb);
     while (s_.traitors.size() < count) {  // among the primaries of the first views
         const auto candidate = static_cast<std::uint16_t>(random_.below(random_.one_in(2) ? 2 : 4));
-        if (std::find(s_.traitors.begin(), s_.traitors.end(), candidate) == s_.traitors.end()) {
+        if (std::ranges::find(s_.traitors, candidate) == s_.traitors.end()) {
             s_.traitors.push_back(candidate);
             order(begin, candidate, mutating_fault());
         }
@@ -84,7 +84,7 @@ void Planner::write_mutations(bool leaves_one_behind) {
 void Planner::keep_honest_apart() {
     faults::Links late;
     for (std::uint16_t id = 0; id < s_.n; ++id) {
-        if (std::find(s_.traitors.begin(), s_.traitors.end(), id) == s_.traitors.end()) {
+        if (std::ranges::find(s_.traitors, id) == s_.traitors.end()) {
             late.to.push_back(id);
         }
     }
@@ -113,8 +113,7 @@ std::vector<std::uint16_t> Planner::ids_of(std::uint32_t mask) const {
 }
 
 void Planner::sort_plan() {
-    std::stable_sort(s_.plan.begin(), s_.plan.end(),
-                     [](const PlannedFault& a, const PlannedFault& b) { return a.at < b.at; });
+    std::ranges::stable_sort(s_.plan, {}, &PlannedFault::at);
 }
 
 // ---- Byzantine replicas
@@ -123,7 +122,7 @@ void Planner::choose_traitors(std::size_t count) {
     while (s_.traitors.size() < count) {
         // Replica 0 is often chosen, because it is the first primary and can misbehave at once.
         const auto candidate = s_.traitors.empty() && random_.one_in(2) ? std::uint16_t{0} : any();
-        if (std::find(s_.traitors.begin(), s_.traitors.end(), candidate) == s_.traitors.end()) {
+        if (std::ranges::find(s_.traitors, candidate) == s_.traitors.end()) {
             s_.traitors.push_back(candidate);
         }
     }
@@ -260,7 +259,7 @@ void Planner::crash(TimeUs now) {
     }
     const std::uint16_t victim = random_.one_in(3) ? std::uint16_t{0} : any();
     const auto down = static_cast<std::size_t>(
-        std::count_if(down_until_.begin(), down_until_.end(), [now](TimeUs until) { return until > now; }));
+        std::ranges::count_if(down_until_, [now](TimeUs until) { return until > now; }));
     // Keeps the crashed and Byzantine replicas at or below f, except one time in ten. The cluster must then wait for a
     // restart, and lose no data.
     if (down_until_[victim] > now || (down + s_.traitors.size() >= s_.quorum().f && !random_.one_in(10))) {
@@ -275,7 +274,7 @@ void Planner::crash(TimeUs now) {
 // Crashes a replica permanently. Permanently crashed and Byzantine replicas total at most f.
 void Planner::crash_for_good(TimeUs now) {
     const std::uint16_t victim = random_.one_in(3) ? std::uint16_t{0} : any();
-    const bool is_traitor = std::find(s_.traitors.begin(), s_.traitors.end(), victim) != s_.traitors.end();
+    const bool is_traitor = std::ranges::find(s_.traitors, victim) != s_.traitors.end();
     if (down_until_[victim] > now || is_traitor || s_.is_reconfigurable() ||
         stopped_ + s_.traitors.size() + weak_.size() >= s_.quorum().f) {
         return synchronous() ? void() : pause(now);
@@ -294,7 +293,7 @@ void Planner::power_cut(TimeUs now) {
     order_all(now, faults::Machine{faults::Machine::Kind::power_cut});
     const TimeUs back = now + a_while();
     order_all(back, faults::Machine{faults::Machine::Kind::start});
-    std::fill(down_until_.begin(), down_until_.end(), std::min(back, s_.faults_end_us));
+    std::ranges::fill(down_until_, std::min(back, s_.faults_end_us));
 }
 
 void Planner::die_somehow(TimeUs now, std::uint16_t victim) {
@@ -439,8 +438,8 @@ void Planner::choose_weak() {
     const std::size_t wanted = faults_left == 0 ? 0 : random_.between(1, faults_left);
     while (weak_.size() < wanted) {
         const std::uint16_t candidate = any();
-        if (std::find(s_.traitors.begin(), s_.traitors.end(), candidate) == s_.traitors.end() &&
-            std::find(weak_.begin(), weak_.end(), candidate) == weak_.end()) {
+        if (std::ranges::find(s_.traitors, candidate) == s_.traitors.end() &&
+            std::ranges::find(weak_, candidate) == weak_.end()) {
             weak_.push_back(candidate);
         }
     }

@@ -72,8 +72,7 @@ std::size_t add_large_writes(Scenario& s, const Mix& mix) {
     for (std::size_t i = 0; i < count; ++i) {
         s.workload.large_writes.push_back({random.below(s.faults_end_us / 2), bytes, random.one_in(2)});
     }
-    std::stable_sort(s.workload.large_writes.begin(), s.workload.large_writes.end(),
-                     [](const LargeWrite& a, const LargeWrite& b) { return a.at < b.at; });
+    std::ranges::stable_sort(s.workload.large_writes, {}, &LargeWrite::at);
     return count * bytes;
 }
 

@@ -155,7 +155,7 @@ class Shrinker {
         std::vector<std::size_t> kept = best_.reduction.keep.value_or(std::vector<std::size_t>());
         if (!best_.reduction.keep) {
             kept.resize(make_scenario(seed_, best_.reduction.mix).plan.size());
-            std::iota(kept.begin(), kept.end(), std::size_t{0});
+            std::ranges::iota(kept, std::size_t{0});
         }
         for (std::size_t chunk = std::max<std::size_t>(1, kept.size() / 2); !kept.empty(); chunk /= 2) {
             for (std::size_t at = 0; at < kept.size();) {

@@ -173,13 +173,13 @@ void SimReplica::crash_log_disk(bool loses_power) {
 // cannot be read. That is safe, because the replica has sent nothing that contradicts it.
 void SimReplica::check_recovered_log(const consensus::Recovered& recovered) {
     const auto has_recovered_votes = [&](const consensus::Persist& persist) {
-        return std::any_of(persist.records.begin(), persist.records.end(), [&](const consensus::LogRecord& record) {
+        return std::ranges::any_of(persist.records, [&](const consensus::LogRecord& record) {
             const auto* voting = std::get_if<consensus::VotingState>(&record);
             return voting != nullptr && *voting == recovered.voting;
         });
     };
     if (disk_touched_) {
-        if (std::any_of(torn_append_.begin(), torn_append_.end(), has_recovered_votes)) {
+        if (std::ranges::any_of(torn_append_, has_recovered_votes)) {
             context_.world.on_durable(id_, std::exchange(torn_append_, {}));
         }
         return;

@@ -91,7 +91,7 @@ void Witness::committed(const ReferenceModel& model, const std::vector<consensus
             const kvstore::LockWaiter& holder = lock->queue.front();
             const auto lease = kvstore::decode_lease_report(model.query(kvstore::LeaseQuery{holder.lease}).result);
             fact.numbers["holder"] =
-                as_double(first_client + (std::find(clients.begin(), clients.end(), holder.client) - clients.begin()));
+                as_double(first_client + (std::ranges::find(clients, holder.client) - clients.begin()));
             fact.numbers["left"] = lease && !lease->leases.empty() ? as_double(lease->leases.front().left_ms) : 0;
         }
         report_if_new(fact);

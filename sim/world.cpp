@@ -51,7 +51,7 @@ consensus::Membership make_membership(const Scenario& scenario, const std::vecto
 }
 
 bool is_off(const std::vector<std::string>& rules_off, const char* rule) {
-    return std::find(rules_off.begin(), rules_off.end(), rule) != rules_off.end();
+    return std::ranges::find(rules_off, rule) != rules_off.end();
 }
 
 std::vector<SimSigner> make_keys(std::uint64_t base, std::size_t count) {
@@ -157,7 +157,7 @@ void World::place_processes() {
         return;
     }
     std::vector<std::size_t> sites(addresses_);
-    std::iota(sites.begin(), sites.end(), std::size_t{0});
+    std::ranges::iota(sites, std::size_t{0});
     for (std::size_t client = 0; client < clients_.size(); ++client) {
         const WorkloadShape& workload = scenario_.workload;
         sites.push_back((workload.first_site + (workload.share_site ? 0 : client)) % scenario_.n);
@@ -476,7 +476,7 @@ void World::begin_steady_load() {
         return host.is_correct() && host.up() && host.membership.epoch() < membership_.epoch();
     };
     if (scenario_.steady_us == 0 || scenario_.ending != Ending::recover || endurance_.begun() || is_changing() ||
-        std::any_of(hosts_.begin(), hosts_.end(), is_behind)) {
+        std::ranges::any_of(hosts_, is_behind)) {
         return;
     }
     endurance_.begin(scheduler_.now());
@@ -507,7 +507,7 @@ void World::read_back() {
 // Waits for all pending operations first, so that the final reads see the result of the last write.
 void World::read_back_when_idle() {
     const bool idle =
-        std::all_of(clients_.begin(), clients_.end(), [](const auto& client) { return client->finished(); });
+        std::ranges::all_of(clients_, [](const auto& client) { return client->finished(); });
     if (!idle && scheduler_.now() <= scenario_.faults_end_us + scenario_.recovery_max_us) {
         scheduler_.after(poll_us, [this] { read_back_when_idle(); });
         return;
@@ -523,7 +523,7 @@ void World::read_back_when_idle() {
 }
 
 void World::stop() {
-    completed_ = std::all_of(clients_.begin(), clients_.end(), [](const auto& client) { return client->completed(); });
+    completed_ = std::ranges::all_of(clients_, [](const auto& client) { return client->completed(); });
     for (const auto& client : clients_) {
         client->abandon();
     }
@@ -554,7 +554,7 @@ void World::poll() {
         keep_load();
     }
     const bool load_is_over = scenario_.steady_us == 0 || (endurance_.begun() && !is_steady());
-    const bool clients_done = load_is_over && std::all_of(clients_.begin(), clients_.end(),
+    const bool clients_done = load_is_over && std::ranges::all_of(clients_,
                                                           [](const auto& client) { return client->finished(); });
     const bool must_recover = scenario_.ending == Ending::recover;
     const bool awaits_step = awaits_clock_step();
@@ -615,13 +615,13 @@ bool World::awaits_hostile_envelopes() const {
     };
     const TimeUs progress_us = std::max(scenario_.core.progress_min_ms, 8 * scenario_.core.order_latency_ms) * ms;
     return hostile_ && view_changes_.is_enforcing() && !disturbances_.explains(0, now()) &&
-           now() < scenario_.faults_end_us + 6 * progress_us && std::any_of(hosts_.begin(), hosts_.end(), waits);
+           now() < scenario_.faults_end_us + 6 * progress_us && std::ranges::any_of(hosts_, waits);
 }
 
 // Returns true if a correct replica has not yet noticed that its state is wrong. It notices at the next checkpoint,
 // which is reached only if clients keep writing.
 bool World::is_deceived() const {
-    return std::any_of(hosts_.begin(), hosts_.end(), [this](const Host& host) {
+    return std::ranges::any_of(hosts_, [this](const Host& host) {
         return host.is_correct() && host.up() && host.process.executed() == chain_.height() &&
                host.process.node().core_state().state_lost.empty() && !host.process.holds(chain_.model());
     });
@@ -630,7 +630,7 @@ bool World::is_deceived() const {
 // The last membership change is in effect, and removed members have retired. Every other correct replica that is not
 // gone for good has executed all that any of them has; equal digests follow from the chain checker.
 bool World::converged() const {
-    return !is_changing() && std::all_of(hosts_.begin(), hosts_.end(), [this](const Host& host) {
+    return !is_changing() && std::ranges::all_of(hosts_, [this](const Host& host) {
         return !host.is_correct() || host.gone || host.retired || has_converged(host);
     });
 }

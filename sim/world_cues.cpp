@@ -1,5 +1,7 @@
 // The part of World that implements features of hand-written lab scenarios: scripted client operations, twins (two
 // processes with one replica key) and per-view partitions.
+#include <algorithm>
+
 #include "sim/world.h"
 
 namespace loyal::sim {
@@ -41,7 +43,7 @@ bool World::is_split(const Host& from, const Host& to, const consensus::PeerMess
     }
     const replica::MessageSummary what = replica::summarize(message);
     const std::uint64_t view = what.view != 0 ? what.view : from.process.node().state().view.value;
-    return std::any_of(splits_.begin(), splits_.end(),
+    return std::ranges::any_of(splits_,
                        [&](const Split& split) { return split.parts(from.party, to.party, view, what.kind); });
 }
 

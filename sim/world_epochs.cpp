@@ -92,7 +92,7 @@ Host& World::add_twin(const Host& liar) {
 }
 
 Host* World::holder_of(const crypto::PublicKey& key) {
-    const auto found = std::find_if(hosts_.begin(), hosts_.end(), [&](const Host& each) {
+    const auto found = std::ranges::find_if(hosts_, [&](const Host& each) {
         return each.key.public_key() == key || (each.next_key && each.next_key->public_key() == key);
     });
     return found == hosts_.end() ? nullptr : &*found;

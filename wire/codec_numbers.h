@@ -39,7 +39,7 @@ inline constexpr auto place_of = nullptr;
 // ---- The table that lists the numeric fields of each message
 
 consteval std::size_t names_in(std::string_view list) {
-    return 1 + static_cast<std::size_t>(std::count(list.begin(), list.end(), ','));
+    return 1 + static_cast<std::size_t>(std::ranges::count(list, ','));
 }
 
 #define NUMBER(Message, name) number_field(&Message::name, &v1::Message::name, &v1::Message::set_##name)

@@ -44,7 +44,7 @@ std::uint64_t KeyChooser::at(double position) const {
     if (cumulative_.empty()) {
         return std::min(static_cast<std::uint64_t>(position * static_cast<double>(keys_)), keys_ - 1);
     }
-    const auto found = std::upper_bound(cumulative_.begin(), cumulative_.end(), position * cumulative_.back());
+    const auto found = std::ranges::upper_bound(cumulative_, position * cumulative_.back());
     return std::min(static_cast<std::uint64_t>(found - cumulative_.begin()), keys_ - 1);
 }
 

@@ -1,5 +1,7 @@
 #include "cli/cluster/assemble_command.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <CLI/CLI.hpp>
@@ -60,7 +62,7 @@ void add_client_rows(std::vector<std::vector<std::string>>& rows, const config::
         }
         std::vector<std::string> shown = config::names_of_rights(each.rights);
         if (cluster.policy) {
-            std::replace(shown.begin(), shown.end(), std::string("admin"), std::string("approver"));
+            std::ranges::replace(shown, std::string("admin"), std::string("approver"));
         }
         rows.push_back({"client", each.name, fmt::format("{}", fmt::join(shown, ","))});
     }

@@ -1,5 +1,6 @@
 // `loyal auth` (list, add-client, remove-client, grant, revoke, suspend, resume, limit): manages the clients and their
 // permissions, which are stored in the replicated state.
+#include <algorithm>
 #include <filesystem>
 #include <memory>
 
@@ -193,7 +194,7 @@ Answer<crypto::PublicKey> decode_public_key(const std::string& text) {
             fmt::format("--public-key has {} bytes; an Ed25519 public key has {} bytes ({} hexadecimal digits)",
                         bytes.size(), key.bytes.size(), 2 * key.bytes.size()));
     }
-    std::copy(bytes.begin(), bytes.end(), key.bytes.begin());
+    std::ranges::copy(bytes, key.bytes.begin());
     return key;
 }
 

@@ -16,7 +16,7 @@ Answer<crypto::PublicKey> recipient_of(const std::string& argument) {
     crypto::PublicKey key;
     if (const auto bytes = decode_text(argument, TextForm::hex, "public key");
         bytes && bytes->size() == key.bytes.size()) {
-        std::copy(bytes->begin(), bytes->end(), key.bytes.begin());
+        std::ranges::copy(*bytes, key.bytes.begin());
         return key;
     }
     const auto description = config::load_description(argument);

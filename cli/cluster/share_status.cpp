@@ -57,12 +57,12 @@ std::vector<kvstore::QuotaUse> agreed_quotas(const health::ReportedStatuses& rep
         auto& [limit, used] = *std::ranges::max_element(
             by_limit, [](const auto& a, const auto& b) { return a.second.size() < b.second.size(); });
         if (used.size() >= needed) {
-            std::sort(used.begin(), used.end(), std::greater<>());
+            std::ranges::sort(used, std::greater<>());
             agreed.push_back({holder.first, holder.second, used[needed - 1], limit,
                               agreed_forecast(std::move(forecasts[holder]), needed)});
         }
     }
-    std::stable_sort(agreed.begin(), agreed.end(), kvstore::is_fuller);
+    std::ranges::stable_sort(agreed, kvstore::is_fuller);
     return agreed;
 }
 

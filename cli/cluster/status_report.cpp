@@ -53,7 +53,7 @@ std::string suspicion_cell(const ReportedStatus& replica) {
     for (const auto& [peer, phi] : replica.suspicion) {
         peers.emplace_back(-phi.value_or(0), peer);
     }
-    std::stable_sort(peers.begin(), peers.end(), [](const auto& a, const auto& b) { return a.first < b.first; });
+    std::ranges::stable_sort(peers, [](const auto& a, const auto& b) { return a.first < b.first; });
     std::string text;
     for (std::size_t i = 0; i < std::min(shown_max, peers.size()); ++i) {
         const double phi = std::fabs(peers[i].first);
@@ -203,7 +203,7 @@ std::string fitted_table(std::vector<std::vector<std::string>> rows, std::size_t
         if (width <= columns) {
             break;
         }
-        const auto index = std::find(rows.front().begin(), rows.front().end(), heading) - rows.front().begin();
+        const auto index = std::ranges::find(rows.front(), heading) - rows.front().begin();
         for (std::vector<std::string>& row : rows) {
             row.erase(row.begin() + index);
         }

@@ -32,7 +32,7 @@ std::optional<double> operations_per_s(const consensus::Quorum& quorum, const he
     if (counts.size() <= 2 * quorum.fb || seconds <= 0) {
         return std::nullopt;
     }
-    std::sort(counts.begin(), counts.end());
+    std::ranges::sort(counts);
     return counts[counts.size() / 2] / seconds;
 }
 

@@ -312,8 +312,7 @@ Json alerts_of(const ClusterStatus& status, const AlertContext& context, const C
         add_reason_alerts(status, context.quorum, alerts);
         add_notices(status, alerts);
     }
-    std::stable_sort(alerts.begin(), alerts.end(),
-                     [](const Alert& a, const Alert& b) { return a.severity < b.severity; });
+    std::ranges::stable_sort(alerts, {}, &Alert::severity);
     Json list = Json::array();
     for (const Alert& alert : alerts) {
         list.push_back(alert_json(alert));

@@ -170,7 +170,7 @@ Answer<Json> list_keys(client::Client& client, const Bytes& prefix, const Bytes&
     }
     const Json start = from.empty() ? Json() : Json(to_hex(from)), rest = more ? Json(to_hex(cursor)) : Json();
     if (backward) {
-        std::reverse(entries.begin(), entries.end());
+        std::ranges::reverse(entries);
     }
     return Json{{"prefix", key_json(prefix)},
                 {"breadcrumbs", breadcrumbs_of(prefix)},

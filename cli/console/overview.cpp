@@ -43,7 +43,7 @@ std::optional<std::uint64_t> agreed_height(const ClusterStatus& status, std::siz
             heights.push_back(*height);
         }
     }
-    std::sort(heights.begin(), heights.end(), std::greater<>());
+    std::ranges::sort(heights, std::greater<>());
     return heights.size() < needed ? std::nullopt : std::optional(heights[needed - 1]);
 }
 

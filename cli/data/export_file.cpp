@@ -32,13 +32,13 @@ Answer<std::optional<std::string>> next_entry(LineReader& lines, FileFormat form
         if (entry->size() > line_bytes_max) {
             return refuse_in_line(lines.number(), "a quote is not closed");
         }
-        in_quotes = format == FileFormat::csv && in_quotes != (std::count(line->begin(), line->end(), '"') % 2 == 1);
+        in_quotes = format == FileFormat::csv && in_quotes != (std::ranges::count(*line, '"') % 2 == 1);
     }
     return entry;
 }
 
 bool is_cut_short(const std::string& entry, const LineReader& lines, FileFormat format) {
-    return !lines.terminated() || (format == FileFormat::csv && std::count(entry.begin(), entry.end(), '"') % 2 == 1);
+    return !lines.terminated() || (format == FileFormat::csv && std::ranges::count(entry, '"') % 2 == 1);
 }
 
 }  // namespace
@@ -82,7 +82,7 @@ Answer<void> ExportFile::check_record(std::string_view text, FileFormat format, 
     if (last_key_ && record.key <= *last_key_) {
         return refuse_input("the key does not sort after the previous key");
     }
-    if (record.key.size() < prefix.size() || !std::equal(prefix.begin(), prefix.end(), record.key.begin())) {
+    if (!std::ranges::starts_with(record.key, prefix)) {
         return refuse_input("the key does not begin with the prefix given by --prefix");
     }
     last_key_ = std::move(record.key);

@@ -44,7 +44,7 @@ std::optional<crypto::Digest> digest_from(const std::string& hex) {
     if (!bytes || bytes->size() != digest.bytes.size()) {
         return std::nullopt;
     }
-    std::copy(bytes->begin(), bytes->end(), digest.bytes.begin());
+    std::ranges::copy(*bytes, digest.bytes.begin());
     return digest;
 }
 

@@ -328,7 +328,7 @@ Answer<Exit> get_range_with_proof(const Globals& globals, const kvstore::Range& 
     auto& record = std::get<proof::ProvenRecord>(proven.what);
     std::vector<kvstore::Item>& items = record.range->items;
     if (range.reverse) {
-        std::reverse(items.begin(), items.end());
+        std::ranges::reverse(items);
     }
     Json rest{{"count", items.size()},
               {"more", record.key != range.begin || record.range->end != *range.end},

@@ -201,7 +201,7 @@ Answer<kvstore::TxnResult> complete_results(client::Client& client, const kvstor
         return result;
     }
     if (!result.path) {
-        result.path = kvstore::TxnPath{std::any_of(result.parts->begin(), result.parts->end(), changed_keys), {}};
+        result.path = kvstore::TxnPath{std::ranges::any_of(*result.parts, changed_keys), {}};
     }
     const auto promise = std::make_shared<std::promise<client::Answer<client::WholeTxn>>>();
     auto future = promise->get_future();

@@ -405,7 +405,7 @@ Answer<void> TxnScript::add(std::string_view line) {
 
 Answer<void> TxnScript::take(std::string_view line, std::uint64_t number) {
     line = TRY(script_line(line, number));
-    const bool blank = std::all_of(line.begin(), line.end(), is_space);
+    const bool blank = std::ranges::all_of(line, is_space);
     Answer<void> taken;
     if (blank) {
         part_ = part_ == Part::end ? Part::end : static_cast<Part>(static_cast<int>(part_) + 1);

@@ -17,7 +17,7 @@ constexpr std::string_view base64_mark = "'base64:";
 
 bool is_cell_text(std::string_view text) {
     const auto is_control = [](unsigned char c) { return c < ' ' && c != '\t' && c != '\n' && c != '\r'; };
-    return std::none_of(text.begin(), text.end(), is_control) && valid_utf8_bytes(text) == text.size();
+    return std::ranges::none_of(text, is_control) && valid_utf8_bytes(text) == text.size();
 }
 
 std::string cell_for(ByteView bytes, bool as_base64 = false) {

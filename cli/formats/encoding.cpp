@@ -60,7 +60,7 @@ std::string code_page_for(const std::string& encoding) {
         }
     }
     label += ' ';
-    const auto* found = std::find_if(code_pages.begin(), code_pages.end(), [&](const CodePage& page) {
+    const auto* found = std::ranges::find_if(code_pages, [&](const CodePage& page) {
         return page.labels.find(label) != std::string_view::npos;
     });
     return found == code_pages.end() ? encoding : found->name;

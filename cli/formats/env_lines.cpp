@@ -187,7 +187,7 @@ std::string_view assigned_name(std::string_view line) {
     if (name.starts_with("export ") || name.starts_with("export\t")) {
         name = without_blanks(name.substr(6));
     }
-    const bool valid = std::all_of(name.begin(), name.end(), [](unsigned char c) {
+    const bool valid = std::ranges::all_of(name, [](unsigned char c) {
         return std::isalnum(c) != 0 || c >= 0x80 || c == '_' || c == '.' || c == '-' || c == '/';
     });
     return valid ? name : std::string_view();

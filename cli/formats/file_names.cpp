@@ -39,7 +39,7 @@ std::optional<FileFormat> format_of_name(const std::string& path) {
 
 std::optional<std::string> unsupported_extension(const std::string& path) {
     const std::string extension = std::filesystem::path(path).extension().string();
-    const bool known = std::any_of(other_extensions.begin(), other_extensions.end(),
+    const bool known = std::ranges::any_of(other_extensions,
                                    [&](const char* other) { return is_named(extension, other); });
     return known ? std::optional(extension) : std::nullopt;
 }

@@ -22,7 +22,7 @@ bool has_any_of(std::string_view text, std::string_view characters) {
 // Returns true if the line assigns to a name without lowercase letters, as environment variables usually have.
 bool assigns_variable(std::string_view line) {
     const std::string_view name = assigned_name(line);
-    return !name.empty() && std::none_of(name.begin(), name.end(), [](char c) { return c >= 'a' && c <= 'z'; });
+    return !name.empty() && std::ranges::none_of(name, [](char c) { return c >= 'a' && c <= 'z'; });
 }
 
 bool is_all_tsv_records(const TextFile& text) {

@@ -23,7 +23,7 @@ constexpr std::array frequent_column_names{"setting", "settings", "parameter",  
 
 bool is_words(std::string_view field) {
     return !field.empty() && field.size() <= column_name_bytes_max &&
-           std::all_of(field.begin(), field.end(), [](char c) {
+           std::ranges::all_of(field, [](char c) {
                const auto byte = static_cast<unsigned char>(c);
                return byte >= 0x80 || std::isalpha(byte) != 0 ||
                       std::string_view(" _-#()\n").find(c) != std::string_view::npos;
@@ -39,7 +39,7 @@ bool is_frequent_name(std::string_view field) {
 }
 
 bool has_letter(std::string_view field) {
-    return std::any_of(field.begin(), field.end(), [](unsigned char c) { return c >= 0x80 || std::isalpha(c) != 0; });
+    return std::ranges::any_of(field, [](unsigned char c) { return c >= 0x80 || std::isalpha(c) != 0; });
 }
 
 }  // namespace
@@ -51,7 +51,7 @@ bool is_padded(std::string_view field) {
 bool is_named(std::string_view field, std::string_view name) {
     field.remove_prefix(std::min(field.find_first_not_of(' '), field.size()));
     field = field.substr(0, field.find_last_not_of(' ') + 1);
-    return std::equal(field.begin(), field.end(), name.begin(), name.end(),
+    return std::ranges::equal(field, name,
                       [](unsigned char a, unsigned char b) { return std::tolower(a) == std::tolower(b); });
 }
 

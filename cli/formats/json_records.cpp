@@ -149,7 +149,7 @@ class JsonRecords {
 
     [[nodiscard]] bool can_be_map(const std::vector<JsonNode>& members) const {
         return format_ == FileFormat::json && documents_ == 0 &&
-               std::none_of(members.begin(), members.end(), [](const JsonNode& member) {
+               std::ranges::none_of(members, [](const JsonNode& member) {
                    return is_named(member.name, "key") || is_named(member.name, "value");
                });
     }
@@ -226,7 +226,7 @@ class JsonRecords {
 
     [[nodiscard]] Answer<void> take_document(const JsonNode& node) {
         const auto has = [&](const auto& such) {
-            return std::any_of(node.children.begin(), node.children.end(), such);
+            return std::ranges::any_of(node.children, such);
         };
         if (node.kind == JsonKind::array) {
             return {};

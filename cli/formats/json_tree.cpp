@@ -183,7 +183,7 @@ void append_children(const JsonNode& node, std::string& text) {
 
 const JsonNode* JsonNode::find(std::string_view member) const {
     const auto found =
-        std::find_if(children.begin(), children.end(), [&](const JsonNode& child) { return child.name == member; });
+        std::ranges::find(children, member, &JsonNode::name);
     return found == children.end() ? nullptr : &*found;
 }
 

@@ -39,13 +39,13 @@ Answer<char> delimiter_of(const TextFile& text, RowSyntax syntax) {
 
 Answer<std::size_t> column_named(const TableRow& header, const std::string& name) {
     const auto has_name = [&](const std::string& field) { return is_named(field, name); };
-    const auto count = std::count_if(header.fields.begin(), header.fields.end(), has_name);
+    const auto count = std::ranges::count_if(header.fields, has_name);
     if (count != 1) {
         return refuse_input(
             fmt::format("{} column is named \"{}\"; --columns accepts the names in this row, or numbers from 1 to {}",
                         count == 0 ? "no" : "more than one", name, header.fields.size()));
     }
-    return static_cast<std::size_t>(std::find_if(header.fields.begin(), header.fields.end(), has_name) -
+    return static_cast<std::size_t>(std::ranges::find_if(header.fields, has_name) -
                                     header.fields.begin());
 }
 

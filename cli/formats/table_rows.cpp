@@ -121,7 +121,7 @@ class RowParser {
         const auto has_text = [this](const std::string& field) {
             return field.find_first_not_of(row_.deliberate ? "" : " \t") != std::string::npos;
         };
-        if (std::any_of(row_.fields.begin(), row_.fields.end(), has_text)) {
+        if (std::ranges::any_of(row_.fields, has_text)) {
             TRY(check_row());
             TRY(on_row_(row_));
         }

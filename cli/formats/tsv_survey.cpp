@@ -65,7 +65,7 @@ void TsvSurvey::take(std::string_view line, std::uint64_t number, bool terminate
         see(cr_);
     }
     line.remove_suffix(line.ends_with('\r') ? 1 : 0);
-    const auto tabs = std::count(line.begin(), line.end(), '\t');
+    const auto tabs = std::ranges::count(line, '\t');
     if (tabs != 1) {
         see(tabs == 0 ? narrow_ : wide_);
     }

@@ -39,7 +39,7 @@ Answer<void> hex_argument(const std::string& text, std::string_view what, std::a
         return refuse_input(
             fmt::format("the {} must have {} hexadecimal digits, but has {}", what, 2 * N, text.size()));
     }
-    std::copy(bytes.begin(), bytes.end(), out.begin());
+    std::ranges::copy(bytes, out.begin());
     return {};
 }
 
@@ -296,7 +296,7 @@ void warn_of_senders_retired_key(const crypto::EncryptionKeyId& id) {
 // Applies NAME.retired, which can outlive its keyring file, to the sender's copy.
 Answer<crypto::Keyring> without_retired_keys(const Globals& globals, crypto::Keyring received) {
     const auto retired = TRY(crypto::read_retired_ids(globals.keyring).transform_error(input_failure_of));
-    if (std::binary_search(retired.begin(), retired.end(), received.active())) {
+    if (std::ranges::binary_search(retired, received.active())) {
         return refuse(Exit::usage, "conflict",
                       fmt::format("{}.retired lists the sender's active key {} as retired; have the sender activate a "
                                   "newer key or run `loyal keyring rotate`, and share the keyring again",

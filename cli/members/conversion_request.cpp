@@ -40,7 +40,7 @@ std::vector<std::string> conversion_warnings(const config::Cluster& cluster, con
             sizes.push_back(member.state_bytes);
         }
     }
-    std::sort(sizes.begin(), sizes.end());
+    std::ranges::sort(sizes);
     const std::uint64_t bytes = sizes.empty() ? 0 : sizes[sizes.size() / 2];
     std::vector<std::string> warnings{
         fmt::format("reads and writes pause for about {} s while each replica converts its {} MiB of state",

@@ -111,7 +111,7 @@ std::string name_of_value(const CLI::Option& option) {
 
 template <std::size_t Size>
 bool is_one_of(const std::array<std::string_view, Size>& names, const std::string& name) {
-    return std::find(names.begin(), names.end(), name) != names.end();
+    return std::ranges::find(names, name) != names.end();
 }
 
 // Decides from the option's name whether its value is a key in the store.
@@ -161,8 +161,8 @@ void add_options(Completion& completion, const Place& place) {
 void keep_those_beginning(Completion& completion, const std::string& typed) {
     auto& candidates = completion.candidates;
     std::erase_if(candidates, [&](const std::string& word) { return !word.starts_with(typed); });
-    std::sort(candidates.begin(), candidates.end());
-    candidates.erase(std::unique(candidates.begin(), candidates.end()), candidates.end());
+    std::ranges::sort(candidates);
+    candidates.erase(std::ranges::unique(candidates).begin(), candidates.end());
 }
 
 void add_values(Completion& completion, const Place& place, const CLI::Option& option, const std::string& typed,
@@ -240,7 +240,7 @@ std::string common_beginning(const std::vector<std::string>& candidates) {
     }
     std::string common = candidates.front();
     for (const std::string& word : candidates) {
-        const auto [end, ignored] = std::mismatch(common.begin(), common.end(), word.begin(), word.end());
+        const auto [end, ignored] = std::ranges::mismatch(common, word);
         common.resize(static_cast<std::size_t>(end - common.begin()));
     }
     // Drop a trailing partial UTF-8 character; the user's next keystroke selects it.

@@ -52,7 +52,7 @@ bool prepare_directory(const fs::path& path) {
 
 // Characters as libedit counts them.
 int characters_of(std::string_view text) {
-    return static_cast<int>(std::count_if(text.begin(), text.end(),
+    return static_cast<int>(std::ranges::count_if(text,
                                           [](char c) { return (static_cast<unsigned char>(c) & 0xC0U) != 0x80U; }));
 }
 

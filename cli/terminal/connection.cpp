@@ -141,7 +141,7 @@ Answer<void> check_key(ByteView key) {
 }
 
 Answer<void> check_range(ByteView begin, ByteView end) {
-    if (!std::lexicographical_compare(begin.begin(), begin.end(), end.begin(), end.end())) {
+    if (!std::ranges::lexicographical_compare(begin, end)) {
         return refuse_input("the range is empty; its end key must sort after its start key");
     }
     return {};

@@ -31,7 +31,7 @@ std::optional<consensus::Hlc> hlc_of(std::string_view text) {
 
 // Parses an RFC 3339 timestamp with the TOML parser, since TOML uses the same format.
 std::optional<toml::date_time> date_time_of(const std::string& text) {
-    const bool harmless = std::all_of(text.begin(), text.end(), [](char c) {
+    const bool harmless = std::ranges::all_of(text, [](char c) {
         return std::string_view("0123456789-:.+TtZz ").find(c) != std::string_view::npos;
     });
     if (!harmless || text.empty()) {
@@ -56,7 +56,7 @@ std::int64_t wall_ms_of(const toml::date_time& time) {
 
 Answer<std::uint64_t> ttl_argument(const std::string& text) {
     const bool number_alone =
-        !text.empty() && std::all_of(text.begin(), text.end(), [](char c) { return c >= '0' && c <= '9'; });
+        !text.empty() && std::ranges::all_of(text, [](char c) { return c >= '0' && c <= '9'; });
     const Result<std::uint64_t> ms = parse_duration_ms(number_alone ? text + "s" : text, UINT64_MAX);
     if (!ms) {
         return refuse_input(fmt::format("time to live: {}", ms.error().message));

@@ -22,7 +22,7 @@ namespace {
 
 // A column of numbers is padded on the left, so a very long run of digits counts as text.
 bool is_number(const std::string& cell) {
-    return !cell.empty() && cell.size() <= cell_columns_max && std::all_of(cell.begin(), cell.end(), [](char c) {
+    return !cell.empty() && cell.size() <= cell_columns_max && std::ranges::all_of(cell, [](char c) {
         return std::isdigit(static_cast<unsigned char>(c)) != 0 || c == '.' || c == '-' || c == '+';
     });
 }

@@ -66,7 +66,7 @@ Result<std::vector<std::filesystem::path>> BackupDirectory::list(std::string_vie
     if (error) {
         return fail_errno("cannot list", path_, error.value());
     }
-    std::sort(files.begin(), files.end());
+    std::ranges::sort(files);
     return files;
 }
 

@@ -91,7 +91,7 @@ Result<std::vector<kvstore::ClientRecord>> keep_clients(const kvstore::ClientDir
     for (const auto& [name, id] : kept.names()) {
         all.push_back(*kept.find(id));
     }
-    const auto approvers = std::stable_partition(all.begin(), all.end(), approves) - all.begin();
+    const auto approvers = std::ranges::stable_partition(all, approves).begin() - all.begin();
     if (keeps_approvers) {
         founders.approvals = static_cast<std::uint8_t>(std::min<std::ptrdiff_t>(configuration.approvals, approvers));
     }
@@ -158,7 +158,7 @@ Result<void> ClientCollector::add(const kvstore::StateRecord& record) {
         if (!stored || record.key.size() != id.bytes.size()) {
             return fail(Errc::corrupted, "the state has a malformed client record");
         }
-        std::copy(record.key.begin(), record.key.end(), id.bytes.begin());
+        std::ranges::copy(record.key, id.bytes.begin());
         clients_.erase(id);
         if (stored->present) {
             clients_.emplace(id, std::move(stored->client));

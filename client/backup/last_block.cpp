@@ -24,7 +24,7 @@ std::optional<std::vector<BlockRef>> down_to(consensus::Height height, const Blo
 
 // A replica that fetched blocks may know a commit above all locks here. Locks on other branches are then stale.
 Lock highest_lock(const Heads& heads, const ParentOf& parent_of) {
-    const Lock commit = *std::max_element(heads.commits.begin(), heads.commits.end(), [](const Lock& a, const Lock& b) {
+    const Lock commit = *std::ranges::max_element(heads.commits, [](const Lock& a, const Lock& b) {
         return std::pair(a.block.height, a.view) < std::pair(b.block.height, b.view);
     });
     Lock highest = commit;
@@ -60,7 +60,7 @@ LastBlock last_block(const Heads& heads, const ParentOf& parent_of) {
             chain.pop_back();
             ++votes[chain.back()];
         }
-        const auto most = std::max_element(votes.begin(), votes.end(),
+        const auto most = std::ranges::max_element(votes,
                                            [](const auto& a, const auto& b) { return a.second < b.second; });
         if (most == votes.end() || most->second < heads.votes_needed) {
             return last;

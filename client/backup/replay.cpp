@@ -22,7 +22,7 @@ Result<void> give_bucket(const kvstore::Checkpoints& from, consensus::Height che
                          const TakeRecord& take) {
     const auto leaves = TRY(from.leaves(checkpoint, bucket));
     std::vector<kvstore::LeafName> names(leaves.size());
-    std::transform(leaves.begin(), leaves.end(), names.begin(), [](const kvstore::Leaf& leaf) { return leaf.name; });
+    std::ranges::transform(leaves, names.begin(), &kvstore::Leaf::name);
     while (!names.empty()) {
         auto records = TRY(from.records(checkpoint, names, read_at_once_bytes));
         if (records.empty()) {
@@ -175,7 +175,7 @@ Result<void> Replay::records(const TakeRecord& take) const {
                 }
             }));
         }
-        std::sort(share.begin(), share.end(), [](const Named& a, const Named& b) { return a.name < b.name; });
+        std::ranges::sort(share, {}, &Named::name);
         for (const auto& [name, table, key, content] : share) {
             TRY(take({table, Bytes(key.begin(), key.end()), Bytes(content.begin(), content.end())}));
         }

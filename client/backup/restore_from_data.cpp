@@ -284,8 +284,8 @@ Result<void> DataRestoring::from_checkpoints(const Chain& chain) {
             }
         }
     }
-    std::stable_sort(held.begin(), held.end(),
-                     [](const Held& a, const Held& b) { return b.checkpoint < a.checkpoint; });
+    std::ranges::stable_sort(held,
+                     std::greater<>(), &Held::checkpoint);
     for (const Held& each : held) {
         const auto done = from_checkpoint(chain, each.holder.get(), each.checkpoint);
         if (done || !is_damage(done.error())) {
@@ -346,8 +346,8 @@ Result<void> DataRestoring::from_own_states(const Chain& chain) {
         return {};
     }
     const auto is_vouched = [&](const auto& each) { return each.second.weight >= left_->membership().quorum().w; };
-    const auto vouched = std::find_if(outcomes.begin(), outcomes.end(), is_vouched);
-    if (outcomes.size() > 1 && std::count_if(outcomes.begin(), outcomes.end(), is_vouched) != 1) {
+    const auto vouched = std::ranges::find_if(outcomes, is_vouched);
+    if (outcomes.size() > 1 && std::ranges::count_if(outcomes, is_vouched) != 1) {
         return fail(
             Errc::unauthentic,
             fmt::format("{} and {} lead to different states, and no certificate shows which is correct. Use "

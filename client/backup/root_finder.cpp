@@ -171,13 +171,13 @@ Result<ProvenRoot> RootFinder::snapshot_from(consensus::Height height, std::uint
                 return false;
             }
             const kvstore::SnapshotProof& one = *answer.snapshot;
-            auto same = std::find_if(candidates.begin(), candidates.end(), [&](const kvstore::SnapshotProof& each) {
+            auto same = std::ranges::find_if(candidates, [&](const kvstore::SnapshotProof& each) {
                 return each.root == one.root && each.block == one.block;
             });
             if (same == candidates.end()) {
                 same = candidates.insert(same, kvstore::SnapshotProof{one.block, one.root, {}});
             }
-            const auto place = std::find_if(same->words.begin(), same->words.end(),
+            const auto place = std::ranges::find_if(same->words,
                                             [&](const auto& word) { return !(word.replica < from); });
             if (place == same->words.end() || place->replica != from) {
                 same->words.insert(place, one.words.front());

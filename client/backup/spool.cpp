@@ -61,7 +61,7 @@ Result<void> Spool::put(kvstore::Bucket bucket, const std::vector<kvstore::Leaf>
     for (const kvstore::StateRecord& record : records) {
         sorted.emplace_back(kvstore::leaf_name(salt_, record.table, record.key), &record);
     }
-    std::sort(sorted.begin(), sorted.end());
+    std::ranges::sort(sorted);
     Place place{true, kvstore::bucket_digest(leaves), end_, 0};
     std::vector<kvstore::StateRecord> piece;
     std::size_t bytes = 0;

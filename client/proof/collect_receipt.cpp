@@ -75,8 +75,7 @@ std::optional<SignedReceipt> ReceiptCollection::take(ReplicaIndex from, const wi
     SignedReceipt& of =
         receipts_.try_emplace(kvstore::encode_receipt(receipt), SignedReceipt{receipt, {}}).first->second;
     const auto place =
-        std::lower_bound(of.signatures.begin(), of.signatures.end(), from,
-                         [](const ReplicaSignature& each, ReplicaIndex id) { return each.replica < id; });
+        std::ranges::lower_bound(of.signatures, from, {}, &ReplicaSignature::replica);
     if (place == of.signatures.end() || place->replica != from) {
         of.signatures.insert(place, signature);
     }

@@ -165,7 +165,7 @@ Result<std::vector<kvstore::GapSignature>> StateCollection::sign_gap(const kvsto
             why.code == Errc::invalid_argument ? Errc::unauthentic : why.code,
             "fewer than " + std::to_string(needed) + " replicas confirmed that no key is missing: " + why.message);
     }
-    std::sort(signatures.begin(), signatures.end(), [](const auto& a, const auto& b) { return a.replica < b.replica; });
+    std::ranges::sort(signatures, {}, &ReplicaSignature::replica);
     return signatures;
 }
 
@@ -340,7 +340,7 @@ Result<kvstore::RangeProof> StateCollection::next_page(const kvstore::StateRoot&
         unqueried.emplace_back(replica.id);
     }
     const auto slow =
-        std::stable_partition(unqueried.begin(), unqueried.end(), [this](ReplicaId id) { return !slow_.contains(id); });
+        std::ranges::stable_partition(unqueried, [this](ReplicaId id) { return !slow_.contains(id); }).begin();
     if (slow != unqueried.begin()) {
         std::rotate(unqueried.begin(),
                     unqueried.begin() + static_cast<std::ptrdiff_t>(pages_++) % (slow - unqueried.begin()), slow);
@@ -390,7 +390,7 @@ Result<Proof> StateCollection::other_pages(Proof first, const ProofRange& range,
     kvstore::PageJoiner joiner(range.reverse);
     std::uint64_t keys = 0, bytes = 0;
     while (true) {
-        keys += static_cast<std::uint64_t>(std::count_if(page.versions.begin(), page.versions.end(), [](ByteView each) {
+        keys += static_cast<std::uint64_t>(std::ranges::count_if(page.versions, [](ByteView each) {
             return !kvstore::decode_version(each)->now.deleted();
         }));
         bytes += kvstore::encode_range_proof(page).size();

@@ -47,7 +47,7 @@ class JournalReader::Comparison {
                 }
             }
         }
-        if (const auto lost = std::find(lacks_copy_.begin(), lacks_copy_.end(), true); lost != lacks_copy_.end()) {
+        if (const auto lost = std::ranges::find(lacks_copy_, true); lost != lacks_copy_.end()) {
             return detail::inconsistent("the copy of entry " + std::to_string(lost - lacks_copy_.begin()) +
                                         " is missing");
         }

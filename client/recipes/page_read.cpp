@@ -26,7 +26,7 @@ std::optional<Bytes> key_between(const Bytes& low, const Bytes& high) {
     if (!high.empty() && !kvstore::key_less(low, high)) {
         return std::nullopt;
     }
-    Bytes middle(low.begin(), std::mismatch(low.begin(), low.end(), high.begin(), high.end()).first);
+    Bytes middle(low.begin(), std::ranges::mismatch(low, high).in1);
     for (bool is_bounded = !high.empty(); middle.size() < limits::tree_key_bytes_max; is_bounded = false) {
         const std::size_t at = middle.size();
         const int below = at < low.size() ? low[at] : -1;

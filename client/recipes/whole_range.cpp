@@ -66,7 +66,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
             const auto has_it = [&](const kvstore::Range& keys) {
                 return kvstore::covers(keys.begin, keys.end, item.key);
             };
-            if (!is_count && std::none_of(source.without.begin(), source.without.end(), has_it)) {
+            if (!is_count && std::ranges::none_of(source.without, has_it)) {
                 const Bytes value = std::exchange(item.value, {});
                 const std::size_t bytes = sizeof(item) + item.key.size() + value.size();
                 bytes_ = std::min(bytes_ + bytes, whole_bytes_max);

@@ -1,5 +1,7 @@
 #include "client/recipes/whole_txn.h"
 
+#include <algorithm>
+
 #include "client/recipes/whole_range.h"
 #include "kvstore/operation/branches.h"
 #include "kvstore/operation/selector.h"
@@ -25,7 +27,7 @@ class Completion : public std::enable_shared_from_this<Completion> {
             return step->index() == part.index();
         };
         if (!steps || (result.parts &&
-                       !std::equal(steps->begin(), steps->end(), result.parts->begin(), result.parts->end(), fits))) {
+                       !std::ranges::equal(*steps, *result.parts, fits))) {
             return done_(
                 std::unexpected(undecodable({Errc::invalid_argument, "result that does not match the transaction"})));
         }

@@ -133,7 +133,7 @@ void Accountability::compare(const Vote& one, const Vote& other, Proofs& found) 
             }
         }
     }
-    std::sort(pairs.begin(), pairs.end(), [](const auto& a, const auto& b) {
+    std::ranges::sort(pairs, [](const auto& a, const auto& b) {
         return a.second.height.value - a.first.height.value < b.second.height.value - b.first.height.value;
     });
     for (const auto& [low, high] : pairs) {
@@ -172,7 +172,7 @@ std::vector<Header> Accountability::diverging_path(const BlockRef& low, const Bl
     if (at.id == low.id) {
         return {};
     }
-    std::reverse(path.begin(), path.end());
+    std::ranges::reverse(path);
     return path;
 }
 

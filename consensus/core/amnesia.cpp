@@ -45,7 +45,7 @@ bool Amnesia::forgot(const VotingState& decided, const ViewChange& change) {
 void Amnesia::restart() {
     nonce_ = request_tick_ = 0;
     highest_.reset();
-    std::fill(proven_.begin(), proven_.end(), std::nullopt);
+    std::ranges::fill(proven_, std::nullopt);
 }
 
 // The nonce is a hash of the replica index, the time and the tick, because the core has no random source. It only has
@@ -132,7 +132,7 @@ bool Amnesia::recovers(const PeerRequest& request, std::uint64_t tick) const {
 }
 
 bool Amnesia::somebody_recovers(std::uint64_t tick) const {
-    return std::any_of(requests_.begin(), requests_.end(),
+    return std::ranges::any_of(requests_,
                        [&](const PeerRequest& request) { return recovers(request, tick); });
 }
 

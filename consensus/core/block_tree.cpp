@@ -122,7 +122,7 @@ std::vector<Header> BlockTree::path(const BlockRef& from, const BlockRef& to) co
     if (at != from) {
         return {};
     }
-    std::reverse(headers.begin(), headers.end());
+    std::ranges::reverse(headers);
     return headers;
 }
 

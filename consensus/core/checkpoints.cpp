@@ -149,8 +149,7 @@ void Checkpoints::remember(const Header& header, Height committed) {
     }
     if (header.checkpoint.value != 0) {
         certified_roots_.try_emplace(header.checkpoint, Certified{header.checkpoint_root, header.height});
-        const auto block = std::find_if(recent_headers_.begin(), recent_headers_.end(),
-                                        [&](const Header& each) { return each.height == header.checkpoint; });
+        const auto block = std::ranges::find(recent_headers_, header.checkpoint, &Header::height);
         if (block != recent_headers_.end()) {
             headers_.insert_or_assign(block->height, *block);
         }
@@ -309,7 +308,7 @@ const Checkpoints::Offer* Checkpoints::best_offer() const {
         if (!offer) {
             continue;
         }
-        const auto count = std::count_if(offers_.begin(), offers_.end(), [&](const auto& other) {
+        const auto count = std::ranges::count_if(offers_, [&](const auto& other) {
             return other && other->root == offer->root && other->block == offer->block;
         });
         const bool newer = best == nullptr || offer->root.height > best->root.height;

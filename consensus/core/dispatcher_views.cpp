@@ -284,7 +284,7 @@ void Core::Dispatcher::try_new_view() {
         return;
     }
     if (!setup_.rules.has("V4-body") &&
-        std::any_of(message->view_changes.begin(), message->view_changes.end(),
+        std::ranges::any_of(message->view_changes,
                     [&](const ViewChange& change) { return !chain_.tree().has_body(change.lock.block.id); })) {
         return;  // Test only: wait for the bodies of all reported locks (pitfall 21).
     }

@@ -170,7 +170,7 @@ void EnvelopePool::leave_relay_queues(Place place) {
     }
     for (auto& [peer, queue] : relay_queues_) {
         if (place->waits_with.test(peer.value)) {
-            const auto waits = std::find(queue.waiting.begin(), queue.waiting.end(), place);
+            const auto waits = std::ranges::find(queue.waiting, place);
             LOYAL_ASSERT(waits != queue.waiting.end(), "a waiting relay must be in the queue of its peer");
             queue.waiting.erase(waits);
         }
@@ -441,7 +441,7 @@ void EnvelopePool::pretend_relayed() {
 }
 
 bool EnvelopePool::primary_has_any() const {
-    return std::any_of(entries_.begin(), entries_.end(),
+    return std::ranges::any_of(entries_,
                        [](const Entry& entry) { return entry.at_primary_tick.has_value(); });
 }
 
@@ -472,7 +472,7 @@ const EnvelopePool::Entry* EnvelopePool::find(const crypto::Digest& digest) cons
 
 bool EnvelopePool::has_full_batch() const {
     std::size_t bytes = 0, operations = 0;
-    return std::any_of(entries_.begin(), entries_.end(), [&](const Entry& entry) {
+    return std::ranges::any_of(entries_, [&](const Entry& entry) {
         bytes += entry.in_chain ? 0 : entry.envelope.bytes.size();
         operations += entry.in_chain ? 0 : entry.envelope.count;
         return bytes >= limits::body_bytes_target || operations >= limits::block_ops_target;

@@ -1,5 +1,6 @@
 #include "consensus/core/feature_versions.h"
 
+#include <algorithm>
 #include <functional>
 #include <utility>
 
@@ -64,7 +65,7 @@ std::uint8_t FeatureVersions::witnessed_by(std::size_t count, std::uint64_t tick
     for (const MemberIndex member : setup_.members) {
         versions.push_back(setup_.is_self(member) ? everybody(tick) : report_of(member, tick).everybody);
     }
-    std::sort(versions.begin(), versions.end(), std::greater<>());
+    std::ranges::sort(versions, std::greater<>());
     LOYAL_ASSERT(count >= 1 && count <= versions.size(), "the witnesses must be some of the members");
     return versions[count - 1];
 }

@@ -16,7 +16,7 @@ std::optional<PersistId> Journal::flush(const VotingState& decided) {
         id = last_id_ = next_id();
         Persist persist{last_id_, std::move(forced_)};
         forced_.clear();
-        std::move(lazy_.begin(), lazy_.end(), std::back_inserter(persist.records));
+        std::ranges::move(lazy_, std::back_inserter(persist.records));
         lazy_.clear();
         overdue_ = false;
         if (decided != written_) {
@@ -35,15 +35,15 @@ std::optional<PersistId> Journal::flush(const VotingState& decided) {
 }
 
 void Journal::flush_evidence() {
-    const auto evidence = std::stable_partition(lazy_.begin(), lazy_.end(), [](const LogRecord& record) {
+    const auto evidence = std::ranges::stable_partition(lazy_, [](const LogRecord& record) {
         return !std::holds_alternative<EvidenceRecord>(record);
     });
-    if (evidence == lazy_.end()) {
+    if (evidence.empty()) {
         return;
     }
     last_id_ = next_id();
-    Persist persist{last_id_, {std::make_move_iterator(evidence), std::make_move_iterator(lazy_.end())}};
-    lazy_.erase(evidence, lazy_.end());
+    Persist persist{last_id_, {std::make_move_iterator(evidence.begin()), std::make_move_iterator(lazy_.end())}};
+    lazy_.erase(evidence.begin(), lazy_.end());
     under_way_.emplace(last_id_, written_);
     out_.emit(std::move(persist));
 }

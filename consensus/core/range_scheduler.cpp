@@ -92,7 +92,7 @@ std::uint64_t RangeScheduler::size_at(Height height) const {
 }
 
 std::size_t RangeScheduler::busy() const {
-    return static_cast<std::size_t>(std::count_if(sources_.begin(), sources_.end(), [](const BlockSource& source) {
+    return static_cast<std::size_t>(std::ranges::count_if(sources_, [](const BlockSource& source) {
         return source.oldest() != nullptr && source.oldest()->kind != Kind::probe;
     }));
 }
@@ -166,7 +166,7 @@ void RangeScheduler::probe(Height from, Kind kind, const Demand& demand, std::ve
 
 // Returns true if w peers other than the primary and `slow` can supply the block at `from`, and are not avoided.
 bool RangeScheduler::spares_primary(Height from, Kind kind, const Demand& demand, const BlockSource* slow) const {
-    const auto usable = std::count_if(sources_.begin(), sources_.end(), [&](const BlockSource& each) {
+    const auto usable = std::ranges::count_if(sources_, [&](const BlockSource& each) {
         return each.peer() != demand.primary && &each != slow && each.is_measured() &&
                offered_by(each, kind, demand) >= from && !each.is_avoided(demand.now_ms);
     });
@@ -181,7 +181,7 @@ BlockSource* RangeScheduler::choose(Height from, Kind kind, const Demand& demand
     const auto has_it = [&](const BlockSource& each) {
         return each.is_measured() && offered_by(each, kind, demand) >= from;
     };
-    const auto usable = std::count_if(sources_.begin(), sources_.end(), [&](const BlockSource& each) {
+    const auto usable = std::ranges::count_if(sources_, [&](const BlockSource& each) {
         return has_it(each) && !each.is_avoided(now_ms);
     });
     const auto rank = [&](const BlockSource& each) {
@@ -239,7 +239,7 @@ bool RangeScheduler::replace_slow_sources(const Demand& demand) {
         const Height from = std::max(request->from, demand.committed.next());
         const bool takes_avoided = demand.now_ms - request->sent_ms >= sole_source_ms &&
                                    !source.is_avoided(demand.now_ms) &&
-                                   std::none_of(sources_.begin(), sources_.end(), [&](const BlockSource& other) {
+                                   std::ranges::none_of(sources_, [&](const BlockSource& other) {
                                        return &other != &source && offered_by(other, request->kind, demand) >= from &&
                                               !other.is_avoided(demand.now_ms);
                                    });
@@ -255,7 +255,7 @@ bool RangeScheduler::replace_slow_sources(const Demand& demand) {
                    (other.peer() != demand.primary || !spares_primary(from, request->kind, demand, &source)) &&
                    source.is_outrun_by(other, sharing, wait_ms_max, demand.now_ms);
         };
-        if (std::any_of(sources_.begin(), sources_.end(), outruns)) {
+        if (std::ranges::any_of(sources_, outruns)) {
             source.give_up(demand.now_ms);
             return true;
         }

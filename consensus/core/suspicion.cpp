@@ -45,7 +45,7 @@ std::optional<std::uint64_t> Samples::percentile(std::uint64_t percent) const {
     const std::size_t rank = std::max<std::size_t>(1, (sorted.size() * percent + 99) / 100);
     LOYAL_ASSERT(rank <= sorted.size(), "a percentile must not exceed 100");
     const auto place = sorted.begin() + static_cast<std::ptrdiff_t>(rank - 1);
-    std::nth_element(sorted.begin(), place, sorted.end());
+    std::ranges::nth_element(sorted, place);
     return *place;
 }
 
@@ -119,7 +119,7 @@ void LatelyAdded::add(std::uint64_t tick, std::uint64_t amount) {
 
 std::uint64_t LatelyAdded::since(std::uint64_t tick) const {
     const auto first =
-        std::partition_point(before_.begin(), before_.end(), [tick](const auto& entry) { return entry.first < tick; });
+        std::ranges::partition_point(before_, [tick](const auto& entry) { return entry.first < tick; });
     return first == before_.end() ? 0 : total_ - first->second;
 }
 
@@ -129,7 +129,7 @@ std::optional<std::uint64_t> LatelyAdded::reached(std::uint64_t tick, std::uint6
         return std::nullopt;
     }
     const auto after =
-        std::partition_point(before_.begin(), before_.end(), [goal](const auto& entry) { return entry.second < goal; });
+        std::ranges::partition_point(before_, [goal](const auto& entry) { return entry.second < goal; });
     LOYAL_ASSERT(after != before_.begin(), "the amount must be at least 1");
     return std::prev(after)->first;
 }

@@ -69,7 +69,7 @@ void Turnaround::relayed(const Envelope& envelope, const EnvelopePool& pool, Ins
     excuse_wasted_relays(pool);
     std::erase_if(open_, [&](const Sample& sample) { return pool.find(sample.envelope) == nullptr; });
     const auto is_same = [&](const Sample& sample) { return sample.envelope == envelope.digest; };
-    if (!pool.is_congested() && open_.size() < open_samples_max && std::none_of(open_.begin(), open_.end(), is_same)) {
+    if (!pool.is_congested() && open_.size() < open_samples_max && std::ranges::none_of(open_, is_same)) {
         // The local write of an uncommitted block may be complete while the primary still waits for the other disks.
         const std::uint64_t sync_ms = uncommitted_.empty() ? 0 : uncommitted_.front().sync_ms;
         open_.push_back({envelope.digest, now, excused_us_, bytes_, sync_ms, 0});
@@ -104,8 +104,7 @@ void Turnaround::accepted(const Block& block, const EnvelopePool& pool, bool on_
         excused_us_ += static_cast<std::uint64_t>(voting_ms_.mean() * 1'000);
     }
     std::erase_if(open_, [&](const Sample& sample) {
-        const bool proposed = std::any_of(block.envelopes.begin(), block.envelopes.end(),
-                                          [&](const Envelope& each) { return each.digest == sample.envelope; });
+        const bool proposed = std::ranges::contains(block.envelopes, sample.envelope, &Envelope::digest);
         if (proposed && voting_ms_.size() > 0) {
             evaluate_sample(sample, on_trial, most, now);
         }

@@ -100,8 +100,8 @@ bool ViewChanges::take(MemberIndex from, const ViewChange& message) {
 }
 
 std::size_t ViewChanges::count_wanting(View view) const {
-    return static_cast<std::size_t>(std::count_if(
-        latest_.begin(), latest_.end(), [&](const auto& change) { return change && change->new_view >= view; }));
+    return static_cast<std::size_t>(std::ranges::count_if(
+        latest_, [&](const auto& change) { return change && change->new_view >= view; }));
 }
 
 // If w other replicas have promised a higher view, at least one of them is correct, so the w-th highest of these views
@@ -117,7 +117,7 @@ std::optional<View> ViewChanges::view_to_join(View promised) const {
     if (ahead.size() < setup_.quorum.w) {
         return std::nullopt;
     }
-    std::sort(ahead.begin(), ahead.end(), std::greater<>());
+    std::ranges::sort(ahead, std::greater<>());
     return ahead[setup_.quorum.w - 1];
 }
 
@@ -162,7 +162,7 @@ std::optional<NewView> ViewChanges::compose(View view, Choice choice) const {
         add_headers(setup_.context, change.headers, headers);
     }
     if (choice == Choice::lowest_locks) {
-        std::stable_sort(wanting.begin(), wanting.end(), [](const ViewChange& one, const ViewChange& other) {
+        std::ranges::stable_sort(wanting, [](const ViewChange& one, const ViewChange& other) {
             return one.lock.rank() < other.lock.rank();
         });
     }
@@ -190,7 +190,7 @@ std::optional<NewView> ViewChanges::compose(View view, Choice choice) const {
         if (!message.certificate || !may_hide_fast_commits(message.certificate->target, setup_.rules)) {
             break;
         }
-        const auto vague = std::find_if(wanting.begin(), wanting.end(), [&](const ViewChange& change) {
+        const auto vague = std::ranges::find_if(wanting, [&](const ViewChange& change) {
             return !reported_above(*highest, change, headers, setup_.window);
         });
         if (vague == wanting.end()) {
@@ -248,7 +248,7 @@ PreVote ViewChanges::start_pre_vote(View view, std::uint64_t tick) {
     LOYAL_ASSERT(setup_.crash_mode, "only crash mode uses pre-votes");
     pre_vote_for_ = view;
     pre_vote_sent_ = tick;
-    std::fill(pre_vote_grants_.begin(), pre_vote_grants_.end(), false);
+    std::ranges::fill(pre_vote_grants_, false);
     pre_vote_grants_[setup_.own_index()] = true;
     return PreVote{view};
 }
@@ -258,7 +258,7 @@ bool ViewChanges::granted(MemberIndex from, View view) {
         return false;
     }
     pre_vote_grants_[from] = true;
-    const auto grants = std::count(pre_vote_grants_.begin(), pre_vote_grants_.end(), true);
+    const auto grants = std::ranges::count(pre_vote_grants_, true);
     return static_cast<std::size_t>(grants) >= setup_.quorum.q;
 }
 

@@ -10,7 +10,7 @@ namespace loyal::consensus {
 void VoteSet::add(MemberIndex voter, const Vote& vote) {
     LOYAL_ASSERT(vote.voter == ReplicaIndex(voter), "a vote must be counted for its own voter");
     std::vector<Vote>& kept = votes_[voter];
-    const auto same = std::find_if(kept.begin(), kept.end(), [&](const Vote& old) { return old.view == vote.view; });
+    const auto same = std::ranges::find(kept, vote.view, &Vote::view);
     if (same != kept.end()) {
         if (std::tie(vote.prep.height, vote.com.height) >= std::tie(same->prep.height, same->com.height)) {
             *same = vote;
@@ -18,7 +18,7 @@ void VoteSet::add(MemberIndex voter, const Vote& vote) {
         return;
     }
     kept.push_back(vote);
-    std::sort(kept.begin(), kept.end(), [](const Vote& a, const Vote& b) { return a.view > b.view; });
+    std::ranges::sort(kept, std::greater<>(), &Vote::view);
     if (kept.size() > views_kept) {
         kept.pop_back();
     }
@@ -40,12 +40,12 @@ void VoteSet::prove(MemberIndex voter, const Vote& vote) {
 
 bool VoteSet::is_proven(MemberIndex voter, const Vote& vote) const {
     const std::vector<Vote>& known = proven_[voter];
-    return std::find(known.begin(), known.end(), vote) != known.end();
+    return std::ranges::find(known, vote) != known.end();
 }
 
 const Vote* VoteSet::of(View view, MemberIndex voter) const {
     const std::vector<Vote>& kept = of(voter);
-    const auto found = std::find_if(kept.begin(), kept.end(), [&](const Vote& vote) { return vote.view == view; });
+    const auto found = std::ranges::find(kept, view, &Vote::view);
     return found == kept.end() ? nullptr : &*found;
 }
 

@@ -49,12 +49,12 @@ class VoteSet {
         std::vector<View> found;
         for (const std::vector<Vote>& kept : votes_) {
             for (const Vote& vote : kept) {
-                if (is(vote) && std::find(found.begin(), found.end(), vote.view) == found.end()) {
+                if (is(vote) && std::ranges::find(found, vote.view) == found.end()) {
                     found.push_back(vote.view);
                 }
             }
         }
-        std::sort(found.begin(), found.end());
+        std::ranges::sort(found);
         return found;
     }
     [[nodiscard]] const std::vector<Vote>& of(MemberIndex voter) const { return votes_[voter]; }

@@ -174,9 +174,9 @@ std::vector<crypto::Digest> Voter::ids_from(Height lower, const std::vector<Bloc
         }
         at = {at.height.minus(1), node->header.parent};
     }
-    std::reverse(ids.begin(), ids.end());
+    std::ranges::reverse(ids);
     if (!ids.empty()) {
-        std::transform(proposals.begin(), proposals.end(), std::back_inserter(ids),
+        std::ranges::transform(proposals, std::back_inserter(ids),
                        [](const BlockPtr& block) { return block->id; });
     }
     return ids;
@@ -190,7 +190,7 @@ VoteRefs Voter::votes_on(const std::vector<crypto::Digest>& ids, Height lower, b
         return violates("support-in-range", height < lower || height.value - lower.value >= ids.size()) ||
                violates("support-on-chain", by_id && ids.at(height.value - lower.value) != vote->prep.id);
     };
-    found.erase(std::remove_if(found.begin(), found.end(), is_elsewhere), found.end());
+    std::erase_if(found, is_elsewhere);
     return found;
 }
 
@@ -199,7 +199,7 @@ bool Voter::quorum_prepared_above(Height height) const {
 }
 
 void Voter::sort_by_head(VoteRefs& votes, BlockRef Vote::*head) const {
-    std::sort(votes.begin(), votes.end(), [&](const Vote* a, const Vote* b) {
+    std::ranges::sort(votes, [&](const Vote* a, const Vote* b) {
         const Height one = (a->*head).height, other = (b->*head).height;
         if (one != other) {
             return one > other;
@@ -215,7 +215,7 @@ Height Voter::certified_height(const std::vector<BlockPtr>& proposals) const {
     if (violates("prepared-quorum", support.size() < setup_.quorum.q)) {
         return Height(0);
     }
-    std::sort(support.begin(), support.end(),
+    std::ranges::sort(support,
               [](const Vote* a, const Vote* b) { return a->prep.height > b->prep.height; });
     return support.at(setup_.quorum.q - 1)->prep.height;
 }
@@ -347,7 +347,7 @@ std::optional<Voter::NextLock> Voter::next_lock(const std::vector<BlockPtr>& pro
     Certificate certificate{CertKind::prepare, vs_.entered, target->header, {}, {}};
     // Use the quorum of votes whose heads are closest to the target, to keep the certificate's path short.
     const auto end =
-        std::find_if(support.begin(), support.end(), [&](const Vote* vote) { return vote->prep.height < reached; });
+        std::ranges::find_if(support, [&](const Vote* vote) { return vote->prep.height < reached; });
     LOYAL_ASSERT(static_cast<std::size_t>(end - support.begin()) >= setup_.quorum.q,
                  "a quorum must have voted for the block to lock");
     std::transform(end - static_cast<std::ptrdiff_t>(setup_.quorum.q), end, std::back_inserter(certificate.votes),
@@ -377,7 +377,7 @@ std::vector<View> Voter::views_to_commit_in() const {
 
 bool Voter::everybody_prepared(const BlockRef& block) const {
     const VoteRefs votes = votes_.of(vs_.entered);
-    return votes.size() == setup_.quorum.n && std::all_of(votes.begin(), votes.end(), [&](const Vote* vote) {
+    return votes.size() == setup_.quorum.n && std::ranges::all_of(votes, [&](const Vote* vote) {
                return chain_.tree().contains(vote->prep, block) == Relation::yes;
            });
 }
@@ -396,7 +396,7 @@ std::optional<BlockRef> Voter::learn_unanimous_commit() const {
     const VoteRefs votes = votes_.of(vs_.entered);
     LOYAL_ASSERT(votes.size() == setup_.quorum.n, "N6: a fast commit needs exactly one vote from each replica");
     const BlockTree& tree = chain_.tree();
-    const BlockRef& block = (*std::min_element(votes.begin(), votes.end(), [](const Vote* a, const Vote* b) {
+    const BlockRef& block = (*std::ranges::min_element(votes, [](const Vote* a, const Vote* b) {
                                 return a->prep.height < b->prep.height;
                             }))->prep;
     const auto knows_fast_commits = [&](const BlockRef& at) {
@@ -408,7 +408,7 @@ std::optional<BlockRef> Voter::learn_unanimous_commit() const {
         violates("fast-not-last", (tree.find(block.id)->header.flags & flag_last) != 0)) {
         return std::nullopt;
     }
-    const auto locked = std::count_if(votes.begin(), votes.end(), [&](const Vote* vote) {
+    const auto locked = std::ranges::count_if(votes, [&](const Vote* vote) {
         return vote->has_commit() && !violates("fast-lock-near", vote->com.height.plus(setup_.window) < block.height) &&
                !violates("fast-lock-rules", !knows_fast_commits(vote->com));
     });
@@ -441,7 +441,7 @@ std::optional<Voter::Committed> Voter::next_commit(View view, const std::vector<
     const auto is_already_certified = [&](const Vote* vote) {
         return violates("commit-is-new", counted(vote).height <= chain_.certified().height);
     };
-    support.erase(std::remove_if(support.begin(), support.end(), is_already_certified), support.end());
+    std::erase_if(support, is_already_certified);
     if (support.size() < setup_.quorum.q) {
         return std::nullopt;
     }
@@ -449,7 +449,7 @@ std::optional<Voter::Committed> Voter::next_commit(View view, const std::vector<
     for (std::size_t i = setup_.quorum.q - 1; i < support.size(); ++i) {
         const BlockRef candidate = counted(support[i]);
         VoteRefs agreeing;
-        std::copy_if(support.begin(), support.end(), std::back_inserter(agreeing),
+        std::ranges::copy_if(support, std::back_inserter(agreeing),
                      [&](const Vote* vote) { return tree.contains(counted(vote), candidate) == Relation::yes; });
         const BlockTree::Node* node = tree.find(candidate.id);
         if (violates("commit-quorum", agreeing.size() < setup_.quorum.q) ||

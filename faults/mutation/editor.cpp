@@ -217,7 +217,7 @@ Bytes Editor::other_bytes(ByteView value, bool fixed_length) {
     const auto position = bytes.begin() + static_cast<std::ptrdiff_t>(at);
     switch (bytes.empty() ? 3 : choices_.below(fixed_length ? 2 : 7)) {
         case 0: bytes[at] ^= static_cast<std::uint8_t>(1U << choices_.below(8)); break;
-        case 1: std::fill(bytes.begin(), bytes.end(), choices_.one_in(4) ? 0xFF : 0); break;
+        case 1: std::ranges::fill(bytes, choices_.one_in(4) ? 0xFF : 0); break;
         case 2: bytes.resize(choices_.one_in(4) ? 0 : at); break;
         case 3: {
             const std::size_t count = std::size_t{1} << choices_.below(10);

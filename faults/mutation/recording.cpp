@@ -11,7 +11,7 @@ constexpr std::size_t recorded_blocks_max = 32;
 constexpr std::size_t recorded_body_bytes_max = std::size_t{256} << 10U;
 
 consensus::BlockPtr find_block(const std::deque<consensus::BlockPtr>& blocks, const crypto::Digest& id) {
-    const auto found = std::find_if(blocks.begin(), blocks.end(), [&](const auto& block) { return block->id == id; });
+    const auto found = std::ranges::find_if(blocks, [&](const auto& block) { return block->id == id; });
     return found == blocks.end() ? nullptr : *found;
 }
 

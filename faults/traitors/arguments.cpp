@@ -47,7 +47,7 @@ Result<void> check_ids(const std::string& argument) {
 
 Result<void> check_clients(const std::string& argument) {
     const auto words = split_list(argument);
-    if (std::any_of(words.begin(), words.end(), [](std::string_view word) { return word.empty(); })) {
+    if (std::ranges::any_of(words, [](std::string_view word) { return word.empty(); })) {
         return fail(Errc::invalid_argument,
                     faults::quoted(argument) +
                         " contains an empty client name; give all, or comma-separated names or IDs such as alice,bob");

@@ -89,7 +89,7 @@ Blocks BadStateTransfer::corrupted(Blocks answer) {
         retell(header, envelopes);
         if (const auto lie = signer_.block(header, envelopes, context_.signer)) {
             answer.blocks.back() = lie;
-            std::replace(answer.headers.begin(), answer.headers.end(), truth->header, lie->header);
+            std::ranges::replace(answer.headers, truth->header, lie->header);
         }
     }
     return answer;

@@ -200,7 +200,7 @@ NewView BadViewChange::broken(NewView message, std::uint64_t kind) const {
     if (set.empty()) {
         return signer_.sign(std::move(message));
     }
-    auto own = std::find_if(set.begin(), set.end(), [this](const auto& each) { return each.voter == context_.self; });
+    auto own = std::ranges::find_if(set, [this](const auto& each) { return each.voter == context_.self; });
     if (own == set.end()) {
         own = std::prev(set.end());
     }

@@ -75,19 +75,19 @@ class Censor final : public FaultModel {
  private:
     [[nodiscard]] bool is_victims(const Bytes& key) const {
         const Bytes& prefix = victim_.key_prefix;
-        return !prefix.empty() && key.size() >= prefix.size() && std::equal(prefix.begin(), prefix.end(), key.begin());
+        return !prefix.empty() && std::ranges::starts_with(key, prefix);
     }
     [[nodiscard]] bool is_victims(const consensus::Envelope& envelope) const {
         if (victim_.clients.contains(envelope.client)) {
             return true;
         }
         const auto operations = kvstore::decode_operations(envelope.operations, envelope.count);
-        return operations && std::any_of(operations->begin(), operations->end(),
+        return operations && std::ranges::any_of(*operations,
                                          [this](const auto& each) { return touches_victim(each.operation); });
     }
     [[nodiscard]] bool touches_victim(const kvstore::Operation& operation) const {
         const std::vector<Bytes> keys = keys_of(operation);
-        return std::any_of(keys.begin(), keys.end(), [this](const Bytes& key) { return is_victims(key); });
+        return std::ranges::any_of(keys, [this](const Bytes& key) { return is_victims(key); });
     }
     Victim victim_;
 };

@@ -86,7 +86,7 @@ class Collude final : public FaultModel {
 // Returns true if `replica` is on the second side. That side is the smaller half of the correct replicas and rotates
 // with the view; all colluders compute the same split.
 bool Collude::receives_twin(View view, ReplicaIndex replica) const {
-    const auto found = std::find(outsiders_.begin(), outsiders_.end(), replica);
+    const auto found = std::ranges::find(outsiders_, replica);
     if (found == outsiders_.end()) {
         return false;
     }
@@ -102,7 +102,7 @@ void Collude::learn(const BlockPtr& block) {
 
 // Returns true if every replica on the first side has sent its commit vote.
 bool Collude::convinced(View view, Height height) const {
-    return std::all_of(outsiders_.begin(), outsiders_.end(), [&](ReplicaIndex outsider) {
+    return std::ranges::all_of(outsiders_, [&](ReplicaIndex outsider) {
         const auto peer_commit = committed_to_.find(outsider);
         return receives_twin(view, outsider) ||
                (peer_commit != committed_to_.end() && peer_commit->second >= std::pair(view, height));
@@ -150,7 +150,7 @@ std::vector<PeerSend> Collude::to_peer(PeerSend send) {
         send_vote(send.to, *vote, out);
         return out;
     } else if (auto* answer = std::get_if<consensus::Blocks>(&send.message)) {
-        const bool other = std::any_of(answer->blocks.begin(), answer->blocks.end(), [&](const BlockPtr& block) {
+        const bool other = std::ranges::any_of(answer->blocks, [&](const BlockPtr& block) {
             return receives_twin(block->header.view, send.to);
         });
         if (other) {
@@ -198,12 +198,12 @@ bool Collude::from_peer(ReplicaIndex from, const consensus::PeerMessage& message
         return !twins_.is_twin(vote->prep.id);
     } else if (const auto* answer = std::get_if<consensus::Blocks>(&message)) {
         const auto& blocks = answer->blocks;
-        if (answer->headers.empty() && std::any_of(blocks.begin(), blocks.end(), [this](const BlockPtr& block) {
+        if (answer->headers.empty() && std::ranges::any_of(blocks, [this](const BlockPtr& block) {
                 return twins_.is_twin(block->id);
             })) {
             return false;
         }
-        std::for_each(blocks.begin(), blocks.end(), [this](const BlockPtr& block) { learn(block); });
+        std::ranges::for_each(blocks, [this](const BlockPtr& block) { learn(block); });
     }
     return true;
 }

@@ -41,7 +41,7 @@ class FairWeather final : public FaultModel {
         std::uint64_t last_received_ms = 0;
     };
     [[nodiscard]] bool somebody_needs_help() const {
-        return std::any_of(others_.begin(), others_.end(), [this](consensus::ReplicaIndex id) {
+        return std::ranges::any_of(others_, [this](consensus::ReplicaIndex id) {
             const auto peer = peers_.find(id);
             if (peer == peers_.end()) {
                 return now_ms_ > silence_ms_;

@@ -110,8 +110,8 @@ std::optional<Blocks> Committed::from(Height first, std::uint64_t count) const {
         }
         at = block->second->header.parent;
     }
-    std::reverse(answer.headers.begin(), answer.headers.end());
-    std::reverse(answer.blocks.begin(), answer.blocks.end());
+    std::ranges::reverse(answer.headers);
+    std::ranges::reverse(answer.blocks);
     if (is_crash_model(context_)) {
         answer.commit.reset();
     }
@@ -158,7 +158,7 @@ std::vector<PeerSend> FeedSlowly::to_peer(PeerSend send) {
         owed_.insert_or_assign(send.to, std::move(send));
         return {};
     }
-    const bool has_hostage = std::any_of(peers_.begin(), peers_.end(),
+    const bool has_hostage = std::ranges::any_of(peers_,
                                          [this](const auto& peer) { return is_behind(peer.second, hostage_blocks); });
     return has_hostage && std::holds_alternative<Vote>(send.message) ? std::vector<PeerSend>() : one(std::move(send));
 }

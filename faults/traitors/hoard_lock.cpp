@@ -32,7 +32,7 @@ class HoardLock final : public FaultModel {
  private:
     // Returns true for the peers that receive the real block. Together with this replica they form a quorum.
     [[nodiscard]] bool is_chosen(consensus::ReplicaIndex peer) const {
-        const auto place = std::find(others_.begin(), others_.end(), peer) - others_.begin();
+        const auto place = std::ranges::find(others_, peer) - others_.begin();
         return static_cast<std::size_t>(place) + 1 < context_.membership.quorum().q;
     }
     [[nodiscard]] std::vector<PeerSend> split(PeerSend send, const consensus::Propose& propose);

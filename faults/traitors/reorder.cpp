@@ -45,7 +45,7 @@ class Reorder final : public FaultModel {
     [[nodiscard]] std::vector<Admitted> release() {
         since_ms_.reset();
         std::vector<Admitted> late_first = std::exchange(held_, {});
-        std::reverse(late_first.begin(), late_first.end());
+        std::ranges::reverse(late_first);
         return late_first;
     }
 

@@ -152,7 +152,7 @@ Vote Twins::retold(const Vote& vote) const {
 consensus::Blocks Twins::retold(consensus::Blocks answer) const {
     bool changed = false;
     for (BlockPtr& block : answer.blocks) {
-        const bool covered = std::any_of(answer.headers.begin(), answer.headers.end(),
+        const bool covered = std::ranges::any_of(answer.headers,
                                          [&](const Header& header) { return header == block->header; });
         if (const BlockPtr twin = find(block->id); twin && !covered) {
             block = twin;
@@ -168,14 +168,14 @@ consensus::Blocks Twins::retold(consensus::Blocks answer) const {
 void retell(Header& header, std::vector<Envelope>& envelopes) {
     // Every twin's counter grows by one, so its timestamp is still strictly greater than its parent's (I11).
     header.hlc = consensus::Hlc(header.hlc.packed + 1);
-    std::reverse(envelopes.begin(), envelopes.end());
+    std::ranges::reverse(envelopes);
 }
 
 // Replicas reject an empty block that is not due (B5), so the primary fills the block with a read of its own.
 void change_writes(const FaultContext& context, const crypto::Signer& primary, const Header& header,
                    std::vector<Envelope>& envelopes) {
     if (envelopes.size() != 1) {
-        std::reverse(envelopes.begin(), envelopes.end());
+        std::ranges::reverse(envelopes);
         return;
     }
     consensus::EnvelopeContent content;

@@ -10,7 +10,7 @@ constexpr std::size_t prefix_bytes_max = 256, fingerprints = 1U << 16U, director
 constexpr std::uint64_t pause_ticks_min = 10, pause_ticks_max = 1'280;
 
 std::size_t common_bytes(std::string_view a, std::string_view b) {
-    return static_cast<std::size_t>(std::mismatch(a.begin(), a.end(), b.begin(), b.end()).first - a.begin());
+    return static_cast<std::size_t>(std::ranges::mismatch(a, b).in1 - a.begin());
 }
 
 std::string_view directory_of(std::string_view prefix) {
@@ -36,8 +36,8 @@ std::optional<std::string> CacheAdmission::note_read(const kvstore::Range& range
         return std::nullopt;  // Caching saves nothing: the probe would cost as much as this read.
     }
     // A list counts as repeated while its oldest version remains, because the feed resends only what has changed.
-    const auto oldest = std::min_element(result.items.begin(), result.items.end(),
-                                         [](const auto& a, const auto& b) { return a.revision < b.revision; });
+    const auto oldest = std::ranges::min_element(result.items,
+                                         {}, &kvstore::Item::revision);
     const std::uint64_t hash = std::hash<std::string_view>()(text_of(range.begin));
     const auto fingerprint = static_cast<std::uint32_t>((hash >> 32U) + oldest->revision.value);
     seen_.resize(fingerprints);
@@ -66,7 +66,7 @@ std::optional<std::string> CacheAdmission::note_read(const kvstore::Range& range
 
 void CacheAdmission::back_off(std::string_view prefix) {
     if (pauses_.size() == directories_max) {
-        pauses_.erase(std::min_element(pauses_.begin(), pauses_.end(),
+        pauses_.erase(std::ranges::min_element(pauses_,
                                        [](const auto& a, const auto& b) { return a.second.until < b.second.until; }));
     }
     Pause& pause = pauses_[std::string(directory_of(prefix))];

@@ -126,7 +126,7 @@ void CachedRange::add(const kvstore::Range& range, const std::vector<kvstore::It
 }
 
 const CachedRange::Listing* CachedRange::listing_of(const kvstore::Range& range) const {
-    const auto found = std::find_if(listings_.begin(), listings_.end(), [&](const Listing& listing) {
+    const auto found = std::ranges::find_if(listings_, [&](const Listing& listing) {
         return listing.begin == text_of(range.begin) && listing.end == text_of(*range.end);
     });
     return found == listings_.end() ? nullptr : &*found;

@@ -28,7 +28,7 @@ std::int64_t median_size(const health::ReportedStatuses& replicas,
             sizes.push_back(static_cast<std::int64_t>((replica.*field).value_or(0)));
         }
     }
-    std::sort(sizes.begin(), sizes.end());
+    std::ranges::sort(sizes);
     return sizes.empty() ? 0 : sizes[sizes.size() / 2];
 }
 

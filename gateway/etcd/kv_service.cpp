@@ -1,6 +1,7 @@
 // Implements etcd's KV service: Range, Put, DeleteRange, Txn and Compact.
 #include <spdlog/spdlog.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "base/overloaded.h"
@@ -129,8 +130,8 @@ bool count_operations(const etcd::TxnRequest& txn, std::size_t& left) {
         --left;
         return count_operations(each.request_txn(), left);
     };
-    return std::all_of(txn.success().begin(), txn.success().end(), fits) &&
-           std::all_of(txn.failure().begin(), txn.failure().end(), fits);
+    return std::ranges::all_of(txn.success(), fits) &&
+           std::ranges::all_of(txn.failure(), fits);
 }
 
 // Executes a transaction whose only step is a range delete, even if the range is too large for one transaction.

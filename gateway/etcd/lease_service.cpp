@@ -51,7 +51,7 @@ struct LeasePages {
         if (!backend.goes_on(*call, page)) {
             return;
         }
-        std::copy_if(page->leases.begin(), page->leases.end(), std::back_inserter(all.leases),
+        std::ranges::copy_if(page->leases, std::back_inserter(all.leases),
                      [](const kvstore::LeaseState& lease) { return lease.ttl_ms != 0; });  // 0: being deleted.
         all.keys.insert(all.keys.end(), page->keys.begin(), page->keys.end());
         if (!page->more || query.limit != 0 || page->leases.empty()) {
@@ -75,7 +75,7 @@ void check_lease_keys(Backend& backend, const CallPtr& call, const kvstore::Leas
     if (!backend.user || report.keys.empty() || std::ranges::all_of(report.leases, is_own)) {
         return done();
     }
-    const auto [first, last] = std::minmax_element(report.keys.begin(), report.keys.end());
+    const auto [first, last] = std::ranges::minmax_element(report.keys);
     auto take = [&backend, call, done = std::move(done)](const client::ReadResult& read) {
         if (backend.goes_on(*call, client::answer_to(read))) {
             done();

@@ -302,7 +302,7 @@ void ReadCache::evict_excess() {
         return std::pair(a->content->bytes() == 0, a->last_used) < std::pair(b->content->bytes() == 0, b->last_used);
     };
     while (bytes() > bytes_max_) {
-        (*std::min_element(prefixes_.begin(), prefixes_.end(), goes_first))->content->evict();
+        (*std::ranges::min_element(prefixes_, goes_first))->content->evict();
     }
 }
 

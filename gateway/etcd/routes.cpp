@@ -1,5 +1,7 @@
 #include "gateway/etcd/routes.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 #include <spdlog/spdlog.h>
 
@@ -233,7 +235,7 @@ Reply<const Method*> EtcdRoutes::method(std::string_view path) const {
     if (const auto found = methods_.find(path); found != methods_.end()) {
         return &found->second;
     }
-    const auto* known = std::find_if(std::begin(elsewhere), std::end(elsewhere), [&](const Elsewhere& each) {
+    const auto* known = std::ranges::find_if(elsewhere, [&](const Elsewhere& each) {
         return path.starts_with(each.grpc) || path.starts_with(each.post);
     });
     return refuse(Code::unimplemented,

@@ -1,5 +1,6 @@
 // Implements etcd's Watch service. One stream carries any number of watches, each subscribed to a feed (feeds.h).
 // Callbacks only record what there is to do. The stream does it in small steps, in the turns of its connection.
+#include <algorithm>
 #include <chrono>
 #include <deque>
 
@@ -39,7 +40,7 @@ etcd::WatchRequest essentials_of(const etcd::WatchRequest& request) {
         create.clear_filters();
         const auto& filters = request.create_request().filters();
         for (const auto filter : {etcd::WatchCreateRequest::NOPUT, etcd::WatchCreateRequest::NODELETE}) {
-            if (std::find(filters.begin(), filters.end(), filter) != filters.end()) {
+            if (std::ranges::find(filters, filter) != filters.end()) {
                 create.add_filters(filter);
             }
         }
@@ -126,7 +127,7 @@ struct EtcdWatch {
     }
     [[nodiscard]] bool wants(const FeedEvent& event) const {
         const int filter = event.is_deletion ? etcd::WatchCreateRequest::NODELETE : etcd::WatchCreateRequest::NOPUT;
-        return std::find(request.filters().begin(), request.filters().end(), filter) == request.filters().end();
+        return std::ranges::find(request.filters(), filter) == request.filters().end();
     }
 };
 
@@ -675,7 +676,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             const auto is_covered = [upto](const auto& each) {
                 return each.second.sent_upto() >= upto && each.second.has_started_by(upto);
             };
-            if (!watches_.empty() && std::all_of(watches_.begin(), watches_.end(), is_covered)) {
+            if (!watches_.empty() && std::ranges::all_of(watches_, is_covered)) {
                 call_->send(response_to(no_watch, upto));
                 continue;
             }

@@ -70,7 +70,7 @@ void SendQueue::push(std::string head, std::span<const std::shared_ptr<const std
         }
     };
     add(std::make_shared<const std::string>(std::move(head)));
-    std::for_each(shared.begin(), shared.end(), add);
+    std::ranges::for_each(shared, add);
     account_.resize(memory);  // Resize last, because an eviction must not leave a part of the message in the queue.
 }
 

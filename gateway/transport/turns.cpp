@@ -117,7 +117,7 @@ void Turns::discard(std::shared_ptr<void> garbage) {
 void Turns::schedule(Lane& lane) {
     if (!current_ && lane.is_held_back_ &&
         !lane.tasks_.back().is_bulk) {  // Its client or the cluster has sent something.
-        busy_.erase(std::find(busy_.begin(), busy_.end(), lane.shared_from_this()));
+        busy_.erase(std::ranges::find(busy_, lane.shared_from_this()));
     } else if (std::exchange(lane.is_scheduled_, true)) {
         return;
     }

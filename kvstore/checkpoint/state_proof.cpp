@@ -103,7 +103,7 @@ bool read_record(CanonicalReader& in, RecordProof& record) {
     record.neighbours.resize(count);
     for (Leaf& leaf : record.neighbours) {
         const ByteView name = in.raw(leaf.name.size());
-        std::copy(name.begin(), name.end(), leaf.name.begin());
+        std::ranges::copy(name, leaf.name.begin());
         leaf.digest = in.digest();
     }
     return read_siblings(in, record);
@@ -151,7 +151,7 @@ bool read_cosigned(CanonicalReader& in, StateProof& proof) {
 // ---- Checking
 
 const Vote* lowest_head(const std::vector<Vote>& votes) {
-    const auto lowest = std::min_element(votes.begin(), votes.end(),
+    const auto lowest = std::ranges::min_element(votes,
                                          [](const Vote& a, const Vote& b) { return a.com.height < b.com.height; });
     return lowest == votes.end() ? nullptr : &*lowest;
 }
@@ -294,8 +294,8 @@ std::optional<CertifiedRoot> certified_root(const CheckpointProof& proof, std::s
     CertifiedRoot certified;
     certified.view = proof.commit->view;
     certified.votes = proof.commit->votes;
-    std::sort(certified.votes.begin(), certified.votes.end(),
-              [](const Vote& a, const Vote& b) { return a.voter < b.voter; });
+    std::ranges::sort(certified.votes,
+              {}, &Vote::voter);
     certified.votes.resize(q);
     certified.headers = proof.headers;
     certified.headers.insert(certified.headers.end(), proof.commit->path.begin(), proof.commit->path.end());

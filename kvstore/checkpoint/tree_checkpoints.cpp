@@ -51,14 +51,14 @@ class TreeCheckpoints final : public Checkpoints {
         }
         const auto is_new = [this](const TreeRoot& root) { return !adopted_ || root.height > *adopted_; };
         // One root per call, so that the caller sees each checkpoint before the next two displace it.
-        if (const auto next = std::find_if(stored.kept.begin(), stored.kept.end(), is_new); next != stored.kept.end()) {
+        if (const auto next = std::ranges::find_if(stored.kept, is_new); next != stored.kept.end()) {
             TRY(store_.sync());
             adopt(*next);
             return true;
         }
         note_reads(stored.current.height);
         const auto is_unneeded = [this](const TreeRoot& root) { return root.height <= *adopted_ && !is_needed(root); };
-        if (std::any_of(stored.kept.begin(), stored.kept.end(), is_unneeded)) {
+        if (std::ranges::any_of(stored.kept, is_unneeded)) {
             TRY(update_tree_roots(store_, [&](TreeRoots& roots) { std::erase_if(roots.kept, is_unneeded); }));
             next_unpinned_.emplace();
             return true;
@@ -247,7 +247,7 @@ class TreeCheckpoints final : public Checkpoints {
             return !root.is_evicted && root.height < height && root.height <= adopted_ &&
                    !snapshots_.contains(root.height);
         };
-        if (std::none_of(stored.kept.begin(), stored.kept.end(), is_evictable)) {
+        if (std::ranges::none_of(stored.kept, is_evictable)) {
             return {};
         }
         std::set<Height> evicted;
@@ -288,7 +288,7 @@ class TreeCheckpoints final : public Checkpoints {
             const auto worth = [this](const auto& each) {
                 return std::pair(each.first == backup_snapshot_, each.second.use);
             };
-            snapshots_.erase(std::min_element(snapshots_.begin(), snapshots_.end(),
+            snapshots_.erase(std::ranges::min_element(snapshots_,
                                               [&](const auto& a, const auto& b) { return worth(a) < worth(b); }));
         }
     }
@@ -314,14 +314,14 @@ class TreeCheckpoints final : public Checkpoints {
             return std::pair(each.first == backup_checkpoint_, *each.second);
         };
         while (last_read_.size() > fetched_checkpoints_max) {
-            last_read_.erase(std::min_element(last_read_.begin(), last_read_.end(),
+            last_read_.erase(std::ranges::min_element(last_read_,
                                               [&](const auto& a, const auto& b) { return worth(a) < worth(b); }));
         }
     }
 
     [[nodiscard]] bool is_needed(const TreeRoot& root) const {
         const auto is_it = [&](const StateRoot& each) { return each.height == root.height; };
-        return std::any_of(checkpoints_.begin(), checkpoints_.end(), is_it) || snapshots_.contains(root.height) ||
+        return std::ranges::any_of(checkpoints_, is_it) || snapshots_.contains(root.height) ||
                (!root.is_evicted && last_read_.contains(root.height));
     }
 

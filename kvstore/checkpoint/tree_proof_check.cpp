@@ -112,7 +112,7 @@ void append_page(RangeProof& joined, RangeProof page) {
         level.nodes.insert(level.nodes.end(), next.nodes.begin() + (shares_node ? 1 : 0), next.nodes.end());
         level.after = std::move(next.after);
     }
-    std::move(page.versions.begin(), page.versions.end(), std::back_inserter(joined.versions));
+    std::ranges::move(page.versions, std::back_inserter(joined.versions));
     joined.after = std::move(page.after);
 }
 
@@ -142,7 +142,7 @@ Result<CheckedRange> check_range_proof(const RangeProof& proof, const crypto::Di
     TRY(check_run(std::move(run), proof.path, root));
 
     const bool begins_tree =
-        std::all_of(proof.path.begin(), proof.path.end(), [](const RunLevel& level) { return level.before.empty(); });
+        std::ranges::all_of(proof.path, [](const RunLevel& level) { return level.before.empty(); });
     if (checked.versions.empty()) {
         return proof.after && (proof.before || begins_tree)
                    ? Result<CheckedRange>(std::move(checked))
@@ -208,7 +208,7 @@ Result<CheckedRange> check_page(const RangeProof& page, const PageRequest& reque
 
 RangeProof PageJoiner::take() {
     if (reverse_) {
-        std::reverse(pages_.begin(), pages_.end());
+        std::ranges::reverse(pages_);
     }
     RangeProof joined = std::move(pages_.front());
     for (std::size_t i = 1; i < pages_.size(); ++i) {

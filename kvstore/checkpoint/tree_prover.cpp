@@ -63,7 +63,7 @@ Result<RunPath> path_of_run(const KeptTree& tree, ByteView first, ByteView last)
         }
         refs = std::move(children);
     }
-    std::reverse(path.begin(), path.end());
+    std::ranges::reverse(path);
     return path;
 }
 
@@ -136,7 +136,7 @@ Result<std::optional<std::pair<Bytes, Bytes>>> read_page(const KeptTree& tree, c
     if (span.holds(cursor)) {
         proof.begin.assign(last.begin() + 1, last.end());
     }
-    std::reverse(proof.versions.begin(), proof.versions.end());
+    std::ranges::reverse(proof.versions);
     return std::pair(std::move(last), std::move(first));
 }
 

@@ -27,14 +27,14 @@ std::unexpected<Error> malformed_in(std::string_view table) {
 }
 
 bool rooted(std::uint8_t number) {
-    return std::any_of(rooted_tables.begin(), rooted_tables.end(),
+    return std::ranges::any_of(rooted_tables,
                        [&](const RootedTable& table) { return static_cast<std::uint8_t>(table.id) == number; });
 }
 
 LeafName read_leaf_name(crypto::CanonicalReader& in) {
     LeafName name{};
     const ByteView bytes = in.raw(name.size());
-    std::copy(bytes.begin(), bytes.end(), name.begin());
+    std::ranges::copy(bytes, name.begin());
     return name;
 }
 
@@ -108,7 +108,7 @@ Result<PreRecord> open_pre(const RawEntry& entry) {
     if (present == pre_present) {
         record.content = rest;
     } else if (present == pre_spared) {
-        std::copy(rest.begin(), rest.end(), digest.bytes.begin());
+        std::ranges::copy(rest, digest.bytes.begin());
         record.spared = digest;
     }
     return record;

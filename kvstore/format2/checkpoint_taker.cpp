@@ -17,8 +17,7 @@ constexpr std::uint64_t held_intervals_max = 32, held_blocks_max = 2048;
 constexpr std::size_t held_max = 3;
 
 void set_leaf(BucketLeaves& bucket, const PreRecord& of, const std::optional<crypto::Digest>& digest) {
-    const auto at = std::lower_bound(bucket.begin(), bucket.end(), of.name,
-                                     [](const LeafRecord& a, const LeafName& name) { return a.leaf.name < name; });
+    const auto at = std::ranges::lower_bound(bucket, of.name, {}, [](const LeafRecord& record) -> auto& { return record.leaf.name; });
     const bool is_there = at != bucket.end() && at->leaf.name == of.name;
     if (!digest) {
         if (is_there) {
@@ -75,8 +74,7 @@ Result<void> CheckpointTaker::load() {
 }
 
 const DigestTree* CheckpointTaker::tree(Height checkpoint) const {
-    const bool kept = std::any_of(progress_.kept.begin(), progress_.kept.end(),
-                                  [&](const StateRoot& root) { return root.height == checkpoint; });
+    const bool kept = std::ranges::contains(progress_.kept, checkpoint, &StateRoot::height);
     if (kept) {
         return &trees_.at(checkpoint);
     }

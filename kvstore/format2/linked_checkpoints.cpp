@@ -173,8 +173,8 @@ Result<std::vector<StateRecord>> StoredCheckpoints::records(Height checkpoint, c
             leaves = TRY(reading.leaves(*bucket));
         }
         const auto leaf =
-            std::lower_bound(leaves.begin(), leaves.end(), name,
-                             [](const LeafRecord& record, const LeafName& at) { return record.leaf.name < at; });
+            std::ranges::lower_bound(leaves, name,
+                             {}, [](const LeafRecord& record) -> auto& { return record.leaf.name; });
         if (leaf == leaves.end() || leaf->leaf.name != name) {
             continue;
         }

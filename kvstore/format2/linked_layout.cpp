@@ -80,7 +80,7 @@ class LinkedLayout final : public KeyLayout {
             TRY(load(id));
         }
         const auto is_before = [&](const ChangeView& each) { return each.now.id < id; };
-        const auto found = std::partition_point(cached_changes_.begin(), cached_changes_.end(), is_before);
+        const auto found = std::ranges::partition_point(cached_changes_, is_before);
         if (found == cached_changes_.end() || found->now.id != id) {
             return missing_change(id);
         }

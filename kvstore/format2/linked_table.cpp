@@ -179,7 +179,7 @@ Result<bool> LinkedTable::remove_before(WriteTxn& txn, ByteView key, const Link&
         return damaged(key,
                        "the predecessor hash of the next record does not match, so records after this key are missing");
     }
-    const bool goes_too = std::equal(then.begin(), then.end(), next.key.begin(), next.key.end());
+    const bool goes_too = std::ranges::equal(then, next.key);
     if (!goes_too) {
         const Bytes next_key(next.key.begin(), next.key.end());
         const Bytes next_content(next.content.begin(), next.content.end());

@@ -11,7 +11,7 @@ namespace loyal::kvstore {
 OldState::OldState(const Checkpoints* checkpoints) : checkpoints_(checkpoints) {
     if (checkpoints_ != nullptr) {
         roots_ = checkpoints_->roots();
-        std::reverse(roots_.begin(), roots_.end());
+        std::ranges::reverse(roots_);
     }
 }
 
@@ -48,19 +48,19 @@ std::vector<StateRecord> OldState::records(const std::vector<Leaf>& wanted) {
         }
         std::vector<Leaf> here, elsewhere;
         for (const Leaf& leaf : missing) {
-            (std::binary_search(leaves->begin(), leaves->end(), leaf) ? here : elsewhere).push_back(leaf);
+            (std::ranges::binary_search(*leaves, leaf) ? here : elsewhere).push_back(leaf);
         }
         std::vector<LeafName> names;
-        std::transform(here.begin(), here.end(), std::back_inserter(names), [](const Leaf& leaf) { return leaf.name; });
+        std::ranges::transform(here, std::back_inserter(names), &Leaf::name);
         auto read = checkpoints_->records(root.height, names, limits::state_chunk_bytes_max);
         if (read && read->size() == names.size()) {
-            std::move(read->begin(), read->end(), std::back_inserter(found));
+            std::ranges::move(*read, std::back_inserter(found));
             missing = std::move(elsewhere);
             continue;
         }
         for (const LeafName& name : names) {  // one by one, so that a corrupt record does not fail the others
             if (auto one = checkpoints_->records(root.height, {name}, limits::state_chunk_bytes_max); one) {
-                std::move(one->begin(), one->end(), std::back_inserter(found));
+                std::ranges::move(*one, std::back_inserter(found));
             }
         }
     }

@@ -15,10 +15,6 @@ std::size_t place_on(std::size_t level, Bucket bucket) {
     return (bucket >> (4U * (bucket_level - level))) % tree_fan_out;  // `level` from 1
 }
 
-bool by_name(const Leaf& leaf, const LeafName& name) {
-    return leaf.name < name;
-}
-
 // Fills in the sibling digests on the Merkle path to `bucket`, which come from two parts of the tree.
 Result<void> fill_siblings(const Checkpoints& checkpoints, consensus::Height checkpoint, Bucket bucket,
                            RecordProof& record) {
@@ -48,7 +44,7 @@ Result<RecordProof> prove_record(const Checkpoints& checkpoints, consensus::Heig
     auto records = TRY(checkpoints.records(checkpoint, {name}, limits::state_record_bytes_max));
     if (!records.empty()) {
         proof.content = std::move(records.front().content);
-        leaves.erase(std::lower_bound(leaves.begin(), leaves.end(), name, by_name));
+        leaves.erase(std::ranges::lower_bound(leaves, name, {}, &Leaf::name));
     }
     proof.neighbours = std::move(leaves);
     TRY(fill_siblings(checkpoints, checkpoint, bucket_of(name), proof));
@@ -66,7 +62,7 @@ Result<Digest> root_over(const Salt& salt, const RecordProof& proof) {
             return fail(Errc::unauthentic, "a leaf in the proof belongs to another bucket or is out of order");
         }
     }
-    const auto place = std::lower_bound(leaves.begin(), leaves.end(), name, by_name);
+    const auto place = std::ranges::lower_bound(leaves, name, {}, &Leaf::name);
     if (place != leaves.end() && place->name == name) {
         return fail(Errc::unauthentic, proof.content
                                            ? "the proof lists the record's leaf twice"

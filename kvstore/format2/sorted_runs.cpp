@@ -50,7 +50,7 @@ Result<RunEntry> decode(crypto::CanonicalReader& in) {
     entry.key = in.sized(limits::table_key_bytes_max - 1);
     const auto present = in.number<std::uint8_t>();
     const ByteView content = in.sized(in.left());
-    const bool known = std::any_of(rooted_tables.begin(), rooted_tables.end(), [&](const RootedTable& rooted) {
+    const bool known = std::ranges::any_of(rooted_tables, [&](const RootedTable& rooted) {
         return static_cast<std::uint8_t>(rooted.id) == table;
     });
     if (!in.ok() || !known || entry.key.empty() || present > 1 || (present == 0 && !content.empty())) {
@@ -149,7 +149,7 @@ class Merge {
     struct Later {  // the order for a priority queue, which yields its largest element first
         bool operator()(const RunReader* a, const RunReader* b) const {
             const RunEntry &x = *a->entry(), &y = *b->entry();
-            if (x.table == y.table && std::equal(x.key.begin(), x.key.end(), y.key.begin(), y.key.end())) {
+            if (x.table == y.table && std::ranges::equal(x.key, y.key)) {
                 return a->run() < b->run();  // the newest of one key first
             }
             return before(y.table, y.key, x.table, x.key);
@@ -245,7 +245,7 @@ Result<void> Merge::read_batch() {
         RunReader& run = *heap.top();
         const RunEntry entry = *run.entry();
         const bool outdated =
-            last_table == entry.table && std::equal(last.begin(), last.end(), entry.key.begin(), entry.key.end());
+            last_table == entry.table && std::ranges::equal(last, entry.key);
         if (gathered_bytes_ >= batch_bytes_ && last_is_stored && !outdated) {
             break;
         }
@@ -291,7 +291,7 @@ Result<bool> Merge::step(Durability durability) {
 }  // namespace
 
 Result<void> write_run(WriteTxn& txn, std::vector<RunEntry> entries, std::size_t block_bytes) {
-    std::sort(entries.begin(), entries.end(),
+    std::ranges::sort(entries,
               [](const RunEntry& a, const RunEntry& b) { return before(a.table, a.key, b.table, b.key); });
     const auto run = TRY(next_run(txn));
     BlockId at{run, 0};

@@ -135,12 +135,12 @@ Result<BucketLeaves> StoredBuilder::merged_leaves(Bucket bucket, const BucketLea
     }
     offered.insert(offered.end(), before.begin(), before.end());
     const auto less = [](const LeafRecord& a, const LeafRecord& b) { return a.leaf < b.leaf; };
-    std::stable_sort(offered.begin(), offered.end(), less);
+    std::ranges::stable_sort(offered, less);
     BucketLeaves after;
     after.reserve(leaves.size());
     std::size_t given = 0;
     for (const Leaf& leaf : leaves) {
-        const auto found = std::lower_bound(offered.begin(), offered.end(), LeafRecord{leaf, {}, {}}, less);
+        const auto found = std::ranges::lower_bound(offered, LeafRecord{leaf, {}, {}}, less);
         if (found == offered.end() || found->leaf != leaf) {
             return misfit(bucket, "a leaf has no matching record");
         }
@@ -148,7 +148,7 @@ Result<BucketLeaves> StoredBuilder::merged_leaves(Bucket bucket, const BucketLea
             return misfit(bucket, "a leaf belongs to another bucket or is out of order");
         }
         const auto is_it = [&](const StateRecord& record) { return record.key.data() == found->key.data(); };
-        given += std::any_of(records.begin(), records.end(), is_it) ? 1U : 0U;
+        given += std::ranges::any_of(records, is_it) ? 1U : 0U;
         after.push_back(*found);
     }
     return given == records.size() ? Result<BucketLeaves>(std::move(after))
@@ -174,7 +174,7 @@ Result<void> StoredBuilder::put(Bucket bucket, const std::vector<Leaf>& leaves, 
         const auto after = TRY(merged_leaves(bucket, before, leaves, records));
         for (const LeafRecord& old : before) {
             const bool stays =
-                std::binary_search(after.begin(), after.end(), old,
+                std::ranges::binary_search(after, old,
                                    [](const LeafRecord& a, const LeafRecord& b) { return a.leaf.name < b.leaf.name; });
             if (!stays) {
                 change.gone.push_back({old.table, Bytes(old.key.begin(), old.key.end())});

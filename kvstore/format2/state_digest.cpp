@@ -77,7 +77,7 @@ Digest node_digest(std::span<const Digest> children) {
         }
         return node_digest(nodes);
     }
-    if (std::all_of(children.begin(), children.end(), [](const Digest& child) { return child.is_zero(); })) {
+    if (std::ranges::all_of(children, [](const Digest& child) { return child.is_zero(); })) {
         return {};
     }
     crypto::Hasher hasher("node");
@@ -127,12 +127,12 @@ void DigestTree::set_bucket(Bucket bucket, const Digest& digest) {
 
 void DigestTree::update() {
     std::vector<std::uint32_t> changed = std::exchange(changed_, {});
-    std::sort(changed.begin(), changed.end());
+    std::ranges::sort(changed);
     for (std::size_t level = bucket_level; level-- > 0;) {
         for (std::uint32_t& index : changed) {
             index /= static_cast<std::uint32_t>(tree_fan_out);
         }
-        changed.erase(std::unique(changed.begin(), changed.end()), changed.end());
+        changed.erase(std::ranges::unique(changed).begin(), changed.end());
         for (const std::uint32_t index : changed) {
             const std::shared_ptr<Siblings>& children = levels_[level][index];
             set(level, index, children ? node_digest(*children) : Digest{});
@@ -192,7 +192,7 @@ Result<std::vector<Leaf>> decode_leaves(Bucket bucket, ByteView bytes) {
     const Leaf* last = nullptr;
     for (Leaf& leaf : leaves) {
         const ByteView name = in.raw(leaf.name.size());
-        std::copy(name.begin(), name.end(), leaf.name.begin());
+        std::ranges::copy(name, leaf.name.begin());
         leaf.digest = in.digest();
         if (bucket_of(leaf.name) != bucket || (last != nullptr && !(last->name < leaf.name))) {
             return refuse_chunk("a leaf belongs to another bucket or is out of order");

@@ -31,7 +31,7 @@ constexpr double mean_weight_kept = 16;
 // Returns true if `leaves` is not empty, is strictly ascending, and belongs to `bucket`.
 bool is_of(Bucket bucket, const std::vector<Leaf>& leaves) {
     const auto falls = [](const Leaf& a, const Leaf& b) { return a.name >= b.name; };
-    return !leaves.empty() && std::adjacent_find(leaves.begin(), leaves.end(), falls) == leaves.end() &&
+    return !leaves.empty() && std::ranges::adjacent_find(leaves, falls) == leaves.end() &&
            bucket_of(leaves.front().name) == bucket && bucket_of(leaves.back().name) == bucket;
 }
 
@@ -98,7 +98,7 @@ void StateFetch::look_for_subtree(std::uint32_t part) {
             return true;
         }
         const auto known = local_.subtrees(part);
-        return std::any_of(known.begin(), known.end(), [&](const auto& digests) { return tree_.take(part, digests); });
+        return std::ranges::any_of(known, [&](const auto& digests) { return tree_.take(part, digests); });
     };
     if (!is_here()) {
         wanted_.subtrees.emplace_back(part, std::nullopt);
@@ -221,7 +221,7 @@ void StateFetch::begin_gathering(Bucket bucket, std::vector<Leaf> leaves, const 
     into.leaves = std::move(leaves);
     bucket_states_[bucket] = BucketState::gathering;
     std::vector<Leaf> missing;
-    std::set_difference(into.leaves.begin(), into.leaves.end(), kept.begin(), kept.end(), std::back_inserter(missing));
+    std::ranges::set_difference(into.leaves, kept, std::back_inserter(missing));
     counts_.records_kept += into.leaves.size() - missing.size();
     std::map<LeafName, const Leaf*> unknown;
     for (const Leaf& leaf : missing) {
@@ -438,7 +438,7 @@ void StateFetch::expire() {
             ++given_up_[key];
         }
         if (late_.size() >= late_max) {
-            late_.erase(std::min_element(late_.begin(), late_.end(), [](const auto& a, const auto& b) {
+            late_.erase(std::ranges::min_element(late_, [](const auto& a, const auto& b) {
                 return a.second.ticket.number < b.second.ticket.number;
             }));
         }

@@ -36,7 +36,7 @@ bool TargetTree::take(std::uint32_t part, std::span<const Digest> digests) {
         return true;
     }
     const std::size_t node = part - 1;
-    std::copy(digests.begin(), digests.end(), digests_.begin() + static_cast<std::ptrdiff_t>(node * subtree_digests));
+    std::ranges::copy(digests, digests_.begin() + static_cast<std::ptrdiff_t>(node * subtree_digests));
     subtree_known_[node] = true;
     return true;
 }

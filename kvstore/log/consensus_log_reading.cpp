@@ -221,7 +221,7 @@ Result<std::vector<consensus::Evidence>> ConsensusLog::evidence() const {
             numbers.push_back(number);
         }
     }
-    std::sort(numbers.begin(), numbers.end());
+    std::ranges::sort(numbers);
     const auto view = TRY(records_->look());
     const RecordReader reader(*view, context_);
     std::vector<consensus::Evidence> found;

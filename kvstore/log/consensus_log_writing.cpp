@@ -193,7 +193,7 @@ void ConsensusLog::follow(Draft& draft) {
     for (const LogSequence repaired : draft.repaired) {
         holes_.erase(repaired);
     }
-    repairing_.store(std::any_of(holes_.begin(), holes_.end(),
+    repairing_.store(std::ranges::any_of(holes_,
                                  [&](const auto& hole) { return can_repair(hole.first, hole.second, voting_); }),
                      std::memory_order_release);
     repairs_.blocks += draft.repairs.blocks;
@@ -445,7 +445,7 @@ void ConsensusLog::note_hole(LogSequence first, LogSequence last) const {
 
 std::optional<LogSequence> ConsensusLog::hole_of(const crypto::Digest& block) const {
     const std::shared_lock guard(mutex_);
-    const auto found = std::find_if(holes_.begin(), holes_.end(), [&](const auto& hole) {
+    const auto found = std::ranges::find_if(holes_, [&](const auto& hole) {
         return hole.second.block && hole.second.block->id == block;
     });
     return found == holes_.end() ? std::nullopt : std::optional(found->first);
@@ -475,7 +475,7 @@ void ConsensusLog::repair_holes(Draft& draft) const {
     {
         const std::shared_lock guard(mutex_);
         for (const auto& [last, hole] : holes_) {
-            const bool done = std::find(draft.repaired.begin(), draft.repaired.end(), last) != draft.repaired.end();
+            const bool done = std::ranges::find(draft.repaired, last) != draft.repaired.end();
             if (!done && ready.size() < repairs_per_write_max && can_repair(last, hole, draft.voting)) {
                 ready.emplace_back(last, hole);
             }

@@ -396,7 +396,7 @@ Result<void> FileLogRecords::write_again(const Newest& newest) {
         return {};  // a failed write does not leave unreadable sectors
     }
     const auto used =
-        std::find_if(files_.begin(), files_.end(), [&](const Used& one) { return one.file == newest.file; });
+        std::ranges::find(files_, newest.file, &Used::file);
     LOYAL_ASSERT(used != files_.end(), "the newest frame must be in an open file");
     return used->file->write(newest.frame.first, sectors);
 }
@@ -437,7 +437,7 @@ Result<bool> FileLogRecords::clear_deleted(bool is_first) {
         files_.pop_front();
         return true;
     }
-    const auto used = std::find_if(files_.begin(), files_.end(),
+    const auto used = std::ranges::find_if(files_,
                                    [this](const Used& one) { return one.file->number() >= clearing_->next_file; });
     if (used == files_.end() || used->file->number() > clearing_->last_file) {
         TRY(options_.system->sync_directory(directory_));

@@ -60,7 +60,7 @@ Result<std::vector<std::uint32_t>> LogFile::numbers_in(const fs::path& directory
             numbers.push_back(*number);
         }
     }
-    std::sort(numbers.begin(), numbers.end());
+    std::ranges::sort(numbers);
     return numbers;
 }
 

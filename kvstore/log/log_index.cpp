@@ -198,7 +198,7 @@ void LogIndex::forget_below(const consensus::VotingState& voting) {
 }
 
 bool LogIndex::has_block_up_to(Height height) const {
-    return std::any_of(blocks_.begin(), blocks_.end(),
+    return std::ranges::any_of(blocks_,
                        [height](const auto& one) { return one.second.height <= height; });
 }
 
@@ -284,7 +284,7 @@ bool LogIndex::leans_on(const consensus::VotingState& voting, LogSequence sequen
 }
 
 std::optional<BlockRef> LogIndex::block_in(LogSequence sequence) const {
-    const auto found = std::find_if(blocks_.begin(), blocks_.end(),
+    const auto found = std::ranges::find_if(blocks_,
                                     [&](const auto& entry) { return entry.second.sequence == sequence; });
     return found == blocks_.end() ? std::nullopt : std::optional(BlockRef{found->second.height, found->first});
 }

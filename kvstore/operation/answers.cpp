@@ -66,8 +66,8 @@ Bytes page_field_of(const Seal& seal) {
 
 std::uint8_t page_flags(const RangeResult& result) {
     const bool authors =
-        std::any_of(result.items.begin(), result.items.end(), [](const Item& item) { return !item.author.empty(); });
-    const bool seals = std::any_of(result.items.begin(), result.items.end(), [](const Item& item) {
+        std::ranges::any_of(result.items, [](const Item& item) { return !item.author.empty(); });
+    const bool seals = std::ranges::any_of(result.items, [](const Item& item) {
         return item.seal.flags != 0 || !item.seal.organization.empty();
     });
     return static_cast<std::uint8_t>((result.more ? page_has_more : 0) | (result.total ? page_has_total : 0) |

@@ -45,7 +45,7 @@ bool entries_overlap(const std::vector<TxnOperation>& branch) {
         writes.add(branch[entry], entry);
     }
     std::vector<PossiblePut>& puts = writes.puts;
-    std::sort(puts.begin(), puts.end(), [](const auto& a, const auto& b) { return a.key < b.key; });
+    std::ranges::sort(puts, [](const auto& a, const auto& b) { return a.key < b.key; });
     // For each put, the index of the next put that belongs to another entry.
     std::vector<std::size_t> next_entry(puts.size(), puts.size());
     for (std::size_t i = puts.size(); i-- > 1;) {
@@ -55,9 +55,9 @@ bool entries_overlap(const std::vector<TxnOperation>& branch) {
         }
         next_entry[i - 1] = same_entry ? next_entry[i] : i;
     }
-    return std::any_of(writes.deletes.begin(), writes.deletes.end(), [&](const PossibleDelete& each) {
+    return std::ranges::any_of(writes.deletes, [&](const PossibleDelete& each) {
         const auto is_before = [&](const PossiblePut& put) { return put.key < text_of(each.erase->key); };
-        auto at = static_cast<std::size_t>(std::partition_point(puts.begin(), puts.end(), is_before) - puts.begin());
+        auto at = static_cast<std::size_t>(std::ranges::partition_point(puts, is_before) - puts.begin());
         at = at < puts.size() && puts[at].entry == each.entry ? next_entry[at] : at;
         return at < puts.size() && covers(each.erase->key, each.erase->end, view_of(puts[at].key));
     });
@@ -67,7 +67,7 @@ bool is_consistent_branch(const std::vector<TxnOperation>& branch) {
     const auto is_so_within = [](const TxnOperation& each) {
         return !std::holds_alternative<Txn>(each) || is_consistent(std::get<Txn>(each));
     };
-    return (branch.size() < 2 || !entries_overlap(branch)) && std::all_of(branch.begin(), branch.end(), is_so_within);
+    return (branch.size() < 2 || !entries_overlap(branch)) && std::ranges::all_of(branch, is_so_within);
 }
 
 // Appends the steps of `branch`, and advances `decided` past the results of its nested transactions. Returns false if

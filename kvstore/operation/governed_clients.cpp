@@ -40,7 +40,7 @@ ClientRecord affiliated(ClientRecord client, const Organization* organization) {
 ClientRecord newly_governed(ClientRecord client, const Policy& policy) {
     const Organization* owner = client.grants.empty() ? nullptr : policy.owner_of(client.grants.front().prefix);
     const auto is_inside = [&](const Grant& grant) { return policy.owner_of(grant.prefix) == owner; };
-    if (owner == nullptr || !std::all_of(client.grants.begin(), client.grants.end(), is_inside)) {
+    if (owner == nullptr || !std::ranges::all_of(client.grants, is_inside)) {
         client.grants.clear();
         owner = nullptr;
     }
@@ -137,7 +137,7 @@ std::vector<consensus::ClientId> clients_matching(const ClientDirectory& clients
 bool add_approved_client(ClientDirectory& clients, const ClientAction& action, const std::string& sponsor) {
     const std::vector<consensus::ClientId> taken = clients_matching(clients, action);
     const auto approves = [&](const consensus::ClientId& id) { return clients.find(id)->affiliation->approves; };
-    if (std::any_of(taken.begin(), taken.end(), approves) || clients.all().size() >= limits::known_clients_max) {
+    if (std::ranges::any_of(taken, approves) || clients.all().size() >= limits::known_clients_max) {
         return false;
     }
     for (const consensus::ClientId& id : taken) {
@@ -154,7 +154,7 @@ bool apply_action(ClientDirectory& clients, const ClientAction& action, const Po
         return (sponsor.empty() || policy.named(sponsor) != nullptr) && add_approved_client(clients, action, sponsor);
     }
     const std::vector<consensus::ClientId> named = clients.all_named(action.client);
-    const auto id = std::find_if(named.begin(), named.end(), [&](const consensus::ClientId& each) {
+    const auto id = std::ranges::find_if(named, [&](const consensus::ClientId& each) {
         return clients.find(each)->affiliation->organization == action.organization;
     });
     if (id == named.end()) {
@@ -273,7 +273,7 @@ bool has_valid_rights(const ClientAction& action) {
 
 bool actions_apply(const ClientDirectory& clients, const std::vector<ClientAction>& actions, const Policy& policy) {
     ClientDirectory affected = clients_affected(clients, actions);
-    return std::all_of(actions.begin(), actions.end(), [&](const ClientAction& action) {
+    return std::ranges::all_of(actions, [&](const ClientAction& action) {
         const bool is_taken = action.kind == ClientAction::Kind::add && !clients_matching(affected, action).empty();
         return !is_taken && apply_action(affected, action, policy, "");
     });

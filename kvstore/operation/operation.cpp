@@ -1,5 +1,6 @@
 #include "kvstore/operation/operation.h"
 
+#include <algorithm>
 #include <type_traits>
 
 #include "base/assert.h"
@@ -284,10 +285,10 @@ Query to_query(Operation operation) {
 
 bool covers(ByteView begin, const std::optional<Bytes>& end, ByteView key) {
     const auto less = [](ByteView a, ByteView b) {
-        return std::lexicographical_compare(a.begin(), a.end(), b.begin(), b.end());
+        return std::ranges::lexicographical_compare(a, b);
     };
     if (!end) {
-        return std::equal(key.begin(), key.end(), begin.begin(), begin.end());
+        return std::ranges::equal(key, begin);
     }
     return !less(key, begin) && (end->empty() || less(key, *end));
 }

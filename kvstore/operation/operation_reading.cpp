@@ -279,7 +279,7 @@ ClientAdd read_client_add(CanonicalReader& in) {
     ClientAdd add;
     add.name = read_name(in);
     const ByteView key = in.raw(add.key.bytes.size());
-    std::copy(key.begin(), key.end(), add.key.bytes.begin());
+    std::ranges::copy(key, add.key.bytes.begin());
     return add;
 }
 

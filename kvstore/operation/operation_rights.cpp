@@ -58,10 +58,10 @@ struct Needs {
     }
     bool operator()(const Txn& txn) const {
         const auto branch_ok = [&](const std::vector<TxnOperation>& branch) {
-            return std::all_of(branch.begin(), branch.end(),
+            return std::ranges::all_of(branch,
                                [&](const TxnOperation& each) { return std::visit(*this, each); });
         };
-        const bool compares = std::all_of(txn.compares.begin(), txn.compares.end(), [&](const Compare& compare) {
+        const bool compares = std::ranges::all_of(txn.compares, [&](const Compare& compare) {
             return may(client, {compare.key, end_of(compare.end)}, right_read);
         });
         return compares && branch_ok(txn.then) && branch_ok(txn.otherwise) &&

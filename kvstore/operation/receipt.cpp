@@ -64,7 +64,7 @@ Result<Receipt> decode_receipt(ByteView bytes) {
     crypto::CanonicalReader in(bytes);
     Receipt receipt;
     const ByteView client = in.raw(receipt.client.bytes.size());
-    std::copy(client.begin(), client.end(), receipt.client.bytes.begin());
+    std::ranges::copy(client, receipt.client.bytes.begin());
     receipt.session = consensus::SessionId(in.number<std::uint64_t>());
     const ByteView operation = in.sized(operation_bytes_max);
     Outcome& outcome = receipt.outcome;

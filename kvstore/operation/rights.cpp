@@ -16,13 +16,12 @@ bool begins_with(ByteView bytes, ByteView prefix) {
 }
 
 bool has_suspension(const ClientRecord& client) {
-    return std::any_of(client.grants.begin(), client.grants.end(),
+    return std::ranges::any_of(client.grants,
                        [](const Grant& grant) { return grant.suspended != 0; });
 }
 
 auto place_of(std::vector<Grant>& grants, const Bytes& prefix) {
-    return std::lower_bound(grants.begin(), grants.end(), prefix,
-                            [](const Grant& grant, const Bytes& at) { return grant.prefix < at; });
+    return std::ranges::lower_bound(grants, prefix, {}, &Grant::prefix);
 }
 
 }  // namespace
@@ -56,7 +55,7 @@ bool is_below(const KeySpan& keys, ByteView prefix) {
     }
     ++behind.back();
     return !keys.end->empty() &&
-           !std::lexicographical_compare(behind.begin(), behind.end(), keys.end->begin(), keys.end->end());
+           !std::ranges::lexicographical_compare(behind, *keys.end);
 }
 
 bool may(const ClientRecord& client, const KeySpan& keys, std::uint8_t rights) {
@@ -70,7 +69,7 @@ bool may(const ClientRecord& client, const KeySpan& keys, std::uint8_t rights) {
 }
 
 bool may_anything(const ClientRecord& client, std::uint8_t rights) {
-    return std::any_of(client.grants.begin(), client.grants.end(),
+    return std::ranges::any_of(client.grants,
                        [&](const Grant& grant) { return (grant.rights & rights) != 0; });
 }
 
@@ -159,7 +158,7 @@ Result<StoredClient> decode_client(ByteView content) {
     const auto name_size = in.number<std::uint8_t>();
     stored.client.name = string_of(in.raw(name_size));
     const ByteView key = in.raw(stored.client.key.bytes.size());
-    std::copy(key.begin(), key.end(), stored.client.key.bytes.begin());
+    std::ranges::copy(key, stored.client.key.bytes.begin());
     const auto size = in.number<std::uint16_t>();
     bool sound = in.ok() && present <= 1 && name_size > 0 && name_size <= limits::client_name_bytes_max &&
                  size <= limits::grants_per_client_max;
@@ -191,7 +190,7 @@ Result<StoredClient> decode_client(ByteView content) {
         return (grant.rights & grant.suspended) == 0 &&
                are_valid_rights(static_cast<std::uint8_t>(grant.rights | grant.suspended), grant.prefix);
     };
-    if (!sound || !in.finish() || !std::all_of(stored.client.grants.begin(), stored.client.grants.end(), is_valid)) {
+    if (!sound || !in.finish() || !std::ranges::all_of(stored.client.grants, is_valid)) {
         return fail(Errc::corrupted, "malformed client record");
     }
     return stored;
@@ -263,7 +262,7 @@ void ClientDirectory::remove(const consensus::ClientId& id) {
 
 std::size_t ClientDirectory::operators() const {
     return static_cast<std::size_t>(
-        std::count_if(clients_.begin(), clients_.end(), [](const auto& each) { return is_operator(each.second); }));
+        std::ranges::count_if(clients_, [](const auto& each) { return is_operator(each.second); }));
 }
 
 }  // namespace loyal::kvstore

@@ -35,7 +35,7 @@ Outcome remembered(Outcome outcome, bool repeatable) {
 // newer operations or long keys, so every replica must treat them as malformed.
 bool are_known(const std::vector<EncodedOperation>& operations, std::uint8_t feature_version,
                consensus::StateFormat format) {
-    return std::all_of(operations.begin(), operations.end(), [&](const EncodedOperation& each) {
+    return std::ranges::all_of(operations, [&](const EncodedOperation& each) {
         return (feature_version == consensus::feature_version_newest ||
                 feature_version_of(each.operation) <= feature_version) &&
                (format == consensus::StateFormat::tree || !has_long_key(each.operation));

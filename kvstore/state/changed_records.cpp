@@ -1,5 +1,6 @@
 #include "kvstore/state/changed_records.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace loyal::kvstore {
@@ -57,7 +58,7 @@ const ChangedRecords::Ordered& ChangedRecords::ordered() const {
     const auto place = ordered_.begin() + static_cast<std::ptrdiff_t>(in_order_);
     if (ordered_.end() - place > static_cast<std::ptrdiff_t>(placed_one_by_one_max)) {
         std::sort(place, ordered_.end(), ByKey());
-        std::inplace_merge(ordered_.begin(), place, ordered_.end(), ByKey());
+        std::ranges::inplace_merge(ordered_, place, ByKey());
     } else {
         for (auto next = place; next != ordered_.end(); ++next) {
             std::rotate(std::upper_bound(ordered_.begin(), next, *next, ByKey()), next, next + 1);

@@ -61,7 +61,7 @@ class ChangedRecords {
         return at;
     }
     static bool is_of(const Record& record, const HashedKey& key) {
-        return std::equal(record.key.begin(), record.key.end(), key.bytes.begin(), key.bytes.end());
+        return std::ranges::equal(record.key, key.bytes);
     }
     void grow();
 

@@ -20,7 +20,7 @@ Applied done(Status status) {
 // Each organization gets an equal share of the cluster's clients, and one share is left for approved changes.
 bool is_at_client_limit(const ClientDirectory& clients, const std::string& organization,
                         const consensus::Policy& policy) {
-    const auto own = std::count_if(clients.all().begin(), clients.all().end(), [&](const auto& each) {
+    const auto own = std::ranges::count_if(clients.all(), [&](const auto& each) {
         return each.second.affiliation->organization == organization;
     });
     return static_cast<std::size_t>(own) >= limits::known_clients_max / (policy.organizations.size() + 1);

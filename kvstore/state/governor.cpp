@@ -13,7 +13,7 @@ namespace loyal::kvstore {
 namespace {
 
 auto find_proposal(auto& proposals, const crypto::Digest& change) {
-    return std::find_if(proposals.begin(), proposals.end(),
+    return std::ranges::find_if(proposals,
                         [&](const consensus::Proposal& each) { return each.roster.id() == change; });
 }
 
@@ -57,7 +57,7 @@ void Governor::begin_block() {
         if (writer_.meta().height > governance_->last) {
             enter_epoch();
         }
-    } else if (std::any_of(governance_->proposals.begin(), governance_->proposals.end(), is_expired)) {
+    } else if (std::ranges::any_of(governance_->proposals, is_expired)) {
         std::erase_if(changed().proposals, is_expired);
     }
     if (policy() != nullptr && !writer_.ledger().is_active()) {  // The first block of a cluster that starts governed.
@@ -93,7 +93,7 @@ bool Governor::may_approve(const crypto::PublicKey& key) const {
     const auto& approvers = configuration().approvers;
     return configuration().approver(key) != nullptr ||
            (configuration().approvals == 0 &&
-            std::none_of(approvers.begin(), approvers.end(), [this](const auto& each) { return operates(each.key); }));
+            std::ranges::none_of(approvers, [this](const auto& each) { return operates(each.key); }));
 }
 
 bool Governor::holds(const consensus::Approval& approval, const crypto::Digest& change) const {
@@ -120,7 +120,7 @@ Status Governor::apply(const crypto::PublicKey& caller, const MembersStep& step)
 // The revision must exist already, so that approvers never agree to discard history that they have not seen.
 Status Governor::check_actions(const consensus::Configuration& next) {
     const consensus::Actions& actions = next.actions;
-    if (!std::all_of(actions.clients.begin(), actions.clients.end(), has_valid_rights) ||
+    if (!std::ranges::all_of(actions.clients, has_valid_rights) ||
         (actions.erase && !writer_.view().layout().can_erase())) {
         return Status::invalid;
     }
@@ -153,7 +153,7 @@ Status Governor::propose(const consensus::Approval& approval, ByteView encoded) 
                configuration().approver(each.key) == nullptr;
     };
     if (next && writer_.feature_version() >= consensus::feature_version_timers &&
-        std::any_of(next->approvers.begin(), next->approvers.end(), imitates_setting)) {
+        std::ranges::any_of(next->approvers, imitates_setting)) {
         return Status::invalid;
     }
     const consensus::Hlc now = writer_.meta().hlc;
@@ -162,7 +162,7 @@ Status Governor::propose(const consensus::Approval& approval, ByteView encoded) 
     };
     if (!next || !check_successor(charter_.fault_model, configuration(), *next) || next->expires < now ||
         next->expires.wall_ms() > now.wall_ms() + limits::proposal_ms_max ||
-        std::any_of(next->approvers.begin(), next->approvers.end(), was_dismissed) || !holds(approval, next->id())) {
+        std::ranges::any_of(next->approvers, was_dismissed) || !holds(approval, next->id())) {
         return Status::invalid;
     }
     if (find_proposal(governance_->proposals, next->id()) == governance_->proposals.end()) {

@@ -77,7 +77,7 @@ Result<void> load_client(const RecordCursor& entry, ClientDirectory::Clients& cl
     if (!stored || entry.key().size() != id.bytes.size()) {
         return fail(Errc::corrupted, "malformed record in the clients table");
     }
-    std::copy(entry.key().begin(), entry.key().end(), id.bytes.begin());
+    std::ranges::copy(entry.key(), id.bytes.begin());
     clients.erase(id);
     (stored->present ? clients : removed).emplace(id, std::move(stored->client));
     return {};

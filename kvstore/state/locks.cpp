@@ -10,7 +10,7 @@ namespace loyal::kvstore {
 namespace {
 
 auto waiter_of(std::vector<LockWaiter>& queue, LeaseId lease) {
-    return std::find_if(queue.begin(), queue.end(), [&](const LockWaiter& each) { return each.lease == lease; });
+    return std::ranges::find(queue, lease, &LockWaiter::lease);
 }
 
 // Returns the charge for the lock's record in a governed cluster.

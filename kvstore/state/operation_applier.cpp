@@ -20,7 +20,7 @@ namespace {
 constexpr std::size_t block_result_bytes_max = 4 * (limits::range_bytes_max + 64);
 
 bool equal_bytes(ByteView a, ByteView b) {
-    return std::equal(a.begin(), a.end(), b.begin(), b.end());
+    return std::ranges::equal(a, b);
 }
 
 Applied refused(Status status) {
@@ -30,7 +30,7 @@ Applied refused(Status status) {
 // Returns true if the lease is in the lock's queue for a client that was removed or may no longer write the lock.
 Result<bool> is_abandoned(StateWriter& writer, const LockRelease& release) {
     const auto lock = TRY(find_lock(writer.view(), release.name));
-    return lock && std::any_of(lock->queue.begin(), lock->queue.end(), [&](const LockWaiter& waiter) {
+    return lock && std::ranges::any_of(lock->queue, [&](const LockWaiter& waiter) {
                if (waiter.lease != release.lease) {
                    return false;
                }

@@ -131,8 +131,8 @@ std::optional<ClientRecord> visible_part(const QuerySource& source, const Client
     }
     source.view.meter().add(1 + client.grants.size() * caller->grants.size() / price::entries_per_unit);
     ClientRecord part{client.name, client.key, {}, client.affiliation};
-    std::copy_if(client.grants.begin(), client.grants.end(), std::back_inserter(part.grants), [&](const Grant& grant) {
-        return std::any_of(caller->grants.begin(), caller->grants.end(), [&](const Grant& own) {
+    std::ranges::copy_if(client.grants, std::back_inserter(part.grants), [&](const Grant& grant) {
+        return std::ranges::any_of(caller->grants, [&](const Grant& own) {
             return (own.rights & right_admin) != 0 && overlap(own.prefix, grant.prefix);
         });
     });
@@ -174,7 +174,7 @@ QueryAnswer list_clients(const QuerySource& source, const ClientQuery& query, st
             report.more = true;
             break;
         }
-        std::move(named.begin(), named.end(), std::back_inserter(report.clients));
+        std::ranges::move(named, std::back_inserter(report.clients));
     }
     return {Status::ok, encode_client_report(report)};
 }

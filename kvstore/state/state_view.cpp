@@ -12,7 +12,7 @@ namespace loyal::kvstore {
 namespace {
 
 bool equal(ByteView a, ByteView b) {
-    return std::equal(a.begin(), a.end(), b.begin(), b.end());
+    return std::ranges::equal(a, b);
 }
 
 // One of the three sources of a merged walk. It is positioned at an entry or at its end.
@@ -42,9 +42,7 @@ class GenerationSource final : public Source {
         }
         const ChangedRecords::Ordered& records = generation->table(table).ordered();
         const auto from = [&](ByteView key) {
-            return std::lower_bound(
-                records.begin(), records.end(), key,
-                [](const ChangedRecords::Record* record, ByteView at) { return key_less(record->key, at); });
+            return std::ranges::lower_bound(records, key, KeyLess(), &ChangedRecords::Record::key);
         };
         first_ = from(begin);
         last_ = end.empty() ? records.end() : from(end);

@@ -83,7 +83,7 @@ std::uint64_t StorageLedger::Account::history_bytes() const {
 }
 
 bool StorageLedger::Account::is_counting() const {
-    return std::any_of(prefixes.begin(), prefixes.end(), [](const Prefix& each) { return each.uncounted.has_value(); });
+    return std::ranges::any_of(prefixes, [](const Prefix& each) { return each.uncounted.has_value(); });
 }
 
 // The writers of uncounted records are not known yet, so those bytes count toward every guest.
@@ -124,7 +124,7 @@ GuestUsage StorageLedger::Account::usage_of(const std::string& guest, std::uint6
 bool StorageLedger::is_guest(const Account& account, const std::string& name) const {
     const auto has_name = [&](const Account& each) { return each.organization == name; };
     return account.has_admin && !name.empty() && name != account.organization &&
-           (name == guest_without_organization || std::any_of(accounts_.begin(), accounts_.end(), has_name));
+           (name == guest_without_organization || std::ranges::any_of(accounts_, has_name));
 }
 
 std::string StorageLedger::guest_for(ByteView key, const std::string& writer) const {
@@ -139,7 +139,7 @@ bool StorageLedger::may_have_mark(ByteView key) const {
 }
 
 bool StorageLedger::is_counting() const {
-    return std::any_of(accounts_.begin(), accounts_.end(), [](const Account& each) { return each.is_counting(); });
+    return std::ranges::any_of(accounts_, [](const Account& each) { return each.is_counting(); });
 }
 
 std::optional<std::pair<std::size_t, std::size_t>> StorageLedger::locate(ByteView key) const {
@@ -199,7 +199,7 @@ std::optional<ExceededQuota> StorageLedger::exceeded_by_proposal(const std::stri
 
 UsageReport StorageLedger::report(const ClientRecord* reader, bool with_guests) const {
     const auto is_accessible = [reader](const Prefix& owned) {
-        return reader == nullptr || std::any_of(reader->grants.begin(), reader->grants.end(), [&](const Grant& grant) {
+        return reader == nullptr || std::ranges::any_of(reader->grants, [&](const Grant& grant) {
                    return overlap(grant.prefix, owned.prefix);
                });
     };
@@ -207,7 +207,7 @@ UsageReport StorageLedger::report(const ClientRecord* reader, bool with_guests) 
     const std::string own = !sees_all && reader->affiliation ? guest_name(reader->affiliation->organization) : "";
     UsageReport report;
     for (const Account& each : accounts_) {
-        if (std::none_of(each.prefixes.begin(), each.prefixes.end(), is_accessible)) {
+        if (std::ranges::none_of(each.prefixes, is_accessible)) {
             continue;
         }
         report.organizations.push_back(
@@ -305,8 +305,7 @@ void StorageLedger::enable_guest_limits(const consensus::Policy& policy) {
 
 bool StorageLedger::set_guest_limit(const std::string& owner, const std::string& guest,
                                     std::optional<std::uint64_t> bytes) {
-    const auto account = std::find_if(accounts_.begin(), accounts_.end(),
-                                      [&](const Account& each) { return each.organization == owner; });
+    const auto account = std::ranges::find(accounts_, owner, &Account::organization);
     if (account == accounts_.end() || !is_guest(*account, guest)) {
         return false;
     }

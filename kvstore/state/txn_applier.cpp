@@ -141,7 +141,7 @@ Result<Status> OperationApplier::check_branch(const Caller& caller, TxnPlan& pla
 
 // Returns the result for a branch that reads at a compacted revision: the oldest revision that can still be read.
 Bytes OperationApplier::oldest_for(const Steps& steps) {
-    const auto refused = std::find_if(steps.begin(), steps.end(), [this](const TxnOperation* step) {
+    const auto refused = std::ranges::find_if(steps, [this](const TxnOperation* step) {
         const auto* range = std::get_if<Range>(step);
         return range != nullptr && writer_.reader().check(*range) == Status::compacted;
     });

@@ -6,7 +6,7 @@ namespace loyal::kvstore {
 
 Bytes successor_of(ByteView key) {
     Bytes next(key.size() + 1, 0);
-    std::copy(key.begin(), key.end(), next.begin());
+    std::ranges::copy(key, next.begin());
     return next;
 }
 

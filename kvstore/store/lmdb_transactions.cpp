@@ -61,7 +61,7 @@ class Lookup {
             return std::unexpected(found.error());
         }
         const ByteView at_view = view_of_value(at);
-        if (*found && after && std::equal(at_view.begin(), at_view.end(), key.begin(), key.end())) {
+        if (*found && after && std::ranges::equal(at_view, key)) {
             found = move(table, at, value, MDB_NEXT);
         }
         return entry(found, at, value);
@@ -197,7 +197,7 @@ class LmdbWriteTxn final : public WriteTxn {
         TRY(write(table, key, reserved, MDB_RESERVE));
         auto* out = static_cast<std::uint8_t*>(reserved.mv_data);
         for (const ByteView part : parts) {
-            out = std::copy(part.begin(), part.end(), out);
+            out = std::ranges::copy(part, out).out;
         }
         return {};
     }

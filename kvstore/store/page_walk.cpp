@@ -248,7 +248,7 @@ class Walk {
             }
             spans_.emplace_back(offset, end);
         }
-        std::sort(spans_.begin(), spans_.end());
+        std::ranges::sort(spans_);
         for (std::size_t i = 1; i < spans_.size(); ++i) {
             if (spans_[i].first < spans_[i - 1].second) {
                 return wrong_page(number, "has nodes that overlap");
@@ -429,7 +429,7 @@ class Walk {
             return {};
         }
         for (const std::string& name : options_.tables) {
-            if (std::none_of(found_.begin(), found_.end(), [&](const auto& table) { return table.first == name; })) {
+            if (std::ranges::none_of(found_, [&](const auto& table) { return table.first == name; })) {
                 return wrong("the table " + name + " is missing");
             }
         }

@@ -30,7 +30,7 @@ struct RawEntry {
 struct KeyLess {
     using is_transparent = void;
     bool operator()(ByteView a, ByteView b) const noexcept {
-        return std::lexicographical_compare(a.begin(), a.end(), b.begin(), b.end());
+        return std::ranges::lexicographical_compare(a, b);
     }
 };
 [[nodiscard]] inline bool key_less(ByteView a, ByteView b) {

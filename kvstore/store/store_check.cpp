@@ -32,7 +32,7 @@ std::unexpected<Error> system_error(const std::string& what) {
 
 void write_line(int to, std::string_view line) {
     std::string text(line);
-    std::replace(text.begin(), text.end(), '\n', ' ');
+    std::ranges::replace(text, '\n', ' ');
     text.push_back('\n');
     for (std::size_t at = 0; at < text.size();) {
         const ssize_t written = ::write(to, text.data() + at, text.size() - at);
@@ -266,7 +266,7 @@ class ReadOnlyTxn final : public ReadTxn {
             at = {key.size(), const_cast<std::uint8_t*>(key.data())};
             int rc = mdb_cursor_get(cursor, &at, &value, key.empty() ? MDB_FIRST : MDB_SET_RANGE);
             const ByteView found = rc == MDB_SUCCESS ? bytes_at(at) : ByteView();
-            if (rc == MDB_SUCCESS && after && std::equal(found.begin(), found.end(), key.begin(), key.end())) {
+            if (rc == MDB_SUCCESS && after && std::ranges::equal(found, key)) {
                 rc = mdb_cursor_get(cursor, &at, &value, MDB_NEXT);
             }
             return rc;

@@ -71,7 +71,7 @@ auto first_from(Executed& executed, Seq seq) {
     const auto is_below = [seq](const auto& each) { return each.first < seq.value; };
     return executed.empty() || is_below(executed.back())
                ? executed.end()
-               : std::partition_point(executed.begin(), executed.end(), is_below);
+               : std::ranges::partition_point(executed, is_below);
 }
 
 }  // namespace
@@ -129,8 +129,8 @@ Bytes encode_session(const ExecutedWindow& session) {
             origins.push_back(origin_of(executed));
         }
     }
-    std::sort(origins.begin(), origins.end());
-    origins.erase(std::unique(origins.begin(), origins.end()), origins.end());
+    std::ranges::sort(origins);
+    origins.erase(std::ranges::unique(origins).begin(), origins.end());
 
     crypto::CanonicalWriter out(64 + origins.size() * 24 + session.executed_.size() * 18);
     out.number(session.low_.value).number(session.last_executed_.packed);
@@ -145,7 +145,7 @@ Bytes encode_session(const ExecutedWindow& session) {
         if (executed.repeatable) {
             continue;
         }
-        const auto origin = std::lower_bound(origins.begin(), origins.end(), origin_of(executed));
+        const auto origin = std::ranges::lower_bound(origins, origin_of(executed));
         out.number(static_cast<std::uint16_t>(origin - origins.begin())).number(executed.revision.value);
         out.number(static_cast<std::uint8_t>(executed.status)).sized(executed.result);
     }

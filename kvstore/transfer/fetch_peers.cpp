@@ -338,7 +338,7 @@ bool FetchPeers::nobody_has_it() const {
 
 std::size_t FetchPeers::dropped_count() const {
     return static_cast<std::size_t>(
-        std::count_if(peers_.begin(), peers_.end(), [](const Peer& peer) { return peer.dropped; }));
+        std::ranges::count_if(peers_, &Peer::dropped));
 }
 
 }  // namespace loyal::kvstore

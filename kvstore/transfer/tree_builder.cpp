@@ -137,7 +137,7 @@ Result<void> TreeBuilder::put(const TreePartName& name, ByteView content) {
     }
     const Version version = TRY(decode_version(content));
     const auto is_before = [&](const Slot& slot) { return slot.version.id < version.now.id; };
-    std::partition_point(window_.begin(), window_.end(), is_before)->content.emplace(content.begin(), content.end());
+    std::ranges::partition_point(window_, is_before)->content.emplace(content.begin(), content.end());
     window_bytes_ += content.size();
     return {};
 }
@@ -147,7 +147,7 @@ bool TreeBuilder::may_request(const TreePartName& name) const {
     if (window_bytes_ < limits_.window_bytes) {
         return true;
     }
-    const auto arrived = std::find_if(window_.begin(), window_.end(), [](const Slot& slot) { return slot.content; });
+    const auto arrived = std::ranges::find_if(window_, &Slot::content);
     return name < name_of_version(arrived->version.id);
 }
 
@@ -434,7 +434,7 @@ Result<void> TreeBuilder::flush() {
     if (!in_place_) {
         TRY(write_tree_roots(*txn, {{target_.height, {}, next_node_, {}}, {}, TreePhase::transferring}));
     }
-    std::sort(unwritten_nodes_.begin(), unwritten_nodes_.end());
+    std::ranges::sort(unwritten_nodes_);
     for (const auto& [number, stored] : unwritten_nodes_) {
         TRY(txn->put(tree_nodes.index, node_key(number), stored));
     }

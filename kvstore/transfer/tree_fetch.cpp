@@ -132,7 +132,7 @@ void TreeFetch::expire() {
         ++counts_.late;
         peers_.late(ticket, now_ms_);
         if (late_.size() >= late_requests_max) {
-            late_.erase(std::min_element(late_.begin(), late_.end(), [](const auto& a, const auto& b) {
+            late_.erase(std::ranges::min_element(late_, [](const auto& a, const auto& b) {
                 return a.second.ticket.number < b.second.ticket.number;
             }));
         }

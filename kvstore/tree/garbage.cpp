@@ -87,7 +87,7 @@ class DeadMarks {
             if (bits.size() != marks.bits_.size()) {
                 return fail(Errc::corrupted, "malformed record in table tree_dead");
             }
-            std::copy(bits.begin(), bits.end(), marks.bits_.begin());
+            std::ranges::copy(bits, marks.bits_.begin());
         }
         return marks;
     }
@@ -214,14 +214,14 @@ class GarbageCollector {
 // Nodes and versions that are younger than the newest kept root belong to no kept root, so they are free immediately.
 Result<void> write_garbage(WriteTxn& txn, consensus::Height height, const std::vector<TreeRoot>& kept,
                            Garbage garbage) {
-    std::sort(garbage.nodes.begin(), garbage.nodes.end());
-    std::sort(garbage.versions.begin(), garbage.versions.end());
+    std::ranges::sort(garbage.nodes);
+    std::ranges::sort(garbage.versions);
     GarbageChunk left{garbage.nodes, garbage.versions};
     std::uint32_t chunk = 0;
     for (const TreeRoot& root : kept) {
-        const auto nodes = std::lower_bound(left.nodes.begin(), left.nodes.end(), root.next_node);
+        const auto nodes = std::ranges::lower_bound(left.nodes, root.next_node);
         const auto versions =
-            std::lower_bound(left.versions.begin(), left.versions.end(), ChangeId{root.revision.next(), 0});
+            std::ranges::lower_bound(left.versions, ChangeId{root.revision.next(), 0});
         TRY(put_garbage_list(txn, height, &root == &kept.front() ? height : root.height, chunk,
                              {{left.nodes.begin(), nodes}, {left.versions.begin(), versions}}));
         left = {{nodes, left.nodes.end()}, {versions, left.versions.end()}};
@@ -256,7 +256,7 @@ Result<std::optional<Bytes>> unpin_garbage(Store& store, ByteView from) {
             return !root.is_evicted && root.height >= first && root.height < commit;
         };
         next.assign(entry->key.begin(), entry->key.end());
-        if (first < commit && std::none_of(roots.kept.begin(), roots.kept.end(), needs_it)) {
+        if (first < commit && std::ranges::none_of(roots.kept, needs_it)) {
             Garbage garbage = TRY(open_garbage_chunk(*entry));
             const auto chunk = read_big_endian<std::uint32_t>(entry->key.subspan(16));
             moves.push_back({next, garbage_key({}, commit, chunk), std::move(garbage)});

@@ -208,7 +208,7 @@ void VersionBuffer::add_encoded(const ChangeId& id, ByteView encoded) {
 }
 
 void VersionBuffer::append(VersionBuffer&& newer) {
-    std::move(newer.segments_.begin(), newer.segments_.end(), std::back_inserter(segments_));
+    std::ranges::move(newer.segments_, std::back_inserter(segments_));
     first_ids_.insert(first_ids_.end(), newer.first_ids_.begin(), newer.first_ids_.end());
     large_bytes_ += newer.large_bytes_;
 }
@@ -218,7 +218,7 @@ std::optional<ByteView> VersionBuffer::find(const ChangeId& id) const {
     if (first_ids_.empty() || id < first_ids_.front()) {
         return std::nullopt;
     }
-    const auto next = std::upper_bound(first_ids_.begin(), first_ids_.end(), id);
+    const auto next = std::ranges::upper_bound(first_ids_, id);
     return segments_[static_cast<std::size_t>(next - first_ids_.begin()) - 1].find(id);
 }
 

@@ -173,7 +173,7 @@ class TreeMerger final : private NodeSink {
             const TreeChange& next = changes_.front();
             change_key_.resize(1 + next.key.size());
             change_key_.front() = static_cast<std::uint8_t>(next.table);
-            std::copy(next.key.begin(), next.key.end(), change_key_.begin() + 1);
+            std::ranges::copy(next.key, change_key_.begin() + 1);
         }
     }
 

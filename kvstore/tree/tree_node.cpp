@@ -116,7 +116,7 @@ ByteView NodeView::content(std::size_t index) const {
 void NodeView::copy_key(std::size_t index, Bytes& key) const {
     const ByteView rest = suffix(index);
     key.resize(prefix_.size() + rest.size());
-    std::copy(rest.begin(), rest.end(), std::copy(prefix_.begin(), prefix_.end(), key.begin()));
+    std::ranges::copy(rest, std::ranges::copy(prefix_, key.begin()).out);
 }
 
 bool NodeView::has_key_at(std::size_t index, ByteView key) const {
@@ -226,8 +226,8 @@ bool NodeBuilder::add(ByteView key, ByteView content) {
         LOYAL_ASSERT(key_less(key_of(slots_.back()), key), "the entries of a node must be added in key order");
         const ByteView prefix = ByteView(data_).first(prefix_bytes_);
         if (!text_of(key).starts_with(text_of(prefix))) {
-            const auto differs = std::mismatch(prefix.begin(), prefix.end(), key.begin(), key.end());
-            prefix_bytes_ = static_cast<std::size_t>(differs.first - prefix.begin());
+            const auto differs = std::ranges::mismatch(prefix, key);
+            prefix_bytes_ = static_cast<std::size_t>(differs.in1 - prefix.begin());
         }
     }
     slots_.push_back({data_.size(), key.size(), content.size()});
@@ -298,7 +298,7 @@ NodeBuilder::Built NodeBuilder::take(std::uint64_t number) {
     Built built{{number, node->compute_digest(), node->keys_before(node->size()), node->records_before(node->size())},
                 Bytes(last_key.begin(), last_key.end()),
                 out.take()};
-    std::copy(built.ref.digest.bytes.begin(), built.ref.digest.bytes.end(), built.stored.begin());
+    std::ranges::copy(built.ref.digest.bytes, built.stored.begin());
     crypto::append_checksum(tree_nodes.name, node_key(number), built.stored);
     slots_.clear();
     data_.clear();

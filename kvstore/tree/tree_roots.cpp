@@ -41,7 +41,7 @@ void write_tree_root(crypto::CanonicalWriter& out, const TreeRoot& root) {
 }  // namespace
 
 consensus::Height TreeRoots::oldest_readable() const {
-    const auto oldest = std::find_if(kept.begin(), kept.end(), [](const TreeRoot& root) { return !root.is_evicted; });
+    const auto oldest = std::ranges::find_if(kept, [](const TreeRoot& root) { return !root.is_evicted; });
     return oldest == kept.end() ? current.height : oldest->height;
 }
 

@@ -36,7 +36,7 @@ class LowestIds {
     // Returns true if items with higher IDs were left out.
     [[nodiscard]] bool has_more() const { return limit_.has_value(); }
     [[nodiscard]] std::vector<Item> take_sorted() {
-        std::sort(items_.begin(), items_.end(), by_id);
+        std::ranges::sort(items_, by_id);
         return std::move(items_);
     }
 

@@ -50,7 +50,7 @@ Run played_run(const Transcript& transcript) {
     const sim::Scenario& generated = transcript.scenario;
     Run run{lab_scenario_of(transcript), {}, {}};
     SimPlan plan{generated, std::vector<std::size_t>(generated.plan.size())};
-    std::iota(plan.step_of.begin(), plan.step_of.end(), std::size_t{0});
+    std::ranges::iota(plan.step_of, std::size_t{0});
     run.record = record_generated_run(run.scenario, plan);
     run.record.traitors = generated.traitors;
     run.record.q = static_cast<std::uint16_t>(
@@ -83,10 +83,10 @@ void assign_to_step(Json& messages, const Json& message, std::size_t number) {
             std::array{"t", "from", "to", "kind", "view", "height", "block", "sure"},
             [&](const char* field) { return other.value(field, Json()) == message.value(field, Json()); });
     };
-    auto found = std::find_if(messages.begin(), messages.end(), is_same);
+    auto found = std::ranges::find_if(messages, is_same);
     if (found == messages.end()) {
         const auto is_later = [&message](const Json& other) { return other["t"] > message["t"]; };
-        found = messages.insert(std::find_if(messages.begin(), messages.end(), is_later), message);
+        found = messages.insert(std::ranges::find_if(messages, is_later), message);
     }
     found->emplace("step", number);
 }

@@ -125,7 +125,7 @@ toml::table& table_in(toml::table& root, std::string_view name) {
 void keep_to_simulator(toml::table& root) {
     const auto is_sim = [](const toml::node& runner) { return runner.value<std::string>() == "sim"; };
     const toml::array* runners = root["runners"].as_array();
-    if (!root.contains("runners") || (runners != nullptr && std::any_of(runners->begin(), runners->end(), is_sim))) {
+    if (!root.contains("runners") || (runners != nullptr && std::ranges::any_of(*runners, is_sim))) {
         root.insert_or_assign("runners", toml::array{"sim"});
     }
 }
@@ -203,7 +203,7 @@ std::string toml_text(const toml::node& node) {
         return fmt::format("{{{}}}", fmt::join(parts, ", "));
     }
     if (const auto* list = node.as_array()) {
-        std::transform(list->begin(), list->end(), std::back_inserter(parts), toml_text);
+        std::ranges::transform(*list, std::back_inserter(parts), toml_text);
         return fmt::format("[{}]", fmt::join(parts, ", "));
     }
     if (const auto* real = node.as_floating_point()) {

@@ -49,7 +49,7 @@ Result<Step> parse_replace(const std::string& value, const ClusterShape& cluster
 class Lives {
  public:
     explicit Lives(std::uint16_t replicas) : everybody_(replicas) {
-        std::iota(everybody_.begin(), everybody_.end(), std::uint16_t{0});
+        std::ranges::iota(everybody_, std::uint16_t{0});
     }
 
     [[nodiscard]] Result<void> take(const Step& step) {
@@ -73,7 +73,7 @@ class Lives {
             saved_.insert(ids.begin(), ids.end());
         }
         if (machine->kind == Kind::roll_back_disk && !all_saved_ &&
-            !std::includes(saved_.begin(), saved_.end(), ids.begin(), ids.end())) {
+            !std::ranges::includes(saved_, ids)) {
             return refuse(step, "cannot roll back a disk that was never saved; add a save-disk step first");
         }
         if (machine->kind != Kind::start && !ends_processes(machine->kind)) {
@@ -166,7 +166,7 @@ Result<Step> parse_step(std::string_view key, const std::string& value, const Sc
 
 std::vector<std::string> client_names_of(const Workload& workload) {
     std::vector<std::string> names = {"default", "lab"};
-    std::transform(workload.people.begin(), workload.people.end(), std::back_inserter(names), client_name_of);
+    std::ranges::transform(workload.people, std::back_inserter(names), client_name_of);
     return names;
 }
 

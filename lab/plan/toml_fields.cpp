@@ -66,7 +66,7 @@ std::size_t TomlFields::choice(std::string_view key, const Names& words, std::si
         return absent;
     }
     const std::string word = text(key, "");
-    const auto found = std::find(words.begin(), words.end(), word);
+    const auto found = std::ranges::find(words, word);
     if (found == words.end()) {
         refuse(key, fmt::format("invalid value \"{}\"; expected one of: {}", word, fmt::join(words, ", ")));
         return absent;

@@ -163,12 +163,12 @@ std::vector<double> times_of(const Record& record, Event::Kind kind, std::option
             times.push_back(event.at_s);
         }
     }
-    std::sort(times.begin(), times.end());
+    std::ranges::sort(times);
     return times;
 }
 
 double changed_at(const std::vector<double>& times, double before_s, double seen_s) {
-    const auto next = std::upper_bound(times.begin(), times.end(), before_s);
+    const auto next = std::ranges::upper_bound(times, before_s);
     return next != times.end() && *next <= seen_s ? *next : seen_s;
 }
 

@@ -279,7 +279,7 @@ std::string evidence(const Record& record, const Verdict& verdict) {
                                     : "not all of the evidence could be verified"));
     }
     std::vector<std::uint16_t> unproven;
-    std::copy_if(record.traitors.begin(), record.traitors.end(), std::back_inserter(unproven),
+    std::ranges::copy_if(record.traitors, std::back_inserter(unproven),
                  [&](std::uint16_t id) { return !first.contains(id); });
     if (!unproven.empty()) {
         append_sentence(

@@ -56,7 +56,7 @@ std::map<std::string, std::string> NaiveStore::rot(std::uint16_t replica, std::u
 }
 
 void NaiveStore::mend() {
-    std::fill(clocks_.begin(), clocks_.end(), Clock{});
+    std::ranges::fill(clocks_, Clock{});
 }
 
 std::int64_t NaiveStore::wall_us(std::uint16_t replica, std::uint64_t now_us) const {

@@ -247,7 +247,7 @@ void ProcessRun::perform_due() {
     for (Step& step : options_.further_steps ? options_.further_steps() : std::vector<Step>()) {
         step.at_s = clock_.now_s();
         follow_messages(step.at_s);
-        const auto place = std::partition_point(scenario_.steps.begin(), scenario_.steps.end(),
+        const auto place = std::ranges::partition_point(scenario_.steps,
                                                 [&step](const Step& other) { return other.at_s <= step.at_s; });
         scenario_.steps.insert(place, std::move(step));
     }

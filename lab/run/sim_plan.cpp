@@ -214,7 +214,7 @@ class Translation {
     }
 
     void sort() {
-        std::stable_sort(events_.begin(), events_.end(),
+        std::ranges::stable_sort(events_,
                          [](const Sub& a, const Sub& b) { return a.second.at < b.second.at; });
         for (Sub& sub : events_) {
             plan_.step_of.push_back(sub.first);

@@ -545,7 +545,7 @@ std::optional<Spread> spread_of(std::vector<double> values) {
     if (values.empty()) {
         return std::nullopt;
     }
-    std::sort(values.begin(), values.end());
+    std::ranges::sort(values);
     const auto at = [&values](double share) {
         const double place = share * static_cast<double>(values.size() - 1);
         const auto below = static_cast<std::size_t>(place);

@@ -45,7 +45,7 @@ double parted_at(const Record& record, const std::map<std::string, std::vector<s
             firsts.back() = std::min(firsts.back(), executed_at(record, replica, height).value_or(record.end_s));
         }
     }
-    std::sort(firsts.begin(), firsts.end());
+    std::ranges::sort(firsts);
     return firsts.at(1);
 }
 
@@ -132,7 +132,7 @@ void add_companions(const Record& record, std::vector<std::size_t> others, std::
     std::erase_if(others, [&](std::size_t i) {
         return record.operations[i].call_ns > until_ns || std::ranges::contains(to.operations, i);
     });
-    std::stable_sort(others.begin(), others.end(), [&](std::size_t a, std::size_t b) {
+    std::ranges::stable_sort(others, [&](std::size_t a, std::size_t b) {
         return record.operations[a].call_ns < record.operations[b].call_ns;
     });
     const auto count = static_cast<std::ptrdiff_t>(std::min(others.size(), companions_max));

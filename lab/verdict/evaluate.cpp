@@ -56,7 +56,7 @@ Gap longest_gap(const Record& record, double from_s, double to_s) {
             }
         }
     }
-    std::sort(ends.begin(), ends.end());
+    std::ranges::sort(ends);
     Gap gap{from_s, 0};
     for (std::size_t i = 1; i < ends.size(); ++i) {
         if (ends[i] - ends[i - 1] > gap.length_s) {

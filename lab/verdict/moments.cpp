@@ -84,7 +84,7 @@ std::vector<Moment> moments_of(const Record& record, const Verdict& verdict, con
     const std::vector<Message>& messages = record.messages;
     const auto index_at = [&messages](double at_s) {
         const auto before = [at_s](const Message& message) { return message.sent_s < at_s; };
-        return static_cast<std::size_t>(std::partition_point(messages.begin(), messages.end(), before) -
+        return static_cast<std::size_t>(std::ranges::partition_point(messages, before) -
                                         messages.begin());
     };
     std::vector<Moment> moments, later;
@@ -180,9 +180,9 @@ bool is_background(std::string_view kind) {
 
 Claim claim_of(const Message& message) {
     std::string detail = message.detail;
-    std::replace(detail.begin(), detail.end(), ',', ' ');
+    std::ranges::replace(detail, ',', ' ');
     const faults::Words words = faults::words_of_line(detail);
-    const auto commit = std::find(words.begin(), words.end(), "commit");
+    const auto commit = std::ranges::find(words, "commit");
     Claim claim;
     if (const auto id = std::find_if(words.begin(), commit, is_block_id); id != commit && message.kind != "READ") {
         claim.block = *id;

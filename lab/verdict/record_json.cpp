@@ -207,7 +207,7 @@ std::uint64_t number_of(const std::string& text) {
 
 std::size_t index_in(std::span<const char* const> names, const Json& json) {
     const auto name = json.get<std::string>();
-    const auto found = std::find(names.begin(), names.end(), name);
+    const auto found = std::ranges::find(names, name);
     return found != names.end() ? static_cast<std::size_t>(found - names.begin())
                                 : throw Json::other_error::create(501, "\"" + name + "\" is not a known value", &json);
 }

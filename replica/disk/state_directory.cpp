@@ -111,7 +111,7 @@ Result<std::optional<std::uint64_t>> generation_in_force(const fs::path& data) {
 
 std::optional<std::uint64_t> newest_generation(const fs::path& data) {
     const std::vector<std::uint64_t> found = generations_in(data);
-    const auto newest = std::max_element(found.begin(), found.end());
+    const auto newest = std::ranges::max_element(found);
     return newest == found.end() ? std::nullopt : std::optional(*newest);
 }
 

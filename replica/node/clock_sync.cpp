@@ -48,7 +48,7 @@ std::optional<ClockInterval> agreement(const std::vector<ClockInterval>& interva
         edges.emplace_back(each.low_us, -1);
         edges.emplace_back(each.high_us, +1);
     }
-    std::sort(edges.begin(), edges.end());
+    std::ranges::sort(edges);
     std::optional<ClockInterval> result;
     std::size_t depth = 0;
     for (const auto& [at_us, edge] : edges) {
@@ -143,7 +143,7 @@ std::optional<std::uint64_t> ClockSync::answered(consensus::ReplicaIndex from, c
     }
     observe_own(own_us);
     Peer& peer = peers_[from.value];
-    const auto probe = std::find(peer.under_way.begin(), peer.under_way.end(), answer.probe_us);
+    const auto probe = std::ranges::find(peer.under_way, answer.probe_us);
     if (probe == peer.under_way.end()) {
         ++unsolicited_;
         return std::nullopt;
@@ -232,7 +232,7 @@ std::vector<ClockInterval> ClockSync::intervals(std::uint64_t own_us) const {
             halves.push_back(result.back().half_us());
         }
     }
-    std::sort(halves.begin(), halves.end());
+    std::ranges::sort(halves);
     result.push_back(ClockInterval{}.widened(halves.empty() ? 0 : halves[(halves.size() - 1) / 2]));
     return result;
 }

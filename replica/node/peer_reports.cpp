@@ -22,8 +22,7 @@ std::string difference(consensus::MemberNumber peer, const std::vector<Setting>&
                        const std::vector<Setting>& theirs) {
     std::string there, here;
     for (const Setting& own : ours) {
-        const auto peer_setting = std::find_if(theirs.begin(), theirs.end(),
-                                               [&own](const Setting& setting) { return setting.name == own.name; });
+        const auto peer_setting = std::ranges::find(theirs, own.name, &Setting::name);
         if (peer_setting != theirs.end() && peer_setting->value != own.value) {
             const char* joint = there.empty() ? "" : " and ";
             there += joint + own.name + " " + std::to_string(peer_setting->value);
@@ -122,7 +121,7 @@ consensus::Height PeerReports::committed() const {
     for (const Peer& peer : peers_) {
         heights.push_back(peer.last_heartbeat.committed);
     }
-    std::sort(heights.begin(), heights.end(), std::greater<>());
+    std::ranges::sort(heights, std::greater<>());
     return heights[state_.quorum.w - 1];
 }
 

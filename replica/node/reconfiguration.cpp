@@ -20,7 +20,7 @@ void Reconfiguration::on_heartbeat(consensus::ReplicaIndex member, const consens
 }
 
 bool Reconfiguration::may_retire() const {
-    return static_cast<std::size_t>(std::count(confirmed_.begin(), confirmed_.end(), true)) >= state_.quorum.q;
+    return static_cast<std::size_t>(std::ranges::count(confirmed_, true)) >= state_.quorum.q;
 }
 
 std::optional<consensus::Envelope> Reconfiguration::tick(std::uint64_t now_ms, bool serving) {

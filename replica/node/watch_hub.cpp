@@ -72,7 +72,7 @@ kvstore::ChangeQuery query_of(const wire::Watch& spec) {
 
 // The matches of each watch are in the order of their changes already.
 void sort_by_watch(auto& matches) {
-    std::stable_sort(matches.begin(), matches.end(), [](const auto& a, const auto& b) { return a.watch < b.watch; });
+    std::ranges::stable_sort(matches, [](const auto& a, const auto& b) { return a.watch < b.watch; });
 }
 
 // Collects changes for one WatchEvents message, up to the message's size limit.

@@ -9,7 +9,7 @@ namespace loyal::replica {
 namespace {
 
 bool key_less(ByteView a, ByteView b) {
-    return std::lexicographical_compare(a.begin(), a.end(), b.begin(), b.end());
+    return std::ranges::lexicographical_compare(a, b);
 }
 
 // Returns true if `end` is greater than `key`. Nullopt means that there is no upper bound.

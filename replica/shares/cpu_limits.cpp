@@ -28,7 +28,7 @@ Rivals rivals_among(const std::vector<RecentUse>& parties, PartyKind kind, doubl
             rivals.cores.push_back(party.cores);
         }
     }
-    std::sort(rivals.cores.begin(), rivals.cores.end());
+    std::ranges::sort(rivals.cores);
     return rivals;
 }
 

@@ -96,7 +96,7 @@ class FairQueue {
         [[nodiscard]] bool competes() const { return ready > 0 && !is_blocked; }
         [[nodiscard]] Node& child(const Name& wanted) {
             const auto is_wanted = [&](const Node& each) { return each.name == wanted; };
-            if (const auto found = std::find_if(children.begin(), children.end(), is_wanted); found != children.end()) {
+            if (const auto found = std::ranges::find_if(children, is_wanted); found != children.end()) {
                 found->charged = found->competes() ? found->charged : std::max(found->charged, clock);
                 return *found;
             }
@@ -111,7 +111,7 @@ class FairQueue {
             const auto goes_first = [](const Node& a, const Node& b) {
                 return a.competes() && (!b.competes() || a.charged < b.charged);
             };
-            Node& least = *std::min_element(children.begin(), children.end(), goes_first);
+            Node& least = *std::ranges::min_element(children, goes_first);
             clock = std::max(clock, least.charged - head_start_max_ns);
             return least;
         }
@@ -120,7 +120,7 @@ class FairQueue {
         void charge(Node& served, std::int64_t time) {
             const auto is_rival = [&](const Node& each) { return &each != &served && each.competes(); };
             served.charged += time;
-            clock += time / (1 + std::count_if(children.begin(), children.end(), is_rival));
+            clock += time / (1 + std::ranges::count_if(children, is_rival));
         }
     };
     using Path = std::array<Node*, leaf_level + 1>;

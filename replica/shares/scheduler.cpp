@@ -53,7 +53,7 @@ Scheduler::Clock::duration time_to_pay(std::int64_t cpu_ns, double cpu_limit) {
 
 Scheduler::Scheduler(boost::asio::io_context& loop, SchedulerHooks hooks)
     : loop_(loop), hooks_(std::move(hooks)), timer_(loop) {
-    std::generate(usage_.begin(), usage_.end(), [] { return std::make_shared<Usage>(); });
+    std::ranges::generate(usage_, [] { return std::make_shared<Usage>(); });
 }
 
 Payer Scheduler::payer(const consensus::Principal& principal) {

@@ -39,7 +39,7 @@ class ThrottleLog {
              Clock::time_point now = Clock::now()) {
         ++counts_.at(static_cast<std::size_t>(resource));
         std::erase_if(entries_, [now](const Entry& entry) { return now - entry.last > remembered_for; });
-        const auto known = std::find_if(entries_.begin(), entries_.end(), [&](const Entry& entry) {
+        const auto known = std::ranges::find_if(entries_, [&](const Entry& entry) {
             return entry.resource == resource && are_listed_together(entry.principal.party, principal.party);
         });
         if (known != entries_.end()) {

@@ -66,7 +66,7 @@ void DiskWatch::look(const DiskUse& use) {
 }
 
 bool DiskWatch::refuses_writes() const {
-    return std::any_of(alarms_.begin(), alarms_.end(), [](const Alarm& alarm) { return alarm.raised; });
+    return std::ranges::any_of(alarms_, &Alarm::raised);
 }
 
 }  // namespace loyal::replica

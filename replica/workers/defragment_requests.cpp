@@ -12,7 +12,7 @@ constexpr std::size_t defragment_ids_max = 256;
 }  // namespace
 
 std::uint64_t DefragmentRequests::pass_for(std::uint64_t id, kvstore::Reclaimer& reclaimer) {
-    const auto known = std::find_if(passes_.begin(), passes_.end(), [id](const auto& one) { return one.first == id; });
+    const auto known = std::ranges::find_if(passes_, [id](const auto& one) { return one.first == id; });
     if (known != passes_.end()) {
         return known->second;
     }

@@ -190,7 +190,7 @@ Finding ChainChecker::execute_envelope(const consensus::Header& header, const co
                            envelope.seq0.value + skipped);
     }
     const auto operations = kvstore::decode_operations(envelope.operations, envelope.count);
-    const bool parses = operations && std::all_of(operations->begin(), operations->end(), [&](const auto& each) {
+    const bool parses = operations && std::ranges::all_of(*operations, [&](const auto& each) {
                             return kvstore::feature_version_of(each.operation) <= header.feature_version &&
                                    (formats_.at(header.height) == consensus::StateFormat::tree ||
                                     !kvstore::has_long_key(each.operation));

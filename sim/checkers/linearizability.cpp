@@ -88,7 +88,7 @@ Search::Search(const std::vector<RegisterOp>& history, std::uint64_t states_max)
         moments.push_back({op.call, false, i});
         moments.push_back({op.ret, true, i});
     }
-    std::sort(moments.begin(), moments.end());
+    std::ranges::sort(moments);
     std::vector<std::size_t> call_of(history.size());
     entries_.resize(moments.size() + 1);
     for (std::size_t i = 0; i < moments.size(); ++i) {

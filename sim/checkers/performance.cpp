@@ -25,7 +25,7 @@ Performance performance_of(std::vector<Completion> completions, std::uint64_t be
         times.push_back(completion.at_us);
         latencies.push_back(completion.latency_us);
     }
-    std::sort(times.begin(), times.end());
+    std::ranges::sort(times);
     result.per_second = result.worst_per_second = count_per_second(latencies.size(), end_us - begin_us);
     result.worst_from_us = begin_us;
     // The worst period begins at the start of the measurement, or right after a completion.

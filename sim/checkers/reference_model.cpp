@@ -54,8 +54,8 @@ bool is_before(SortBy order, const Item& a, const Item& b) {
 bool collide(const TxnOperation& a, const TxnOperation& b) {
     if (const auto* txn = std::get_if<Txn>(&a)) {
         const auto with_b = [&](const TxnOperation& each) { return collide(each, b); };
-        return std::any_of(txn->then.begin(), txn->then.end(), with_b) ||
-               std::any_of(txn->otherwise.begin(), txn->otherwise.end(), with_b);
+        return std::ranges::any_of(txn->then, with_b) ||
+               std::ranges::any_of(txn->otherwise, with_b);
     }
     const auto* put = std::get_if<Put>(&a);
     const auto* other = std::get_if<Put>(&b);
@@ -128,7 +128,7 @@ std::vector<ReferenceModel::TimedLease> ReferenceModel::running() const {
 
 void ReferenceModel::end_block() {
     for (;;) {
-        const auto next = std::min_element(leases_.begin(), leases_.end(),
+        const auto next = std::ranges::min_element(leases_,
                                            [](const auto& a, const auto& b) { return a.second.ends < b.second.ends; });
         if (next == leases_.end() || next->second.ends + lease_margin_ms_ > clock_) {
             break;
@@ -166,8 +166,7 @@ const Item* ReferenceModel::at(const Bytes& key, Revision revision) const {
     if (found == keys_.end()) {
         return nullptr;
     }
-    const auto newer = std::upper_bound(found->second.begin(), found->second.end(), revision,
-                                        [](Revision limit, const Item& item) { return limit < item.revision; });
+    const auto newer = std::ranges::upper_bound(found->second, revision, {}, &Item::revision);
     const bool live = newer != found->second.begin() && std::prev(newer)->version != 0;
     return live ? &*std::prev(newer) : nullptr;
 }
@@ -233,7 +232,7 @@ Status ReferenceModel::refusal(const Range& range) const {
 RangeResult ReferenceModel::range(const Range& range) const {
     Revision revision = range.revision.value_or(this->revision());
     if (range.at) {
-        const auto later = std::upper_bound(times_.begin(), times_.end(), *range.at);
+        const auto later = std::ranges::upper_bound(times_, *range.at);
         revision = std::max(compacted_, Revision(static_cast<std::uint64_t>(later - times_.begin())).minus(1));
     }
     std::vector<Item> items = range.history ? versions(range.begin, revision) : live(range.begin, range.end, revision);
@@ -249,11 +248,11 @@ RangeResult ReferenceModel::range(const Range& range) const {
         std::erase_if(items, [&](const Item& item) {
             return !selection->created.hold(item.created) || !selection->modified.hold(item.revision);
         });
-        std::stable_sort(items.begin(), items.end(), [&](const Item& a, const Item& b) {
+        std::ranges::stable_sort(items, [&](const Item& a, const Item& b) {
             return range.reverse ? is_before(selection->order, b, a) : is_before(selection->order, a, b);
         });
     } else if (range.reverse) {
-        std::reverse(items.begin(), items.end());
+        std::ranges::reverse(items);
     }
     const std::size_t page = range.limit == 0 ? limits::range_items_max : range.limit;
     result.more = items.size() > page;
@@ -638,10 +637,10 @@ ReferenceModel::Answer ReferenceModel::apply_one(const CompareAndSet& cas) {
 }
 
 bool ReferenceModel::succeeds(const Txn& txn) const {
-    return std::all_of(txn.compares.begin(), txn.compares.end(), [this](const Compare& compare) {
+    return std::ranges::all_of(txn.compares, [this](const Compare& compare) {
         std::vector<Item> items = live(compare.key, compare.end, revision());
         items.resize(std::max<std::size_t>(items.size(), 1));
-        return std::all_of(items.begin(), items.end(), [&](const Item& item) { return is_true(compare, item); });
+        return std::ranges::all_of(items, [&](const Item& item) { return is_true(compare, item); });
     });
 }
 

@@ -1,5 +1,6 @@
 #include "sim/devices/network.h"
 
+#include <algorithm>
 #include <deque>
 #include <memory>
 
@@ -28,7 +29,7 @@ struct FragmentsInFlight {
 }  // namespace
 
 void Network::set_geography(const faults::Geography& geography, std::vector<std::size_t> sites) {
-    std::vector<std::uint64_t> rates(*std::max_element(sites.begin(), sites.end()) + 1);
+    std::vector<std::uint64_t> rates(*std::ranges::max_element(sites) + 1);
     for (std::size_t site = 0; site < rates.size(); ++site) {
         rates[site] = geography.bytes_per_s(site);
     }

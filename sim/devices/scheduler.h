@@ -34,14 +34,14 @@ class Scheduler {
             actions_[place] = std::move(action);
         }
         queue_.push_back(Entry{std::max(time, now_), sequence_++, place});
-        std::push_heap(queue_.begin(), queue_.end());
+        std::ranges::push_heap(queue_, std::less<>());
     }
     // Runs the next event. Returns false if the queue is empty.
     bool step() {
         if (queue_.empty()) {
             return false;
         }
-        std::pop_heap(queue_.begin(), queue_.end());
+        std::ranges::pop_heap(queue_, std::less<>());
         const Entry entry = queue_.back();
         queue_.pop_back();
         now_ = entry.time;

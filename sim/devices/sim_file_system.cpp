@@ -55,7 +55,7 @@ struct SimFileSystem::Inode {
     void load(std::vector<PagePtr> pages) {
         cached = durable = std::move(pages);
         unsynced.clear();
-        allocated = cached.size() - static_cast<std::size_t>(std::count(cached.begin(), cached.end(), nullptr));
+        allocated = cached.size() - static_cast<std::size_t>(std::ranges::count(cached, nullptr));
     }
     [[nodiscard]] bool is_hole(std::size_t at) const { return at >= cached.size() || !cached[at]; }
 

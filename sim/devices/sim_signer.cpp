@@ -10,7 +10,7 @@ namespace {
 crypto::Signature tag_of(const crypto::Digest& secret, ByteView message) {
     const crypto::Digest tag = crypto::Hasher("sim-signature").update(secret.view()).update(message).finish();
     crypto::Signature signature;
-    std::copy(tag.bytes.begin(), tag.bytes.end(), signature.bytes.begin());
+    std::ranges::copy(tag.bytes, signature.bytes.begin());
     // The second half depends on every bit of the first, so that no byte of a signature may change unnoticed.
     std::copy(tag.bytes.rbegin(), tag.bytes.rend(), signature.bytes.begin() + tag.bytes.size());
     return signature;

@@ -309,7 +309,7 @@ void Rounds::send(const Host& from, Host& to, const PeerMessage& message, std::u
 // Delivers the selected messages, but not those that they cause. A replica handles them as one batch, unless the view
 // is paced.
 void Rounds::deliver(const std::function<bool(const Withheld&)>& is_due) {
-    const auto first = std::stable_partition(withheld_.begin(), withheld_.end(), std::not_fn(is_due));
+    const auto first = std::ranges::stable_partition(withheld_, std::not_fn(is_due)).begin();
     const std::vector<Withheld> due(std::make_move_iterator(first), std::make_move_iterator(withheld_.end()));
     withheld_.erase(first, withheld_.end());
     for (const Withheld& each : due) {

@@ -90,7 +90,7 @@ std::optional<RangeRequest> BlockSource::take(const Blocks& response, bool may_b
     }
     auto found = same == requests_.rend() ? requests_.end() : std::prev(same.base());
     if (found == requests_.end() && !has_headers && !may_be_by_id) {
-        found = std::find_if(requests_.begin(), requests_.end(), [](const auto& request) { return !request.late; });
+        found = std::ranges::find_if(requests_, [](const auto& request) { return !request.late; });
         found = found == requests_.end() ? requests_.begin() : found;
     }
     if (found == requests_.end()) {
@@ -173,11 +173,11 @@ void BlockSource::expire(std::uint64_t others_ms, std::uint64_t now_ms) {
 
 std::size_t BlockSource::outstanding() const {
     return static_cast<std::size_t>(
-        std::count_if(requests_.begin(), requests_.end(), [](const auto& request) { return !request.late; }));
+        std::ranges::count_if(requests_, [](const auto& request) { return !request.late; }));
 }
 
 const RangeRequest* BlockSource::oldest() const {
-    const auto found = std::find_if(requests_.begin(), requests_.end(), [](const auto& each) { return !each.late; });
+    const auto found = std::ranges::find_if(requests_, [](const auto& each) { return !each.late; });
     return found == requests_.end() ? nullptr : &*found;
 }
 

@@ -23,7 +23,7 @@ bool epoch_needs_block(const LiveState& live, const Charter& charter, std::uint8
     const consensus::Configuration* now = live.governance->roster ? &*live.governance->roster : charter.founders.get();
     return decision->roster.policy ||
            (now != nullptr && !dismissed_clients(live.clients, *now, decision->roster, feature_version).empty()) ||
-           std::any_of(approvers.begin(), approvers.end(), [&live](const consensus::Approver& each) {
+           std::ranges::any_of(approvers, [&live](const consensus::Approver& each) {
                const ClientRecord* client = live.clients.find(consensus::client_id_of(each.key));
                return client == nullptr || !is_operator(*client);
            });

@@ -118,7 +118,7 @@ StateMachine::StateMachine(Store& store, StateFormat format, StateMachineOptions
         options_.clients = founding_clients(ClientDirectory(options_.clients), *founders).all();
     }
     const auto is_off = [&](std::string_view rule) {
-        return std::find(options_.rules_off.begin(), options_.rules_off.end(), rule) != options_.rules_off.end();
+        return std::ranges::find(options_.rules_off, rule) != options_.rules_off.end();
     };
     rules_.dedupe = !is_off("C4");
     rules_.horizon = !is_off("horizon");
@@ -283,7 +283,7 @@ std::optional<Admission> StateMachine::refusal_on_admission(const Envelope& enve
     }
     const ClientRecord& client = *live_.clients.find(envelope.client);
     const auto allowed = [&](const EncodedOperation& each) { return allows(client, each.operation); };
-    const bool all = std::all_of(operations->begin(), operations->end(), allowed);
+    const bool all = std::ranges::all_of(*operations, allowed);
     return all ? std::nullopt : std::optional(Admission::denied);
 }
 
