@@ -11,7 +11,7 @@ namespace loyal {
 // Returns true for a decimal number with an optional sign and exponent, such as -1.5e3.
 [[nodiscard]] inline bool is_decimal_number(std::string_view text) {
     const auto take = [&text](std::string_view one_of) {
-        const bool found = !text.empty() && one_of.find(text.front()) != std::string_view::npos;
+        const bool found = !text.empty() && one_of.contains(text.front());
         text.remove_prefix(found ? 1 : 0);
         return found;
     };

@@ -188,7 +188,7 @@ std::string quoted_key(std::string_view key) {
 
 bool is_plain_word(std::string_view text) {
     const auto is_plain = [](char c) {
-        return c > ' ' && c <= '~' && std::string_view("\"'`\\(),;").find(c) == std::string_view::npos;
+        return c > ' ' && c <= '~' && !std::string_view("\"'`\\(),;").contains(c);
     };
     return !text.empty() && std::ranges::all_of(text, is_plain) && !text.ends_with('.');
 }
@@ -201,7 +201,7 @@ std::string shown_text(std::string_view text) {
     const std::vector<Glyph> glyphs = glyphs_of(text);
     const bool is_ordinary = !text.starts_with('"') && !text.starts_with("''") && !text.starts_with(' ') &&
                              !text.ends_with(' ') && !text.ends_with(" (binary)") &&
-                             text.find("  ") == std::string_view::npos &&
+                             !text.contains("  ") &&
                              std::ranges::none_of(glyphs, &Glyph::is_escaped) && !may_reorder_digits(glyphs);
     return is_ordinary ? std::string(text) : quoted_text(text);
 }

@@ -132,7 +132,7 @@ std::vector<std::string> command_words_in(const std::vector<std::string>& argume
         if (!word.starts_with('-')) {
             words.push_back(word);
         } else if (word == "-w" ||
-                   (word.starts_with("--") && word.find('=') == std::string::npos && word != "--raw-values")) {
+                   (word.starts_with("--") && !word.contains('=') && word != "--raw-values")) {
             ++i;
         }
     }

@@ -27,7 +27,7 @@ WriteResult undecryptable_write(const Error& error) {
 }
 
 bool contains_marker(ByteView encoded) {
-    return text_of(encoded).find(text_of(crypto::encrypted_value_marker)) != std::string_view::npos;
+    return text_of(encoded).contains(text_of(crypto::encrypted_value_marker));
 }
 
 bool lock_report_holds_placeholder(ByteView encoded) {

@@ -33,7 +33,7 @@ Result<HostPort> parse_host_port(std::string_view text) {
     if (host.starts_with('[') && host.ends_with(']')) {
         host = host.substr(1, host.size() - 2);
     }
-    if (!is_valid_host(host) || (host.find(':') != std::string_view::npos && !net::is_address(std::string(host)))) {
+    if (!is_valid_host(host) || (host.contains(':') && !net::is_address(std::string(host)))) {
         return invalid("a host must be a name or an IP address, and an IPv6 address with a port needs brackets");
     }
     return HostPort{std::string(host), port};
@@ -87,7 +87,7 @@ std::string HostPort::text() const {
     if (port == 0) {
         return host;
     }
-    return fmt::format("{}:{}", host.find(':') == std::string::npos ? host : "[" + host + "]", port);
+    return fmt::format("{}:{}", host.contains(':') ? "[" + host + "]" : host, port);
 }
 
 std::string AddressOverride::text() const {

@@ -46,8 +46,8 @@ Bytes description_bytes(const Description& description) {
 }
 
 Result<void> check_dialled_host(const std::string& host) {
-    if (!is_valid_host(host) || host.find('%') != std::string::npos || host == "0.0.0.0" || host == "::" ||
-        (host.find(':') != std::string::npos && !net::is_address(host))) {
+    if (!is_valid_host(host) || host.contains('%') || host == "0.0.0.0" || host == "::" ||
+        (host.contains(':') && !net::is_address(host))) {
         return invalid(
             fmt::format("\"{}\" is not an address that other machines can connect to; use a host name or IP address, "
                         "without port or brackets",

@@ -18,7 +18,7 @@ GatewayUser read_user(const toml::table& table, const std::filesystem::path& dir
     // An empty value, for example from an unset shell variable, must not select the default.
     const auto text = [&](std::string_view key) {
         std::string value = fields.text(key, "");
-        if (table.contains(key) && (value.empty() || value.find('\0') != std::string::npos)) {
+        if (table.contains(key) && (value.empty() || value.contains('\0'))) {
             fields.refuse(key, "the value is empty or has a NUL character");
         }
         return value;

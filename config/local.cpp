@@ -37,7 +37,7 @@ class LocalParser {
  private:
     [[nodiscard]] NamedFile file(Fields& fields, const toml::table& table, std::string_view key) {
         const std::string name = fields.text(key, "");
-        if (table.contains(key) && (name.empty() || name.find('\0') != std::string::npos)) {
+        if (table.contains(key) && (name.empty() || name.contains('\0'))) {
             fields.refuse(key, "expected a file name");
             return {};
         }

@@ -103,7 +103,7 @@ class TomlReader {
     template <class Keys>
     void refuse_unknown(const Keys& known, const std::string& why) {
         for (const auto& [key, node] : table_) {
-            if (std::ranges::find(known, key.str()) == known.end()) {
+            if (!std::ranges::contains(known, key.str())) {
                 refuse(&node, key.str(), why);
             }
         }

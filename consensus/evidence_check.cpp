@@ -84,7 +84,7 @@ bool path_proves(const std::vector<Header>& path, const std::vector<crypto::Dige
     const auto shows = [&](const Vote& low, const Vote& high) {
         const std::vector<BlockRef> lows = heads_of(low);
         const std::vector<BlockRef> highs = heads_of(high);
-        return std::ranges::find(highs, top) != highs.end() &&
+        return std::ranges::contains(highs, top) &&
                std::ranges::any_of(lows,
                            [&](const BlockRef& head) { return head.height == below && head.id != path[begin].parent; });
     };

@@ -12,7 +12,7 @@ const Readiness* Proposal::readiness(const crypto::PublicKey& key) const {
 bool Governance::replaces_another(const Proposal& proposal, Hlc now) const {
     const auto retraction = std::ranges::find(retractions, proposal.author, &Retraction::author);
     return retraction != retractions.end() && retraction->until >= now &&
-           std::ranges::count(proposal.approvals, proposal.author, &Approval::key) > 0;
+           std::ranges::contains(proposal.approvals, proposal.author, &Approval::key);
 }
 
 bool Proposal::is_ready(const crypto::PublicKey& key, Hlc at) const {

@@ -25,7 +25,7 @@ namespace loyal::consensus {
 [[nodiscard]] inline bool is_plain(const std::string& text, std::string_view signs) {
     return std::ranges::all_of(text, [&](char c) {
         return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-               signs.find(c) != std::string_view::npos;
+               signs.contains(c);
     });
 }
 

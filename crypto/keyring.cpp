@@ -55,7 +55,7 @@ bool Keyring::is_retired(const EncryptionKeyId& id) const {
 }
 
 Result<void> Keyring::check_active() const {
-    if (std::ranges::find(distrusted_, active_) != distrusted_.end()) {
+    if (std::ranges::contains(distrusted_, active_)) {
         return fail(Errc::invalid_argument,
                     "the keyring's active key " + active_.hex() +
                         " is retired, so the keyring is an older copy; use the current copy, or run `loyal keyring "
@@ -219,7 +219,7 @@ Result<void> Keyring::merge(const Keyring& earlier) {
     // The earlier copy may already have been moved to a restored cluster that this one does not know.
     merged.clusters_ = earlier.clusters_;
     for (const Digest& each : clusters_) {
-        if (std::ranges::find(earlier.clusters_, each) == earlier.clusters_.end()) {
+        if (!std::ranges::contains(earlier.clusters_, each)) {
             TRY(merged.adopt(each));
         }
     }

@@ -28,7 +28,7 @@ Result<std::string> hash_password(std::string_view password) {
 }
 
 bool is_password_hash(const std::string& hash) {
-    return hash.find('\0') == std::string::npos &&
+    return !hash.contains('\0') &&
            crypto_pwhash_argon2id_str_needs_rehash(hash.c_str(), password_passes, password_memory_bytes) == 0;
 }
 

@@ -34,7 +34,7 @@ void add_key_name(std::vector<CK_ATTRIBUTE>& attributes, Pkcs11KeyName& key) {
 bool is_pkcs11_refusal(CK_RV code) {
     constexpr std::array refusals{CKR_PIN_INCORRECT, CKR_PIN_INVALID,       CKR_PIN_LEN_RANGE,    CKR_PIN_EXPIRED,
                                   CKR_PIN_LOCKED,    CKR_FUNCTION_CANCELED, CKR_FUNCTION_REJECTED};
-    return std::ranges::find(refusals, code) != refusals.end();
+    return std::ranges::contains(refusals, code);
 }
 
 bool is_final_pin_try(CK_FLAGS flags) {

@@ -49,7 +49,7 @@ Result<std::string> stripped_text(const TraitorFile& file) {
     const auto refuse_here = [&](const std::string& why) {
         return fail_at_line(file.name, 1 + static_cast<std::size_t>(std::ranges::count(out, '\n')), why);
     };
-    if (text.find('\0') != std::string_view::npos) {
+    if (text.contains('\0')) {
         return refuse_here("the file is UTF-16 or binary; save it as UTF-8");
     }
     std::size_t depth = 0;
@@ -119,8 +119,8 @@ Result<TraitorFile> unpack_traitor_file(std::string_view argument) {
 
 bool names_traitor_file(std::string_view word) {
     return word.starts_with(script_prefix)
-               ? word != script_prefix && word.find(content_marker) == std::string_view::npos
-               : word.ends_with(".toml") && word.find('=') == std::string_view::npos;
+               ? word != script_prefix && !word.contains(content_marker)
+               : word.ends_with(".toml") && !word.contains('=');
 }
 
 Result<std::string> load_traitor_files(std::string_view line, const std::filesystem::path& directory) {

@@ -65,7 +65,7 @@ std::string version_problem(const std::string& version) {
     const auto dots = std::ranges::count(version, '.');
     const bool is_valid =
         dots == 2 && std::ranges::count_if(version, is_digit) + dots == std::ssize(version) &&
-        is_digit(version.front()) && is_digit(version.back()) && version.find("..") == std::string::npos;
+        is_digit(version.front()) && is_digit(version.back()) && !version.contains("..");
     return is_valid ? "" : "the version must be three numbers, such as 3.6.0";
 }
 

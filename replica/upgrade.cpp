@@ -53,7 +53,7 @@ consensus::UpgradeStance upgrade_stance(const UpgradeOptions& options, const con
     stance.directory_version = directory_feature_version;
     stance.held = options.hold;
     for (std::size_t index = 0; index < cluster.replicas.size(); ++index) {
-        if (std::ranges::count(options.without, cluster.replicas[index].id) > 0) {
+        if (std::ranges::contains(options.without, cluster.replicas[index].id)) {
             stance.without |= consensus::bit_of(index);
         }
     }

@@ -56,7 +56,7 @@ struct Split {
 
     [[nodiscard]] bool parts(std::uint16_t from, std::uint16_t to, std::uint64_t view, std::string_view kind) const {
         const auto has = [](const auto& list, const auto& one) {
-            return std::ranges::count(list, one) > 0;
+            return std::ranges::contains(list, one);
         };
         return first_view <= view && view <= last_view && (kinds.empty() || has(kinds, kind)) &&
                std::ranges::none_of(groups,

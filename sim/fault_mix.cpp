@@ -108,7 +108,7 @@ faults::Fault random_fault(Random& random, std::size_t n, std::uint16_t self,
     static constexpr std::array<std::size_t, 6> counts{1, 1, 1, 1, 2, 3};
     std::vector<BehaviourInfo> all = faults::behaviours();
     std::erase_if(all, [](const BehaviourInfo& info) {
-        return std::ranges::count(replacements, info.name, &Replacement::name) != 0;
+        return std::ranges::contains(replacements, info.name, &Replacement::name);
     });
     const std::size_t wanted = random.pick(counts);
     faults::Lies lies;

@@ -70,7 +70,7 @@ std::uint64_t paused_checks(const Scenario& scenario, TimeUs from) {
         const auto* pause = std::get_if<faults::Pause>(fault);
         if (pause != nullptr && planned.at + pause->ms * ms > from) {
             for (std::uint16_t id = 0; id < scenario.n; ++id) {
-                checks[id] += order->who.ids.empty() || std::ranges::count(order->who.ids, id) != 0
+                checks[id] += order->who.ids.empty() || std::ranges::contains(order->who.ids, id)
                                   ? 1 + pause->ms * ms / second
                                   : 0;
             }

@@ -36,7 +36,7 @@ void Planner::write_betrayal() {
     // Uses as many Byzantine replicas as two quorums must share: f+1, or more if n is not the smallest for its f.
     const consensus::Quorum quorum = s_.quorum();
     choose_traitors(2 * quorum.q - quorum.n);
-    if (std::ranges::find(s_.traitors, 0) == s_.traitors.end()) {
+    if (!std::ranges::contains(s_.traitors, 0)) {
         s_.traitors.front() = 0;
     }
     for (const std::uint16_t traitor : s_.traitors) {
@@ -54,7 +54,7 @@ void Planner::write_mutations(bool leaves_one_behind) {
     const std::size_t count = random_.between(1, s_.quorum().fb);
     while (s_.traitors.size() < count) {  // among the primaries of the first views
         const auto candidate = static_cast<std::uint16_t>(random_.below(random_.one_in(2) ? 2 : 4));
-        if (std::ranges::find(s_.traitors, candidate) == s_.traitors.end()) {
+        if (!std::ranges::contains(s_.traitors, candidate)) {
             s_.traitors.push_back(candidate);
             order(begin, candidate, mutating_fault());
         }
@@ -84,7 +84,7 @@ void Planner::write_mutations(bool leaves_one_behind) {
 void Planner::keep_honest_apart() {
     faults::Links late;
     for (std::uint16_t id = 0; id < s_.n; ++id) {
-        if (std::ranges::find(s_.traitors, id) == s_.traitors.end()) {
+        if (!std::ranges::contains(s_.traitors, id)) {
             late.to.push_back(id);
         }
     }
@@ -122,7 +122,7 @@ void Planner::choose_traitors(std::size_t count) {
     while (s_.traitors.size() < count) {
         // Replica 0 is often chosen, because it is the first primary and can misbehave at once.
         const auto candidate = s_.traitors.empty() && random_.one_in(2) ? std::uint16_t{0} : any();
-        if (std::ranges::find(s_.traitors, candidate) == s_.traitors.end()) {
+        if (!std::ranges::contains(s_.traitors, candidate)) {
             s_.traitors.push_back(candidate);
         }
     }
@@ -274,7 +274,7 @@ void Planner::crash(TimeUs now) {
 // Crashes a replica permanently. Permanently crashed and Byzantine replicas total at most f.
 void Planner::crash_for_good(TimeUs now) {
     const std::uint16_t victim = random_.one_in(3) ? std::uint16_t{0} : any();
-    const bool is_traitor = std::ranges::find(s_.traitors, victim) != s_.traitors.end();
+    const bool is_traitor = std::ranges::contains(s_.traitors, victim);
     if (down_until_[victim] > now || is_traitor || s_.is_reconfigurable() ||
         stopped_ + s_.traitors.size() + weak_.size() >= s_.quorum().f) {
         return synchronous() ? void() : pause(now);
@@ -438,8 +438,8 @@ void Planner::choose_weak() {
     const std::size_t wanted = faults_left == 0 ? 0 : random_.between(1, faults_left);
     while (weak_.size() < wanted) {
         const std::uint16_t candidate = any();
-        if (std::ranges::find(s_.traitors, candidate) == s_.traitors.end() &&
-            std::ranges::find(weak_, candidate) == weak_.end()) {
+        if (!std::ranges::contains(s_.traitors, candidate) &&
+            !std::ranges::contains(weak_, candidate)) {
             weak_.push_back(candidate);
         }
     }

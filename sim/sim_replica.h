@@ -295,7 +295,7 @@ class SimReplica final : private replica::NodePort,
     void tick();
     void begin_clock();
     [[nodiscard]] bool is_listed_traitor() const {
-        return std::ranges::count(context_.scenario.traitors, id_.value) != 0;
+        return std::ranges::contains(context_.scenario.traitors, id_.value);
     }
     void start_sync();
     void finish_sync();

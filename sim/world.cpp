@@ -51,7 +51,7 @@ consensus::Membership make_membership(const Scenario& scenario, const std::vecto
 }
 
 bool is_off(const std::vector<std::string>& rules_off, const char* rule) {
-    return std::ranges::find(rules_off, rule) != rules_off.end();
+    return std::ranges::contains(rules_off, rule);
 }
 
 std::vector<SimSigner> make_keys(std::uint64_t base, std::size_t count) {

@@ -98,7 +98,7 @@ std::vector<Host*> World::hosts_of(const faults::Order& order) {
     Host& primary_host = member_at(primary());
     std::vector<Host*> found;
     for (Host& host : hosts_) {
-        const bool is_named = std::ranges::find(who.ids, host.number) != who.ids.end();
+        const bool is_named = std::ranges::contains(who.ids, host.number);
         if (!host.has_own_address()) {
             continue;
         }
@@ -356,7 +356,7 @@ void World::spoil_links(const faults::Links& links, const Host& from) {
     }
     for (ProcessIndex to = 0; !links.clients && to < addresses_; ++to) {
         const bool is_named =
-            links.to.empty() || std::ranges::find(links.to, to % scenario_.n) != links.to.end();
+            links.to.empty() || std::ranges::contains(links.to, to % scenario_.n);
         if (is_named && to != from.address) {
             network_.set_fault(from.address, to, links.fault);
         }

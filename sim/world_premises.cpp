@@ -39,7 +39,7 @@ void World::on_breach(std::string_view premise, const premises::Event& event) {
                                                 consensus::RuleSet(scenario_.state_rules_off).is_sound() &&
                                                 std::ranges::all_of(history_.epochs, is_within_bound));
     };
-    const bool contradicts = std::ranges::count(contradictions, premise) > 0;
+    const bool contradicts = std::ranges::contains(contradictions, premise);
     if (scenario_.awaits_harm || (!contradicts && (failure_ || !checks_all()))) {
         return;
     }
@@ -47,14 +47,14 @@ void World::on_breach(std::string_view premise, const premises::Event& event) {
     constexpr std::array<std::string_view, 9> about_the_past = {"A3-recent",   "A5-resume", "A5-keeps-lock",
                                                                 "R2-view",     "R2-lock",   "R2-vote",
                                                                 "D3-one-base", "A2-silent", "D3-one-chain"};
-    if ((contradicts || std::ranges::count(about_the_past, premise) > 0) &&
+    if ((contradicts || std::ranges::contains(about_the_past, premise)) &&
         (hosts_[event.actor].record.put_back || hosts_[event.actor].record.unaware)) {
         return;
     }
     // A replica whose state was silently changed counts as faulty for what it derives from that state.
     constexpr std::array<std::string_view, 4> about_the_state = {"G5-end", "G5-last-flag", "G12-not-over",
                                                                  "S4-own-root"};
-    if (std::ranges::count(about_the_state, premise) > 0 && hosts_[event.actor].record.ever_deceived) {
+    if (std::ranges::contains(about_the_state, premise) && hosts_[event.actor].record.ever_deceived) {
         return;
     }
     if (event.by_client) {

@@ -90,7 +90,7 @@ void read_numbers_as_decimal(CLI::App& app) {
 void refuse_empty_item(const CLI::Option& option, const std::string& value) {
     const std::string delimiter(1, option.get_delimiter());
     if (option.get_delimiter() != '\0' && !value.empty() &&
-        (delimiter + value + delimiter).find(delimiter + delimiter) != std::string::npos) {
+        (delimiter + value + delimiter).contains(delimiter + delimiter)) {
         throw CLI::ValidationError(option.get_name(), "an item of the list \"" + value + "\" is empty");
     }
 }

@@ -110,7 +110,7 @@ std::string option_row(const CLI::Option& option) {
     if (option.get_items_expected_max() > 0) {
         // A validator appends its own description after a colon. Only a list of choices is worth showing.
         const std::string type = option.get_type_name();
-        name += " " + (type.find(":{") == std::string::npos ? type.substr(0, type.find(':')) : type);
+        name += " " + (type.contains(":{") ? type : type.substr(0, type.find(':')));
         name += option.get_default_str().empty() ? "" : "=" + option.get_default_str();
         name += option.get_expected_max() > 1 ? " ..." : "";
     }

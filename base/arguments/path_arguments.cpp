@@ -24,7 +24,7 @@ bool has_mark(const CLI::Option& option, const char* mark) {
 bool has_dash_as_path(const CLI::Option& option, const std::string& value) {
     return (value == "-" && is_path_argument(option)) ||
            (value.starts_with("-=") && option.get_type_name().starts_with("FILE=")) ||
-           (value.ends_with("=-") && option.get_type_name().find("=FILE") != std::string::npos);
+           (value.ends_with("=-") && option.get_type_name().contains("=FILE"));
 }
 
 }  // namespace

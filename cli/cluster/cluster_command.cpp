@@ -81,7 +81,7 @@ Json address_json(const config::ReplicaEntry& replica) {
 }
 
 std::string addresses_of(const config::ReplicaEntry& replica) {
-    const bool v6 = replica.advertise.find(':') != std::string::npos;
+    const bool v6 = replica.advertise.contains(':');
     const std::string host = v6 ? "[" + replica.advertise + "]" : replica.advertise;
     return fmt::format("{0}  peers {1}  clients {2}  http {3}", host, replica.peer_port, replica.client_port,
                        replica.http_port);

@@ -49,7 +49,7 @@ Answer<std::string> identity_of_key(const std::string& key) {
         const crypto::PublicKey public_key = TRY(public_key_in(key).transform_error(input_failure_of));
         return to_hex(public_key.bytes);
     }
-    if (key.find("pin-value") != std::string::npos) {
+    if (key.contains("pin-value")) {
         return refuse_input(
             "the gateway was not started, because every user could read the PIN in its command line; remove "
             "pin-value from the URI, and set LOYAL_PIN_FILE to a file that holds the PIN");
@@ -82,7 +82,7 @@ Answer<void> check_running_gateway(const config::Cluster& cluster, const Globals
     const std::vector<std::string> settings =
         config::last_lines(config::gateway_file(cluster, "settings"), settings_max);
     for (const auto& [option, value] : options) {
-        if (std::ranges::count(settings, fmt::format("{} {}", option, value)) == 0) {
+        if (!std::ranges::contains(settings, fmt::format("{} {}", option, value))) {
             const std::string cause = settings.empty()    ? "with unknown settings"
                                       : option == "--key" ? "with another key than the selected one"
                                                           : fmt::format("without {} {}", option, value);

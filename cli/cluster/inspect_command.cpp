@@ -120,7 +120,7 @@ Json inspect_log_directory(const fs::path& directory, const config::Cluster& clu
 
 void add_damage(Json& found, std::string line) {
     Json& damage = found["damage"];
-    if (damage.size() < damage_shown_max && std::ranges::find(damage, line) == damage.end()) {
+    if (damage.size() < damage_shown_max && !std::ranges::contains(damage, Json(line))) {
         damage.push_back(std::move(line));
     }
 }

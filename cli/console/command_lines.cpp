@@ -31,7 +31,7 @@ std::string key_option_of(const Globals& globals, const config::Cluster& cluster
 // interprets.
 bool is_typable(std::string_view key) {
     return terminal_safe(key, Lines::escaped) == key && shown_block(key) == key &&
-           key.find('\\') == std::string_view::npos && key.find_first_of("-+[@") != 0;
+           !key.contains('\\') && key.find_first_of("-+[@") != 0;
 }
 
 }  // namespace

@@ -108,7 +108,7 @@ class Cursor {
     [[nodiscard]] bool append_escaped(std::string& text) {
         namespace utf = boost::locale::utf;
         constexpr std::string_view letters = R"(abfnrtv"'\)", meanings = "\a\b\f\n\r\t\v\"'\\";
-        if (!rest_.empty() && letters.find(rest_.front()) != std::string_view::npos) {
+        if (!rest_.empty() && letters.contains(rest_.front())) {
             text.push_back(meanings[letters.find(rest_.front())]);
             rest_.remove_prefix(1);
             return true;

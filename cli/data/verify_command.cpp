@@ -341,7 +341,7 @@ struct ProvenText {
 
     [[nodiscard]] std::string key(ByteView bytes) const {
         const std::string_view text = text_of(bytes);
-        const bool is_verbatim = text.find(' ') == std::string_view::npos && is_piped_verbatim(text);
+        const bool is_verbatim = !text.contains(' ') && is_piped_verbatim(text);
         return form == TextForm::plain && !is_verbatim ? shown_key(text) : printable(bytes, form);
     }
 

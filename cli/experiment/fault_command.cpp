@@ -77,7 +77,7 @@ Answer<void> check_named(const faults::Fault& fault, MemberNumber traitor, const
         if (!ids) {
             return refuse_input(fmt::format("{}: {}", behaviour.name, ids.error().message));
         }
-        if (info->special != faults::Special::needs_keys && std::ranges::count(*ids, traitor) > 0) {
+        if (info->special != faults::Special::needs_keys && std::ranges::contains(*ids, traitor)) {
             return refuse_input(fmt::format("{}: replica {} is the Byzantine replica itself; list only other replicas",
                                             behaviour.name, traitor));
         }
@@ -95,7 +95,7 @@ void note_inactive_behaviours(const Operator& admin, const faults::Lies& lies, c
         }
     }
     const auto primary = inactive.empty() || options.replicas == "primary" ? std::nullopt : admin.primary();
-    if (!primary || std::ranges::count(ids, *primary) > 0) {
+    if (!primary || std::ranges::contains(ids, *primary)) {
         return;
     }
     print_error(fmt::format(

@@ -118,7 +118,7 @@ Result<std::string> text_to_run(const LabRunArguments& arguments) {
                         fmt::format("--set {}: expected SETTING=VALUE, such as cluster.replicas=7", setting));
         }
         const std::string path = setting.substr(0, equals);
-        if (std::ranges::count(edit.settings, path, &lab::Setting::path) > 0) {
+        if (std::ranges::contains(edit.settings, path, &lab::Setting::path)) {
             return fail(Errc::invalid_argument, fmt::format("--set: {} is set twice", path));
         }
         edit.settings.push_back({path, setting.substr(equals + 1)});
@@ -206,7 +206,7 @@ Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& argumen
         runners.push_back(runner);
         TRY(check_export(arguments, variant, runner));
     }
-    if (arguments.keep && std::ranges::count(runners, lab::Runner::processes) == 0) {
+    if (arguments.keep && !std::ranges::contains(runners, lab::Runner::processes)) {
         return refuse_input("a simulated run has no cluster directory; omit --keep");
     }
     const std::shared_ptr<lab::Placement> placement = TRY(placement_of(globals, arguments.placement));

@@ -249,7 +249,7 @@ std::vector<std::string> TraitorSection::waiting_for() const {
             trigger.as_primary && primary != id_
                 ? fmt::format("its turn as primary (now replica {}), and then {}", primary, trigger.event)
                 : std::string(trigger.event);
-        if (std::ranges::count(events, event) == 0) {
+        if (!std::ranges::contains(events, event)) {
             events.push_back(std::move(event));
         }
     }
@@ -514,7 +514,7 @@ Json TraitorSection::build(bool is_tolerated) {
         add_fork();
         add_progress();
     }
-    const bool is_contained = is_tolerated && std::ranges::count(findings_, Effect::harm, &Finding::effect) == 0;
+    const bool is_contained = is_tolerated && !std::ranges::contains(findings_, Effect::harm, &Finding::effect);
     Json stopped_by = Json::array(), harm = Json::array(), observed = Json::array();
     for (const Finding& each : findings_) {
         Json& list = each.effect == Effect::harm                      ? harm

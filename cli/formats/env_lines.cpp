@@ -24,7 +24,7 @@ bool starts_with_java_escape(std::string_view rest) {
         return false;
     }
     const std::string_view digits = rest.substr(2, 4);
-    return std::string_view(":=#!").find(rest[1]) != std::string_view::npos ||
+    return std::string_view(":=#!").contains(rest[1]) ||
            (rest[1] == 'u' && digits.size() == 4 &&
             std::ranges::all_of(digits, [](unsigned char c) { return std::isxdigit(c) != 0; }));
 }
@@ -68,7 +68,7 @@ class EnvReader {
             return line;
         }
         line->remove_suffix(line->ends_with('\r') ? 1 : 0);
-        if (line->find('\r') != std::string_view::npos) {
+        if (line->contains('\r')) {
             return refuse_in_line(lines_.number(),
                                   "the line contains a carriage return; save the file with LF or CRLF line endings");
         }

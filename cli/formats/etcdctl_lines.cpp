@@ -47,7 +47,7 @@ bool looks_like_etcdctl_lines(const TextFile& text) {
             return refuse_input("not a key");
         }
         values_differ = values_differ || (!record.value.empty() && record.value.front() != *initial);
-        has_path = has_path || key.find('/') != std::string_view::npos;
+        has_path = has_path || key.contains('/');
         ++records;
         return {};
     });

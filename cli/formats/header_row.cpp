@@ -26,7 +26,7 @@ bool is_words(std::string_view field) {
            std::ranges::all_of(field, [](char c) {
                const auto byte = static_cast<unsigned char>(c);
                return byte >= 0x80 || std::isalpha(byte) != 0 ||
-                      std::string_view(" _-#()\n").find(c) != std::string_view::npos;
+                      std::string_view(" _-#()\n").contains(c);
            });
 }
 
@@ -87,7 +87,7 @@ bool HeaderSigns::may_be_header(KeyOrder order) const {
     }
     const bool all_words = could_name_columns(first_key_, first_value_);
     const bool stands_out = all_words && !(words_among_keys_ && words_among_values_);
-    const bool is_title = first_value_.empty() && first_key_.find(' ') != std::string::npos;
+    const bool is_title = first_value_.empty() && first_key_.contains(' ');
     const bool names_columns = is_usual_name(first_key_) || is_usual_name(first_value_) ||
                                (is_frequent_name(first_key_) && is_frequent_name(first_value_));
     const bool above_numbers = rows_ >= rows_to_suspect && values_are_numbers_ && has_letter(first_value_);

@@ -111,7 +111,7 @@ RecordFormat detect_format(std::string_view path, std::string_view first_line) {
     // A TSV key may also start with a brace. A line that contains a tab and is not valid JSON is therefore taken as
     // TSV.
     const bool brace = first_line.starts_with('{');
-    const bool tab = first_line.find('\t') != std::string_view::npos;
+    const bool tab = first_line.contains('\t');
     return brace && (!tab || Json::accept(first_line.begin(), first_line.end())) ? RecordFormat::jsonl
                                                                                  : RecordFormat::tsv;
 }

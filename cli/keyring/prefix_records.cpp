@@ -63,7 +63,7 @@ Answer<void> change_record(const Globals& globals, client::Client& client, const
     }
     TRY(client::answer_to(result).transform_error(failure_of_write));
     const auto is_applied = [&change](const AnnouncedPrefixes& list) {
-        return change.remove ? std::ranges::count(list, change.prefix, &client::AnnouncedPrefix::prefix) == 0
+        return change.remove ? !std::ranges::contains(list, change.prefix, &client::AnnouncedPrefix::prefix)
                              : is_protected(list, change.prefix);
     };
     if (!announced_prefixes(globals, client, is_applied)) {

@@ -601,7 +601,7 @@ Answer<Exit> approve_proposal(const Globals& globals, const ChangeChoice& choice
         const std::vector<std::string> parties = record.parties();
         const bool has_approved =
             record.rule_prefix().empty() &&
-            std::ranges::count(parties, approver_name(formatter.configuration, approver.key())) > 0;
+            std::ranges::contains(parties, approver_name(formatter.configuration, approver.key()));
         TRY(has_approved ? Answer<void>()
                          : confirm_approval(globals, choice, record.full_id(), formatter.text(record)));
         const client::StepOutcome step = give_approval(approver.client(), record);

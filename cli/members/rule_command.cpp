@@ -65,7 +65,7 @@ Answer<Exit> list_prefix_rules(const Globals& globals, TextForm form) {
     }
     for (const Bytes& prefix : journals.prefixes) {
         document["journals"].push_back(json_of(prefix));
-        if (std::ranges::count(book.rules, prefix, &kvstore::PrefixRule::prefix) == 0) {
+        if (!std::ranges::contains(book.rules, prefix, &kvstore::PrefixRule::prefix)) {
             add_row(prefix, "removed");
         }
     }

@@ -111,7 +111,7 @@ std::string name_of_value(const CLI::Option& option) {
 
 template <std::size_t Size>
 bool is_one_of(const std::array<std::string_view, Size>& names, const std::string& name) {
-    return std::ranges::find(names, name) != names.end();
+    return std::ranges::contains(names, name);
 }
 
 // Decides from the option's name whether its value is a key in the store.

@@ -65,7 +65,7 @@ class Shell {
             over_ = true;
             return 0;
         }
-        if (words->front() == "help" && std::ranges::count(builtins(), words->back()) > 0) {
+        if (words->front() == "help" && std::ranges::contains(builtins(), words->back())) {
             words->resize(1);  // The built-in commands have no help of their own.
         }
         scope_.where = where;

@@ -32,7 +32,7 @@ std::optional<consensus::Hlc> hlc_of(std::string_view text) {
 // Parses an RFC 3339 timestamp with the TOML parser, since TOML uses the same format.
 std::optional<toml::date_time> date_time_of(const std::string& text) {
     const bool harmless = std::ranges::all_of(text, [](char c) {
-        return std::string_view("0123456789-:.+TtZz ").find(c) != std::string_view::npos;
+        return std::string_view("0123456789-:.+TtZz ").contains(c);
     });
     if (!harmless || text.empty()) {
         return std::nullopt;

@@ -31,7 +31,7 @@ std::string span_of(const ReplicaNumbers& numbers) {
 }
 
 std::string peer_address_of(const config::ReplicaEntry& replica) {
-    const bool v6 = replica.advertise.find(':') != std::string::npos;
+    const bool v6 = replica.advertise.contains(':');
     return fmt::format("{}:{}", v6 ? "[" + replica.advertise + "]" : replica.advertise, replica.peer_port);
 }
 

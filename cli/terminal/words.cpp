@@ -29,7 +29,7 @@ class Splitter {
 
     // Reads to the end of the word. On a syntax error it stops, and why_not() returns the message.
     void read_word() {
-        while (why_not_.empty() && at_ < line_.size() && blanks.find(line_[at_]) == std::string_view::npos) {
+        while (why_not_.empty() && at_ < line_.size() && !blanks.contains(line_[at_])) {
             const char c = line_[at_++];
             if (c == '\'') {
                 single_quotes();
@@ -133,7 +133,7 @@ class Splitter {
 
 bool needs_no_quotes(char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-           std::string_view("_-+=:,./@%^~!?*[]{}()<>|&;").find(c) != std::string_view::npos;
+           std::string_view("_-+=:,./@%^~!?*[]{}()<>|&;").contains(c);
 }
 
 }  // namespace

@@ -165,7 +165,7 @@ Result<std::vector<kvstore::GapSignature>> StateCollection::sign_gap(const kvsto
             why.code == Errc::invalid_argument ? Errc::unauthentic : why.code,
             "fewer than " + std::to_string(needed) + " replicas confirmed that no key is missing: " + why.message);
     }
-    std::ranges::sort(signatures, {}, &ReplicaSignature::replica);
+    std::ranges::sort(signatures, {}, &kvstore::GapSignature::replica);
     return signatures;
 }
 

@@ -87,7 +87,7 @@ kvstore::JournalEntry entry_in(const LineFields& fields, const Bytes& prefix) {
     }
     for (const std::uint8_t rule : {kvstore::seal_write_once, kvstore::seal_creator_only, kvstore::seal_approved}) {
         entry.rules |=
-            std::ranges::count(fields.names("rules"), kvstore::rule_names(rule)) != 0 ? rule : std::uint8_t{0};
+            std::ranges::contains(fields.names("rules"), kvstore::rule_names(rule)) ? rule : std::uint8_t{0};
     }
     const std::string time = LineFields{fields["timestamp"]}.name("hlc");
     char* counter = nullptr;
@@ -113,7 +113,7 @@ CopiedLine parse_copied_line(std::string_view text) {
         return true;
     };
     CopiedLine line = CopiedLine::parse(bounded_json(text), note_name, false);
-    const bool is_valid = line.is_object() && !has_duplicate && text.find('\0') == std::string_view::npos;
+    const bool is_valid = line.is_object() && !has_duplicate && !text.contains('\0');
     return is_valid ? line : CopiedLine(CopiedLine::value_t::discarded);
 }
 

@@ -105,7 +105,7 @@ std::uint64_t Pacemaker::shortest_ms() const {
 // slow network eventually succeeds.
 std::uint64_t Pacemaker::first_progress_ticks(View view) const {
     const Options& options = setup_.options;
-    if (!options.adaptive || !setup_.rules.has("L2") || std::ranges::count(suspects_, setup_.primary_of(view)) == 0) {
+    if (!options.adaptive || !setup_.rules.has("L2") || !std::ranges::contains(suspects_, setup_.primary_of(view))) {
         return progress_ticks(view);
     }
     const std::uint64_t least_ms = shortest_ms() + 3 * distances_.reach_ms(setup_.primary_of(view));

@@ -40,7 +40,7 @@ void VoteSet::prove(MemberIndex voter, const Vote& vote) {
 
 bool VoteSet::is_proven(MemberIndex voter, const Vote& vote) const {
     const std::vector<Vote>& known = proven_[voter];
-    return std::ranges::find(known, vote) != known.end();
+    return std::ranges::contains(known, vote);
 }
 
 const Vote* VoteSet::of(View view, MemberIndex voter) const {

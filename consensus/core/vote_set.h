@@ -49,7 +49,7 @@ class VoteSet {
         std::vector<View> found;
         for (const std::vector<Vote>& kept : votes_) {
             for (const Vote& vote : kept) {
-                if (is(vote) && std::ranges::find(found, vote.view) == found.end()) {
+                if (is(vote) && !std::ranges::contains(found, vote.view)) {
                     found.push_back(vote.view);
                 }
             }

@@ -47,7 +47,7 @@ class RuleParser {
 
     [[nodiscard]] Result<ScriptRule> parse(std::size_t replicas) {
         for (const auto& [key, node] : table_) {
-            if (std::ranges::count(rule_keys, key.str()) + std::ranges::count(edit_names, key.str()) == 0) {
+            if (!std::ranges::contains(rule_keys, key.str()) && !std::ranges::contains(edit_names, key.str())) {
                 return refuse(node, fmt::format("unknown key \"{}\"; a rule can have: {}, {}", key.str(),
                                                 fmt::join(rule_keys, ", "), fmt::join(edit_names, ", ")));
             }

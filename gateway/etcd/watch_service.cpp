@@ -40,7 +40,7 @@ etcd::WatchRequest essentials_of(const etcd::WatchRequest& request) {
         create.clear_filters();
         const auto& filters = request.create_request().filters();
         for (const auto filter : {etcd::WatchCreateRequest::NOPUT, etcd::WatchCreateRequest::NODELETE}) {
-            if (std::ranges::find(filters, filter) != filters.end()) {
+            if (std::ranges::contains(filters, filter)) {
                 create.add_filters(filter);
             }
         }
@@ -127,7 +127,7 @@ struct EtcdWatch {
     }
     [[nodiscard]] bool wants(const FeedEvent& event) const {
         const int filter = event.is_deletion ? etcd::WatchCreateRequest::NODELETE : etcd::WatchCreateRequest::NOPUT;
-        return std::ranges::find(request.filters(), filter) == request.filters().end();
+        return !std::ranges::contains(request.filters(), filter);
     }
 };
 

@@ -101,7 +101,7 @@ Result<BucketLeaves> CheckpointReader::leaves(Bucket bucket) const {
     }
     BucketLeaves leaves;
     for (const LeafRecord& record : *stored) {
-        if (overriding.count(record.leaf.name) == 0) {
+        if (!overriding.contains(record.leaf.name)) {
             leaves.push_back(record);
         }
     }

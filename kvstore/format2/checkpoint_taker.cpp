@@ -83,7 +83,7 @@ const DigestTree* CheckpointTaker::tree(Height checkpoint) const {
 }
 
 void CheckpointTaker::hold(Height checkpoint) {
-    if (checkpoint != Height(0) && options_.grid.interval() <= held_blocks_max && served_.count(checkpoint) != 0) {
+    if (checkpoint != Height(0) && options_.grid.interval() <= held_blocks_max && served_.contains(checkpoint)) {
         held_[checkpoint] = trees_.at(checkpoint);
     }
 }
@@ -93,7 +93,7 @@ void CheckpointTaker::hold(Height checkpoint) {
 void CheckpointTaker::let_go_of_held() {
     const std::uint64_t blocks = std::min(held_blocks_max, held_intervals_max * options_.grid.interval());
     for (auto held = held_.begin(); held != held_.end();) {
-        const bool goes = served_.count(held->first) == 0 || held_.size() > held_max ||
+        const bool goes = !served_.contains(held->first) || held_.size() > held_max ||
                           held->first.plus(blocks) < progress_.newest().height;
         held = goes ? held_.erase(held) : std::next(held);
     }

@@ -159,7 +159,7 @@ Result<void> StoredBuilder::put(Bucket bucket, const std::vector<Leaf>& leaves, 
     if (bucket >= buckets) {
         return misfit(bucket, "the bucket number is out of range");
     }
-    if (pending_.count(bucket) != 0) {
+    if (pending_.contains(bucket)) {
         TRY(flush());
     }
     if (merge_ == MergeState::begun) {

@@ -163,11 +163,11 @@ std::uint64_t journal_charge(ByteView key, std::size_t value_bytes, bool creates
 
 bool is_journal_prefix(ByteView prefix) {
     return fits_journal(prefix) && prefix.size() <= rule_prefix_bytes_max &&
-           text_of(prefix).find('!') == std::string_view::npos;
+           !text_of(prefix).contains('!');
 }
 
 bool fits_journal(ByteView key) {
-    return !key.empty() && key.size() <= journaled_key_bytes_max && text_of(key).find('\0') == std::string_view::npos;
+    return !key.empty() && key.size() <= journaled_key_bytes_max && !text_of(key).contains('\0');
 }
 
 Bytes journal_entries_prefix(ByteView prefix) {

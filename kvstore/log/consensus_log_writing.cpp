@@ -475,7 +475,7 @@ void ConsensusLog::repair_holes(Draft& draft) const {
     {
         const std::shared_lock guard(mutex_);
         for (const auto& [last, hole] : holes_) {
-            const bool done = std::ranges::find(draft.repaired, last) != draft.repaired.end();
+            const bool done = std::ranges::contains(draft.repaired, last);
             if (!done && ready.size() < repairs_per_write_max && can_repair(last, hole, draft.voting)) {
                 ready.emplace_back(last, hole);
             }

@@ -216,7 +216,7 @@ class SuspectKeys {
         }
     }
     void add(std::string name) {
-        if (names_.size() <= names_max && std::ranges::count(names_, name) == 0) {
+        if (names_.size() <= names_max && !std::ranges::contains(names_, name)) {
             names_.push_back(std::move(name));
         }
     }

@@ -55,7 +55,7 @@ bool may_read_journal_keys(const ClientRecord& client, const KeySpan& keys) {
     }
     // A permission that includes the separator would reach the records of a shorter prefix or key.
     const auto has = [](char separator) {
-        return [separator](std::string_view prefix) { return prefix.find(separator) != std::string_view::npos; };
+        return [separator](std::string_view prefix) { return prefix.contains(separator); };
     };
     return is_below(keys, view_of(journal_prefix))
                ? may_anything(client, right_auditor) || mirrors_readable_keys(client, keys, journal_prefix, has('!'))

@@ -198,7 +198,7 @@ Result<Status> ProposalExecutor::plan_approval() {
     }
     const std::size_t needed = approvals_needed();
     resumes_ = approvers_.size() >= needed;
-    if (std::ranges::find(approvers_, party_) != approvers_.end()) {
+    if (std::ranges::contains(approvers_, party_)) {
         party_.clear();
     } else {
         approvers_.insert(std::ranges::upper_bound(approvers_, party_), party_);

@@ -108,7 +108,7 @@ void ProposalIndex::note_write(StateWriter& writer, ByteView key) {
 void ProposalIndex::note_rules(StateWriter& writer, const RuleBook& before, const RuleBook& after) {
     const auto each_change = [&](const RuleBook& book, const RuleBook& other, const auto& record) {
         for (const PrefixRule& rule : book.rules) {
-            if (rule.has(seal_approved) && std::ranges::count(other.rules, rule) == 0) {
+            if (rule.has(seal_approved) && !std::ranges::contains(other.rules, rule)) {
                 record(writer, Upkeep::rule_change, rule.prefix, rule_changes_);
             }
         }

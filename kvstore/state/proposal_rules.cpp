@@ -181,7 +181,7 @@ Result<Status> ProposalExecutor::plan_rule_removal(const Bytes& prefix) {
     bool has_records = false;
     const auto note_record = [&](ByteView, ByteView) -> Result<bool> { return !(has_records = true); };
     TRY(writer_.view().walk(StateTable::keys, prefix, end_of_prefix(prefix), false, note_record));
-    if (was_write_once && has_records && std::ranges::find(rules, PrefixRule{prefix}) == rules.end()) {
+    if (was_write_once && has_records && !std::ranges::contains(rules, PrefixRule{prefix})) {
         rules.push_back({prefix});
     }
     return Status::ok;

@@ -255,7 +255,7 @@ class ApprovalLookup {
 
     Result<bool> was_sealed(const std::string& party, const Bytes& key, Revision executed) {
         const Item changed = TRY(version_of(key, executed, true));
-        return std::ranges::count(changed.seal.approvers, party) > 0;
+        return std::ranges::contains(changed.seal.approvers, party);
     }
 
     Result<bool> would_count(const std::string& party, const Bytes& key, const consensus::ClientId& id) {

@@ -147,7 +147,7 @@ bool TreeBuilder::may_request(const TreePartName& name) const {
     if (window_bytes_ < limits_.window_bytes) {
         return true;
     }
-    const auto arrived = std::ranges::find_if(window_, &Slot::content);
+    const auto arrived = std::ranges::find_if(window_, [](const Slot& slot) { return slot.content.has_value(); });
     return name < name_of_version(arrived->version.id);
 }
 

@@ -108,7 +108,7 @@ std::vector<BlockRef> blocks_to_name(const Transcript& run, const Harm& harm,
         wanted = {harm.block, harm.rival};
     } else {
         for (const auto& [id, block] : run.blocks) {
-            if (run.violation.find(id.short_hex()) != std::string::npos) {
+            if (run.violation.contains(id.short_hex())) {
                 wanted.push_back(block->ref());
             }
         }
@@ -200,7 +200,7 @@ class AttackNarrator {
     }
     [[nodiscard]] Draft* draft_of(Index index) {
         const auto covers_event = [index](const auto& each) {
-            return std::ranges::count(each.second.events, index) > 0;
+            return std::ranges::contains(each.second.events, index);
         };
         const auto found = std::ranges::find_if(drafts_, covers_event);
         return found == drafts_.end() ? nullptr : &found->second;

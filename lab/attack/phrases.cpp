@@ -261,7 +261,7 @@ std::string Phrases::proposal(Index index) const {
             reached.insert(each.to);
         }
     }
-    const bool is_named = std::ranges::count(named_, proposed.ref()) > 0;
+    const bool is_named = std::ranges::contains(named_, proposed.ref());
     return fmt::format("in view {}, {} proposes {} ({}{}) at height {}; it reaches {}", proposed.header.view.value,
                        party(event.who), is_named ? "block " + block(proposed.ref()) : "a block",
                        content_text(proposed), oddities(proposed, event.at), proposed.header.height.value,
@@ -374,7 +374,7 @@ std::string Phrases::omission(Index index) const {
         case Deed::Kind::accepted: return lead + "accept " + block(event.block);
         case Deed::Kind::locked: return lead + "lock " + block(event.block);
         case Deed::Kind::committed:
-            return lead + (std::ranges::count(named_, event.block) > 0 ? "commit " + block(event.block) : "commit");
+            return lead + (std::ranges::contains(named_, event.block) ? "commit " + block(event.block) : "commit");
         default: return lead + "do that";
     }
 }
@@ -492,7 +492,7 @@ std::string Phrases::reports(Index index) const {
         const auto is_concealed = [&](const Deed& event) {
             return event.kind == Deed::Kind::locked && event.who == change.voter.value &&
                    run_.is_correct_replica(event.who) && event.view < change.new_view &&
-                   change.lock.view.before(event.view) && std::ranges::count(named_, event.block) > 0;
+                   change.lock.view.before(event.view) && std::ranges::contains(named_, event.block);
         };
         const auto held = run_.last(is_concealed, index);
         const std::string despite = held ? fmt::format(", despite locking {} in view {}",

@@ -127,7 +127,7 @@ class Transcriber final : public sim::Observer {
     using Kind = Transcript::Event::Kind;
 
     [[nodiscard]] bool lacks(std::string_view rule) const {
-        return std::ranges::count(run_.scenario.core.rules_off, rule) > 0;
+        return std::ranges::contains(run_.scenario.core.rules_off, rule);
     }
 
     Transcript& run_;
@@ -140,7 +140,7 @@ class Transcriber final : public sim::Observer {
 }  // namespace
 
 bool Transcript::is_correct_replica(std::uint16_t who) const {
-    return who < sim::first_twin && std::ranges::count(scenario.traitors, who) == 0;
+    return who < sim::first_twin && !std::ranges::contains(scenario.traitors, who);
 }
 
 const Transcript::Message* Transcript::message_of(const Event& event) const {

@@ -96,7 +96,7 @@ Json behaviours_json() {
 Result<AddedStep> added_step_of(const Json& click) {
     AddedStep step{click.value("at", 0.0) / 1'000, click.at("key").get<std::string>(),
                    click.at("value").get<std::string>()};
-    if (std::ranges::count(step_keys, step.key) == 0) {
+    if (!std::ranges::contains(step_keys, step.key)) {
         return refuse_wish(fmt::format("unknown step type \"{}\"", step.key.substr(0, 40)));
     }
     if (!(step.at_s >= 0 && step.at_s <= real_lasts_s)) {

@@ -91,7 +91,7 @@ Result<void> read_groups(const std::string& text, const ClusterShape& cluster, c
                                         "write groups such as \"0,1,2 | 0',3\"",
                                         name, cluster.replicas - 1));
             }
-            if (twin && std::ranges::count(cluster.twins, *id) == 0) {
+            if (twin && !std::ranges::contains(cluster.twins, *id)) {
                 return fail(Errc::invalid_argument,
                             fmt::format("replica {} has no twin; add it to [cluster] twins", *id));
             }

@@ -336,7 +336,7 @@ Result<Axis> parse_axis(std::string_view text) {
     }
     Axis axis{std::string(text.substr(0, equals)), {}};
     const std::string_view values = text.substr(equals + 1);
-    const auto has = [values](std::string_view part) { return values.find(part) != std::string_view::npos; };
+    const auto has = [values](std::string_view part) { return values.contains(part); };
     // A range of traitors depends on the cluster, and dots after "=" belong to an argument, such as a path.
     if (has("..") && !has("=") && axis.path != traitor_count_path && axis.path != traitor_behavior_path) {
         axis.values = TRY(values_of_range(values));

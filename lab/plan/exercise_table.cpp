@@ -60,7 +60,7 @@ Exercise read_exercise(TomlFields& fields, const Scenario& scenario, std::option
     const std::vector<std::string> changes = scenario.cluster.change.words();
     if (changes.empty()) {
         fields.refuse("exercise", "an exercise needs a rule that is switched off; set without in [cluster]");
-    } else if (changes.size() > 1 || std::ranges::count(sim::named_rules(), changes[0], &sim::NamedRule::name) == 0) {
+    } else if (changes.size() > 1 || !std::ranges::contains(sim::named_rules(), changes[0], &sim::NamedRule::name)) {
         fields.refuse("exercise",
                       "an exercise supports only one change; set without to one of the rules of the exercises that "
                       "`loyal lab rules` lists");

@@ -24,7 +24,7 @@ std::vector<std::string> read_pictures(TomlFields& fields) {
                                      "lamport", "vector",  "hybrid",   "bits",  "stopwatch"};
     std::vector<std::string> pictures = fields.texts("show");
     for (const std::string& picture : pictures) {
-        if (std::ranges::find(known, picture) == known.end()) {
+        if (!std::ranges::contains(known, picture)) {
             fields.refuse("show",
                           fmt::format("has the unknown picture \"{}\"; use {}", picture, fmt::join(known, ", ")));
         }
@@ -59,7 +59,7 @@ Lesson read_lesson(const toml::table& table, std::optional<Error>& error) {
     }
     lesson.narration = fields.texts("say");
     for (const std::string& line : lesson.narration) {
-        if (line.find(": ") == std::string::npos) {
+        if (!line.contains(": ")) {
             fields.refuse(
                 "say",
                 fmt::format("\"{}\" has no cue; use the form \"CUE: sentence\", such as \"vote: Now they vote.\"",

@@ -18,7 +18,7 @@ std::string close_names(const std::string& name) {
     std::vector<std::string> close;
     for (const ShippedScenario& each : shipped_scenarios()) {
         if (edit_distance(name, each.name) <= 3 ||
-            (name.size() > 3 && each.name.find(name) != std::string_view::npos)) {
+            (name.size() > 3 && each.name.contains(name))) {
             close.emplace_back(each.name);
         }
     }

@@ -251,7 +251,7 @@ std::string events_html(const Marks& marks) {
     std::size_t number = 0;
     for (const Event& mark : marks.shown) {
         const std::string who = mark.replica ? fmt::format("replica {}", *mark.replica) : "";
-        const bool named_in_text = who.empty() || mark.text.find(who) != std::string::npos;
+        const bool named_in_text = who.empty() || mark.text.contains(who);
         text += fmt::format(
             "<tr class=\"{}\"><td>{}</td><td>{}</td><td><span aria-hidden=\"true\">{}</span> "
             "{}</td><td>{}{}</td></tr>\n",

@@ -22,7 +22,7 @@ std::vector<faults::Links> GeographyLinks::inject(std::uint16_t replica, const f
     std::vector<faults::Links> commands;
     for (faults::Links& each : injected_.at(replica)) {
         const bool is_named = each.clients ? each.requests == links.requests
-                                           : links.to.empty() || std::ranges::count(links.to, each.to.front()) > 0;
+                                           : links.to.empty() || std::ranges::contains(links.to, each.to.front());
         if (each.clients == links.clients && is_named) {
             each.fault = links.fault;
             commands.push_back(with_geography(replica, each));

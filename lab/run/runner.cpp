@@ -306,7 +306,7 @@ bool ProcessRun::waits_for_violation() {
     record.operations = load_->history();
     add_seen(record);
     return std::ranges::none_of(evaluate_run(scenario_, record).violations, [&](const Violation& found) {
-        return std::ranges::count(expected, found.property) > 0;
+        return std::ranges::contains(expected, found.property);
     });
 }
 
@@ -455,7 +455,7 @@ void ProcessRun::report_so_far() {
     add_seen(record);
     if (scenario_.workload.clients > 0) {
         const std::vector<std::string> keys = load_->keys();
-        std::erase_if(record.operations, [&](const Operation& each) { return std::ranges::count(keys, each.key) > 0; });
+        std::erase_if(record.operations, [&](const Operation& each) { return std::ranges::contains(keys, each.key); });
     }
     options_.so_far(scenario_, std::move(record));
 }

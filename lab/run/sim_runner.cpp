@@ -337,7 +337,7 @@ class Recorder final : public sim::Observer {
         const std::optional<Lesson>& lesson = scenario_.lesson;
         return lesson && std::string_view(seen.summary.kind) == "HEARTBEAT" &&
                seen.summary.view % record_.n == seen.from && seconds(now) >= lesson->from_s &&
-               std::ranges::count(lesson->show, "timeouts") > 0;
+               std::ranges::contains(lesson->show, "timeouts");
     }
     void note(double at_s, Event::Kind kind, std::optional<std::uint16_t> replica, const std::string& text) {
         record_.events.push_back({at_s, kind, replica, text});

@@ -118,7 +118,7 @@ class GridPainter {
         std::size_t shown = 0;
         for (std::size_t i = 0; i < run_classes.size(); ++i) {
             const auto result = static_cast<RunClass>(i);
-            if (result != RunClass::unknown || std::ranges::count(sweep_.runs, result, &SweepRun::result) > 0) {
+            if (result != RunClass::unknown || std::ranges::contains(sweep_.runs, result, &SweepRun::result)) {
                 const bool starts_line = shown++ % 2 == 0;
                 figure_.height += starts_line ? grid_row + 2 : 0;
                 const double x = starts_line ? 0 : entry_width, y = figure_.height - grid_row;

@@ -479,7 +479,7 @@ class SweepPlan {
                 headings.push_back(setting.path + "=" + setting.value);
             }
         }
-        if (std::ranges::count(sweep_.series, headings, &SweepSeries::group) > 0) {
+        if (std::ranges::contains(sweep_.series, headings, &SweepSeries::group)) {
             return {};  // A value was given twice.
         }
         for (const Line& row : each_with({line}, {traitor_behavior_path, axes.behaviors}, "")) {

@@ -43,7 +43,7 @@ Result<FileHandle> open_to_erase(const fs::path& key, std::span<const crypto::Pu
     const std::string_view text = canonical.text();
     const bool is_expected =
         text.starts_with(key_file_start) && std::ranges::any_of(keys, [text](const auto& each) {
-            return text.find("\npublic: " + crypto::to_base64(each.bytes) + "\n") != std::string_view::npos;
+            return text.contains("\npublic: " + crypto::to_base64(each.bytes) + "\n");
         });
     ::explicit_bzero(content.data(), content.size());
     if (!is_expected) {

@@ -101,7 +101,7 @@ std::vector<std::string> arguments_after_crash(const std::vector<std::string>& a
         const bool own = is_ours(arguments[i], "--fault") || is_ours(arguments[i], "--start-after");
         if (!own) {
             words.push_back(arguments[i]);
-        } else if (arguments[i].find('=') == std::string::npos) {
+        } else if (!arguments[i].contains('=')) {
             ++i;  // its value
         }
     }

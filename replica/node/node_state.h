@@ -46,7 +46,7 @@ struct NodeState {
 
     [[nodiscard]] bool rule_off(std::string_view rule) const {
         const auto& off = options.core.rules_off;
-        return std::ranges::find(off, rule) != off.end();
+        return std::ranges::contains(off, rule);
     }
     [[nodiscard]] bool is_non_voter() const { return self.value >= quorum.n; }
     [[nodiscard]] bool has_left() const { return is_non_voter() && self.value < membership.first_learner(); }

@@ -203,7 +203,7 @@ std::string problem_text(const fs::path& file, const config::Problem& problem) {
     if (problem.line != 0) {
         return fmt::format("{}: line {}: {}", file.string(), problem.line, problem.text);
     }
-    const bool names_it = problem.text.find(file.string()) != std::string::npos;
+    const bool names_it = problem.text.contains(file.string());
     return names_it ? problem.text : file.string() + ": " + problem.text;
 }
 

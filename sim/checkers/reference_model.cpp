@@ -464,7 +464,7 @@ std::optional<RuleViolation> ReferenceModel::violation_by_put(const Bytes& key, 
         return RuleViolation{seal_system};
     }
     const Bytes* journal = journal_of(key);
-    if (journal != nullptr && (has_lease || key.size() > 4'000 || std::ranges::count(key, 0) > 0)) {
+    if (journal != nullptr && (has_lease || key.size() > 4'000 || std::ranges::contains(key, 0))) {
         return RuleViolation{has_lease ? journal_refuses_lease : journal_refuses_key, *journal};
     }
     for (const ClosedPrefix& each : closed_) {

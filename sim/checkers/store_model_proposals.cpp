@@ -412,9 +412,9 @@ StoreModel::Refusal StoreModel::plan_removal(const Bytes& prefix, Plan& plan) co
     const bool stays =
         rule->has(kvstore::seal_write_once) &&
         data_.stores_anything_below(prefix).value_or(observed != observed_rules_.end() &&
-                                                     std::ranges::count(observed->second.rules, remnant) > 0);
+                                                     std::ranges::contains(observed->second.rules, remnant));
     rules.erase(rule);
-    if (stays && std::ranges::count(rules, remnant) == 0) {
+    if (stays && !std::ranges::contains(rules, remnant)) {
         rules.push_back(remnant);
     }
     return std::nullopt;
@@ -533,7 +533,7 @@ void StoreModel::execute(const Plan& plan) {
         data_.set_rules(plan.book);
         std::map<Bytes, kvstore::Revision> set_at;
         for (const kvstore::PrefixRule& rule : plan.book.rules) {
-            const bool is_new = std::ranges::count(before.rules, rule) == 0 &&
+            const bool is_new = !std::ranges::contains(before.rules, rule) &&
                                 feature_version_ >= consensus::feature_version_final_proposals;
             if (rule.has(kvstore::seal_approved)) {
                 set_at[rule.prefix] = is_new ? data_.revision() : rules_set_at_[rule.prefix];

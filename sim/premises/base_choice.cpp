@@ -10,7 +10,7 @@ using consensus::ViewChange;
 void check_highest_lock(const Event& event, const BaseChoice& choice, const Headers& known) {
     const auto is_higher = [&](const ViewChange& report) { return report.lock.rank() > choice.highest.rank(); };
     event.require("V4-highest-lock", std::ranges::none_of(choice.reports, is_higher));
-    event.require("crash-lock-reported", std::ranges::count(choice.reports, choice.highest, &ViewChange::lock) > 0);
+    event.require("crash-lock-reported", std::ranges::contains(choice.reports, choice.highest, &ViewChange::lock));
     event.require("V4-base-extends-lock", extends(known, choice.base, choice.highest.block));
 }
 

@@ -118,7 +118,7 @@ void ReadPremises::read_accepted(std::size_t client, Epoch epoch, const kvstore:
         }
         return static_cast<std::size_t>(std::popcount(bits));
     };
-    const auto is_named = [&](const Response& each) { return std::ranges::count(matching, each.from) > 0; };
+    const auto is_named = [&](const Response& each) { return std::ranges::contains(matching, each.from); };
     const auto justifies = [&](const Response& lowest) {
         const auto matches = [&](const Response& each) { return is_named(each) && each.result == lowest.result; };
         const auto is_as_new = [&](const Response& each) { return matches(each) && each.executed >= lowest.executed; };

@@ -141,7 +141,7 @@ bool VotingPremises::trace_head(std::size_t host, View view, const BlockRef& blo
 
 // A log write holds only the last prepare head of its batch, but every block that the batch accepted.
 bool VotingPremises::trace_proposal(std::size_t host, View view, const BlockRef& block) {
-    if (std::ranges::find(logged_, block) == logged_.end()) {
+    if (!std::ranges::contains(logged_, block)) {
         return false;
     }
     const Event event{history_.on_breach, "accepted proposal", host, view, block.height};

@@ -17,7 +17,7 @@ namespace {
 constexpr std::size_t quorum_size_min = 2;  // The core assumes that a quorum includes a peer.
 
 void add_once(std::vector<std::string>& names, std::string_view name) {
-    if (std::ranges::find(names, name) == names.end()) {
+    if (!std::ranges::contains(names, name)) {
         names.emplace_back(name);
     }
 }
@@ -74,7 +74,7 @@ void drop_fencing_tokens(std::vector<Cue>& cues) {
 
 bool ProtocolChange::removes(std::string_view rule) const {
     const std::vector<std::string> off = switches();
-    return std::ranges::find(without, rule) != without.end() || std::ranges::find(off, rule) != off.end();
+    return std::ranges::contains(without, rule) || std::ranges::contains(off, rule);
 }
 
 std::vector<std::string> ProtocolChange::words() const {

@@ -111,7 +111,7 @@ bool print_removed_rules(const std::vector<std::string>& rules, std::uint64_t fi
     fmt::print("| Rule | Class | Removed with | Mix | Seeds needed | Violation |\n|---|---|---|---|---|---|\n");
     std::vector<std::string_view> gaps;
     for (const RuleEntry& entry : rule_table()) {
-        if (std::ranges::find(rules, entry.name) == rules.end()) {
+        if (!std::ranges::contains(rules, entry.name)) {
             continue;
         }
         std::string cells;

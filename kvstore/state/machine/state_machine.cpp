@@ -118,7 +118,7 @@ StateMachine::StateMachine(Store& store, StateFormat format, StateMachineOptions
         options_.clients = founding_clients(ClientDirectory(options_.clients), *founders).all();
     }
     const auto is_off = [&](std::string_view rule) {
-        return std::ranges::find(options_.rules_off, rule) != options_.rules_off.end();
+        return std::ranges::contains(options_.rules_off, rule);
     };
     rules_.dedupe = !is_off("C4");
     rules_.horizon = !is_off("horizon");
