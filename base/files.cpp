@@ -238,7 +238,7 @@ Result<void> make_private_file(const std::filesystem::path& path) {
     }
     if (::fchmod(file.get(), 0600) != 0) {
         auto failure = fail_errno("cannot set mode 0600 on", path, errno);
-        failure.value().message += "; choose a file that you own";
+        failure.error().message += "; choose a file that you own";
         return failure;
     }
     return {};
@@ -252,7 +252,7 @@ Result<std::size_t> read_file(const std::filesystem::path& path, std::span<std::
         const int error = errno;
         auto failure = fail_errno("cannot open", path, error);
         if (error == EACCES && secrecy == Secrecy::owner_only) {
-            failure.value().message += "; make user " + std::to_string(::geteuid()) +
+            failure.error().message += "; make user " + std::to_string(::geteuid()) +
                                        " its owner, or let one of that user's groups read it (fsGroup in Kubernetes)";
         }
         return failure;

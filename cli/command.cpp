@@ -306,7 +306,7 @@ int run(const std::vector<std::string>& arguments, const ShellScope* scope) {
             return print_help(text.str(), scope);
         } catch (const CLI::ParseError& error) {
             if (is_empty_argument_error(error)) {
-                return report(refuse_input(error.what()).value(), as_json, scope);
+                return report(refuse_input(error.what()).error(), as_json, scope);
             }
             const Answer<std::string> help = help_or_usage_error(*app, arguments, error);
             return help ? print_help(*help, scope) : report(help.error(), as_json, scope);

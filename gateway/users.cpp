@@ -157,7 +157,7 @@ Setup<void> Users::apply(Setup<UserList> loaded) {
         const bool stays = std::ranges::contains(accounts, user->entry.name, &Account::name);
         Backend& backend = *user->holder.backend;
         backend.retire(stays ? Ending{Code::unavailable, "the user has changed in the users file; repeat the call"}
-                             : errors::denied.value());
+                             : errors::denied.error());
         own_.cache().add_counters(backend.cache().counters());  // The sums in the metrics must not fall.
         // Pending writes get time to complete, and canceled waiters to leave their queues.
         user->closes_at = Clock::now() + std::chrono::milliseconds(backend.with_round_trips(5'000, 8));

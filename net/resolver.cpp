@@ -160,7 +160,7 @@ Resolver::Addresses Resolver::last_good(const std::string& host) const {
 }
 
 std::string silent_lookup_text(const std::string& host) {
-    return unresolved(host, "the name server did not respond in time").value().message;
+    return unresolved(host, "the name server did not respond in time").error().message;
 }
 
 Result<std::string> address_to_bind(const std::string& host) {

@@ -36,7 +36,7 @@ Answer<std::filesystem::path> move_aside(const std::filesystem::path& path) {
     if (error == ENOENT) {
         return std::filesystem::path();
     }
-    return std::unexpected(failure_of(fail_errno("cannot move aside", path, error).value()));
+    return std::unexpected(failure_of(fail_errno("cannot move aside", path, error).error()));
 }
 
 }  // namespace
@@ -60,7 +60,7 @@ Answer<std::filesystem::path> NewClientKey::put_in_place() const {
         error = rename_to_new(waiting_, path_);
     }
     if (error != 0) {
-        return std::unexpected(failure_of(fail_errno("cannot create", path_, error).value()));
+        return std::unexpected(failure_of(fail_errno("cannot create", path_, error).error()));
     }
     TRY(sync_directory_of(path_).transform_error(failure_of));
     return aside;

@@ -367,7 +367,7 @@ Answer<Exit> check_restore(const Globals& globals, const RestoreCheckArguments& 
             "backup or an etcd snapshot");
     }
     if (!arguments.file.empty() && ::access(arguments.file.c_str(), R_OK) != 0) {
-        return refuse_input(fail_errno("cannot read", arguments.file, errno).value().message);
+        return refuse_input(fail_errno("cannot read", arguments.file, errno).error().message);
     }
     TRY(backup::check_not_packed(arguments.file).transform_error(input_failure_of));
     const config::Cluster made = TRY(load_checked_cluster(arguments.path));

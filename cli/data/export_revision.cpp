@@ -59,7 +59,7 @@ Answer<void> ExportRevision::save(std::optional<kvstore::Revision> revision) con
     if (errno == ENOENT || errno == ENAMETOOLONG) {
         return {};
     }
-    return std::unexpected(failure_of(fail_errno("cannot remove", path_, errno).value()));
+    return std::unexpected(failure_of(fail_errno("cannot remove", path_, errno).error()));
 }
 
 }  // namespace loyal::cli

@@ -170,7 +170,7 @@ class JournalFeed {
             return {};
         }
         if (::fdatasync(STDOUT_FILENO) != 0 && errno != EINVAL && errno != EROFS) {
-            return std::unexpected(failure_of(fail_sync("standard output", errno).value()));
+            return std::unexpected(failure_of(fail_sync("standard output", errno).error()));
         }
         stored_ = text;
         return replace_file(options_.position_file, view_of(text + "\n"), 0600).transform_error(input_failure_of);

@@ -141,7 +141,7 @@ Answer<Exit> set_fault(const Globals& globals, const FaultOptions& options) {
             .and_then([&](const auto& text) {
                 return faults::parse_fault(faults::with_accomplices(text, {group.begin(), group.end()}));
             })
-            .transform_error([](const Error& error) { return refuse_input(error.message).value(); });
+            .transform_error([](const Error& error) { return refuse_input(error.message).error(); });
     };
     TRY(parse_for({MemberNumber{0}}));  // A mistake is reported before any replica is contacted.
     Operator admin = TRY(Operator::open(globals));

@@ -180,7 +180,7 @@ Answer<Exit> heal(const Globals& globals, const NetOptions& options) {
 
 Answer<std::uint64_t> parse_delay(const std::string& text) {
     return faults::parse_duration_ms(text).transform_error(
-        [](const Error& error) { return refuse_input(error.message).value(); });
+        [](const Error& error) { return refuse_input(error.message).error(); });
 }
 
 Links between(const std::shared_ptr<NetOptions>& options) {

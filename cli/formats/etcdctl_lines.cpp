@@ -30,7 +30,7 @@ Answer<Reading> read_etcdctl_lines(const TextFile& text, const Dialect& dialect,
         return refuse_in_line(lines.number() - 1, "no value follows this key" + remedy);
     }
     if (!key.empty() && !has_values && !dialect.empty_values) {
-        return std::unexpected(in_line(text.lines_before + 1, refuse_keys_only().value()));
+        return std::unexpected(in_line(text.lines_before + 1, refuse_keys_only().error()));
     }
     return Reading{{"the output of `etcdctl get`", "one line per value"}, {}};
 }

@@ -99,7 +99,7 @@ class JsonRecords {
                 "without an error, and fencing tokens can fall; `loyal restore` moves an etcd snapshot with them");
         }
         if (etcd_keys_ && !has_etcd_values_ && !dialect_.empty_values) {
-            return std::unexpected(in_line(etcd_keys_.first_line, refuse_keys_only().value()));
+            return std::unexpected(in_line(etcd_keys_.first_line, refuse_keys_only().error()));
         }
         reading_.as = {as_};
         return reading_;

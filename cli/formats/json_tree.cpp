@@ -121,7 +121,7 @@ class TreeBuilder final : public Json::json_sax_t {
     }
     bool within_limit() { return held_bytes_ <= json_record_bytes_max || stop(json_value_too_large()); }
     bool stop(std::string why) {
-        failure_ = refuse_input(std::move(why)).value();
+        failure_ = refuse_input(std::move(why)).error();
         return false;
     }
     bool enter(Kind kind) {

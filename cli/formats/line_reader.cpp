@@ -15,7 +15,7 @@ Failure in_line(std::uint64_t line, Failure failure) {
 }
 
 std::unexpected<Failure> refuse_in_line(std::uint64_t line, const std::string& why) {
-    return std::unexpected(in_line(line, refuse_input(why).value()));
+    return std::unexpected(in_line(line, refuse_input(why).error()));
 }
 
 Answer<bool> LineReader::fill() {

@@ -70,7 +70,7 @@ Answer<kvstore::Status> take_step(ApproverClient& approver, ChangeStep step, con
 Failure failure_of_change(const config::Cluster& cluster, const client::ChangeRefusal& refusal) {
     using enum client::ChangeRefusal::Cause;
     const std::string& why = refusal.error.message;
-    const auto bad_input = [](std::string message) { return refuse_input(std::move(message)).value(); };
+    const auto bad_input = [](std::string message) { return refuse_input(std::move(message)).error(); };
     switch (refusal.cause) {
         case unknown_replica: return bad_input(why + "; the replica IDs are " + span_of(numbers_of(cluster)));
         case next_key_of_other_member:

@@ -473,7 +473,7 @@ Answer<bool> is_needless(const Globals& globals, ApproverClient& approver, const
         return failure.status == kvstore::Status::mismatch
                    ? Failure{Exit::negative, "repeated",
                              "nothing was proposed: " + failure.why + "; pass --repeat to write the value in any case"}
-                   : refuse_unlisted(formatter, rule, failure).value();
+                   : refuse_unlisted(formatter, rule, failure).error();
     };
     // A creation is looked up first, so that one which happens in between is reported as the current value.
     const bool was_created = TRY(was_created_before(approver.client(), change, formatter.keyring).transform_error(explained));

@@ -60,7 +60,7 @@ class Shell {
         }
         if (words->front() == "exit" || words->front() == "quit") {
             if (words->size() > 1) {
-                return refuse_line(refuse_input(words->front() + " takes no arguments; remove them").value(), where);
+                return refuse_line(refuse_input(words->front() + " takes no arguments; remove them").error(), where);
             }
             over_ = true;
             return 0;

@@ -13,7 +13,7 @@ Result<std::unique_ptr<ScratchStore>> ScratchStore::open(const std::filesystem::
                                                          const std::filesystem::path& copy_of) {
     std::string name = (beside / ".loyal-scratch-XXXXXX").string();
     if (::mkdtemp(name.data()) == nullptr) {
-        return fail(Errc::io, fail_errno("cannot create a directory in", beside, errno).value().message);
+        return fail(Errc::io, fail_errno("cannot create a directory in", beside, errno).error().message);
     }
     std::unique_ptr<ScratchStore> scratch(new ScratchStore(name));
     const std::filesystem::path file = scratch->directory_ / "data.mdb";

@@ -16,7 +16,7 @@ inline std::unexpected<JournalFailure> inconsistent(std::string why) {
 }
 
 inline JournalFailure inconsistency_of(const Error& error) {
-    return inconsistent(error.message).value();
+    return inconsistent(error.message).error();
 }
 
 inline JournalAnswer<kvstore::RangeResult> page_of(client::ReadResult result) {

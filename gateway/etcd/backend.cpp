@@ -255,18 +255,18 @@ std::optional<Ending> Backend::ending_of(const client::Failure& failure) {
     if (failure.verdict == client::Verdict::maybe_applied) {
         // The write may have started and timed out between two probes.
         shared.stall.suspect(std::chrono::steady_clock::now());
-        return errors::timed_out.value();
+        return errors::timed_out.error();
     }
     switch (failure.status) {
-        case kvstore::Status::not_found: return errors::no_key.value();
-        case kvstore::Status::denied: return errors::denied.value();
+        case kvstore::Status::not_found: return errors::no_key.error();
+        case kvstore::Status::denied: return errors::denied.error();
         // A long key in state format 2. The translation has already rejected every other invalid request.
         case kvstore::Status::invalid: return Ending{Code::invalid_argument, failure.why};
-        case kvstore::Status::too_large: return errors::too_large.value();
-        case kvstore::Status::compacted: return errors::compacted.value();
-        case kvstore::Status::future_revision: return errors::future_revision.value();
-        case kvstore::Status::no_lease: return errors::no_lease.value();
-        case kvstore::Status::exists: return errors::lease_exists.value();
+        case kvstore::Status::too_large: return errors::too_large.error();
+        case kvstore::Status::compacted: return errors::compacted.error();
+        case kvstore::Status::future_revision: return errors::future_revision.error();
+        case kvstore::Status::no_lease: return errors::no_lease.error();
+        case kvstore::Status::exists: return errors::lease_exists.error();
         case kvstore::Status::exhausted: return Ending{Code::resource_exhausted, "limit reached: " + failure.why};
         default: return std::nullopt;
     }
@@ -279,14 +279,14 @@ Ending Backend::unavailable() {
         return *retirement_;
     }
     if (is_key_rejected_) {
-        return errors::denied.value();
+        return errors::denied.error();
     }
     if (status_.disks_full) {
-        return errors::no_space.value();
+        return errors::no_space.error();
     }
     const bool is_overload =
         has_quorum_ && (is_backlogged() || status_.since_quorum_ms.value_or(UINT64_MAX) < recent_ms());
-    return (is_overload ? errors::timed_out : errors::no_leader).value();
+    return (is_overload ? errors::timed_out : errors::no_leader).error();
 }
 
 void Backend::note_rollbacks(const client::SessionStatus& status) {
@@ -409,7 +409,7 @@ void Backend::probe_quorum(OnQuorum take) {
 void Backend::admit(const CallPtr& call, bool streams) {
     call->pinned = pin();
     if (call->needs_leader && (!has_quorum_ || (!streams && loss_.observe(client_.connections())))) {
-        fail(*call, errors::no_leader.value());
+        fail(*call, errors::no_leader.error());
     } else if (call->needs_leader) {
         need_leader_[call.get()] = call;
     }
@@ -420,12 +420,12 @@ void Backend::admit(const CallPtr& call, bool streams) {
 void Backend::fail_calls_that_need_leader() {
     for (const auto& [call, handler] : streams_) {
         if (need_leader_.contains(call.get()) && !handler.expired()) {
-            fail(*call, errors::no_leader.value());
+            fail(*call, errors::no_leader.error());
         }
     }
     for (const auto& [address, weak] : std::map(need_leader_)) {
         if (const CallPtr call = weak.lock(); call && !call->gone.request_stop()) {
-            fail(*call, errors::timed_out.value());  // Cancelling it a second ago did not end it.
+            fail(*call, errors::timed_out.error());  // Cancelling it a second ago did not end it.
         }
     }
 }

@@ -146,7 +146,7 @@ Reply<void> serve_status(Backend& backend, const CallPtr& call, const etcd::Empt
             if (read) {
                 response.set_leader(backend.member_id());
             } else {
-                response.add_errors(errors::no_leader.value().message);
+                response.add_errors(errors::no_leader.error().message);
             }
             for (const std::uint64_t member : backend.space_alarms()) {  // In Protobuf's text format, as in etcd.
                 response.add_errors((member == 0 ? "" : fmt::format("memberID:{} ", member)) + "alarm:NOSPACE ");

@@ -51,7 +51,7 @@ class Observer final : public QueueFollower {
     // Skips a version of a key that was already sent before the watch was interrupted.
     void send(const etcd::LeaderResponse& response) {
         if (call().backlog() > limits::client_outbound_bytes_max) {
-            return backend().fail(call(), errors::too_many_requests.value());
+            return backend().fail(call(), errors::too_many_requests.error());
         }
         const std::pair version(response.kv().key(), response.kv().mod_revision());
         if (std::exchange(sent_, version) != version) {
@@ -94,7 +94,7 @@ Reply<void> serve_proclaim(Backend& backend, const CallPtr& call, const etcd::Le
             return;
         }
         if (!answer->result.succeeded) {
-            return backend.fail(*call, errors::not_elected.value());
+            return backend.fail(*call, errors::not_elected.error());
         }
         backend.finish(*call, backend.response_at<etcd::HeaderResponse>(answer->revision));
     };
@@ -119,7 +119,7 @@ Reply<void> serve_leader(Backend& backend, const CallPtr& call, const etcd::Lead
             return;
         }
         if (found->range.items.empty()) {
-            return backend.fail(*call, errors::none_elected.value());
+            return backend.fail(*call, errors::none_elected.error());
         }
         auto response = backend.response_at<etcd::LeaderResponse>(found->revision);
         fill(*response.mutable_kv(), found->range.items.front());

@@ -79,7 +79,7 @@ std::unexpected<Ending> refuse_unreadable_proposals() {
 }
 
 ProposalError error_of_proposal_read(const client::Failure& failure) {
-    return failure.status == kvstore::Status::denied ? ProposalError(refuse_unreadable_proposals().value()) : failure;
+    return failure.status == kvstore::Status::denied ? ProposalError(refuse_unreadable_proposals().error()) : failure;
 }
 
 std::unexpected<Ending> refuse_closed_proposal(ProposalState state) {
@@ -120,7 +120,7 @@ std::unexpected<ProposalError> refuse_proposal_step(const client::StepOutcome& s
             return refused(Code::failed_precondition,
                            "the replicas rejected the proposal's expiry time; check expires and the gateway's clock");
         case kvstore::Status::not_found:
-            return std::unexpected<ProposalError>(refuse_closed_proposal(step.record.state).value());
+            return std::unexpected<ProposalError>(refuse_closed_proposal(step.record.state).error());
         default: return std::unexpected<ProposalError>(failure);
     }
 }

@@ -155,7 +155,7 @@ void acknowledge_compact(Backend& backend, const CallPtr& call, std::int64_t rev
             return;
         }
         if (revision > outer(*now)) {
-            return backend.fail(*call, errors::future_revision.value());
+            return backend.fail(*call, errors::future_revision.error());
         }
         if (backend.shared.compact_notice.is_due()) {
             spdlog::info("event=compact_ignored revision={} why={:?}", revision,

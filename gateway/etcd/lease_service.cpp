@@ -92,7 +92,7 @@ class KeepAlives final : public Handler, public std::enable_shared_from_this<Kee
 
     void take(const Message& message) override {
         if (call_->backlog() > limits::client_outbound_bytes_max) {
-            return backend_.fail(*call_, errors::too_many_requests.value());
+            return backend_.fail(*call_, errors::too_many_requests.error());
         }
         ++open_;
         auto start = [self = shared_from_this(), id = static_cast<const etcd::LeaseRequest&>(message).id()](

@@ -159,7 +159,7 @@ class Waiter final : public QueueFollower {
 
     void lose_place() {
         waits_ = false;
-        backend().fail(call(), (campaigns_ ? errors::not_elected : errors::session_expired).value());
+        backend().fail(call(), (campaigns_ ? errors::not_elected : errors::session_expired).error());
     }
     void succeed(Revision revision) {
         // A shutdown has already failed the call, so the caller would never learn that it holds the lock.

@@ -48,7 +48,7 @@ Result<proof::Proof> collect_requested_proof(client::Client& client, const etcd:
 
 Ending ending_of_proof_error(const Error& error) {
     switch (error.code) {
-        case Errc::permission: return errors::denied.value();
+        case Errc::permission: return errors::denied.error();
         case Errc::invalid_argument: return {Code::invalid_argument, error.message};
         default: return {Code::unavailable, error.message};
     }
@@ -65,7 +65,7 @@ class ProofHandler final : public Handler {
         }
         if (backend_.pending_proofs >= pending_proofs_of_user_max ||
             backend_.shared.pending_proofs >= pending_proofs_max) {
-            return backend_.fail(*call_, errors::too_many_requests.value());
+            return backend_.fail(*call_, errors::too_many_requests.error());
         }
         ++backend_.pending_proofs;
         ++backend_.shared.pending_proofs;

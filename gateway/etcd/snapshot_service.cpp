@@ -54,7 +54,7 @@ class SnapshotHandler final : public Handler, public std::enable_shared_from_thi
             return;
         }
         if (backend_.pending_snapshots >= pending_snapshots_of_user_max) {
-            return backend_.fail(*call_, errors::too_many_requests.value());
+            return backend_.fail(*call_, errors::too_many_requests.error());
         }
         ++backend_.pending_snapshots;
         backend_.shared.snapshot_thread.add([this, self = shared_from_this()]() mutable {
@@ -86,7 +86,7 @@ class SnapshotHandler final : public Handler, public std::enable_shared_from_thi
         const std::stop_callback if_gone(call_->gone.get_token(), cancel);
         const std::stop_callback if_stopping(backend_.shared.stop_snapshots.get_token(), cancel);
         if (canceled_.stop_requested()) {
-            return errors::timed_out.value();
+            return errors::timed_out.error();
         }
         backup::TakeOptions options;
         options.cluster = backend_.client().cluster();
@@ -102,7 +102,7 @@ class SnapshotHandler final : public Handler, public std::enable_shared_from_thi
         }
         if (source.is_denied) {
             spdlog::debug("event=failed why={:?}", sent.error().message);
-            return errors::denied.value();
+            return errors::denied.error();
         }
         // Any user can cancel calls quickly, which must not fill the log.
         spdlog::log(canceled_.stop_requested() ? spdlog::level::debug : spdlog::level::warn,

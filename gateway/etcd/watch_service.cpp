@@ -66,7 +66,7 @@ std::string flaw_of(const etcd::WatchCreateRequest& request) {
     if (!end.empty() && end != std::string(1, 0) && end <= first_key_of(request)) {
         return "mvcc: watcher range is empty";
     }
-    return request.start_revision() < 0 ? errors::compacted.value().message : "";
+    return request.start_revision() < 0 ? errors::compacted.error().message : "";
 }
 
 EncodedField without_previous(const EncodedField& event) {
@@ -159,7 +159,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
 
     void take(const Message& message) override {
         if (requests_.size() == limits::watches_per_link_max || backend_.shared.watch_requests >= all_requests_max) {
-            return backend_.fail(*call_, errors::too_many_requests.value());
+            return backend_.fail(*call_, errors::too_many_requests.error());
         }
         requests_.push_back({essentials_of(static_cast<const etcd::WatchRequest&>(message)), requests_.empty()});
         backend_.shared.watch_requests += weight_of(requests_.back().message);
@@ -393,7 +393,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             return turn_down("mvcc: duplicate watch ID provided on the WatchStream");
         }
         if (check->found.is_denied) {
-            return turn_down(errors::denied.value().message);
+            return turn_down(errors::denied.error().message);
         }
         while (watches_.contains(next_id_)) {
             ++next_id_;
@@ -420,7 +420,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         const StartCheck::Findings found = std::exchange(watch.check, nullptr)->found;
         if (found.is_denied) {
             series_ = 0;
-            return cancel(id, errors::denied.value().message);
+            return cancel(id, errors::denied.error().message);
         }
         watch.created_at = std::max(watch.created_at, found.now);
         // A client whose stream broke during a rollback resumes after a revision that no longer exists.
@@ -568,12 +568,12 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         }
         switch (news.ending) {
             case WatchNews::Ending::compacted: return cancel(id, "", outer(news.revision));
-            case WatchNews::Ending::denied: return cancel(id, errors::denied.value().message);
+            case WatchNews::Ending::denied: return cancel(id, errors::denied.error().message);
             case WatchNews::Ending::too_many:
             case WatchNews::Ending::invalid: return cancel(id, news.why);
             case WatchNews::Ending::unavailable:  // The feeds retry this themselves.
             case WatchNews::Ending::closed:
-                return backend_.fail(*call_, errors::no_leader.value());  // Clients reconnect and resume.
+                return backend_.fail(*call_, errors::no_leader.error());  // Clients reconnect and resume.
         }
     }
 

@@ -116,7 +116,7 @@ Result<void> replace_key_by_next(const fs::path& key, std::span<const crypto::Pu
     const bool is_link = fs::is_symlink(key, ignored);
     const Result<FileHandle> old = open_to_erase(key, old_keys);
     if (std::rename(next.c_str(), key.c_str()) != 0) {
-        const Error why = fail_errno("cannot replace", key, errno).value();
+        const Error why = fail_errno("cannot replace", key, errno).error();
         return fail(why.code, why.message + "; store the content of " + next.string() + " as " + key.string() +
                                   ", remove " + next.string() + ", and erase the old key");
     }

@@ -30,7 +30,7 @@ using StartResult = std::expected<T, StartError>;
 template <class T>
 [[nodiscard]] StartResult<T> or_refuse(Result<T> result, FatalCode on_conflict = FatalCode::internal) {
     return std::move(result).transform_error(
-        [on_conflict](const Error& error) { return refuse(error, on_conflict).value(); });
+        [on_conflict](const Error& error) { return refuse(error, on_conflict).error(); });
 }
 
 }  // namespace loyal::replica

@@ -32,7 +32,7 @@ StartResult<void> check_access(const fs::path& path, int mode, const std::string
     const std::string remedy = error == EROFS ? "mount the file system read-write, or choose another --data"
                                               : "give user " + std::to_string(::geteuid()) +
                                                     " access to it (with chown, or with fsGroup in Kubernetes)";
-    return refuse(FatalCode::system, fail_errno(what, path, error).value().message + "; " + remedy);
+    return refuse(FatalCode::system, fail_errno(what, path, error).error().message + "; " + remedy);
 }
 
 // Checks that `path` is a writable directory, or can be created. The parent of an existing directory is irrelevant.

@@ -86,9 +86,9 @@ TEST(WriteNewFile, a_full_disk_is_reported_as_disk_full) {
     if (::access("/dev/full", W_OK) != 0) {
         GTEST_SKIP() << "no /dev/full here";
     }
-    const auto error = fail_errno("cannot write", "/some/file", ENOSPC);
-    EXPECT_EQ(error.value().code, Errc::disk_full);
-    EXPECT_THAT(error.value().message, HasSubstr("/some/file"));
+    const auto failure = fail_errno("cannot write", "/some/file", ENOSPC);
+    EXPECT_EQ(failure.error().code, Errc::disk_full);
+    EXPECT_THAT(failure.error().message, HasSubstr("/some/file"));
 }
 
 TEST(ReadFile, reads_a_file_that_fits_the_buffer_and_rejects_a_larger_one) {

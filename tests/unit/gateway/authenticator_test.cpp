@@ -52,8 +52,8 @@ class GatewayAuthenticator : public ::testing::Test {
     }
     int user(const std::string& token) { return user_at(gateway_, token); }
 
-    const std::string wrong_ = errors::wrong_password.value().message;
-    const std::string busy_ = errors::too_many_requests.value().message;
+    const std::string wrong_ = errors::wrong_password.error().message;
+    const std::string busy_ = errors::too_many_requests.error().message;
     std::chrono::seconds time_{1'000'000};
     std::deque<std::function<void()>> checks_;
     int hashes_ = 0;
