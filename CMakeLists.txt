@@ -39,14 +39,20 @@ option(LOYAL_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
 option(LOYAL_BENCH "Build the micro-benchmarks" ${PROJECT_IS_TOP_LEVEL})
 option(LOYAL_FAST_START "Link loyal statically for a faster start (OFF: use shared libraries, which get system updates)" ON)
 option(LOYAL_FUZZ "Build the libFuzzer targets (clang only)" OFF)
+set(LOYAL_EDITED "" CACHE STRING "A top-level directory whose code and unit tests are built for fast rebuilds (see script/unit)")
 set(LOYAL_SANITIZE "" CACHE STRING "Value for -fsanitize, such as address,undefined or thread")
 
-# ccache hashes the locale, so fixing it lets every way of starting a build share the cache. ccache needs the two kinds
-# of sloppiness for the tests' precompiled header.
+# ccache hashes the locale, so fixing it lets every way of starting a build share the cache. It identifies the compiler by
+# its version, because a wrapper script gets a new modification time in every container image, and it must be told that
+# a compiler named c++ is GCC. The sloppiness is for precompiled headers, and the depend mode saves a preprocessor run.
 find_program(CCACHE ccache)
 if(CCACHE)
-    set(CMAKE_CXX_COMPILER_LAUNCHER env LC_ALL=C CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1
-        CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})
+    set(CMAKE_CXX_COMPILER_LAUNCHER env LC_ALL=C CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
+        "CCACHE_COMPILERCHECK=%compiler% -v" CCACHE_SLOPPINESS=pch_defines,time_macros)
+    if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+        list(APPEND CMAKE_CXX_COMPILER_LAUNCHER CCACHE_COMPILERTYPE=gcc)
+    endif()
+    list(APPEND CMAKE_CXX_COMPILER_LAUNCHER ${CCACHE})
 endif()
 if(PROJECT_IS_TOP_LEVEL AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     add_compile_options(--param=ggc-min-heapsize=786432)  # in KiB; GCC collects its garbage less often
@@ -54,6 +60,7 @@ endif()
 # Keep the paths of the source and build trees out of the binaries, so that every checkout builds identical programs and
 # can reuse another one's ccache entries. ccache passes relative paths to the compiler, so those are removed too.
 file(RELATIVE_PATH relative_source_dir ${CMAKE_BINARY_DIR} ${PROJECT_SOURCE_DIR}/)
+set(CMAKE_UNITY_BUILD_RELOCATABLE ON)
 foreach(prefix ./ ${relative_source_dir} ${PROJECT_SOURCE_DIR}/ ${PROJECT_BINARY_DIR}/)
     add_compile_options(-fmacro-prefix-map=${prefix}=)
 endforeach()
@@ -103,6 +110,7 @@ target_compile_options(loyal_flags INTERFACE -Wall -Wextra -Wpedantic -Wshadow -
 # Renames the namespace boost::asio. A program that links the static client library may have its own Asio, with another
 # version or other options, and the linker would otherwise mix the two.
 target_compile_definitions(loyal_flags INTERFACE asio=loyal_asio)
+target_link_libraries(loyal_flags INTERFACE Threads::Threads)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # These warnings give false positives inside the standard library's and Boost's headers.
     target_compile_options(loyal_flags INTERFACE -Wno-maybe-uninitialized -Wno-restrict -Wno-stringop-overflow
@@ -124,77 +132,15 @@ if(LOYAL_SANITIZE)
     endif()
 endif()
 
-# loyal_library(NAME [COLD] SOURCES ... PUBLIC ... PRIVATE ...) defines a static library and the dependencies that it may
-# use. COLD marks a library that serves no reads or writes; it gets less optimization and compiles a quarter faster.
-#
-# Most presets compile each library as one unit. A unit spends 10 to 25 seconds on the headers and templates that it
-# shares with the others, so prefer adding a file to an existing library over adding a library.
-function(loyal_library name)
-    cmake_parse_arguments(ARG "COLD" "" "SOURCES;PUBLIC;PRIVATE" ${ARGN})
-    add_library(${name} STATIC ${ARG_SOURCES})
-    target_include_directories(${name} PUBLIC ${PROJECT_SOURCE_DIR})
-    target_link_libraries(${name} PUBLIC ${ARG_PUBLIC} PRIVATE ${ARG_PRIVATE} loyal_flags)
-    if(NOT ARG_COLD)
-        set_target_properties(${name} PROPERTIES LOYAL_HOT ON)
-    elseif(NOT LOYAL_SANITIZE AND NOT CMAKE_CXX_FLAGS_RELWITHDEBINFO MATCHES "-Og")
-        target_compile_options(${name} PRIVATE $<$<CONFIG:RelWithDebInfo>:-O1>)
-    endif()
-endfunction()
+include(script/targets.cmake)
 
-# Links the objects of a program's fully optimized libraries ahead of all archives. The linker keeps the first copy of an
-# inline function or template, so a COLD library's copy could otherwise end up serving reads and writes.
-function(loyal_link_hot_code_first program)
-    get_property(pending TARGET ${program} PROPERTY LINK_LIBRARIES)
-    set(visited)
-    while(pending)
-        list(POP_FRONT pending library)
-        if(TARGET ${library} AND NOT library IN_LIST visited)
-            list(APPEND visited ${library})
-            get_property(dependencies TARGET ${library} PROPERTY LINK_LIBRARIES)
-            list(APPEND pending ${dependencies})
-            get_property(hot TARGET ${library} PROPERTY LOYAL_HOT)
-            if(hot)
-                target_sources(${program} PRIVATE $<TARGET_OBJECTS:${library}>)
-            endif()
-        endif()
-    endwhile()
-endfunction()
-
-# The target `loyal_generated` builds only the generated sources, for tools such as clang-tidy that read the code
-# without compiling it. Each file gets its own target, so that Ninja does not first build the library that contains the
-# file.
-add_custom_target(loyal_generated)
-function(loyal_generated name file)
-    add_custom_target(loyal_generated_${name} DEPENDS ${file})
-    add_dependencies(loyal_generated loyal_generated_${name})
-endfunction()
-
-# Defines the library loyal_NAME from a .proto file. The generated code is compiled without our warning flags.
-function(loyal_proto name file runtime)
-    string(REGEX REPLACE "proto$" "pb" made ${PROJECT_BINARY_DIR}/${file})
-    add_custom_command(OUTPUT ${made}.cc ${made}.h
-        COMMAND protobuf::protoc --proto_path=${PROJECT_SOURCE_DIR} --cpp_out=${PROJECT_BINARY_DIR} ${file}
-        WORKING_DIRECTORY ${PROJECT_SOURCE_DIR} DEPENDS ${PROJECT_SOURCE_DIR}/${file} VERBATIM)
-    loyal_generated(${name} ${made}.h)
-    add_library(loyal_${name} STATIC ${made}.cc)
-    target_include_directories(loyal_${name} SYSTEM PUBLIC ${PROJECT_BINARY_DIR})
-    target_link_libraries(loyal_${name} PUBLIC ${runtime} Threads::Threads)
-endfunction()
-
-# Disables optimization in sanitizer builds, for code that mostly waits for I/O. Optimizing such code takes longer than
-# it saves in the tests. Call this at the top of a CMakeLists.txt; it applies to that directory and its subdirectories.
-macro(loyal_waits_more_than_it_computes)
-    if(LOYAL_SANITIZE)
-        add_compile_options(-O0)
-    endif()
-endmacro()
-
-# The directories are listed in dependency order: each may depend only on those above it.
+# Small directories add their files to another one's library, which must be defined first. script/structure.py checks
+# the layers.
 add_subdirectory(base)
 add_subdirectory(crypto)
 add_subdirectory(consensus)
-add_subdirectory(net)
 add_subdirectory(config)
+add_subdirectory(net)
 add_subdirectory(kvstore)
 add_subdirectory(wire)
 add_subdirectory(client)
@@ -203,7 +149,6 @@ if(NOT LOYAL_PROGRAMS)
 endif()
 add_subdirectory(faults)
 add_subdirectory(health)
-add_subdirectory(client/membership)
 add_subdirectory(replica)
 add_subdirectory(sim)
 add_subdirectory(lab)

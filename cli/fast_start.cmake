@@ -40,6 +40,8 @@ FMT_END_NAMESPACE
     add_library(loyal_fast_start STATIC ${CMAKE_CURRENT_BINARY_DIR}/fast_start_fmt.cpp
         ${CMAKE_CURRENT_BINARY_DIR}/fast_start_toml.cpp)
     set_target_properties(loyal_fast_start PROPERTIES UNITY_BUILD OFF)
-    target_link_libraries(loyal PRIVATE loyal_fast_start ${archives})
+    target_compile_options(loyal_fast_start PRIVATE ${loyal_hot_options})
+    get_target_property(libraries loyal LINK_LIBRARIES)
+    set_target_properties(loyal PROPERTIES LINK_LIBRARIES "loyal_fast_start;${archives};${libraries}")
     target_link_options(loyal PRIVATE LINKER:--as-needed -static-libstdc++ -static-libgcc)
 endif()

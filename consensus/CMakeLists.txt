@@ -1,7 +1,7 @@
 # loyal_consensus: the consensus protocol. It uses no sockets, files, threads, clocks or random source; script/lint
 # checks its includes.
 loyal_library(loyal_consensus
-    SOURCES
+    HOT
         timers.cpp envelope.cpp evidence.cpp evidence_check.cpp messages.cpp receipt.cpp verifier.cpp view_change_safety.cpp
         verifier_messages.cpp safety_check.cpp rules.cpp working_quorum.cpp governance.cpp membership.cpp configuration.cpp codec.cpp
         core/accountability.cpp core/amnesia.cpp core/block_tree.cpp core/catch_up.cpp core/chain.cpp
@@ -15,4 +15,4 @@ loyal_library(loyal_consensus
         any_epoch.cpp policy.cpp
     PUBLIC loyal_base loyal_crypto)
 # In an object file of its own, this file is not linked into a test program that defines its only function itself.
-set_source_files_properties(safety_check.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(safety_check.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)

@@ -2,7 +2,7 @@
 # is a private dependency.
 set(pkcs11_sources p11_kit.cpp pkcs11_session.cpp token_key.cpp)
 loyal_library(loyal_crypto
-    SOURCES digest.cpp identity.cpp key_file.cpp key_text.cpp keyed_hash.cpp link.cpp link_cipher.cpp random.cpp checksum.cpp
+    HOT digest.cpp identity.cpp key_file.cpp key_text.cpp keyed_hash.cpp link.cpp link_cipher.cpp random.cpp checksum.cpp
         sealed_box.cpp
         keyring.cpp keyring_file.cpp encrypted_value.cpp
         passphrase.cpp encrypted_seed.cpp client_key.cpp secret_stream.cpp ${pkcs11_sources}
@@ -14,8 +14,5 @@ target_include_directories(loyal_crypto SYSTEM PRIVATE ${p11_kit_INCLUDE_DIRS})
 
 if(LOYAL_PROGRAMS)
     # loyal_openssl_cipher: faster encryption of large frames, for the programs that link OpenSSL anyway.
-    loyal_library(loyal_openssl_cipher SOURCES openssl_cipher.cpp PUBLIC loyal_crypto PRIVATE OpenSSL::Crypto)
-
-    # loyal_password_hash: hashes and verifies the passwords of the gateway's users.
-    loyal_library(loyal_password_hash SOURCES password_hash.cpp PUBLIC loyal_crypto PRIVATE PkgConfig::sodium)
+    loyal_library(loyal_openssl_cipher HOT openssl_cipher.cpp PUBLIC loyal_crypto PRIVATE OpenSSL::Crypto)
 endif()

@@ -1,8 +1,9 @@
-# loyal_net: resolves names, finds free ports, connects to a replica, and fetches epoch-change certificates from it.
-loyal_library(loyal_net COLD SOURCES dialer.cpp epoch_fetcher.cpp local_hosts.cpp ports.cpp resolver.cpp
-    PUBLIC loyal_consensus loyal_crypto PRIVATE Boost::headers Threads::Threads)
+# These files resolve names, find free ports, connect to a replica, and fetch epoch-change certificates from it.
+target_sources(loyal_config PRIVATE dialer.cpp epoch_fetcher.cpp local_hosts.cpp ports.cpp resolver.cpp)
+target_link_libraries(loyal_config PRIVATE Boost::headers)
 
 if(LOYAL_PROGRAMS)
-    # loyal_tls: loads a server's TLS certificate and key from files, and reloads them when they change.
-    loyal_library(loyal_tls COLD SOURCES tls.cpp PUBLIC loyal_base PRIVATE OpenSSL::SSL spdlog::spdlog)
+    # This file loads a server's TLS certificate and key, and reloads them when they change.
+    target_sources(loyal_daemon PRIVATE tls.cpp)
+    target_link_libraries(loyal_daemon PRIVATE OpenSSL::SSL)
 endif()

@@ -21,7 +21,4 @@ add_custom_command(
     DEPENDS embed.cmake ${player}/console/page.html ${bundle}/main.js ${bundle}/console.css ${manual}
     COMMENT "Embedding the console's page"
     VERBATIM)
-loyal_generated(console_assets ${CMAKE_CURRENT_BINARY_DIR}/assets.cpp)
-
-loyal_library(loyal_console_assets SOURCES ${CMAKE_CURRENT_BINARY_DIR}/assets.cpp)
-set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/assets.cpp PROPERTIES COMPILE_OPTIONS -Wno-overlength-strings)
+loyal_assets(loyal_console_assets ${CMAKE_CURRENT_BINARY_DIR}/assets.cpp)

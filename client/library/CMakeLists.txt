@@ -1,11 +1,7 @@
 # Defines the client library for applications: LoyalKV::client (shared) and LoyalKV::client_static. Both are built from
-# the same object files as the programs. The COLD libraries come last (see loyal_link_hot_code_first).
-set(parts loyal_base loyal_crypto loyal_consensus loyal_data loyal_wire_proto loyal_wire loyal_client loyal_proof
-    loyal_proof_collect loyal_proposals loyal_config loyal_net)
+# the same object files as the programs. The cold library comes last (see loyal_program).
 set(objects)
-foreach(part ${parts})
-    set_target_properties(${part} PROPERTIES POSITION_INDEPENDENT_CODE ON VISIBILITY_INLINES_HIDDEN ON)
-    target_compile_options(${part} PRIVATE -fno-semantic-interposition)
+foreach(part loyal_base loyal_crypto loyal_consensus loyal_data loyal_wire_proto loyal_wire loyal_client loyal_config)
     list(APPEND objects $<TARGET_OBJECTS:${part}>)
 endforeach()
 

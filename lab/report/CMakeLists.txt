@@ -1,5 +1,4 @@
-# loyal_lab_report: generates report.html and record.json, and does the calculations of `lab price`. It works only on
-# the recorded results of a run, and does not depend on the code that runs scenarios.
+# loyal_lab_assets: the pages, styles and scripts of report.html and of the player.
 find_program(ESBUILD esbuild REQUIRED)
 file(GLOB player_sources CONFIGURE_DEPENDS ../player/*.ts ../player/*/*.ts ../player/*.css)
 set(player ${CMAKE_CURRENT_BINARY_DIR}/player)
@@ -17,16 +16,4 @@ add_custom_command(
         -P ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake
     DEPENDS embed.cmake ${report_assets}
     COMMENT "Embedding the report's page")
-loyal_generated(lab_report_assets ${CMAKE_CURRENT_BINARY_DIR}/assets.cpp)
-
-loyal_library(loyal_lab_report COLD
-    SOURCES
-        deposition.cpp fault_strips.cpp history_model.cpp page.cpp play.cpp report.cpp sections.cpp story.cpp text.cpp
-        timeline_model.cpp ../verdict/evidence_words.cpp ../verdict/moments.cpp ../verdict/price.cpp ../verdict/record_json.cpp
-        ../verdict/latency.cpp ../verdict/measures.cpp ../verdict/verdict.cpp
-        ${CMAKE_CURRENT_BINARY_DIR}/assets.cpp
-    PUBLIC loyal_lab_plan loyal_config loyal_faults loyal_consensus loyal_crypto nlohmann_json::nlohmann_json
-    PRIVATE fmt::fmt PkgConfig::sodium)
-# Compile the embedded assets separately, so that a change to a page rebuilds quickly.
-set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/assets.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
-    COMPILE_OPTIONS -Wno-overlength-strings)
+loyal_assets(loyal_lab_assets ${CMAKE_CURRENT_BINARY_DIR}/assets.cpp)

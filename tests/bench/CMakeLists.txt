@@ -13,7 +13,7 @@ endif()
 
 # The load generator that script/bench uses for etcd. It has the same workload and report as `loyal bench`.
 add_executable(loyal-etcd-load etcd/main.cpp etcd/load.cpp etcd/grpc_connection.cpp etcd/guarded_updates.cpp
-    ${PROJECT_SOURCE_DIR}/cli/omitted_commands.cpp)
+    $<TARGET_OBJECTS:loyal_omitted_commands>)
 # Link the full Protobuf library first, as loyal-gateway does.
 target_link_libraries(loyal-etcd-load PRIVATE protobuf::libprotobuf loyal_etcd_proto loyal_cli_bench CLI11::CLI11 fmt::fmt
     loyal_flags)
@@ -30,10 +30,10 @@ target_link_libraries(loyal-wan-relay PRIVATE loyal_flags)
 # (instructions/compare). It uses the production node, log, state, connection and client code.
 find_path(CALLGRIND_HEADER valgrind/callgrind.h)
 if(CALLGRIND_HEADER)
-    add_executable(loyal-instructions instructions/main.cpp instructions/small_maps.cpp instructions/still_cluster.cpp
-        instructions/still_replica.cpp)
-    target_link_libraries(loyal-instructions PRIVATE loyal_replica loyal_client loyal_config loyal_lmdb loyal_flags)
-    loyal_link_hot_code_first(loyal-instructions)
+    loyal_library(loyal_instructions_main
+        HOT instructions/main.cpp instructions/small_maps.cpp instructions/still_cluster.cpp instructions/still_replica.cpp
+        PRIVATE loyal_replica loyal_client loyal_lmdb)
+    loyal_program(loyal-instructions loyal_instructions_main)
     target_link_options(loyal-instructions PRIVATE LINKER:--wrap=mdb_env_set_mapsize)
 else()
     message(STATUS "valgrind is not installed: skipping the target loyal-instructions")

@@ -14,6 +14,6 @@ add_dependencies(system_test loyal loyald)
 loyal_test(library_test
     SOURCES cluster.cpp process.cpp scratch.cpp with_library/fault_report_test.cpp with_library/library_test.cpp
         with_library/lock_test.cpp with_library/exactly_once_test.cpp ../unit/kvstore/state/operation_generator.cpp
-    LINK loyal_client loyal_proof_collect loyal_kvstore nlohmann_json::nlohmann_json fmt::fmt rapidcheck
+    LINK loyal_client loyal_kvstore nlohmann_json::nlohmann_json fmt::fmt rapidcheck
     LABELS system)
 add_dependencies(library_test loyal loyald)

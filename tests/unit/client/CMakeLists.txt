@@ -20,18 +20,18 @@ loyal_test(page_read_test SOURCES ranges/page_read_test.cpp ranges/page_bisectio
     LABELS unit memory)
 
 loyal_test(journal_reader_test SOURCES journal/journal_reader_test.cpp
-    LINK client_test_support loyal_proof_collect
+    LINK client_test_support loyal_client
     LABELS unit memory)
 
 loyal_test(backup_test SOURCES ${PROJECT_SOURCE_DIR}/tests/unit/base/no_rename_flags.cpp backup_world.cpp backup_test.cpp restore_test.cpp
             any_epoch_test.cpp last_block_test.cpp encrypted_backup_test.cpp record_sorter_test.cpp
-    LINK loyal_backup loyal_etcd_restore loyal_proof loyal_state_transfer loyal_kvstore
+    LINK loyal_backup loyal_client loyal_kvstore
     LABELS unit memory)
 
 loyal_test(proof_test
     SOURCES proof_test.cpp tree_proof_test.cpp ${PROJECT_SOURCE_DIR}/tests/mutations/proof_mutator.cpp
             ${PROJECT_SOURCE_DIR}/tests/mutations/proof_world.cpp ${PROJECT_SOURCE_DIR}/tests/mutations/tree_proofs.cpp
-    LINK loyal_proof loyal_kvstore
+    LINK loyal_client loyal_kvstore
     LABELS unit memory)
 
 loyal_test(value_encryption_test SOURCES value_encryption_test.cpp ../kvstore/state/operation_generator.cpp

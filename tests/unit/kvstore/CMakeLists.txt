@@ -34,14 +34,14 @@ endif()
 loyal_test(state_transfer_test
     SOURCES transfer/log_release_test.cpp transfer/serve_queue_test.cpp format2/state_fetch_test.cpp
         transfer/fetch_timeouts_test.cpp transfer/wide_area_fetch_test.cpp
-    LINK loyal_state_transfer
+    LINK loyal_kvstore
     LABELS unit
     LONG StateTransferFetchTest.the_transfer_can_switch_to_a_newer_checkpoint_at_any_moment)
 
 # Executes the same random blocks on two state machines, one of which is restarted and rebuilt by state transfer.
 loyal_test(differential_test
     SOURCES state/block_generator.cpp state/differential_test.cpp state/operation_generator.cpp
-    LINK loyal_state_transfer rapidcheck
+    LINK loyal_kvstore rapidcheck
     LABELS unit)
 
 # Tests of state format 3.
@@ -49,7 +49,7 @@ loyal_test(tree_test
     SOURCES tree/tree_test.cpp tree/tree_state_test.cpp tree/conversion_test.cpp tree/tree_checkpoints_test.cpp
             tree/tree_transfer_test.cpp state/block_generator.cpp state/operation_generator.cpp
             state/compacted_changes_test.cpp state/long_keys_test.cpp tree/live_scans_test.cpp tree/read_result_test.cpp
-    LINK loyal_state_transfer rapidcheck
+    LINK loyal_kvstore rapidcheck
     LABELS unit memory)
 
 # Tests of prefix rules, of journals and of proposals that start no epoch.

@@ -3,7 +3,7 @@ loyal_waits_more_than_it_computes()
 # Tests of the output of a lab run: the HTML report, the narration and the JSON.
 loyal_test(lab_report_test
     SOURCES price_test.cpp report_test.cpp sample_runs.cpp story_test.cpp
-    LINK loyal_lab_report loyal_status Boost::headers fmt::fmt nlohmann_json::nlohmann_json rapidcheck rapidcheck_gtest
+    LINK loyal_lab loyal_status Boost::headers fmt::fmt nlohmann_json::nlohmann_json rapidcheck rapidcheck_gtest
     LABELS unit)
 # Tests that run lab scenarios in the simulator. Sanitizer builds omit them, because the swarm covers the same code.
 if(NOT LOYAL_SANITIZE)

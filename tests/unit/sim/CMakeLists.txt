@@ -23,7 +23,7 @@ loyal_test(sim_safety_test
 loyal_test(sim_members_test SOURCES members_test.cpp LINK loyal_sim LABELS sim)
 # Runs generated proposals on one state machine, compares it with the model, and replays its journals.
 loyal_test(journal_property_test SOURCES records/journal_property_test.cpp
-    LINK loyal_sim loyal_backup loyal_proof LABELS unit)
+    LINK loyal_sim loyal_backup loyal_client LABELS unit)
 add_test(NAME sim_refuses_an_unknown_rule
     COMMAND sh -c "\"$0\" run --seed 1 --without no-such-rule; test $? = 2" $<TARGET_FILE:loyal-sim>)
 set_tests_properties(sim_refuses_an_unknown_rule PROPERTIES LABELS sim)
