@@ -7,13 +7,13 @@
 #include <atomic>
 #include <cerrno>
 #include <climits>
-#include <condition_variable>
 #include <deque>
 #include <mutex>
 #include <thread>
 #include <utility>
 
 #include "base/signals.h"
+#include "base/sync/condition_variable.h"
 #include "base/thread_name.h"
 
 namespace loyal {
@@ -116,7 +116,7 @@ struct LogQueue::State {
     bool is_within_line = false;  // True if a write failed in the middle of a line.
 
     std::mutex mutex;  // Guards the fields below. Never held during a write.
-    std::condition_variable queued, written_all;
+    ConditionVariable queued, written_all;
     std::deque<std::string> lines;
     std::size_t bytes = 0;
     bool is_busy = false, closed = false;

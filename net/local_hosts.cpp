@@ -1,11 +1,11 @@
 #include "net/local_hosts.h"
 
 #include <algorithm>
-#include <condition_variable>
 #include <map>
 #include <mutex>
 #include <utility>
 
+#include "base/sync/condition_variable.h"
 #include "net/ports.h"
 
 namespace loyal::net {
@@ -14,7 +14,7 @@ LocalHosts find_local_hosts(const std::set<std::string>& hosts, LookUntil until,
                             std::chrono::milliseconds timeout) {
     const auto deadline = std::chrono::steady_clock::now() + timeout;
     std::mutex mutex;
-    std::condition_variable changed;
+    ConditionVariable changed;
     std::map<std::string, Result<Resolver::Addresses>> arrived;
     std::vector<Resolver::Ticket> tickets;  // Destroyed before the variables that the callbacks use.
     for (const std::string& host : hosts) {

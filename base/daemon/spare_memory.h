@@ -2,12 +2,13 @@
 #pragma once
 
 #include <chrono>
-#include <condition_variable>
 #include <mutex>
 
 #ifdef LOYAL_MIMALLOC
 #include <mimalloc.h>
 #endif
+
+#include "base/sync/condition_variable.h"
 
 // Provided by mimalloc if the program is linked with it; null otherwise.
 extern "C" [[gnu::weak]] void mi_collect(bool force) noexcept;
@@ -53,7 +54,7 @@ inline void give_back_memory_when_due() {
 // memory to the operating system every two seconds. Once is not enough: other threads may free this thread's
 // allocations much later, and only this thread can return them.
 template <class Something>
-void wait_at_rest(std::condition_variable& ready, std::unique_lock<std::mutex>& lock, Something something) {
+void wait_at_rest(ConditionVariable& ready, std::unique_lock<std::mutex>& lock, Something something) {
     while (!ready.wait_for(lock, rest_before_giving_back, something)) {
         lock.unlock();
         give_back_memory();

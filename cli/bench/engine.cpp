@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <chrono>
-#include <condition_variable>
 #include <mutex>
 #include <optional>
 #include <thread>
 
 #include <fmt/format.h>
 
+#include "base/sync/condition_variable.h"
 #include "cli/terminal/bytes_argument.h"
 
 namespace loyal::cli {
@@ -106,7 +106,7 @@ struct BenchEngine::State : std::enable_shared_from_this<BenchEngine::State> {
     const KeyChooser chooser;
 
     std::mutex mutex;
-    std::condition_variable changed;
+    ConditionVariable changed;
     std::mt19937_64 random;
     std::vector<Caller> callers;
     std::size_t taking_part = 0;  // only this many callers, from the start of the vector, are in use

@@ -1,7 +1,6 @@
 #include "cli/bench/watch_bench.h"
 
 #include <chrono>
-#include <condition_variable>
 #include <mutex>
 #include <optional>
 #include <thread>
@@ -9,6 +8,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "base/sync/condition_variable.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/output.h"
 
@@ -181,7 +181,7 @@ class WatchBench {
 
     const WatchBenchPlan& plan_;
     std::mutex mutex_;
-    std::condition_variable changed_;
+    ConditionVariable changed_;
     std::vector<WriteRecord> writes_;
     std::vector<kvstore::ChangeId> last_;  // the latest change delivered to each watch
     std::size_t started_ = 0;

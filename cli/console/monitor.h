@@ -3,7 +3,6 @@
 #pragma once
 
 #include <chrono>
-#include <condition_variable>
 #include <deque>
 #include <functional>
 #include <mutex>
@@ -13,6 +12,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/sync/condition_variable.h"
 #include "cli/cluster/cluster_status.h"
 #include "cli/console/command_lines.h"
 #include "client/client.h"
@@ -55,7 +55,7 @@ class ClusterMonitor {
     Answer<Json> snapshot_;
     Clock::time_point polled_at_;  // When the poll for `snapshot_` began.
     Bytes read_prefix_;
-    std::condition_variable_any pause_;
+    StoppableConditionVariable pause_;
     std::jthread thread_;  // Declared last, so that it is joined before the other members are destroyed.
 };
 

@@ -1,7 +1,6 @@
 // `loyal watch`: prints one line for each change to a key, prefix or range until it is interrupted.
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <cstdio>
 #include <memory>
 #include <mutex>
@@ -10,6 +9,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/sync/condition_variable.h"
 #include "base/text/phrases.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
@@ -210,7 +210,7 @@ class WatchPrinter {
     AuthorColumn author_column_;
     std::uint64_t events_printed_ = 0;
     std::mutex mutex_;
-    std::condition_variable ended_;
+    ConditionVariable ended_;
     std::atomic<bool> over_ = false;
     std::optional<Failure> failure_;
 };

@@ -1,10 +1,10 @@
 #include "cli/data/write_pipeline.h"
 
 #include <algorithm>
-#include <condition_variable>
 #include <mutex>
 #include <set>
 
+#include "base/sync/condition_variable.h"
 #include "kvstore/operation/prefix_rules.h"
 
 namespace loyal::cli {
@@ -16,7 +16,7 @@ struct WritePipeline::State {
     const std::size_t operations_max;
     const std::size_t bytes_max;
     mutable std::mutex mutex;
-    std::condition_variable changed;
+    ConditionVariable changed;
     const std::atomic<bool>* stop = nullptr;
     std::multiset<Bytes> keys;          // keys of the puts in flight
     std::multiset<std::uint64_t> tags;  // tags of the puts in flight

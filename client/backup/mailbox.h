@@ -3,11 +3,12 @@
 #pragma once
 
 #include <chrono>
-#include <condition_variable>
 #include <cstdint>
 #include <mutex>
 #include <utility>
 #include <vector>
+
+#include "base/sync/condition_variable.h"
 
 namespace loyal::backup {
 
@@ -36,7 +37,7 @@ class Mailbox {
 
  private:
     std::mutex mutex_;
-    std::condition_variable changed_;
+    ConditionVariable changed_;
     std::vector<Response> responses_;
 };
 

@@ -2,13 +2,13 @@
 #pragma once
 
 #include <chrono>
-#include <condition_variable>
 #include <deque>
 #include <mutex>
 #include <optional>
 #include <thread>
 #include <utility>
 
+#include "base/sync/condition_variable.h"
 #include "client/client.h"
 #include "client/loop/host_program.h"
 #include "client/proof/proof_file.h"
@@ -85,7 +85,7 @@ class Answers {
 
  private:
     std::mutex mutex_;
-    std::condition_variable changed_;
+    ConditionVariable changed_;
     std::deque<Given> given_;
 };
 

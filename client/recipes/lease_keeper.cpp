@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/assert.h"
+#include "base/sync/condition_variable.h"
 #include "client/loop/host_program.h"
 #include "client/recipes/pause.h"
 
@@ -38,7 +39,7 @@ struct LeaseKeeper::Inbox {
     }
 
     std::mutex mutex;
-    std::condition_variable_any posted;
+    StoppableConditionVariable posted;
     std::vector<std::function<void()>> tasks;
 };
 

@@ -2,10 +2,10 @@
 #pragma once
 
 #include <chrono>
-#include <condition_variable>
 #include <future>
 #include <mutex>
 
+#include "base/sync/condition_variable.h"
 #include "client/api/call_options.h"
 #include "client/loop/host_program.h"
 
@@ -15,7 +15,7 @@ namespace loyal::client {
 inline bool pause_for(std::chrono::nanoseconds time, const std::stop_token& stop) {
     std::mutex mutex;
     std::unique_lock lock(mutex);
-    std::condition_variable_any().wait_for(lock, stop, time, [] { return false; });
+    StoppableConditionVariable().wait_for(lock, stop, time, [] { return false; });
     return !stop.stop_requested();
 }
 

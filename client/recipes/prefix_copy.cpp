@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/boot_clock.h"
+#include "base/sync/condition_variable.h"
 #include "client/recipes/keys.h"
 #include "client/recipes/pause.h"
 #include "client/recipes/range_pages.h"
@@ -52,7 +53,7 @@ struct CopiedKeys {
     }
 
     std::mutex mutex;  // Guards all members.
-    std::condition_variable_any changed;
+    StoppableConditionVariable changed;
     decltype(PrefixCopy::Contents::items) items;
     kvstore::Revision revision;
     std::uint64_t lists = 0;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "base/sync/condition_variable.h"
 #include "client/loop/host_program.h"
 #include "client/recipes/pause.h"
 
@@ -61,7 +62,7 @@ struct Watcher::Inbox {
     [[nodiscard]] bool is_full() const { return bytes >= limits::watch_backlog_bytes_max; }
 
     std::mutex mutex;
-    std::condition_variable_any changed;
+    StoppableConditionVariable changed;
     WatchId id;
     std::vector<kvstore::Change> changes;
     std::size_t bytes = 0;

@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "base/sync/condition_variable.h"
 #include "client/backup/client_source.h"
 #include "client/backup/snapshot_file.h"
 #include "gateway/etcd/services.h"
@@ -135,7 +136,7 @@ class SnapshotHandler final : public Handler, public std::enable_shared_from_thi
     bool has_request_ = false, is_sending_ = false;  // Only the server's thread uses these.
     std::stop_source canceled_;
     std::mutex mutex_;
-    std::condition_variable_any chunk_sent_;
+    StoppableConditionVariable chunk_sent_;
     bool is_chunk_sent_ = false;  // Guarded by `mutex_`.
 };
 

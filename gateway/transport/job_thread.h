@@ -1,13 +1,13 @@
 // JobThread runs jobs that block, one at a time and off the server's thread. The thread starts with the first job.
 #pragma once
 
-#include <condition_variable>
 #include <deque>
 #include <functional>
 #include <mutex>
 #include <thread>
 
 #include "base/daemon/spare_memory.h"
+#include "base/sync/condition_variable.h"
 #include "base/thread_name.h"
 
 namespace loyal::gateway {
@@ -48,7 +48,7 @@ class JobThread {
 
     const char* name_;
     std::mutex mutex_;
-    std::condition_variable_any has_work_;
+    StoppableConditionVariable has_work_;
     std::deque<std::function<void()>> jobs_;
     std::jthread thread_;  // Last, so that it stops before the other members are destroyed.
 };

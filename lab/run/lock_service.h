@@ -6,11 +6,11 @@
 // acceptable because there are few.
 #pragma once
 
-#include <condition_variable>
 #include <list>
 #include <mutex>
 #include <thread>
 
+#include "base/sync/condition_variable.h"
 #include "lab/plan/scenario.h"
 #include "lab/run/cluster_service.h"
 
@@ -53,7 +53,7 @@ class LockService final : public Service {
     ClusterService& cluster_;
     const Workload workload_;
     std::mutex mutex_;
-    std::condition_variable closed_;
+    ConditionVariable closed_;
     bool closing_ = false;
     std::uint64_t pause_ms_ = 0;
     std::list<std::thread> threads_;

@@ -3,11 +3,11 @@
 // its operations one at a time.
 #pragma once
 
-#include <condition_variable>
 #include <deque>
 #include <mutex>
 #include <thread>
 
+#include "base/sync/condition_variable.h"
 #include "client/client.h"
 #include "lab/run/observer.h"
 #include "lab/verdict/record.h"
@@ -58,7 +58,7 @@ class People {
 
     std::size_t first_;
     mutable std::mutex mutex_;
-    std::condition_variable changed_;
+    ConditionVariable changed_;
     bool closing_ = false;
     RunClock clock_;
     std::vector<Fact> facts_;

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <condition_variable>
 #include <deque>
 #include <fstream>
 #include <mutex>
@@ -13,6 +12,7 @@
 
 #include "base/daemon.h"
 #include "base/daemon/clocks.h"
+#include "base/sync/condition_variable.h"
 #include "base/text/phrases.h"
 #include "base/thread_name.h"
 #include "replica/operations/audit_entries.h"
@@ -315,7 +315,7 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
     std::atomic<bool> goes_to_log_{true}, abandoned_{false};
 
     std::mutex mutex_;
-    std::condition_variable wake_, finish_;
+    ConditionVariable wake_, finish_;
     std::deque<Task> queue_;
     std::size_t queued_bytes_ = 0;
     LostEntries not_queued_;

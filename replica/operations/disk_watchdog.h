@@ -2,7 +2,6 @@
 // own thread, so it also logs a call that blocks the event loop, the startup or the shutdown.
 #pragma once
 
-#include <condition_variable>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -10,6 +9,7 @@
 #include <vector>
 
 #include "base/disk_call.h"
+#include "base/sync/condition_variable.h"
 
 namespace loyal::replica {
 
@@ -43,7 +43,7 @@ class DiskWatchdog {
     void run();
 
     mutable std::mutex mutex_;
-    std::condition_variable stopped_;
+    ConditionVariable stopped_;
     bool is_stopping_ = false;
     LongDiskCalls calls_;
     std::thread thread_;

@@ -4,11 +4,12 @@
 
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <mutex>
 #include <utility>
+
+#include "base/sync/condition_variable.h"
 
 namespace loyal::replica {
 
@@ -71,7 +72,7 @@ class DiskSpace {
 
  private:
     mutable std::mutex mutex_;
-    std::condition_variable retry_signal_;
+    ConditionVariable retry_signal_;
     std::uint64_t times_ = 0;
     std::size_t waiting_ = 0;
     std::function<void()> wanted_;

@@ -11,12 +11,12 @@
 // must not rely on thread identity or thread-local state from one handler to the next.
 #pragma once
 
-#include <condition_variable>
 #include <functional>
 #include <mutex>
 #include <optional>
 #include <thread>
 
+#include "base/sync/condition_variable.h"
 #include "consensus/input_effect.h"
 #include "kvstore/log/consensus_log.h"
 #include "replica/workers/disk_space.h"
@@ -88,7 +88,7 @@ class LogWriter {
     std::atomic<bool> quick_{true};
     std::uint64_t submitted_ = 0;  // Number of calls to write(). Used only by the thread that runs the event loop.
     std::mutex mutex_;
-    std::condition_variable written_, inline_changed_;
+    ConditionVariable written_, inline_changed_;
     std::uint64_t finished_ = 0;  // Number of queued log writes that have finished. Guarded by `mutex_`.
     // The next four fields are guarded by `mutex_`.
     std::function<bool()> run_loop_once_;

@@ -19,7 +19,6 @@
 
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <list>
 #include <map>
 #include <mutex>
@@ -29,6 +28,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/sync/condition_variable.h"
 #include "consensus/evidence.h"
 #include "consensus/verifier.h"
 #include "replica/shares/account.h"
@@ -137,7 +137,7 @@ class VerifyPool {
     const std::size_t work_, thread_count_;
     mutable VerifiedEnvelopes envelopes_;
     std::mutex mutex_;
-    std::condition_variable ready_;
+    ConditionVariable ready_;
     // The per-connection queues of frames (lanes) that currently have work. Empty ones are removed.
     std::map<LaneId, Lane> lanes_;
     FairQueue<LaneId> turns_;

@@ -5,12 +5,12 @@
 
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <deque>
 #include <mutex>
 #include <utility>
 
 #include "base/daemon/spare_memory.h"
+#include "base/sync/condition_variable.h"
 
 namespace loyal::replica {
 
@@ -56,7 +56,7 @@ class WorkQueue {
 
  private:
     std::mutex mutex_;
-    std::condition_variable ready_;
+    ConditionVariable ready_;
     std::deque<T> values_;
     std::atomic<std::size_t> size_{0};
     bool stopped_ = false;
