@@ -7,6 +7,7 @@
     script/structure.py folders     no directory has more than 30 .h files or more than 30 .cpp files
     script/structure.py names       every path that a source file or script mentions exists
     script/structure.py switches    consensus/rules.cpp lists exactly the rule switches that the sources use
+    script/structure.py waits       no source outside tests/ uses a timed wait that may follow the wall clock
     script/structure.py links       every link in a Markdown file points to an existing file and heading
 
 Prints each violation, and exits with 1 if there is any. docs/internals/architecture.md describes the layers.
@@ -89,7 +90,8 @@ cli/demo            : cli cli/terminal cli/cluster cli/console cli/experiment cl
 PRIVATE = ("consensus/core",)
 
 NETWORK = r"boost/|asio|sys/socket|netinet/|netdb\.h"
-THREADS = r"(thread|mutex|shared_mutex|condition_variable|future|atomic|semaphore|latch|barrier|stop_token)$|pthread"
+THREADS = (r"(thread|mutex|shared_mutex|condition_variable|future|atomic|semaphore|latch|barrier|stop_token)$|pthread|"
+           r"base/sync/")
 FILES = r"(fstream|filesystem|cstdio|unistd\.h|fcntl\.h)$|sys/"
 CHANCE = r"(random|chrono|ctime|time\.h)$"
 LMDB = r"lmdb"
@@ -132,6 +134,14 @@ FORBIDDEN = (
 ACCEPTED_CIRCLES = {"faults -> faults/traitors -> faults", "sim -> sim/clients -> sim", "sim -> sim/rounds -> sim"}
 
 FILES_OF_A_KIND_MAX = 30
+
+# Waits that follow the wall clock, always or with some builds of libstdc++. Futures, semaphores and sleeps do so only
+# if their deadline is a time of that clock, which high_resolution_clock is too.
+WALL_CLOCK_WAITS = "|".join((
+    r"\bstd::condition_variable|<condition_variable>|timed_mutex\b",
+    r"\b(pthread|sem|mq|cnd|mtx)_\w*timed\w+|\bFUTEX_CLOCK_REALTIME",
+    r"\b(system_timer|deadline_timer|high_resolution_(clock|timer))\b|_until\([^;]*\bsystem_clock\b",
+    r"spdlog/async|\bflush_every\b"))
 
 
 def tree() -> list[str]:
@@ -282,6 +292,15 @@ class Structure:
         yield from (f"the rule switch {rule} is missing from consensus/rules.cpp" for rule in used - listed)
         yield from (f"consensus/rules.cpp lists {rule}, which no source tests" for rule in listed - used)
 
+    def check_waits(self) -> Iterator[str]:
+        for name in self.sources:
+            if is_below(name, "tests") or name == "base/sync/condition_variable.cpp":
+                continue
+            with open(name, encoding="utf-8") as file:
+                for wait in re.finditer(WALL_CLOCK_WAITS, re.sub(r"//.*", "", file.read())):
+                    yield (f"{name} uses {wait[0]}, which may wait on the wall clock; use steady_clock, with "
+                           "base/sync/condition_variable.h or a steady_timer")
+
     def check_links(self) -> Iterator[str]:
         for name in self.files:
             for link in re.findall(r"\]\(([^)\s]+)\)", prose(name)) if name.endswith(".md") else ():
@@ -301,7 +320,7 @@ def main() -> int:
     checks: dict[str, Callable[[], Iterator[str]]] = {
         "rooms": structure.check_rooms, "libraries": structure.check_libraries, "circles": structure.check_circles,
         "folders": structure.check_folders, "names": structure.check_names, "switches": structure.check_switches,
-        "links": structure.check_links}
+        "waits": structure.check_waits, "links": structure.check_links}
     if len(sys.argv) != 2 or sys.argv[1] not in checks:
         print(__doc__, file=sys.stderr)
         return 2
