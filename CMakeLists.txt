@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(LoyalKV VERSION 0.7.0 LANGUAGES CXX)
+project(LoyalKV VERSION 0.8.0 LANGUAGES CXX)
 
 # Clang serves for the sanitizers and clang-tidy, with GCC's standard library.
 if((CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)

@@ -68,7 +68,7 @@ spec:
         # Keeps the replica from starting while the ConfigMap loyalkv-hold exists, so that an operator can work on the
         # data directory with `kubectl exec`.
         - name: hold
-          image: &image registry.example/loyalkv:0.7.0
+          image: &image registry.example/loyalkv:0.8.0
           command:
             - sh
             - -c

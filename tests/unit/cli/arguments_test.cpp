@@ -406,7 +406,7 @@ TEST_F(CliArgumentsTest, cluster_down_does_not_kill_an_unrelated_process_named_i
 
 TEST_F(CliArgumentsTest, version_names_program_and_libraries) {
     const auto document = nlohmann::json::parse(loyal({"version", "-w", "json"}).out);
-    EXPECT_EQ(document["version"], "0.7.0");
+    EXPECT_EQ(document["version"], "0.8.0");
     EXPECT_TRUE(document["libraries"].contains("libsodium"));
 }
 
