@@ -210,9 +210,8 @@ class SessionWrites {
     std::uint64_t resends_ = 0;
     std::uint64_t agreed_ms_ = 0;  // When the replicas last agreed on an outcome.
     std::uint64_t outcomes_ = 0;
-    // The feature version that the cluster is taken to have. No new block has a version below 9. It rises when the
-    // cluster executes a newer operation.
-    std::uint8_t feature_version_ = consensus::feature_version_oldest_made;
+    // The feature version that the cluster is taken to have. It rises when the cluster executes a newer operation.
+    std::uint8_t feature_version_ = consensus::feature_version_oldest_of_previous_release;
 };
 
 }  // namespace loyal::client

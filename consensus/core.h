@@ -38,6 +38,8 @@ struct Options : Timers {
     // The newest cluster feature version that this replica supports. The simulator and the tests lower it to
     // make the blocks of an older release.
     std::uint8_t feature_version = feature_version_newest;
+    // The simulator and the tests lower this too, so that they cover activations (N2) in a release that has none.
+    std::uint8_t oldest_made = feature_version_oldest_made;
     UpgradeStance upgrade = {};
     // The capacity of the pool of envelopes that wait to be ordered, all of which a client that is alone may use. Tests
     // lower it to fill the pool quickly.
@@ -46,9 +48,7 @@ struct Options : Timers {
     std::vector<std::string> rules_off;
 
     // Returns the oldest feature version that this replica proposes, or accepts from a peer (N2).
-    [[nodiscard]] std::uint8_t oldest_feature_version() const {
-        return std::min(feature_version, feature_version_oldest_made);
-    }
+    [[nodiscard]] std::uint8_t oldest_feature_version() const { return std::min(feature_version, oldest_made); }
     friend bool operator==(const Options&, const Options&) = delete;  // That of Timers would ignore the other fields.
 };
 

@@ -15,7 +15,9 @@ namespace loyal::consensus {
 
 inline constexpr std::uint8_t feature_version_newest = 10;
 // The version of the previous release. Older blocks are replayed but never made, and older peers are refused (N2).
-inline constexpr std::uint8_t feature_version_oldest_made = 9;
+inline constexpr std::uint8_t feature_version_oldest_made = 10;
+// The oldest version that the previous release makes. Its replicas report this one while they hold their upgrade.
+inline constexpr std::uint8_t feature_version_oldest_of_previous_release = 9;
 
 inline constexpr std::uint8_t
     // ---- Release 0.2.0

@@ -43,7 +43,7 @@ Result<void> check_hold(const UpgradeOptions& options, const std::filesystem::pa
     }
     return fail(Errc::invalid_argument,
                 "--hold-upgrade (LOYAL_HOLD_UPGRADE) cannot keep a rollback open, because " + data.string() +
-                    " has the feature version of a release before 0.6.0. Nothing was changed. Take a backup with the "
+                    " has the feature version of a release before 0.7.0. Nothing was changed. Take a backup with the "
                     "old release, stop all replicas, and start them without this option");
 }
 

@@ -142,7 +142,7 @@ void add_host_faults(Scenario& s, const Mix& mix) {
         s.timing != Timing::partial || s.wall_off_ms > 0) {
         return;
     }
-    if (s.wall_off_ms == 0 && !s.geography && s.core.feature_version >= consensus::feature_version_oldest_made &&
+    if (s.wall_off_ms == 0 && !s.geography && s.core.feature_version >= rolling_upgrade_version &&
         Random(s.seed, wrong_clocks_stream).one_in(clock_errors_one_in)) {
         return add_clock_errors(s);
     }

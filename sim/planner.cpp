@@ -393,7 +393,7 @@ void Planner::add_hostile_client(std::size_t episodes, std::uint64_t envelopes_m
 // Replicas refuse the releases whose blocks they only replay, so such an upgrade never stops halfway. It mostly
 // restarts all replicas at once, as the manual says.
 void Planner::upgrade_replicas() {
-    const bool is_rolling = s_.core.feature_version >= consensus::feature_version_oldest_made;
+    const bool is_rolling = s_.core.feature_version >= rolling_upgrade_version;
     const std::size_t upgraded = is_rolling && random_.one_in(5) ? random_.below(s_.n) : s_.n;
     const TimeUs pause_max = is_rolling || random_.one_in(3) ? s_.faults_end_us / 2 / s_.n : 1;
     const std::uint16_t first = any();

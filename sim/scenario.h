@@ -21,6 +21,10 @@ namespace loyal::sim {
 
 using faults::DiskPart;
 
+// A run that begins at this feature version simulates a rolling upgrade with an activation. The upgraded replicas of
+// any other run make only the blocks that `loyald` makes.
+inline constexpr std::uint8_t rolling_upgrade_version = consensus::feature_version_newest - 1;
+
 // The timing model: the assumptions that hold for message delays and clocks.
 enum class Timing : std::uint8_t {
     // Message delays have a known bound at all times (Lamport and Fischer's model). No message is lost, delays stay far

@@ -141,8 +141,7 @@ void add_interruptions(Scenario& s, Random& random, bool spares_traitor) {
 
 void add_upgrade(Scenario& s, Random& random) {
     const bool is_rolling = random.one_in(2);
-    s.core.feature_version =
-        is_rolling ? consensus::feature_version_oldest_made : consensus::feature_version_lease_time;
+    s.core.feature_version = is_rolling ? rolling_upgrade_version : consensus::feature_version_lease_time;
     TimeUs at = random.between(2, 12) * second;
     for (std::uint16_t replica = 0; replica < s.n; ++replica) {
         at += is_rolling ? random.between(500, 4'000) * ms : 0;

@@ -71,6 +71,9 @@ void SimReplica::start() {
     if (context_.scenario.traitors_withhold_time && is_listed_traitor()) {
         options.core.rules_off.emplace_back("H7-all");
     }
+    if (options.core.feature_version == rolling_upgrade_version) {
+        options.core.oldest_made = rolling_upgrade_version;
+    }
     if (upgraded_) {
         options.core.upgrade.directory_version = options.core.feature_version;
         options.core.feature_version = consensus::feature_version_newest;

@@ -324,7 +324,7 @@ void World::note_disturbances() {
     // Upgraded replicas refuse the peers whose blocks they only replay, which partitions the cluster.
     const auto is_upgraded = [](const Host& host) { return host.process.is_upgraded(); };
     is_disturbed =
-        is_disturbed || (scenario_.core.feature_version < consensus::feature_version_oldest_made &&
+        is_disturbed || (scenario_.core.feature_version < rolling_upgrade_version &&
                          std::ranges::any_of(hosts_, is_upgraded) && !std::ranges::all_of(hosts_, is_upgraded));
     std::vector<Disturbances::Member> members;
     for (ReplicaIndex index; index.value < n; index = index.next()) {

@@ -38,7 +38,7 @@ std::optional<UpgradeProgress> unsupported_releases(const health::ReportedStatus
     return UpgradeProgress{
         .waits_for = too_old,
         .text = fmt::format(
-            "{} {} {} a release older than 0.6.0; this release cannot run beside releases before 0.6.0: {}",
+            "{} {} {} a release older than 0.7.0; this release cannot run beside releases before 0.7.0: {}",
             is_one ? "replica" : "replicas", fmt::join(too_old, ", "), is_one ? "reports" : "report", remedy),
         .is_unsupported = true};
 }

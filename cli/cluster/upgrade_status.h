@@ -12,7 +12,7 @@ namespace loyal::cli {
 struct UpgradeProgress {
     health::ReplicaIds waits_for;  // The replicas that keep the newest feature version from being activated.
     std::string text;
-    bool is_unsupported = false;  // True if the replicas of `waits_for` report a release older than 0.6.0.
+    bool is_unsupported = false;  // True if the replicas of `waits_for` report a release older than 0.7.0.
 };
 
 // Returns nullopt if no rolling upgrade is in progress and no replica is too old. `needed` replicas include a correct

@@ -139,7 +139,7 @@ Pacemaker::ViewFacts Core::Dispatcher::view_facts() const {
     const bool lags_behind =
         catch_up_.peers_beyond(executed.plus(setup_.window)) >= setup_.quorum.w && setup_.rules.has("T1-behind");
     const Proposals::Place place = next_place();
-    // An idle primary must not keep the chain below the oldest version, where leases have no upper bound (N2).
+    // An idle primary must not keep the chain below the oldest version, which lacks later fixes (N2).
     const std::uint8_t oldest = place.feature_version_min;
     const bool must_upgrade = head.value > 0 && place.upgrades(oldest) && place.feature_version >= oldest;
     Pacemaker::ViewFacts facts;

@@ -73,14 +73,15 @@ void PeerReports::compare(ReplicaIndex peer, const std::vector<Setting>& theirs)
     other.unlike = difference(number, state_.options.timers, theirs);
 }
 
-// A peer that holds the upgrade reports the version of its last block, which is 0 if it has lost its data. Release
-// 0.6.0 is then recognized by its lease figures, which no older release sends.
-void PeerReports::check_release(Peer& peer, const Heartbeat& beat) const {
+// A replica of the previous release that holds its upgrade reports its oldest version until it has committed a newer
+// block, for example after it has lost its data. It must be able to catch up with a cluster that has moved on.
+bool PeerReports::is_too_old(const Heartbeat& beat) const {
     const consensus::Options& options = state_.options.core;
     const std::uint8_t oldest = options.oldest_feature_version();
-    peer.reports_credit = peer.reports_credit || beat.credit_ms != 0;
-    const bool may_catch_up = peer.reports_credit && options.upgrade.directory_version >= oldest;
-    peer.must_upgrade = consensus::VersionReport::of(beat.version_report).own < oldest && !may_catch_up;
+    const std::uint8_t reported = consensus::VersionReport::of(beat.version_report).own;
+    const bool may_catch_up = reported >= consensus::feature_version_oldest_of_previous_release &&
+                              options.upgrade.directory_version >= oldest;
+    return reported < oldest && !may_catch_up;
 }
 
 bool PeerReports::take(ReplicaIndex from, const consensus::PeerMessage& message, std::uint64_t now_ms) {
@@ -94,7 +95,7 @@ bool PeerReports::take(ReplicaIndex from, const consensus::PeerMessage& message,
     }
     const auto* beat = std::get_if<Heartbeat>(&message);
     if (beat != nullptr && !state_.is_non_voter()) {  // The heartbeats that a non-voter gets hold only a height.
-        check_release(peer, *beat);
+        peer.must_upgrade = is_too_old(*beat);
     }
     if (peer.is_refused()) {
         return false;
@@ -126,7 +127,7 @@ consensus::Height PeerReports::committed() const {
 }
 
 void PeerReports::fill_heartbeat(Heartbeat& own, bool serving, bool refuses_writes, std::uint64_t now_ms) {
-    // `part` cannot say that a replica is both full and not voting, and release 0.6.0 would take a new value for
+    // `part` cannot say that a replica is both full and not voting, and release 0.7.0 would take a new value for
     // voting. The sender's own bit in `hears`, which has no other meaning, therefore says that it is full.
     own.hears = refuses_writes ? consensus::bit_of(state_.self.value) : 0;
     for (std::size_t i = 0; i < peers_.size(); ++i) {
@@ -200,7 +201,7 @@ PeersView PeerReports::view(std::uint64_t now_ms) const {
         status.part = works(i, now_ms) ? static_cast<Part>(peer.last_heartbeat.part) : Part::unknown;
         const consensus::MemberNumber id = state_.membership.id_of(ReplicaIndex(static_cast<std::uint16_t>(i)));
         status.refused =
-            peer.must_upgrade ? "replica " + std::to_string(id) + " reports a release older than 0.6.0" : peer.mismatch;
+            peer.must_upgrade ? "replica " + std::to_string(id) + " reports a release older than 0.7.0" : peer.mismatch;
         status.unlike = peer.unlike;
         status.must_upgrade = peer.must_upgrade;
         status.amnesiac = is_recent(peer.recover_at_ms, now_ms) && status.part != Part::full;

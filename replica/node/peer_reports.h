@@ -89,7 +89,7 @@ class PeerReports {
         std::optional<std::uint64_t> received_at_ms, heartbeat_at_ms, recover_at_ms;
         consensus::Heartbeat last_heartbeat;
         std::string mismatch, unlike;
-        bool must_upgrade = false, reports_credit = false;
+        bool must_upgrade = false;
         [[nodiscard]] bool is_refused() const { return must_upgrade || !mismatch.empty(); }
     };
     [[nodiscard]] bool is_recent(std::optional<std::uint64_t> at_ms, std::uint64_t now_ms) const {
@@ -99,7 +99,7 @@ class PeerReports {
     // that, because a replica sends clock probes even while its core is stopped.
     [[nodiscard]] bool works(std::size_t peer, std::uint64_t now_ms) const;
     [[nodiscard]] consensus::Height committed() const;
-    void check_release(Peer& peer, const consensus::Heartbeat& beat) const;
+    [[nodiscard]] bool is_too_old(const consensus::Heartbeat& beat) const;
     void compare(consensus::ReplicaIndex peer, const std::vector<consensus::Setting>& theirs);
     [[nodiscard]] consensus::ReplicaBits circle_of(const consensus::Heartbeat& own, std::uint64_t now_ms) const;
     void look(const consensus::Heartbeat& own, std::uint64_t now_ms);

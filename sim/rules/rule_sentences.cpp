@@ -116,7 +116,7 @@ constexpr SwitchSentence switch_sentences[] = {
     {"N2-rules",
      "The primary proposes a newer feature version only after a quorum has confirmed that all members support it."},
     {"N3-equal", "A replica refuses a block that contains the same client request twice."},
-    {"N3-oldest", "A replica accepts a block below feature version 9 only if a quorum has already voted for it."},
+    {"N3-oldest", "A replica accepts a block below feature version 10 only if a quorum has already voted for it."},
     {"N3-rules", "A replica accepts a newer feature version only if it knows that all members support it."},
     {"N5-lock",
      "In a view change, a replica reports its lock: the latest block for which it has stored a quorum of prepare "

@@ -304,14 +304,14 @@ client::ReplicaStatus with_versions(std::uint16_t id, const std::string& fields)
 
 TEST(CliStatusReport, shows_versions_and_the_replicas_that_block_an_upgrade) {
     const auto upgraded = [](std::uint16_t id, const std::string& upgrade) {
-        return with_versions(id, R"("version":"0.7.0","execution_rules":10,"upgrade":)" + upgrade);
+        return with_versions(id, R"("version":"9.0.0","execution_rules":11,"upgrade":)" + upgrade);
     };
     const auto half = output_for({upgraded(0, "{}"), upgraded(1, R"({"held":true})"),
-                                  with_versions(2, R"("version":"0.6.0","execution_rules":9)"), silence(3)});
-    EXPECT_EQ(half.document["replicas"][2]["version"], "0.6.0");
-    EXPECT_EQ(half.document["replicas"][2]["execution_rules"], 9);
+                                  with_versions(2, R"("version":"0.7.0","execution_rules":10)"), silence(3)});
+    EXPECT_EQ(half.document["replicas"][2]["version"], "0.7.0");
+    EXPECT_EQ(half.document["replicas"][2]["execution_rules"], 10);
     EXPECT_TRUE(half.document["replicas"][3]["version"].is_null());
-    EXPECT_THAT(half.table, HasSubstr(" 0.7.0\n"));
+    EXPECT_THAT(half.table, HasSubstr(" 9.0.0\n"));
     EXPECT_THAT(half.table, HasSubstr("upgrade incomplete: waiting for replica 1 (--hold-upgrade), 2 (older "
                                       "release), 3 (unreachable)\n"));
     EXPECT_TRUE(output_for({upgraded(0, "null"), silence(1)}).document["upgrade"].is_null());
@@ -322,19 +322,19 @@ TEST(CliStatusReport, names_the_replicas_whose_release_is_too_old_and_the_remedy
         return with_versions(
             id, R"("execution_rules":10,"upgrade":{},"execution_rules_in_force":)" + std::to_string(in_force));
     };
-    const auto old = [](std::uint16_t id) { return with_versions(id, R"("version":"0.5.0","execution_rules":8)"); };
+    const auto old = [](std::uint16_t id) { return with_versions(id, R"("version":"0.6.0","execution_rules":9)"); };
     const auto text_for = [](const std::vector<client::ReplicaStatus>& responses) {
         return output_for(responses).document["upgrade"]["text"].get<std::string>();
     };
-    const StatusOutput mixed = output_for({upgraded(0, 9), old(1), old(2), silence(3)});
+    const StatusOutput mixed = output_for({upgraded(0, 10), old(1), old(2), silence(3)});
     EXPECT_EQ(mixed.document["upgrade"]["waits_for"], Json::parse("[1, 2]"));
     EXPECT_EQ(
         mixed.document["upgrade"]["text"],
-        "replicas 1, 2 report a release older than 0.6.0; this release cannot run beside releases before 0.6.0: "
+        "replicas 1, 2 report a release older than 0.7.0; this release cannot run beside releases before 0.7.0: "
         "stop all replicas and start them with this release, or start the old release again on the upgraded ones");
-    EXPECT_THAT(mixed.table, HasSubstr("replicas 1, 2 report a release older than 0.6.0"));
+    EXPECT_THAT(mixed.table, HasSubstr("replicas 1, 2 report a release older than 0.7.0"));
     EXPECT_THAT(text_for({upgraded(0, 0), with_versions(1, "")}), testing::EndsWith("start them with this release"));
-    EXPECT_THAT(text_for({upgraded(0, 9), upgraded(1, 9), upgraded(2, 9), old(3)}),
+    EXPECT_THAT(text_for({upgraded(0, 10), upgraded(1, 10), upgraded(2, 10), old(3)}),
                 testing::EndsWith(": restart that replica with this release"));
 }
 

@@ -8,21 +8,22 @@
 namespace loyal::consensus::test {
 namespace {
 
-constexpr std::uint8_t previous = feature_version_oldest_made;
+constexpr std::uint8_t previous = feature_version_newest - 1;
 
+// By default, the new release still makes the blocks of `previous`, so that a rolling upgrade has an activation.
 class Upgrade {
     // The cores are made with these.
     Members old_;
-    std::uint8_t old_version_;
+    std::uint8_t old_version_, oldest_made_;
     std::map<std::size_t, std::function<void(Options&)>> tunes_;
 
  public:
     explicit Upgrade(const std::vector<std::string>& rules_off, Members old = {0, 1, 2, 3},
-                     std::uint8_t old_version = previous)
-        : old_(std::move(old)), old_version_(old_version), timed(shape(rules_off)) {
+                     std::uint8_t old_version = previous, std::uint8_t oldest_made = previous)
+        : old_(std::move(old)), old_version_(old_version), oldest_made_(oldest_made), timed(shape(rules_off)) {
         timed.network = [this](const Packet& packet) -> std::optional<std::uint64_t> {
             const bool is_for_old = old_.contains(packet.to.value);
-            const bool is_refused = old_version_ < previous && old_.contains(packet.from.value) && !is_for_old;
+            const bool is_refused = old_version_ < oldest_made_ && old_.contains(packet.from.value) && !is_for_old;
             return is_refused || (is_for_old && is_new(packet.message)) ? std::nullopt : std::optional(1UL);
         };
     }
@@ -62,6 +63,7 @@ class Upgrade {
         Shape shape = shape_of(rules_off, {});
         shape.tune = [this](Options& options) {
             options.tenure_ms = 0;
+            options.oldest_made = oldest_made_;
             if (old_.contains(options.self.value)) {
                 options.feature_version = old_version_;
             } else if (const auto tune = tunes_.find(options.self.value); tune != tunes_.end()) {
@@ -136,8 +138,8 @@ TEST(ConsensusRollingUpgrade, a_new_cluster_of_two_releases_begins_although_a_me
 }
 
 // R0 proposes a first block by old rules, and from then on claims that it knows no others.
-TEST(ConsensusRollingUpgrade, a_faulty_first_primary_cannot_start_a_new_cluster_below_feature_version_9) {
-    for (const std::uint8_t version : {std::uint8_t{0}, feature_version_lease_time}) {
+TEST(ConsensusRollingUpgrade, a_faulty_first_primary_cannot_start_a_new_cluster_below_the_oldest_feature_version) {
+    for (const std::uint8_t version : {std::uint8_t{0}, feature_version_lease_time, previous}) {
         expect_rule_matters(
             [version](const std::vector<std::string>& off) {
                 TestCluster cluster(shape_of(off, {0}));
@@ -169,14 +171,17 @@ TEST(ConsensusRollingUpgrade, status_reports_the_committed_feature_version_even_
 }
 
 // R3 is down and reports no version.
-TEST(ConsensusRollingUpgrade, a_cluster_upgraded_before_its_first_write_starts_at_feature_version_9) {
+TEST(ConsensusRollingUpgrade, a_cluster_upgraded_before_its_first_write_starts_at_the_oldest_feature_version) {
     for (const std::uint8_t from : {std::uint8_t{0}, feature_version_tree, previous}) {
         Shape shape = shape_of({});
-        shape.tune = [from](Options& options) { options.upgrade.directory_version = from; };
+        shape.tune = [from](Options& options) {
+            options.upgrade.directory_version = from;
+            options.oldest_made = previous;
+        };
         TestCluster cluster(shape);
         const Members up{0, 1, 2};
         cluster.run(50, up);
-        EXPECT_EQ(cluster.replicas[0].executed.empty(), from == previous) << "0.6.0 rejects an empty first block";
+        EXPECT_EQ(cluster.replicas[0].executed.empty(), from == previous) << "its release rejects an empty block";
         EXPECT_EQ(cluster.status(0).feature_version.in_force, previous);
         cluster.submit(0, "first");
         cluster.run(20, up);
@@ -189,15 +194,15 @@ TEST(ConsensusRollingUpgrade, a_cluster_upgraded_before_its_first_write_starts_a
 bool has_logged_new_block(const Upgrade& cluster, std::size_t replica) {
     return std::ranges::any_of(cluster.timed.cluster.replicas[replica].log, [](const LogRecord& record) {
         const auto* block = std::get_if<BlockRecord>(&record);
-        return block != nullptr && block->block->header.feature_version >= previous;
+        return block != nullptr && block->block->header.feature_version >= feature_version_oldest_made;
     });
 }
 
 // Only R0 commits the last old block before all replicas stop. R0 then stays down, so the others have to find it.
 TEST(ConsensusUpgradeOfOldBlocks, a_view_change_keeps_an_old_block_that_only_one_replica_has_committed) {
-    for (std::uint8_t version = 0; version < previous; ++version) {
+    for (std::uint8_t version = 0; version < feature_version_oldest_made; ++version) {
         SCOPED_TRACE(+version);
-        Upgrade cluster({}, {0, 1, 2, 3}, version);
+        Upgrade cluster({}, {0, 1, 2, 3}, version, feature_version_oldest_made);
         ASSERT_TRUE(cluster.write("old"));
         cluster.timed.run(500);
         TestCluster& replicas = cluster.timed.cluster;
@@ -220,14 +225,14 @@ TEST(ConsensusUpgradeOfOldBlocks, a_view_change_keeps_an_old_block_that_only_one
         ASSERT_TRUE(cluster.timed.run_until([&] { return replicas.executed_text(1, "tail"); }, 20'000));
         ASSERT_TRUE(cluster.write("new"));
         EXPECT_EQ(replicas.replicas[1].executed_ever.at(last)->header.feature_version, version);
-        EXPECT_EQ(cluster.newest_feature_version(), previous) << "R0 is down, so the newest version waits";
+        EXPECT_EQ(cluster.newest_feature_version(), feature_version_oldest_made) << "although R0 is down";
         replicas.check_agreement();
     }
 }
 
 // R1 leads the first view after the restart, and sends only heartbeats.
 TEST(ConsensusUpgradeOfOldBlocks, an_idle_primary_cannot_keep_the_chain_at_an_old_feature_version) {
-    Upgrade cluster({}, {0, 1, 2, 3}, feature_version_lease_time);
+    Upgrade cluster({}, {0, 1, 2, 3}, feature_version_oldest_made - 1, feature_version_oldest_made);
     ASSERT_TRUE(cluster.write("old"));
     cluster.timed.network = [](const Packet& packet) {
         const bool is_withheld = packet.from.value == 1 && !is<Heartbeat>(packet) && !is<NewView>(packet);
@@ -240,12 +245,13 @@ TEST(ConsensusUpgradeOfOldBlocks, an_idle_primary_cannot_keep_the_chain_at_an_ol
     cluster.timed.down = {};
     ASSERT_TRUE(cluster.timed.run_until([&] { return cluster.timed.all_in(View(1)); }, 10'000));
     EXPECT_TRUE(cluster.timed.run_until(
-        [&] { return cluster.timed.cluster.status(2).feature_version.in_force >= previous; }, 10'000));
+        [&] { return cluster.timed.cluster.status(2).feature_version.in_force >= feature_version_oldest_made; },
+        10'000));
 }
 
 // R0 leads view 0, and R1 the next view.
 TEST(ConsensusUpgradeOfOldBlocks, replicas_can_roll_back_until_a_quorum_runs_the_new_release) {
-    Upgrade cluster({}, {0, 1, 2, 3}, feature_version_lease_time);
+    Upgrade cluster({}, {0, 1, 2, 3}, feature_version_oldest_made - 1, feature_version_oldest_made);
     ASSERT_TRUE(cluster.write("old"));
     for (const std::size_t replica : {1UL, 0UL}) {
         cluster.restart_as_new(replica);
@@ -255,7 +261,7 @@ TEST(ConsensusUpgradeOfOldBlocks, replicas_can_roll_back_until_a_quorum_runs_the
     EXPECT_FALSE(has_logged_new_block(cluster, 0) || has_logged_new_block(cluster, 1));
     cluster.restart_as_new(2);
     EXPECT_TRUE(cluster.timed.run_until([&] { return cluster.timed.cluster.executed_text(1, "split"); }, 60'000));
-    EXPECT_EQ(cluster.newest_feature_version(), previous);
+    EXPECT_EQ(cluster.newest_feature_version(), feature_version_oldest_made);
 }
 
 // R0 leads, and claims that every member is ready. R1 is the only other replica of the new release.
@@ -265,7 +271,7 @@ TEST(ConsensusUpgradeOfOldBlocks, a_faulty_primary_cannot_end_the_rollback_of_a_
             Shape shape = shape_of(off, {0});
             shape.tune = [](Options& options) { options.upgrade.directory_version = feature_version_lease_time; };
             TestCluster cluster(shape);
-            cluster.shape.feature_version = previous;
+            cluster.shape.feature_version = feature_version_oldest_made;
             Heartbeat claim;
             claim.version_report = VersionReport{feature_version_newest, feature_version_newest}.packed();
             cluster.inject(0, 1, claim);

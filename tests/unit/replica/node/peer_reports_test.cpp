@@ -184,13 +184,13 @@ TEST(PeerStatusAndSettings, a_settings_mismatch_message_lists_every_differing_se
     EXPECT_EQ(alone.of(0).unlike, "replica 0 has heartbeat_ms 500, this replica has 50");
 }
 
-TEST(PeerStatusAndSettings, a_peer_is_refused_while_its_latest_heartbeat_reports_a_release_older_than_0_6_0) {
+TEST(PeerStatusAndSettings, a_peer_is_refused_while_its_latest_heartbeat_reports_a_release_older_than_0_7_0) {
     Alone alone;
     for (const std::uint8_t version : {std::uint8_t{0}, consensus::feature_version_lease_time}) {
         EXPECT_FALSE(alone.hear(0, heartbeat_of(version)));
         EXPECT_FALSE(alone.hear(0, consensus::Recover{1}));
         EXPECT_EQ(alone.fill_heartbeat().hears & consensus::bit_of(0), 0U);
-        EXPECT_EQ(alone.of(0).refused, "replica 0 reports a release older than 0.6.0");
+        EXPECT_EQ(alone.of(0).refused, "replica 0 reports a release older than 0.7.0");
         EXPECT_TRUE(alone.of(0).must_upgrade);
         EXPECT_TRUE(alone.hear(0, heartbeat_of(consensus::feature_version_oldest_made)));
         EXPECT_TRUE(alone.hear(0, consensus::Recover{1}));
@@ -199,16 +199,14 @@ TEST(PeerStatusAndSettings, a_peer_is_refused_while_its_latest_heartbeat_reports
     }
 }
 
-TEST(PeerStatusAndSettings, a_held_replica_of_release_0_6_0_without_its_data_may_catch_up_with_an_activated_cluster) {
-    Heartbeat with_credit = heartbeat_of(0);
-    with_credit.credit_ms = 50;
+TEST(PeerStatusAndSettings, a_held_replica_of_the_previous_release_is_accepted_only_by_an_activated_cluster) {
+    constexpr std::uint8_t held_version = consensus::feature_version_oldest_of_previous_release;
     Alone activated({}, {}, consensus::feature_version_oldest_made);
-    EXPECT_TRUE(activated.hear(0, with_credit));
-    EXPECT_TRUE(activated.hear(0, heartbeat_of(0))) << "it sends no figures while it replays old blocks";
-    activated.words->link_up(replica(0));
-    EXPECT_FALSE(activated.hear(0, heartbeat_of(0)));
-    Alone held({}, {}, consensus::feature_version_lease_time);
-    EXPECT_FALSE(held.hear(0, with_credit));
+    EXPECT_TRUE(activated.hear(0, heartbeat_of(held_version)));
+    EXPECT_FALSE(activated.hear(0, heartbeat_of(held_version - 1)));
+    Alone upgraded({}, {}, held_version);
+    EXPECT_FALSE(upgraded.hear(0, heartbeat_of(held_version)));
+    EXPECT_TRUE(upgraded.hear(0, heartbeat_of(consensus::feature_version_oldest_made)));
 }
 
 TEST(PeerStatusAndSettings, a_non_voter_accepts_heartbeats_that_hold_only_a_height) {
