@@ -207,12 +207,6 @@ void ReplicaLink::received(const AttemptPtr& attempt, std::size_t size) {
         return;
     }
     attempt->queued.insert(attempt->queued.end(), got->to_send.begin(), got->to_send.end());
-    // A replica of release 0.6.0 applies its silence timeout only after the client's first keepalive. While the replica
-    // sends watch events, only it can notice that the client-to-replica direction has gone silent, so that keepalive
-    // must precede every request.
-    if (got->established) {
-        attempt->channel.seal_frame(wire::client_keepalive(), attempt->queued);
-    }
     write(attempt);
     if (got->established) {
         keepalive_.connected();

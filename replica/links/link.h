@@ -115,8 +115,6 @@ class Link : public std::enable_shared_from_this<Link> {
     // See wire::ReplicaKeepalive::detect_silence().
     void detect_silence(const wire::SilenceDetector& detector) { keepalive_.detect_silence(detector); }
     [[nodiscard]] const wire::SilenceDetector& silence() const { return keepalive_.silence(); }
-    // Queues a keepalive for the next flush(), unless other frames are on their way.
-    void send_keepalive();
 
     // Pauses or resumes receiving, whatever the share of the connection's party.
     void pause(bool paused);
@@ -162,6 +160,8 @@ class Link : public std::enable_shared_from_this<Link> {
     void watch();
     [[nodiscard]] bool other_side_is_gone();
     void keep_alive();
+    // Queues a keepalive for the next flush(), unless other frames are on their way.
+    void send_keepalive();
     void deliver(Bytes&& frame);
     [[nodiscard]] std::size_t read_bytes() const;  // Returns the size of the buffer for the next read.
     void read();

@@ -244,11 +244,6 @@ void PeerTransport::link_up(Link& link) {
     peer.is_reverse = is_reverse;
     link.limit_rate(peer.bytes_per_s);
     link.detect_silence(peer.silence);
-    // A member of release 0.6.0 detects the silence of a learner only after its first keepalive.
-    if (self_.value >= first_learner_) {
-        flush_later(link);
-        link.send_keepalive();
-    }
     events_.state(id, true, link.remote());
 }
 

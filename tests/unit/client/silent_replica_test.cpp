@@ -13,14 +13,14 @@ class ClientUnresponsiveReplica : public ::testing::Test, public LinkObserver {
  protected:
     static constexpr std::chrono::milliseconds check_interval{40};
 
-    explicit ClientUnresponsiveReplica(std::chrono::milliseconds interval = check_interval) {
+    ClientUnresponsiveReplica() {
         const config::Cluster& cluster = client_.cluster;
         ReplicaLinkOptions options;
         options.key = cluster.replicas[0].public_key;
         options.address = {"127.0.0.1", cluster.replicas[0].client_port};
         options.link = {cluster.cluster_id, cluster.epoch, crypto::LinkRole::client, client_.identity.get(),
                         &verifier_};
-        options.check_interval = interval;
+        options.check_interval = check_interval;
         link_ = std::make_unique<ReplicaLink>(io_, options, *this);
         link_->start();
     }
@@ -73,15 +73,6 @@ TEST_F(ClientUnresponsiveReplica, is_disconnected_sooner_while_a_request_is_pend
 TEST_F(ClientUnresponsiveReplica, an_idle_but_responsive_replica_is_not_disconnected) {
     EXPECT_TRUE(until([&] { return frames_ > 5; }));
     EXPECT_EQ(downs_, 0);
-}
-
-class ClientInitialKeepalive : public ClientUnresponsiveReplica {
- protected:
-    ClientInitialKeepalive() : ClientUnresponsiveReplica(std::chrono::hours(1)) {}
-};
-
-TEST_F(ClientInitialKeepalive, the_client_sends_a_keepalive_right_after_the_handshake) {
-    EXPECT_TRUE(until([&] { return frames_ == 2; })) << "the greeting, and the response to the keepalive";
 }
 
 }  // namespace
