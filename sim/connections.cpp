@@ -50,9 +50,6 @@ void Connections::open(ProcessIndex a, ProcessIndex b) {
     if (has_rule_) {
         await_check(connection);
     }
-    if (has_rule_ && connection.has_client) {
-        send_keepalive(connection, connection.dialer);
-    }
 }
 
 void Connections::close(ProcessIndex a, ProcessIndex b) {
