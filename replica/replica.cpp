@@ -41,8 +41,7 @@ NodeOptions node_options(const config::Cluster& cluster, consensus::ReplicaIndex
     // These are the values of epoch 0. Later epochs have their own, but executing the first blocks and locating
     // checkpoints depends on these.
     const config::Cluster& founded = cluster.founded();
-    result.settings = founding_settings(founded.window, founded.checkpoint_interval, founded.history_revisions,
-                                        founded.first_state_format());
+    result.settings = founding_settings(founded.window, founded.checkpoint_interval, founded.history_revisions);
     result.timers = {{"heartbeat_ms", timers.heartbeat_ms},
                      {"precision_ms", timers.precision_ms},
                      {"message_delay_ms", timers.message_delay_ms},

@@ -80,7 +80,7 @@ void SimReplica::start() {
     }
     if (const Scenario& scenario = context_.scenario; scenario.compares_settings) {
         options.settings = replica::founding_settings(scenario.window, scenario.checkpoint_interval,
-                                                      context_.state_options.history_revisions, scenario.state_format);
+                                                      context_.state_options.history_revisions);
     }
     options.directory = directory_;
     options.read_wait_max_ms = 300;

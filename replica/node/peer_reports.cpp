@@ -40,13 +40,8 @@ consensus::PeerParticipation participation_of(const Heartbeat& beat) {
 }  // namespace
 
 std::vector<Setting> founding_settings(std::uint64_t window, std::uint64_t checkpoint_interval,
-                                       std::uint64_t history_revisions, consensus::StateFormat format) {
-    std::vector<Setting> settings = {
-        {"window", window}, {"checkpoint_interval", checkpoint_interval}, {"history_revisions", history_revisions}};
-    if (format == consensus::StateFormat::tree) {  // Release 0.6.0 refuses a peer that omits it.
-        settings.push_back({"first_state_format", static_cast<std::uint64_t>(format)});
-    }
-    return settings;
+                                       std::uint64_t history_revisions) {
+    return {{"window", window}, {"checkpoint_interval", checkpoint_interval}, {"history_revisions", history_revisions}};
 }
 
 PeerReports::PeerReports(const NodeState& state)

@@ -28,8 +28,7 @@ namespace loyal::replica {
 
 // Returns the settings that must be equal on all replicas (NodeOptions::settings), from the values of epoch 0.
 [[nodiscard]] std::vector<consensus::Setting> founding_settings(std::uint64_t window, std::uint64_t checkpoint_interval,
-                                                                std::uint64_t history_revisions,
-                                                                consensus::StateFormat format);
+                                                                std::uint64_t history_revisions);
 
 struct PeerStatus {
     // True if no heartbeat has arrived from this peer recently. A peer whose messages are dropped does not count as
