@@ -30,7 +30,7 @@ using FragmentHeader = std::array<std::uint8_t, fragment_header_bytes>;
 [[nodiscard]] FragmentHeader fragment_header(SendClass send_class, std::size_t frame_bytes);
 
 // Returns the bytes that a replica appends to its first control frame on a connection, to state that it accepts
-// fragments. They encode the field PeerFrame.offer. Release 0.6.0 sends whole frames until it has received them.
+// fragments. They encode the field PeerFrame.offer. Release 0.7.0 reads a process ID only if they follow it.
 [[nodiscard]] ByteView fragments_offer();
 // Returns the encoded field PeerFrame.process, or no bytes if `id` is 0. `id` is not the OS's PID, but a random number
 // that tells apart processes with the same replica key (replica/links/clone_detector.h). The first control frame

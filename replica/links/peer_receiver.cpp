@@ -51,7 +51,7 @@ void PeerReceiver::look_for_process_id(Bytes& frame) {
     if (wire::send_class_of(wire::kind_of(frame), message_bytes) == wire::SendClass::control) {
         has_seen_control_ = true;
         frame.resize(message_bytes);
-        process_id_ = has_offer ? wire::take_process_field(frame) : 0;
+        process_id_ = wire::take_process_field(frame);
     }
 }
 

@@ -37,7 +37,7 @@ class PeerReceiver {
     // Excludes a period in which this replica did not read from the socket from all transfer times.
     void was_paused_for(std::uint64_t elapsed_us);
 
-    // Returns the process ID that the peer stated with its offer, or 0.
+    // Returns the process ID that the peer stated in its first control frame, or 0.
     [[nodiscard]] std::uint64_t process_id() const { return process_id_; }
     [[nodiscard]] std::size_t buffered_bytes() const { return reassembler_.buffered_bytes(); }
 

@@ -38,6 +38,12 @@ TEST_F(PeerReceiverTest, the_process_id_of_a_peer_is_taken_only_from_its_first_c
     EXPECT_EQ(delivered_.at(1), *sample_frame(Tag::heartbeat, 10));
 }
 
+TEST_F(PeerReceiverTest, the_process_id_of_a_peer_needs_no_offer) {
+    read({bytes_of(string_of(*sample_frame(Tag::heartbeat, 10)) + string_of(wire::process_field(2)))});
+    EXPECT_EQ(receiver_.process_id(), 2U);
+    EXPECT_EQ(delivered_.at(0), *sample_frame(Tag::heartbeat, 10));
+}
+
 TEST_F(PeerReceiverTest, a_peer_process_id_of_the_wrong_length_is_ignored) {
     Bytes field = wire::process_field(1);
     field.push_back(0);
