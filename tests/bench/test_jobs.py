@@ -85,7 +85,7 @@ def test_a_request_that_etcd_gives_up_is_noted_once_and_does_not_fail_the_part(c
 
 
 def test_the_tables_compare_times_of_the_same_round_and_have_columns_for_a_release():
-    figures, old = Figures(), "loyal of release 0.6.0"
+    figures, old = Figures(), "loyal of release 0.7.0"
     for ours, etcd in ((1, 2), (None, 100), (4, 2)):
         add_round(figures, "9 keys", {
             COMMAND_LINE: {LIST: Cost(ours, 10, 20)} if ours else {},

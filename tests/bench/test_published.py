@@ -62,7 +62,7 @@ def sample(name):
             figures.add(independent.BUSIEST_THREAD, independent.label(256), "", build, 50)
 
         figures = compared(independent.etcd_points(4, 3, Effort(1, 1)))
-        stubs = {"climb": climb, "measure_busiest_thread": threads, "release_name": lambda _: "release 0.5.0"}
+        stubs = {"climb": climb, "measure_busiest_thread": threads, "release_name": lambda _: "release 0.7.0"}
         with patch.multiple(independent, **stubs):
             independent.scaling_round(Place(TREE, TREE, release=TREE), 1, figures)
     if name == "keys":

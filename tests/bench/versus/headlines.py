@@ -97,7 +97,7 @@ HEADLINES = (
     *job_headlines(),
     Headline(f"{KEEP_ALIVE_TAIL}, worst flood of the gateway", "gateway-floods", KEEP_ALIVE_TAIL, (), "ms", 100, False),
     Headline(f"{SIGNATURES}, including votes, 256 clients", "independent", SIGNATURES, (label(256),), "", 4.1, False),
-    ratio("busiest thread per write: LoyalKV / release 0.5.0", "independent", BUSIEST_THREAD, [], 0.35, more=False),
+    ratio("busiest thread per write: LoyalKV / release 0.7.0", "independent", BUSIEST_THREAD, [], 1.05, more=False),
     ratio("reads of 64 independent clients: LoyalKV / etcd", "independent", "reads" + RATE, [INDEPENDENT_READS], 1),
     Headline(f"{OVERLOAD} at {OVERLOAD_POINT}", "independent", OVERLOAD, (), "", 0.85),
     ratio(f"write throughput, {MANY}: crash fault model / etcd", "crash", WRITES, [MANY], 4),
@@ -151,7 +151,7 @@ def reached(headline: Headline, parts: list[PartReport]) -> Spread | None:
         for figure in figures
         if figure.group.startswith(headline.group)
         and (not headline.points or figure.point in headline.points)
-        and all(name in figure.values for name in (ETCD, "release 0.5.0") if headline.what.endswith(f"/ {name}"))
+        and all(name in figure.values for name in (ETCD, "release 0.7.0") if headline.what.endswith(f"/ {name}"))
     ]
     spreads = [spread for figure in meant if (spread := spread_of_figure(figure, headline.unit)) is not None]
     return worst(spreads, headline.more_is_better) if spreads else None

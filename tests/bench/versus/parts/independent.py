@@ -87,11 +87,11 @@ def climb(place: Place, name: str, steps: list[int], seconds: float, figures: Fi
         return {clients: measure_writes(cluster, name, clients, seconds, figures) for clients in steps}
 
 
-def measure_busiest_thread(place: Place, name: str, local_file: str, seconds: float, figures: Figures) -> None:
+def measure_busiest_thread(place: Place, name: str, seconds: float, figures: Figures) -> None:
     """The cluster is new, so that one replica is the primary throughout a run of less than its tenure."""
     clients = max(COMPARED)
     load = Load(clients, clients, seconds=seconds, timeout="30s")
-    with loyal_cluster(place, clients=clients + 1, local_file=local_file) as cluster, cluster.writing(load) as writes:
+    with loyal_cluster(place, clients=clients + 1, local_file=POOL_OF_SIX) as cluster, cluster.writing(load) as writes:
         samples = []
         for wait_s in (load.warm_up_s, seconds):
             time.sleep(wait_s)
@@ -115,14 +115,14 @@ def scaling_round(place: Place, seconds: float, figures: Figures) -> None:
         figures.add(OVERLOAD, OVERLOAD_POINT, "", LOYAL, share)
     else:
         figures.notes.append(f"In one round, {label(LADDER[-2])} did not saturate the cluster.")
-    measure_busiest_thread(place, LOYAL, POOL_OF_SIX, seconds, figures)
+    measure_busiest_thread(place, LOYAL, seconds, figures)
     if place.release:
         released = replace(place, programs=place.release)
         name = release_name(place.release)
         for clients, rate in climb(released, name, list(COMPARED), seconds, figures).items():
             figures.add(VERSUS, label(clients), "/s", LOYAL, rates[clients])
             figures.add(VERSUS, label(clients), "/s", name, rate)
-        measure_busiest_thread(released, name, "", seconds, figures)  # Up to 0.5.0, the pool has no setting.
+        measure_busiest_thread(released, name, seconds, figures)
 
 
 def independent(place: Place, effort: Effort) -> Figures:
