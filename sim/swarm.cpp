@@ -2,12 +2,15 @@
 
 #include <fmt/format.h>
 #include <poll.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
 #include <cmath>
+#include <csignal>
 #include <cstdio>
 #include <cstring>
 #include <map>
@@ -21,8 +24,6 @@
 
 namespace loyal::sim {
 namespace {
-
-using Clock = std::chrono::steady_clock;
 
 constexpr std::size_t reason_bytes_max = 4'000;
 
@@ -47,12 +48,26 @@ bool write_all(int file, const void* data, std::size_t size) {
     return true;
 }
 
+// Makes the kernel kill this process with SIGPROF once it has used `limit` more CPU time.
+void limit_cpu_time(std::chrono::milliseconds limit) {
+    sigset_t signals;
+    ::sigemptyset(&signals);
+    ::sigaddset(&signals, SIGPROF);
+    ::pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);
+    std::signal(SIGPROF, SIG_DFL);
+    const itimerval timer{.it_interval = {},
+                          .it_value = {.tv_sec = limit.count() / 1'000, .tv_usec = limit.count() % 1'000 * 1'000}};
+    const int status = ::setitimer(ITIMER_PROF, &timer, nullptr);
+    LOYAL_ASSERT(status == 0, "cannot limit the CPU time of a worker process");
+}
+
 // A child process that runs scenarios one after the other and reports each.
 class Worker {
  public:
     using Next = std::function<std::optional<Scenario>()>;  // runs in the child
 
-    Worker(const Next& next, bool go_on, bool throttles) {
+    Worker(const Next& next, bool go_on, bool throttles, std::chrono::milliseconds cpu_time_max)
+        : cpu_time_max_(cpu_time_max) {
         int ends[2] = {-1, -1};
         error_.reset(std::tmpfile());
         LOYAL_ASSERT(error_ && ::pipe(ends) == 0, "cannot create a pipe and a temporary file for a worker process");
@@ -66,7 +81,6 @@ class Worker {
         }
         ::close(ends[1]);
         input_ = ends[0];
-        last_sign_ = Clock::now();
     }
     ~Worker() {
         stop();
@@ -85,10 +99,9 @@ class Worker {
         char chunk[16 * 1024];
         const ssize_t size = ::read(input_, chunk, sizeof chunk);
         if (size <= 0) {
-            return false;
+            return size < 0 && errno == EINTR;
         }
         buffer_.append(chunk, static_cast<std::size_t>(size));
-        last_sign_ = Clock::now();
         return true;
     }
     [[nodiscard]] std::optional<Report> next_report() {
@@ -108,12 +121,17 @@ class Worker {
         buffer_.erase(0, sizeof record + record.reason_bytes);
         return report;
     }
-    [[nodiscard]] bool silent_for(std::uint64_t seconds) const {
-        return Clock::now() - last_sign_ > std::chrono::seconds(seconds);
-    }
-    // Stops the child, and returns its exit status and the end of its standard error as text.
-    [[nodiscard]] std::string last_words() {
+    struct Death {
+        std::string reason;
+        bool hangs = false;  // True if the run reached its limit of CPU time.
+    };
+    // Returns why the stream ended: the limit of CPU time, or the child's exit status and the end of its standard error.
+    [[nodiscard]] Death death() {
         const int status = stop();
+        if (WIFSIGNALED(status) && WTERMSIG(status) == SIGPROF) {
+            const std::chrono::duration<double> limit = cpu_time_max_;
+            return {fmt::format("the run did not finish within {} s of CPU time", limit.count()), true};
+        }
         std::string text(reason_bytes_max, '\0');
         std::fseek(error_.get(), 0, SEEK_END);
         const long size = std::ftell(error_.get());
@@ -124,7 +142,7 @@ class Worker {
         }
         const std::string how = WIFSIGNALED(status) ? fmt::format("killed by signal {}", WTERMSIG(status))
                                                     : fmt::format("exit {}", WEXITSTATUS(status));
-        return how + (text.empty() ? "" : ": " + text);
+        return {how + (text.empty() ? "" : ": " + text)};
     }
 
  private:
@@ -133,7 +151,8 @@ class Worker {
     };
 
     // noexcept: an exception must end the child, not unwind into the caller's copy of the parent's stack.
-    [[noreturn]] static void work(const Next& next, bool go_on, bool throttles, int output) noexcept {
+    [[noreturn]] void work(const Next& next, bool go_on, bool throttles, int output) const noexcept {
+        limit_cpu_time(cpu_time_max_);
         while (const auto scenario = next()) {
             RunOptions options;
             options.go_on = go_on;
@@ -145,6 +164,7 @@ class Worker {
                 !write_all(output, result.failure.data(), result.failure.size())) {
                 break;
             }
+            limit_cpu_time(cpu_time_max_);
         }
         ::_exit(0);
     }
@@ -158,11 +178,11 @@ class Worker {
         return status;
     }
 
+    std::chrono::milliseconds cpu_time_max_;
     std::unique_ptr<std::FILE, Close> error_;
     pid_t pid_ = -1;
     int input_ = -1;
     std::string buffer_;
-    Clock::time_point last_sign_;
 };
 
 void add(RunNumbers& total, const RunNumbers& one) {
@@ -262,7 +282,7 @@ class Swarm {
                 seed += step;
                 return scenario;
             },
-            options_.go_on, options_.throttles);
+            options_.go_on, options_.throttles, options_.seed_cpu_time_max);
     }
     [[nodiscard]] std::uint64_t lanes_step() const { return std::max<std::size_t>(1, options_.jobs); }
 
@@ -285,8 +305,6 @@ class Swarm {
                 lane.worker.reset();
             } else if (stream_ended) {
                 worker_ended(lane);
-            } else if (lane.worker->silent_for(options_.seed_time_max_s)) {
-                fail(lane, fmt::format("the run did not finish within {} s", options_.seed_time_max_s), true);
             }
         }
         if (progress_) {
@@ -309,9 +327,7 @@ class Swarm {
             lane.worker.reset();
             return;
         }
-        fail(lane, lane.worker->last_words());
-    }
-    void fail(Lane& lane, const std::string& reason, bool hangs = false) {
+        const auto [reason, hangs] = lane.worker->death();
         ++report_.ran;
         if (!options_.only_unsafe || !hangs) {
             report_.failures.push_back({lane.next, reason});
@@ -406,26 +422,20 @@ std::vector<SwarmFailure> take_budgeted(SwarmReport& report) {
     return wasteful;
 }
 
-RunResult run_isolated(const Scenario& scenario, bool throttles, std::uint64_t time_max_s) {
+RunResult run_isolated(const Scenario& scenario, bool throttles) {
     bool given = false;
     const Worker::Next next = [&]() -> std::optional<Scenario> {
         return std::exchange(given, true) ? std::nullopt : std::optional<Scenario>(scenario);
     };
-    Worker worker(next, false, throttles);
-    while (true) {
-        pollfd poll{worker.input(), POLLIN, 0};
-        ::poll(&poll, 1, 500);
-        const bool stream_ended = poll.revents != 0 && !worker.read_some();
+    Worker worker(next, false, throttles, seed_cpu_time_default);
+    while (worker.read_some()) {
         if (auto report = worker.next_report()) {
             return std::move(report->result);
         }
-        if (stream_ended || worker.silent_for(time_max_s)) {
-            RunResult result;
-            result.failure =
-                stream_ended ? worker.last_words() : fmt::format("the run did not finish within {} s", time_max_s);
-            return result;
-        }
     }
+    RunResult result;
+    result.failure = worker.death().reason;
+    return result;
 }
 
 }  // namespace loyal::sim

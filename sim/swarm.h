@@ -3,6 +3,7 @@
 // worker's standard error.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -14,12 +15,14 @@ namespace loyal::sim {
 
 using EditScenario = std::function<void(Scenario&)>;  // Modifies a scenario after it is generated.
 
+// A run that needs more CPU time than this is taken to loop, and fails. Waiting for a CPU does not count.
+inline constexpr std::chrono::seconds seed_cpu_time_default{120};
+
 struct SwarmOptions {
     std::uint64_t first = 1;
     std::uint64_t seeds = 1'000;
     std::size_t jobs = 1;
-    // Limit on the wall-clock time that the simulation of one seed may take, in seconds.
-    std::uint64_t seed_time_max_s = 120;
+    std::chrono::milliseconds seed_cpu_time_max = seed_cpu_time_default;
     std::size_t failures_max = 0;  // Number of failed seeds after which no more are run. If 0, all seeds are run.
     // If true, the seeds below a failed one still run, so that the first failure does not depend on `jobs`.
     bool finds_lowest = false;
@@ -60,7 +63,7 @@ struct SwarmReport {
 // Removes the wasteful seeds from the report's failures and returns them, unless they exceed the budget.
 [[nodiscard]] std::vector<SwarmFailure> take_budgeted(SwarmReport& report);
 
-// Runs one scenario in a child process, so that an abort is returned as an ordinary failure.
-[[nodiscard]] RunResult run_isolated(const Scenario& scenario, bool throttles = false, std::uint64_t time_max_s = 120);
+// Runs one scenario in a child process, so that an abort or an endless loop is returned as an ordinary failure.
+[[nodiscard]] RunResult run_isolated(const Scenario& scenario, bool throttles = false);
 
 }  // namespace loyal::sim

@@ -2,6 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include <chrono>
+#include <thread>
+
 #include "base/assert.h"
 #include "crypto/identity.h"
 #include "sim/shrink.h"
@@ -110,6 +113,28 @@ TEST_F(SimSeedRunnerTest, an_exception_in_a_worker_is_a_failure_of_its_seed) {
     EXPECT_EQ(report.failures.front().seed, 2U);
     EXPECT_NE(report.failures.front().reason.find("seed two is unlucky"), std::string::npos)
         << report.failures.front().reason;
+}
+
+// Sleeping stands in for waiting for a CPU. The limit is far above the cost of these runs, even with sanitizers.
+TEST_F(SimSeedRunnerTest, only_a_seed_that_uses_up_its_own_cpu_time_fails_as_a_hang) {
+    SwarmOptions options;
+    options.seeds = 3;
+    options.jobs = 2;
+    options.seed_cpu_time_max = std::chrono::seconds(1);
+    options.edit = [&](Scenario& scenario) {
+        if (scenario.seed == 2) {
+            std::this_thread::sleep_for(2 * options.seed_cpu_time_max);
+        }
+        for (volatile bool loops = scenario.seed == 1; loops;) {
+        }
+        scenario.plan.clear();
+        scenario.workload.operations = 1;
+    };
+    const SwarmReport report = run_swarm(options);
+    EXPECT_EQ(report.ran, 3U);
+    ASSERT_EQ(report.failures.size(), 1U);
+    EXPECT_EQ(report.failures.front().seed, 1U);
+    EXPECT_EQ(report.failures.front().reason, "the run did not finish within 1 s of CPU time");
 }
 
 TEST_F(SimSeedRunnerTest,
