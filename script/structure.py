@@ -122,7 +122,7 @@ FORBIDDEN = (
     (r"(net|config)/", "|".join((PROTOBUF, ARGUMENTS))),
     # This code receives the time as an argument and does no I/O, so that the simulator can run it.
     (r"replica/(node|state)/", "|".join((NETWORK, THREADS, CHANCE))),
-    (r"sim/(?!program/main\.cpp|swarm\.cpp)", "|".join((NETWORK, THREADS, CHANCE))),
+    (r"sim/(?!program/main\.cpp|swarm\.(h|cpp))", "|".join((NETWORK, THREADS, CHANCE))),
     # `loyal version` prints LMDB's version.
     (r"(?!kvstore/store/((free_pages|lmdb_\w+|store_check)\.cpp|lmdb_environment\.h)|cli/version_command\.cpp|tests/)",
      LMDB),

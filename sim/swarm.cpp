@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <poll.h>
+#include <sys/socket.h>
 #include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -28,7 +29,6 @@ namespace {
 constexpr std::size_t reason_bytes_max = 4'000;
 
 struct Record {  // what a worker sends for each run, followed by the reason
-    std::uint64_t seed = 0;
     std::uint64_t passed = 0;
     std::uint64_t reason_bytes = 0;
     RunNumbers numbers;
@@ -61,23 +61,24 @@ void limit_cpu_time(std::chrono::milliseconds limit) {
     LOYAL_ASSERT(status == 0, "cannot limit the CPU time of a worker process");
 }
 
-// A child process that runs scenarios one after the other and reports each.
+// A child process that runs the seeds that it is given, one at a time, and reports each.
 class Worker {
  public:
-    using Next = std::function<std::optional<Scenario>()>;  // runs in the child
+    using ScenarioOf = std::function<Scenario(std::uint64_t seed)>;  // runs in the child
 
-    Worker(const Next& next, bool go_on, bool throttles, std::chrono::milliseconds cpu_time_max)
+    Worker(const ScenarioOf& scenario_of, bool go_on, bool throttles, std::chrono::milliseconds cpu_time_max)
         : cpu_time_max_(cpu_time_max) {
         int ends[2] = {-1, -1};
         error_.reset(std::tmpfile());
-        LOYAL_ASSERT(error_ && ::pipe(ends) == 0, "cannot create a pipe and a temporary file for a worker process");
+        LOYAL_ASSERT(error_ && ::socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0,
+                     "cannot create a socket and a temporary file for a worker process");
         std::fflush(nullptr);
         pid_ = ::fork();
         LOYAL_ASSERT(pid_ >= 0, "cannot fork a worker process");
         if (pid_ == 0) {
             ::close(ends[0]);
             ::dup2(::fileno(error_.get()), STDERR_FILENO);
-            work(next, go_on, throttles, ends[1]);
+            work(scenario_of, go_on, throttles, ends[1]);
         }
         ::close(ends[1]);
         input_ = ends[0];
@@ -89,10 +90,12 @@ class Worker {
     Worker(const Worker&) = delete;
     Worker& operator=(const Worker&) = delete;
 
-    struct Report {
-        std::uint64_t seed = 0;
-        RunResult result;
-    };
+    // If the child has died, the end of the stream reports that.
+    void give(std::uint64_t seed) {
+        seed_ = seed;
+        (void)::send(input_, &seed, sizeof seed, MSG_NOSIGNAL);
+    }
+    [[nodiscard]] std::uint64_t seed() const { return seed_; }
     [[nodiscard]] int input() const { return input_; }
     // Reads the available output of the child. Returns false at the end of the stream.
     bool read_some() {
@@ -104,7 +107,7 @@ class Worker {
         buffer_.append(chunk, static_cast<std::size_t>(size));
         return true;
     }
-    [[nodiscard]] std::optional<Report> next_report() {
+    [[nodiscard]] std::optional<RunResult> take_result() {
         Record record;
         if (buffer_.size() < sizeof record) {
             return {};
@@ -113,13 +116,12 @@ class Worker {
         if (buffer_.size() < sizeof record + record.reason_bytes) {
             return {};
         }
-        Report report;
-        report.seed = record.seed;
-        report.result.passed = record.passed != 0;
-        report.result.failure = buffer_.substr(sizeof record, record.reason_bytes);
-        report.result.numbers = record.numbers;
-        buffer_.erase(0, sizeof record + record.reason_bytes);
-        return report;
+        RunResult result;
+        result.passed = record.passed != 0;
+        result.failure = buffer_.substr(sizeof record, record.reason_bytes);
+        result.numbers = record.numbers;
+        buffer_.clear();
+        return result;
     }
     struct Death {
         std::string reason;
@@ -151,20 +153,19 @@ class Worker {
     };
 
     // noexcept: an exception must end the child, not unwind into the caller's copy of the parent's stack.
-    [[noreturn]] void work(const Next& next, bool go_on, bool throttles, int output) const noexcept {
-        limit_cpu_time(cpu_time_max_);
-        while (const auto scenario = next()) {
+    [[noreturn]] void work(const ScenarioOf& scenario_of, bool go_on, bool throttles, int parent) const noexcept {
+        for (std::uint64_t seed = 0; ::recv(parent, &seed, sizeof seed, MSG_WAITALL) == sizeof seed;) {
+            limit_cpu_time(cpu_time_max_);
             RunOptions options;
             options.go_on = go_on;
             options.throttles = throttles;
-            RunResult result = run_scenario(*scenario, options);
+            RunResult result = run_scenario(scenario_of(seed), options);
             result.failure.resize(std::min(result.failure.size(), reason_bytes_max));
-            const Record record{scenario->seed, result.passed ? 1U : 0U, result.failure.size(), result.numbers};
-            if (!write_all(output, &record, sizeof record) ||
-                !write_all(output, result.failure.data(), result.failure.size())) {
+            const Record record{result.passed ? 1U : 0U, result.failure.size(), result.numbers};
+            if (!write_all(parent, &record, sizeof record) ||
+                !write_all(parent, result.failure.data(), result.failure.size())) {
                 break;
             }
-            limit_cpu_time(cpu_time_max_);
         }
         ::_exit(0);
     }
@@ -182,6 +183,7 @@ class Worker {
     std::unique_ptr<std::FILE, Close> error_;
     pid_t pid_ = -1;
     int input_ = -1;
+    std::uint64_t seed_ = 0;
     std::string buffer_;
 };
 
@@ -228,8 +230,12 @@ void add(RunNumbers& total, const RunNumbers& one) {
     total.trace_hash ^= one.trace_hash;
 }
 
-// Worker i runs the seeds first+i, first+i+jobs, and so on. If a seed kills a worker, a new one continues after that
-// seed.
+bool has_next_seed(const SwarmOptions& options, std::uint64_t started) {
+    return started < options.seeds &&
+           (started == 0 || !options.deadline || std::chrono::steady_clock::now() < *options.deadline);
+}
+
+// Gives the seeds in ascending order to whichever worker is idle. A worker that a seed kills is replaced.
 class Swarm {
  public:
     using MixOf = std::function<Mix(std::uint64_t seed)>;
@@ -238,12 +244,11 @@ class Swarm {
         : options_(options), progress_(progress), mix_of_(std::move(mix_of)) {}
 
     [[nodiscard]] SwarmReport run() {
-        const std::size_t jobs = std::max<std::size_t>(1, options_.jobs);
-        for (std::size_t i = 0; i < jobs; ++i) {
-            lanes_.push_back(Lane{options_.first + i, nullptr});
-            start(lanes_.back());
+        lanes_.resize(std::max<std::size_t>(1, options_.jobs));
+        for (Lane& lane : lanes_) {
+            start_next(lane);
         }
-        while (std::any_of(lanes_.begin(), lanes_.end(), [](const Lane& lane) { return lane.worker != nullptr; })) {
+        while (std::ranges::any_of(lanes_, [](const Lane& lane) { return lane != nullptr; })) {
             wait();
         }
         std::sort(report_.failures.begin(), report_.failures.end(),
@@ -252,100 +257,88 @@ class Swarm {
     }
 
  private:
-    struct Lane {
-        std::uint64_t next = 0;
-        std::unique_ptr<Worker> worker;
-    };
+    using Lane = std::unique_ptr<Worker>;  // Null once there is no seed left for it.
 
-    [[nodiscard]] bool enough(const Lane& lane) const {
-        const auto is_lower = [&](const SwarmFailure& failure) { return failure.seed < lane.next; };
+    [[nodiscard]] bool is_needless(std::uint64_t seed) const {
+        const auto is_lower = [&](const SwarmFailure& failure) { return failure.seed < seed; };
         return (options_.stops && options_.stops()) ||
                (options_.failures_max != 0 && report_.failures.size() >= options_.failures_max &&
                 (!options_.finds_lowest || std::ranges::any_of(report_.failures, is_lower)));
     }
-    void start(Lane& lane) {
-        lane.worker.reset();
-        const std::uint64_t end = options_.first + options_.seeds;
-        if (lane.next >= end || enough(lane)) {
+    void start_next(Lane& lane) {
+        if (!has_next_seed(options_, started_) || is_needless(options_.first + started_)) {
+            lane.reset();
             return;
         }
-        lane.worker = std::make_unique<Worker>(
-            [seed = lane.next, end, step = lanes_step(), mix_of = mix_of_,
-             edit = options_.edit]() mutable -> std::optional<Scenario> {
-                if (seed >= end) {
-                    return {};
-                }
-                Scenario scenario = make_scenario(seed, mix_of(seed));
-                if (edit) {
-                    edit(scenario);
-                }
-                seed += step;
-                return scenario;
-            },
-            options_.go_on, options_.throttles, options_.seed_cpu_time_max);
+        if (!lane) {
+            lane = std::make_unique<Worker>([this](std::uint64_t seed) { return scenario_of(seed); }, options_.go_on,
+                                            options_.throttles, options_.seed_cpu_time_max);
+        }
+        lane->give(options_.first + started_++);
     }
-    [[nodiscard]] std::uint64_t lanes_step() const { return std::max<std::size_t>(1, options_.jobs); }
+    [[nodiscard]] Scenario scenario_of(std::uint64_t seed) const {
+        Scenario scenario = make_scenario(seed, mix_of_(seed));
+        if (options_.edit) {
+            options_.edit(scenario);
+        }
+        return scenario;
+    }
 
     void wait() {
         std::vector<pollfd> polls;
         for (const Lane& lane : lanes_) {
-            polls.push_back(pollfd{lane.worker ? lane.worker->input() : -1, POLLIN, 0});
+            polls.push_back(pollfd{lane ? lane->input() : -1, POLLIN, 0});
         }
         ::poll(polls.data(), polls.size(), 500);
         for (std::size_t i = 0; i < lanes_.size(); ++i) {
             Lane& lane = lanes_[i];
-            if (!lane.worker) {
+            if (!lane) {
                 continue;
             }
-            const bool stream_ended = polls[i].revents != 0 && !lane.worker->read_some();
-            while (const auto report = lane.worker->next_report()) {
-                take(lane, *report);
-            }
-            if (enough(lane)) {
-                lane.worker.reset();
+            const bool stream_ended = polls[i].revents != 0 && !lane->read_some();
+            if (const auto result = lane->take_result()) {
+                take(lane->seed(), *result);
+                start_next(lane);
+            } else if (is_needless(lane->seed())) {
+                lane.reset();
             } else if (stream_ended) {
-                worker_ended(lane);
+                take_death(lane->seed(), lane->death());
+                lane.reset();
+                start_next(lane);
             }
         }
         if (progress_) {
             progress_(report_);
         }
     }
-    void take(Lane& lane, const Worker::Report& report) {
+    void take(std::uint64_t seed, const RunResult& result) {
         ++report_.ran;
-        lane.next = report.seed + lanes_step();
-        add(report_.totals, report.result.numbers);
+        add(report_.totals, result.numbers);
         if (options_.on_run) {
-            options_.on_run(report.seed, report.result);
+            options_.on_run(seed, result);
         }
-        if (!report.result.passed && (!options_.only_unsafe || report.result.numbers.unsafe != 0)) {
-            report_.failures.push_back({report.seed, report.result.failure, {}, report.result.numbers.wasteful != 0});
+        if (!result.passed && (!options_.only_unsafe || result.numbers.unsafe != 0)) {
+            report_.failures.push_back({seed, result.failure, {}, result.numbers.wasteful != 0});
         }
     }
-    void worker_ended(Lane& lane) {
-        if (lane.next >= options_.first + options_.seeds) {
-            lane.worker.reset();
-            return;
-        }
-        const auto [reason, hangs] = lane.worker->death();
+    void take_death(std::uint64_t seed, const Worker::Death& death) {
         ++report_.ran;
-        if (!options_.only_unsafe || !hangs) {
-            report_.failures.push_back({lane.next, reason});
+        if (!options_.only_unsafe || !death.hangs) {
+            report_.failures.push_back({seed, death.reason});
         }
         if (options_.on_run) {
             RunResult result;
-            result.failure = reason;
+            result.failure = death.reason;
             result.numbers.unsafe = 1;  // The run aborted or hung.
-            options_.on_run(lane.next, result);
+            options_.on_run(seed, result);
         }
-        lane.next += lanes_step();
-        start(lane);
     }
 
     const SwarmOptions& options_;
     const std::function<void(const SwarmReport&)>& progress_;
     MixOf mix_of_;
     std::vector<Lane> lanes_;
+    std::uint64_t started_ = 0;
     SwarmReport report_;
 };
 
@@ -370,7 +363,8 @@ SwarmReport run_generations(const SwarmOptions& options, const std::function<voi
         }
     };
     SwarmReport report;
-    while (report.ran < options.seeds && (options.failures_max == 0 || report.failures.size() < options.failures_max) &&
+    while (has_next_seed(options, report.ran) &&
+           (options.failures_max == 0 || report.failures.size() < options.failures_max) &&
            !(options.stops && options.stops())) {
         generation.first = options.first + report.ran;
         generation.seeds = std::min(generation_seeds, options.seeds - report.ran);
@@ -423,14 +417,11 @@ std::vector<SwarmFailure> take_budgeted(SwarmReport& report) {
 }
 
 RunResult run_isolated(const Scenario& scenario, bool throttles) {
-    bool given = false;
-    const Worker::Next next = [&]() -> std::optional<Scenario> {
-        return std::exchange(given, true) ? std::nullopt : std::optional<Scenario>(scenario);
-    };
-    Worker worker(next, false, throttles, seed_cpu_time_default);
+    Worker worker([&](std::uint64_t) { return scenario; }, false, throttles, seed_cpu_time_default);
+    worker.give(scenario.seed);
     while (worker.read_some()) {
-        if (auto report = worker.next_report()) {
-            return std::move(report->result);
+        if (auto result = worker.take_result()) {
+            return std::move(*result);
         }
     }
     RunResult result;

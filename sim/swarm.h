@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,8 @@ struct SwarmOptions {
     std::uint64_t first = 1;
     std::uint64_t seeds = 1'000;
     std::size_t jobs = 1;
+    // No seed but the first starts after this time. Those that have started finish, so the seeds that ran have no gap.
+    std::optional<std::chrono::steady_clock::time_point> deadline;
     std::chrono::milliseconds seed_cpu_time_max = seed_cpu_time_default;
     std::size_t failures_max = 0;  // Number of failed seeds after which no more are run. If 0, all seeds are run.
     // If true, the seeds below a failed one still run, so that the first failure does not depend on `jobs`.

@@ -14,6 +14,7 @@
 #include "base/arguments/help_format.h"
 #include "base/arguments/path_arguments.h"
 #include "base/daemon/usable_cores.h"
+#include "base/duration.h"
 #include "base/limits.h"
 #include "base/signals.h"
 #include "base/text/numbers.h"
@@ -35,6 +36,8 @@ struct Arguments {
     std::string keep, messages_file, shiviz_file;
     Reduction reduction;
     SwarmOptions swarm;
+    std::optional<std::uint64_t> seeds;
+    std::optional<std::chrono::milliseconds> time;
     std::size_t runs_max = 400;
 };
 
@@ -174,13 +177,22 @@ int swarm(Arguments arguments) {
             scenario.state_rules_off = rules_off;
         };
     }
-    fmt::print("seeds {}..{}, {} processes\n", options.first, options.first + options.seeds - 1, options.jobs);
+    if (arguments.time) {
+        options.seeds = arguments.seeds.value_or(UINT64_MAX);
+        options.deadline = begin + *arguments.time;
+        fmt::print("seeds from {} for {} s, {} processes\n", options.first,
+                   std::chrono::duration<double>(*arguments.time).count(), options.jobs);
+    } else {
+        options.seeds = arguments.seeds.value_or(options.seeds);
+        fmt::print("seeds {}..{}, {} processes\n", options.first, options.first + options.seeds - 1, options.jobs);
+    }
     std::fflush(stdout);
     const bool terminal = ::isatty(STDOUT_FILENO) != 0;
     SwarmReport report = run_swarm(options, [&](const SwarmReport& so_far) {
         if (terminal) {
-            fmt::print("\r{} of {} seeds, {} failed, {:.0f} per second ", so_far.ran, options.seeds,
-                       so_far.failures.size(), static_cast<double>(so_far.ran) / seconds());
+            fmt::print("\r{}{} seeds, {} failed, {:.0f} per second ", so_far.ran,
+                       arguments.time ? "" : fmt::format(" of {}", options.seeds), so_far.failures.size(),
+                       static_cast<double>(so_far.ran) / seconds());
             std::fflush(stdout);
         }
     });
@@ -190,7 +202,13 @@ int swarm(Arguments arguments) {
         fmt::print("{} seed {}: {}\n  replay: {}\n", verdict, failure.seed, first_line(failure.reason),
                    arguments.reduction.command(failure.seed));
     };
-    if (rules_off.empty() && report.ran == options.seeds) {  // A search for failures has no budget.
+    const bool is_cut_short =
+        report.ran < options.seeds && options.failures_max != 0 && report.failures.size() >= options.failures_max;
+    if (arguments.time && !is_cut_short) {
+        fmt::print("seeds {0}..{1} ran; --first {0} --seeds {2} repeats them\n", options.first,
+                   options.first + report.ran - 1, report.ran);
+    }
+    if (rules_off.empty() && !is_cut_short) {  // A search for failures has no budget.
         for (const SwarmFailure& failure : take_budgeted(report)) {
             print_seed("WITHIN BUDGET", failure);
         }
@@ -427,6 +445,15 @@ std::optional<std::vector<std::size_t>> parse_keep(const std::string& text) {
     return indices;
 }
 
+std::chrono::milliseconds parse_time(const std::string& text) {
+    constexpr std::chrono::milliseconds time_max = std::chrono::days(365);
+    const auto time_ms = loyal::parse_duration_ms(text, time_max.count());
+    if (!time_ms) {
+        throw CLI::ValidationError("--time", time_ms.error().message);
+    }
+    return std::chrono::milliseconds(*time_ms);
+}
+
 // Fills in the defaults that depend on other options. Throws CLI::ValidationError if an option would have no effect.
 void complete_arguments(Arguments& arguments) {
     Mix& mix = arguments.reduction.mix;
@@ -482,8 +509,13 @@ int main_of(int argc, char** argv) {
     CLI::App* swarm_command = app.add_subcommand(
         "swarm",
         "Run many seeds in parallel and report those that fail\nExample: loyal-sim swarm --seeds 10000 --first 1");
-    swarm_command->add_option("--seeds", arguments.swarm.seeds, "Number of consecutive seeds to run (default: 1000)")
+    swarm_command
+        ->add_option("--seeds", arguments.seeds,
+                     "Number of consecutive seeds to run (default: 1000, or no limit with --time)")
         ->check(CLI::PositiveNumber);
+    swarm_command->add_option_function<std::string>(
+        "--time", [&arguments](const std::string& text) { arguments.time = parse_time(text); },
+        "Start no further seed after this time, such as 90s or 10m, and print the seeds that ran");
     swarm_command->add_option("--first", arguments.swarm.first, "First seed to run (default: 1)");
     swarm_command->add_option("--jobs", arguments.swarm.jobs, "Number of worker processes (default: one per core)")
         ->check(CLI::Range(1, 256));

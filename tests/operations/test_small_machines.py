@@ -80,6 +80,14 @@ def test_the_simulator_starts_one_process_per_usable_core():
     assert re.search(r"(\d+) process", said)[1] == "1"
 
 
+def test_a_swarm_with_a_time_budget_prints_the_options_that_repeat_its_seeds():
+    timed = run("loyal-sim swarm --first 7 --time 200ms")
+    repeated = run("loyal-sim swarm " + re.search(r"ran; (--first 7 --seeds \d+) repeats them", timed)[1])
+    totals = re.compile(r"failed; .*")
+    assert totals.search(timed)[0] == totals.search(repeated)[0]
+    assert "not a valid duration" in run("loyal-sim swarm --time 5", 2)
+
+
 def test_no_program_counts_the_cores_of_the_whole_machine():
     directories = [each for each in ROOT.iterdir() if (each / "CMakeLists.txt").exists() and each.name != "tests"]
     sources = [file for each in directories for pattern in ("*.cpp", "*.h") for file in each.rglob(pattern)]

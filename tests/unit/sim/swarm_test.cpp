@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <chrono>
+#include <set>
 #include <thread>
 
 #include "base/assert.h"
@@ -135,6 +136,37 @@ TEST_F(SimSeedRunnerTest, only_a_seed_that_uses_up_its_own_cpu_time_fails_as_a_h
     ASSERT_EQ(report.failures.size(), 1U);
     EXPECT_EQ(report.failures.front().seed, 1U);
     EXPECT_EQ(report.failures.front().reason, "the run did not finish within 1 s of CPU time");
+}
+
+TEST_F(SimSeedRunnerTest, the_first_seed_runs_even_after_the_deadline) {
+    for (const MixKind kind : {MixKind::ordinary, MixKind::rounds}) {
+        SwarmOptions options;
+        options.jobs = 2;
+        options.mix.kind = kind;
+        options.deadline = std::chrono::steady_clock::now();
+        const SwarmReport report = run_swarm(options);
+        EXPECT_EQ(report.ran, 1U);
+        EXPECT_GT(report.totals.events, 0U);
+    }
+}
+
+TEST_F(SimSeedRunnerTest, the_seeds_that_started_before_the_deadline_finish_and_have_no_gap) {
+    SwarmOptions options;
+    options.seeds = UINT64_MAX;
+    options.jobs = 2;
+    options.deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(300);
+    options.edit = [&](Scenario& scenario) {
+        if (scenario.seed == 1) {
+            std::this_thread::sleep_until(*options.deadline);
+        }
+        scenario.workload.operations = 1;
+    };
+    std::set<std::uint64_t> seeds;
+    options.on_run = [&](std::uint64_t seed, const RunResult&) { seeds.insert(seed); };
+    const SwarmReport report = run_swarm(options);
+    ASSERT_EQ(seeds.size(), report.ran);
+    ASSERT_TRUE(seeds.contains(1));
+    EXPECT_EQ(*seeds.rbegin(), report.ran);
 }
 
 TEST_F(SimSeedRunnerTest,
