@@ -20,6 +20,7 @@ double seconds_since(std::chrono::steady_clock::time_point then) {
 }
 
 void Report::begin(std::string_view part, std::string_view what) {
+    part_ = part;
     began_ = std::chrono::steady_clock::now();
     say(fmt::format("{}: {}\n", part, what));
 }
@@ -39,7 +40,7 @@ void Report::check(bool ok, std::string_view text) {
 
 void Report::skip(std::string_view why) {
     ++skipped_;
-    say(fmt::format("  skipped: {}\n", why));
+    say(fmt::format("  skipped: {}: {}\n", part_, why));
 }
 
 int Report::finish() const {

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdint>
 #include <string>
+#include <string>
 #include <string_view>
 
 namespace loyal::durability {
@@ -24,6 +25,7 @@ class Report {
     int finish() const;
 
  private:
+    std::string part_;
     std::uint64_t passed_ = 0, failed_ = 0, skipped_ = 0;
     std::chrono::steady_clock::time_point began_;
 };

@@ -7,7 +7,7 @@ passed=0 failed=0 skipped=0
 long_test() {
     [[ "${LOYAL_LONG:-}" != 1 ]] || return 0
     skipped=$((skipped + 1))
-    printf '  skipped %s (runs with LOYAL_LONG=1)\n' "$1"
+    printf '  skipped: %s: runs with LOYAL_LONG=1\n' "$1"
     return 1
 }
 
