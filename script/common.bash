@@ -60,10 +60,9 @@ use_conda_environment
 # Runs script/bootstrap, and uses the packages that it has chosen.
 bootstrap() { "$root/script/bootstrap" "$@" && use_conda_environment; }
 
-# Prints the name of an installed clang tool: version 22, except for clang-format, which is the distribution's default.
+# Prints the name of an installed clang tool of version 22.
 find_clang() {
     local name="$1-22"
-    [[ "$1" != clang-format ]] || name="$1"
     if ! command -v "$name" > /dev/null; then
         complain "no $name found; script/bootstrap installs it"
         return 1
