@@ -34,7 +34,6 @@ dependencies:
   - spdlog >=1.17
   - nlohmann_json
   - prometheus-cpp
-  - cpp-expected
   # Tests. conda-forge has neither python-etcd3 nor SoftHSM, so the tests that need them are skipped.
   - gtest
   - gmock
