@@ -74,7 +74,7 @@ find_clang() {
 in_npm_package() (
     cd "$root/$1" || exit
     shift
-    [[ node_modules/.package-lock.json -nt package-lock.json ]] || npm ci --silent --no-audit --no-fund || exit
+    [[ node_modules/.package-lock.json -nt package-lock.json ]] || npm ci --loglevel=error --no-audit --no-fund > /dev/null || exit
     "$@"
 )
 

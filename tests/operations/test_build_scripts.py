@@ -1,5 +1,6 @@
 """The scripts that choose packages and the number of compilers, on systems that stub programs imitate."""
 import os
+import re
 import shutil
 import subprocess
 
@@ -143,6 +144,29 @@ def test_the_driver_of_firefox_comes_from_conda_forge_once_and_is_optional(syste
     (system.directory / "build/geckodriver/bin").mkdir(parents=True)
     (system.directory / "build/geckodriver/bin/geckodriver").touch(0o755)
     assert "micromamba" not in system.run("script/bootstrap")[1]
+
+
+@pytest.mark.skipif(not shutil.which("micromamba"), reason="micromamba is not in PATH")
+@pytest.mark.parametrize(("command", "code"), [("LOYAL_PACKAGES=conda script/bootstrap build", 1),
+                                               ("script/bootstrap", 0), ("./install-toolchain", 1)])
+def test_a_failed_installation_from_conda_forge_shows_the_error_of_the_package_manager(system, command, code):
+    system.with_apt("2.36-9")
+    system.stub("node", "echo v26.0.0")
+    # This copy cannot change the machine, even if it ignores the failure.
+    script = (ROOT / ".ci/install-toolchain").read_text()
+    (system.directory / "install-toolchain").write_text(re.sub(r"/(opt|usr/l|etc)", r"./\1", script))
+    (system.directory / "install-toolchain").chmod(0o755)
+    # Offline and with an empty cache, it finds no package.
+    system.stub("micromamba", f'exec {shutil.which("micromamba")} "$@" --offline --no-rc')
+    errors, _ = system.run("env", *command.split(), code=code, HOME=str(system.directory),
+                           MAMBA_ROOT_PREFIX=str(system.directory / "mamba"))
+    assert "does not exist" in errors
+
+
+def test_a_failed_installation_from_npm_shows_the_error(system):
+    system.stub("npm", '[[ "$*" == *--silent* ]] || echo "npm error no network" >&2; exit 1')
+    errors, _ = system.run("bash", "-c", "source script/common.bash && in_npm_package . true", code=1)
+    assert "no network" in errors
 
 
 def test_installing_sshd_for_the_tests_does_not_open_the_machine_to_logins(system):
