@@ -16,7 +16,7 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 if(PROJECT_IS_TOP_LEVEL)
     set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
     # A large unity unit needs 1.5 to 3.5 GiB of memory, so Ninja runs at most one compiler per 2.5 GiB and per CPU.
-    execute_process(COMMAND ${PROJECT_SOURCE_DIR}/script/capacity OUTPUT_VARIABLE capacity COMMAND_ERROR_IS_FATAL ANY)
+    execute_process(COMMAND bash ${PROJECT_SOURCE_DIR}/script/capacity OUTPUT_VARIABLE capacity COMMAND_ERROR_IS_FATAL ANY)
     string(REGEX MATCH "([0-9]+) ([0-9]+)" capacity "${capacity}")
     math(EXPR compilers "${CMAKE_MATCH_2} / 2560")
     if(compilers EQUAL 0)

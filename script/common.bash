@@ -11,7 +11,7 @@ fi
 
 root="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"
 export root
-jobs="${LOYAL_JOBS:-$("$root/script/capacity" | cut -d ' ' -f 1)}"
+jobs="${LOYAL_JOBS:-$(bash "$root/script/capacity" | cut -d ' ' -f 1)}"
 export jobs
 
 # Use colours only if standard output is a terminal.

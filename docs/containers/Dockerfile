@@ -6,12 +6,12 @@ FROM condaforge/miniforge3 AS conda
 FROM $BASE AS toolchain
 RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates git
 COPY --from=conda /opt/conda /opt/conda
-COPY .ci/install-toolchain /tmp/
+COPY --chmod=755 .ci/install-toolchain /tmp/
 RUN PATH="$PATH:/opt/conda/bin" /tmp/install-toolchain
 
 FROM toolchain AS build
 COPY . /source
-RUN /source/script/package
+RUN bash /source/script/package
 
 FROM debian:12-slim
 COPY --from=build /source/build/packages/loyalkv-*.deb /packages/
@@ -23,7 +23,7 @@ RUN apt-get update \
     && apt-get install --yes --no-install-recommends /packages/loyalkv-gateway_*.deb /packages/loyalkv-client_*.deb \
     && rm -r /packages /var/lib/apt/lists/* \
     && install -d -o loyalkv -g loyalkv -m 700 /var/lib/loyalkv /shared
-COPY docs/containers/run-replica /usr/local/bin/
+COPY --chmod=755 docs/containers/run-replica /usr/local/bin/
 USER loyalkv
 WORKDIR /var/lib/loyalkv
 EXPOSE 7400 7500 2379

@@ -195,3 +195,35 @@ def test_macos_gets_the_commands_for_a_container(system, script):
     (system.directory / "bin/nproc").unlink()
     errors, _ = system.run(script, code=1)
     assert "docker build" in errors and "docker run" in errors and "nproc" not in errors
+
+
+@pytest.mark.parametrize("modes", ["u+r", "a+x", "a-x,a+X", "go="], ids=["git", "windows", "zip", "umask_077"])
+def test_the_modes_of_the_checkout_do_not_reach_the_tools_that_make_a_release(system, modes):
+    checkout = system.directory / "checkout"
+    for name in "script", "docs", "client/examples", "client/verifier":
+        shutil.copytree(ROOT / name, checkout / name, ignore=shutil.ignore_patterns("node_modules", "dist"))
+    for name in "README.md", "CONTRIBUTING.md", "SECURITY.md", "CMakePresets.json", ".gitignore":
+        shutil.copy(ROOT / name, checkout)
+    for name in "bootstrap", "debian/write-copyright":  # Both need Debian's packages.
+        (checkout / "script" / name).write_text("#!/bin/sh\n")
+    path = f"{system.directory}/bin:{os.environ['PATH']}"
+    system.run("bash", "-ec", "cd checkout; git init; git add .; git -c user.name=a -c user.email=a@b commit -m a",
+               PATH=path)
+    subprocess.run(["chmod", "-R", modes, checkout], check=True)
+    list_modes = f"find . -mindepth 1 -printf '%y %m %P\\n' >> {system.directory}/modes"
+    system.stub("cmake", "mkdir -p build/package/bin && ln -sf /bin/echo build/package/bin/loyal")
+    system.stub("npm", f'[[ "$1" != pack ]] || {{ {list_modes} && mkdir dist && touch dist/verify.html; }}')
+    system.stub("dpkg-buildpackage", f"{list_modes}; echo the last step; exit 1")
+    errors, _ = system.run("bash", "-c", "umask 077; cd checkout; bash script/release", code=1, PATH=path)
+    assert errors == "the last step\n"
+    found = set((system.directory / "modes").read_text().splitlines())
+    assert {"f 644 package.json", "f 644 debian/loyalkv-server.dirs", "f 644 examples/lock.cpp"} <= found
+    assert {line for line in found if not line.startswith(("f 644 ", "d 755 "))} == {
+        f"f 755 debian/{name}" for name in ("rules", "bundle-runtime", "manual-pages")}
+
+
+def test_the_scripts_of_the_image_run_whatever_their_modes_in_the_checkout():
+    dockerfile = (ROOT / "docs/containers/Dockerfile").read_text()
+    copies = re.findall(r"(?m)^COPY (?!--from)(\S+ )?(\S+) \S+$", dockerfile)
+    assert {option for option, name in copies if (ROOT / name).is_file()} == {"--chmod=755 "}
+    assert "RUN /source/" not in dockerfile
