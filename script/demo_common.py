@@ -52,8 +52,8 @@ class Cluster:
 
     def __init__(self, stage: Path, at_end: contextlib.ExitStack, client: str, prefix: str,
                  snapshot: Path | None = None, gateway_port: int = 0, account: str | None = None) -> None:
-        """If the cluster starts from an etcd snapshot, `client` owns its leases and may use all keys. The gateway
-        also serves the local `account`."""
+        """`client` may use all keys if `prefix` is empty, or if the cluster starts from an etcd snapshot, whose
+        leases it then owns. The gateway also serves the local `account`."""
         self.stage = stage
         self.traitor: int | None = None
         shape = ["--replicas", "7", "--experiments", "--base-port", "0"]
@@ -65,7 +65,8 @@ class Cluster:
         at_end.callback(loyal, "cluster", "down")
         loyal("cluster", "up")
         if not snapshot:
-            loyal("auth", "add-client", client, "--rights", "read,write", "--prefix", prefix)
+            keys = ["--prefix", prefix] if prefix else ["--all"]
+            loyal("auth", "add-client", client, "--rights", "read,write", *keys)
         started = loyal("cluster", "up", "--gateway", "--as", client, "--gateway-listen", f"127.0.0.1:{gateway_port}",
                         *(["--gateway-allow-accounts", account] if account else []))
         self.pids: list[int] = [replica["pid"] for replica in started["replicas"]]

@@ -313,6 +313,19 @@ def test_the_kubernetes_demo_passes_its_checks(tmp_path, option):
     assert "Kubernetes saw exactly what was acknowledged" in shown
 
 
+@pytest.mark.parametrize("option", ["", "--governed"], ids=["default", "governed"])
+def test_the_kubernetes_demo_starts_a_cluster_that_accepts_the_keys_of_an_apiserver(tmp_path, option):
+    (tmp_path / "kube-apiserver").write_text("""#!/usr/bin/env bash
+        [[ "$1" != --version ]] || exec echo Kubernetes v1.34.0
+        for key in /registry/health compact_rev_key; do
+            curl -fsS "${1#--etcd-servers=}/v3/kv/put" -d '{"key": "'"$(printf $key | base64)"'"}' || exit
+        done
+        exit 42""")
+    (tmp_path / "kube-apiserver").chmod(0o755)
+    shown = rig.run(f"env PATH={tmp_path}:{rig.environment()['PATH']} {rig.ROOT}/script/demo_kubernetes.py {option}", 1)
+    assert "kube-apiserver exited with code 42" in shown
+
+
 def test_the_kubernetes_demo_fails_with_a_clear_error_if_kube_apiserver_is_not_installed(tmp_path):
     shown = rig.run(f"env PATH={tmp_path} {sys.executable} {rig.ROOT}/script/demo_kubernetes.py", 2)
     assert "kube-apiserver is not in PATH" in shown
