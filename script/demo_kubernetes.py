@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from demo_common import Cluster, GovernedCluster, hold_port, loyal, run_demo, tell, wait_for
-from kube_apiserver import ApiError, ApiServer
+from kube_apiserver import ApiError, ApiServer, require_apiserver
 
 NAMESPACE = "/api/v1/namespaces/demo"
 CONFIG_MAPS = f"{NAMESPACE}/configmaps"
@@ -347,19 +347,6 @@ def show(from_etcd: bool, governed: bool, stage: Path, at_end: contextlib.ExitSt
     if not verify(load, governed):
         sys.exit("the demo failed: see the checks marked FAILED")
     tell("Kubernetes saw exactly what was acknowledged.")
-
-
-def require_apiserver() -> None:
-    """Exits with 2 unless PATH has a kube-apiserver that enables streaming lists by default."""
-    problem = "kube-apiserver is not in PATH"
-    if shutil.which("kube-apiserver"):
-        version = subprocess.run(["kube-apiserver", "--version"], capture_output=True, text=True, check=False).stdout
-        if [int(number) for number in re.findall(r"\d+", version)[:2]] >= [1, 34]:
-            return
-        problem = f"the kube-apiserver in PATH reports the version {version.strip()!r}"
-    print(f"demo: {problem}. Install version 1.34 or later, for example from conda-forge's package "
-          "kubernetes-server (see docs/develop/kubernetes.md)", file=sys.stderr)
-    sys.exit(2)
 
 
 if __name__ == "__main__":

@@ -2,7 +2,9 @@
 import contextlib
 import http.client
 import json
+import re
 import secrets
+import shutil
 import ssl
 import subprocess
 import sys
@@ -11,6 +13,24 @@ from pathlib import Path
 from typing import Any
 
 from demo_common import PATIENCE_S, hold_port, wait_for
+
+
+def find_program(name: str) -> str | None:
+    """Looks in PATH, and then in the directory that `script/bootstrap kubernetes` creates."""
+    installed = Path(__file__).resolve().parents[1] / "build/kubernetes/bin"
+    return shutil.which(name) or shutil.which(name, path=installed)
+
+
+def require_apiserver() -> str:
+    """Returns the path of a kube-apiserver that enables streaming lists by default, or exits with 2."""
+    problem = "kube-apiserver is not installed. Put micromamba in PATH, and run `script/bootstrap kubernetes`"
+    if program := find_program("kube-apiserver"):
+        version = subprocess.run([program, "--version"], capture_output=True, text=True, check=False).stdout
+        if [int(number) for number in re.findall(r"\d+", version)[:2]] >= [1, 34]:
+            return program
+        problem = f"{program} reports the version {version.strip()!r}. Put version 1.34 or later first in PATH"
+    print(f"demo: {problem} (see docs/develop/kubernetes.md)", file=sys.stderr)
+    sys.exit(2)
 
 
 class ApiError(Exception):
@@ -22,7 +42,7 @@ class ApiError(Exception):
 
 
 class ApiServer:
-    """Runs the kube-apiserver in PATH with its default features, until `at_end` closes. Stores its data at `etcd`."""
+    """Runs kube-apiserver with its default features, until `at_end` closes. Stores its data at `etcd`."""
 
     def __init__(self, directory: Path, etcd: str, at_end: contextlib.ExitStack, *more_options: str) -> None:
         self.port, self.token = hold_port(at_end), secrets.token_hex()
@@ -37,7 +57,7 @@ class ApiServer:
                    "--service-account-key-file=apiserver.key", "--service-account-signing-key-file=apiserver.key",
                    *more_options]
         with self.log.open("wb") as log:
-            self.process = subprocess.Popen(["kube-apiserver", *options], cwd=directory, stdout=log, stderr=log)
+            self.process = subprocess.Popen([require_apiserver(), *options], cwd=directory, stdout=log, stderr=log)
         at_end.callback(self.process.wait)
         at_end.callback(self.process.kill)
         wait_for("kube-apiserver to become ready", self._is_ready)

@@ -3,6 +3,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 
 import pytest
 from rig import ROOT
@@ -146,12 +147,29 @@ def test_the_driver_of_firefox_comes_from_conda_forge_once_and_is_optional(syste
     assert "micromamba" not in system.run("script/bootstrap")[1]
 
 
-@pytest.mark.skipif(not shutil.which("micromamba"), reason="micromamba is not in PATH")
-@pytest.mark.parametrize(("command", "code"), [("LOYAL_PACKAGES=conda script/bootstrap build", 1),
-                                               ("script/bootstrap", 0), ("./install-toolchain", 1)])
-def test_a_failed_installation_from_conda_forge_shows_the_error_of_the_package_manager(system, command, code):
+def test_the_kubernetes_demo_finds_the_programs_that_only_an_explicit_argument_installs(system):
+    check = [sys.executable, "script/demo_kubernetes.py", "--check"]
+    assert "script/bootstrap kubernetes" in system.run(*check, code=2)[0]
+    assert "micromamba" in system.run("script/bootstrap", "kubernetes")[0]
     system.with_apt("2.36-9")
     system.stub("node", "echo v26.0.0")
+    system.stub("micromamba")
+    assert "kubernetes-" not in system.run("script/bootstrap")[1]
+    system.stub("apiserver", "echo Kubernetes v1.34.3")
+    system.stub("micromamba", "mkdir -p build/kubernetes/bin\n"
+                "for name in kube-apiserver kubectl; do cp bin/apiserver build/kubernetes/bin/$name; done")
+    calls = system.run("script/bootstrap", "kubernetes")[1]
+    assert "kubernetes-server>=1.34 kubernetes-client" in calls and "apt-get" not in calls
+    assert "micromamba" not in system.run("script/bootstrap", "kubernetes")[1]
+    system.run(*check)
+    system.stub("kube-apiserver", "echo Kubernetes v1.33.9")
+    assert "1.34 or later" in system.run(*check, code=2)[0]
+
+
+@pytest.mark.skipif(not shutil.which("micromamba"), reason="micromamba is not in PATH")
+@pytest.mark.parametrize(("command", "code"), [("LOYAL_PACKAGES=conda script/bootstrap build", 1),
+                                               ("script/bootstrap kubernetes", 0), ("./install-toolchain", 1)])
+def test_a_failed_installation_from_conda_forge_shows_the_error_of_the_package_manager(system, command, code):
     # This copy cannot change the machine, even if it ignores the failure.
     script = (ROOT / ".ci/install-toolchain").read_text()
     (system.directory / "install-toolchain").write_text(re.sub(r"/(opt|usr/l|etc)", r"./\1", script))

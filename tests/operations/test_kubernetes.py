@@ -1,6 +1,7 @@
 """Follows docs/operate/kubernetes.md with docs/containers/kubernetes.yaml: against a real kube-apiserver, which runs no
 pods, and against a stand-in for the kubelet, which runs the pod's real commands. Also runs the Kubernetes demo."""
 import json
+import os
 import re
 import shlex
 import shutil
@@ -15,10 +16,16 @@ import rig
 from kubelet import Node, Pod
 from local import edit
 
+sys.path.append(str(rig.ROOT / "script"))
+from kube_apiserver import ApiServer, find_program  # noqa: E402
+
 MANIFEST = rig.ROOT / "docs/containers/kubernetes.yaml"
 GATEWAY_HOST = "loyalkv-gateway.loyalkv.svc"
 OTHERS = ["org-b", "org-c", "org-d"]
 needs_root = pytest.mark.skipif(bool(network.why_not()), reason=str(network.why_not()))
+needs_kubernetes = pytest.mark.skipif(not (find_program("kube-apiserver") and find_program("kubectl")),
+                                      reason="no kube-apiserver and kubectl; script/bootstrap kubernetes installs them")
+needs_etcd = pytest.mark.skipif(not shutil.which("etcd"), reason="no etcd; script/bootstrap servers installs it")
 
 
 def documents(text=None):
@@ -257,11 +264,8 @@ def test_a_pod_can_join_as_a_new_member_but_a_second_pod_of_the_same_statefulset
     assert operator.pod.running["hold"].wait() == 1
 
 
-@pytest.mark.skipif(not (shutil.which("kube-apiserver") and shutil.which("kubectl")),
-                    reason="kube-apiserver and kubectl are not in PATH")
+@needs_kubernetes
 def test_a_real_apiserver_accepts_the_manifest(cluster, tmp_path, at_end):
-    sys.path.append(str(rig.ROOT / "script"))
-    from kube_apiserver import ApiServer
     gateway = cluster.json("cluster up --gateway --gateway-listen 127.0.0.1:0")["gateway"]["url"]
     api = ApiServer(tmp_path / "apiserver", gateway, at_end)
     (tmp_path / "kubeconfig").write_text(json.dumps({
@@ -270,7 +274,7 @@ def test_a_real_apiserver_accepts_the_manifest(cluster, tmp_path, at_end):
                                                   "certificate-authority": str(api.certificate)}}],
         "users": [{"name": "test", "user": {"token": api.token}}],
         "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}))
-    kubectl = f"{shutil.which('kubectl')} --kubeconfig=kubeconfig --cache-dir=cache --warnings-as-errors "
+    kubectl = f"{find_program('kubectl')} --kubeconfig=kubeconfig --cache-dir=cache --warnings-as-errors "
 
     def shell(line, code=0, stdin=""):
         return rig.run(shlex.join(["bash", "-o", "pipefail", "-c", line.replace("kubectl ", kubectl)]), code, tmp_path,
@@ -305,11 +309,12 @@ def test_a_real_apiserver_accepts_the_manifest(cluster, tmp_path, at_end):
     assert list(json.loads(shell("kubectl get secret loyalkv-replica-key --output=json"))["data"]) == ["replica.key"]
 
 
-@pytest.mark.skipif(not shutil.which("kube-apiserver"), reason="kube-apiserver is not in PATH")
-@pytest.mark.parametrize("option", ["", "--governed"], ids=["default", "governed"])
-def test_the_kubernetes_demo_passes_its_checks(tmp_path, option):
-    (tmp_path / "kube-apiserver").symlink_to(shutil.which("kube-apiserver"))
-    shown = rig.run(f"env PATH={tmp_path}:{rig.environment()['PATH']} {rig.ROOT}/script/demo_kubernetes.py {option}")
+@needs_kubernetes
+@pytest.mark.parametrize("option", ["", "--governed", pytest.param("--from-etcd", marks=needs_etcd)],
+                         ids=["default", "governed", "from_etcd"])
+def test_the_kubernetes_demo_passes_its_checks(option):
+    shown = rig.run(f"env PATH={rig.PROGRAMS}:{shlex.quote(os.environ['PATH'])} {sys.executable} "
+                    f"{rig.ROOT}/script/demo_kubernetes.py {option}")
     assert "Kubernetes saw exactly what was acknowledged" in shown
 
 
@@ -324,8 +329,3 @@ def test_the_kubernetes_demo_starts_a_cluster_that_accepts_the_keys_of_an_apiser
     (tmp_path / "kube-apiserver").chmod(0o755)
     shown = rig.run(f"env PATH={tmp_path}:{rig.environment()['PATH']} {rig.ROOT}/script/demo_kubernetes.py {option}", 1)
     assert "kube-apiserver exited with code 42" in shown
-
-
-def test_the_kubernetes_demo_fails_with_a_clear_error_if_kube_apiserver_is_not_installed(tmp_path):
-    shown = rig.run(f"env PATH={tmp_path} {sys.executable} {rig.ROOT}/script/demo_kubernetes.py", 2)
-    assert "kube-apiserver is not in PATH" in shown
