@@ -28,11 +28,11 @@ jobs:
           - {name: tsan, image: 'debian:12', command: script/test tsan}
           - {name: conda-forge, image: 'condaforge/miniforge3', command: LOYAL_PACKAGES=conda script/demo && script/test}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/cache@v5
+      - uses: actions/cache@v6
         with:
           path: ${{ env.CCACHE_DIR }}
           key: ccache-${{ matrix.name }}-${{ github.sha }}
@@ -55,7 +55,7 @@ jobs:
         # Each distribution needs its own packages. The archive from Debian 12 runs on both.
         debian: [12, 13]
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: docker build --file docs/containers/Dockerfile --target toolchain --build-arg BASE=debian:${{ matrix.debian }} --tag toolchain .
