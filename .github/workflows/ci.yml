@@ -11,6 +11,8 @@ permissions:
 
 env:
   CCACHE_DIR: /tmp/ccache
+  # The caches of all jobs share the 10 GB of a repository, and every run adds to the cache that it restored.
+  CCACHE_MAXSIZE: 1G
 
 jobs:
   test:
@@ -32,7 +34,8 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/cache@v6
+      - id: ccache
+        uses: actions/cache/restore@v6
         with:
           path: ${{ env.CCACHE_DIR }}
           key: ccache-${{ matrix.name }}-${{ github.sha }}
@@ -41,9 +44,15 @@ jobs:
         run: docker build --file docs/containers/Dockerfile --target toolchain --build-arg BASE=${{ matrix.image }} --tag toolchain .
       # The tests create network namespaces and mount file systems, and an init process must reap the stopped replicas.
       - run: >
-          docker run --privileged --init --env CCACHE_DIR --volume "$CCACHE_DIR:$CCACHE_DIR" --volume "$PWD:/source"
-          --workdir /source ${{ matrix.name == 'conda-forge' && matrix.image || 'toolchain' }}
+          docker run --privileged --init --env CCACHE_DIR --env CCACHE_MAXSIZE --volume "$CCACHE_DIR:$CCACHE_DIR"
+          --volume "$PWD:/source" --workdir /source ${{ matrix.name == 'conda-forge' && matrix.image || 'toolchain' }}
           bash -ec 'git config --system --add safe.directory "*"; ${{ matrix.command }}'
+      # The run that fixes a failed test needs this cache too, and actions/cache would save it only after a success.
+      - if: ${{ !cancelled() && steps.ccache.outcome == 'success' && steps.ccache.outputs.cache-hit != 'true' }}
+        uses: actions/cache/save@v6
+        with:
+          path: ${{ env.CCACHE_DIR }}
+          key: ${{ steps.ccache.outputs.cache-primary-key }}
 
   release:
     if: github.ref_type == 'tag'

@@ -1,12 +1,13 @@
 """The scripts that choose packages and the number of compilers, on systems that stub programs imitate."""
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
 
 import pytest
-from rig import ROOT
+from rig import PROGRAMS, ROOT
 
 GIB = 1 << 30
 CPUS = len(os.sched_getaffinity(0))
@@ -245,3 +246,18 @@ def test_the_scripts_of_the_image_run_whatever_their_modes_in_the_checkout():
     copies = re.findall(r"(?m)^COPY (?!--from)(\S+ )?(\S+) \S+$", dockerfile)
     assert {option for option, name in copies if (ROOT / name).is_file()} == {"--chmod=755 "}
     assert "RUN /source/" not in dockerfile
+
+
+@pytest.mark.skipif(not shutil.which("ccache"), reason="ccache is not in PATH")
+def test_the_compiler_cache_hits_after_a_new_image_has_installed_the_same_compiler(tmp_path):
+    launcher = re.search(r"(?m)^ *LAUNCHER = (.*)", (PROGRAMS.parent / "build.ninja").read_text())[1]
+    environment = {"PATH": os.environ["PATH"], "CCACHE_DIR": str(tmp_path / "cache")}
+    (tmp_path / "unit.cpp").write_text("int answer() { return 42; }\n")
+    wrapper = tmp_path / "c++"
+    wrapper.write_text(f'#!/bin/sh\nexec {shutil.which("c++")} "$@"\n')
+    wrapper.chmod(0o755)
+    for installed in 1_000_000_000, 1_100_000_000:
+        os.utime(wrapper, (installed, installed))
+        subprocess.run([*shlex.split(launcher), wrapper, "-c", "unit.cpp"], cwd=tmp_path, env=environment, check=True)
+    statistics = subprocess.check_output(["ccache", "--print-stats"], env=environment, text=True)
+    assert re.search(r"(?m)^(direct|preprocessed)_cache_hit\s1$", statistics), statistics
