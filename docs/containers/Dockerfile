@@ -7,7 +7,8 @@ FROM $BASE AS toolchain
 RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates git
 COPY --from=conda /opt/conda /opt/conda
 COPY --chmod=755 .ci/install-toolchain /tmp/
-RUN PATH="$PATH:/opt/conda/bin" /tmp/install-toolchain
+# script/bootstrap needs mamba for geckodriver. With all of /opt/conda/bin in PATH, CMake would find conda's libraries.
+RUN ln -s /opt/conda/bin/mamba /usr/local/bin/ && /tmp/install-toolchain
 
 FROM toolchain AS build
 COPY . /source

@@ -261,3 +261,18 @@ def test_the_compiler_cache_hits_after_a_new_image_has_installed_the_same_compil
         subprocess.run([*shlex.split(launcher), wrapper, "-c", "unit.cpp"], cwd=tmp_path, env=environment, check=True)
     statistics = subprocess.check_output(["ccache", "--print-stats"], env=environment, text=True)
     assert re.search(r"(?m)^(direct|preprocessed)_cache_hit\s1$", statistics), statistics
+
+
+def test_the_image_of_the_workflow_lets_bootstrap_install_the_driver_of_firefox(system):
+    stage = (ROOT / "docs/containers/Dockerfile").read_text().split(" AS toolchain\n")[1].split("\nFROM ")[0]
+    (step,) = re.findall(r"(?m)^RUN (.*install-toolchain.*)", stage)
+    system.with_apt("2.36-9")
+    for name in "ln", "mv":
+        (system.directory / "bin" / name).symlink_to(shutil.which(name))
+    system.stub("node", "echo v26.0.0")
+    system.stub("install-toolchain")
+    system.stub("mamba")
+    for old, new in ("/tmp/", ""), ("/opt/conda/bin", "$PWD/conda"), ("/usr/local/bin", "$PWD/bin"):
+        step = step.replace(old, new)
+    system.run("bash", "-ec", f"mkdir conda; mv bin/mamba conda; {step}")
+    assert "build/geckodriver geckodriver" in system.run("script/bootstrap")[1]
