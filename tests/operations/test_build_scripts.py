@@ -250,17 +250,23 @@ def test_the_scripts_of_the_image_run_whatever_their_modes_in_the_checkout():
 
 @pytest.mark.skipif(not shutil.which("ccache"), reason="ccache is not in PATH")
 def test_the_compiler_cache_hits_after_a_new_image_has_installed_the_same_compiler(tmp_path):
+    if not any('_ID "GNU"' in file.read_text() for file in PROGRAMS.parent.glob("CMakeFiles/*/CMakeCXXCompiler.cmake")):
+        pytest.skip("the programs were not built with GCC")
     launcher = re.search(r"(?m)^ *LAUNCHER = (.*)", (PROGRAMS.parent / "build.ninja").read_text())[1]
     environment = {"PATH": os.environ["PATH"], "CCACHE_DIR": str(tmp_path / "cache")}
-    (tmp_path / "unit.cpp").write_text("int answer() { return 42; }\n")
-    wrapper = tmp_path / "c++"
-    wrapper.write_text(f'#!/bin/sh\nexec {shutil.which("c++")} "$@"\n')
-    wrapper.chmod(0o755)
-    for installed in 1_000_000_000, 1_100_000_000:
-        os.utime(wrapper, (installed, installed))
-        subprocess.run([*shlex.split(launcher), wrapper, "-c", "unit.cpp"], cwd=tmp_path, env=environment, check=True)
+    files = {"c++": f'#!/bin/sh\nexec {shutil.which("c++")} "$@"\n', "pch.h": "int answer();\n", "pch.cpp": "",
+             "unit.cpp": "int answer() { return 42; }\n"}
+    for written in 1_000_000_000, 1_100_000_000:
+        for name, content in files.items():
+            (tmp_path / name).write_text(content)
+            (tmp_path / name).chmod(0o755)
+            os.utime(tmp_path / name, (written, written))
+        (tmp_path / "pch.h.gch").unlink(missing_ok=True)
+        for words in "-x c++-header -o pch.h.gch -c pch.cpp", "-c unit.cpp":
+            subprocess.run([*shlex.split(launcher), tmp_path / "c++", "-include", "pch.h", *words.split()],
+                           cwd=tmp_path, env=environment, check=True)
     statistics = subprocess.check_output(["ccache", "--print-stats"], env=environment, text=True)
-    assert re.search(r"(?m)^(direct|preprocessed)_cache_hit\s1$", statistics), statistics
+    assert re.findall(r"(?m)^cache_miss\s(\d+)", statistics) == ["2"], "the second build compiled a file again"
 
 
 def test_the_image_of_the_workflow_lets_bootstrap_install_the_driver_of_firefox(system):
