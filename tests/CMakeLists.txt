@@ -12,13 +12,11 @@ function(loyal_test_code target)
 endfunction()
 
 # The test programs share one precompiled header. It lists only system headers, so no change to LoyalKV invalidates it.
-# Clang builds do without it: their flags differ from target to target, and clang-tidy needs each file's own includes.
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT LOYAL_SANITIZE)
-    file(CONFIGURE OUTPUT empty.cpp CONTENT "")
-    add_library(test_headers OBJECT ${CMAKE_CURRENT_BINARY_DIR}/empty.cpp)
+if(loyal_precompiles)
+    add_library(test_headers OBJECT ${PROJECT_BINARY_DIR}/empty.cpp)
     target_link_libraries(test_headers PRIVATE GTest::gmock rapidcheck loyal_flags)
-    target_precompile_headers(test_headers PRIVATE <chrono> <deque> <expected> <filesystem> <fstream> <future> <random>
-        <span> <thread> <variant> <gmock/gmock.h> <gtest/gtest.h> <nlohmann/json.hpp> <rapidcheck.h>)
+    target_precompile_headers(test_headers PRIVATE ${loyal_common_headers} <fstream> <future> <random> <gmock/gmock.h>
+        <gtest/gtest.h> <rapidcheck.h>)
     loyal_test_code(test_headers)
 endif()
 
@@ -45,6 +43,7 @@ function(loyal_test name)
     add_executable(${name} ${ARG_SOURCES})
     target_link_libraries(${name} PRIVATE ${ARG_LINK} GTest::gtest_main GTest::gmock loyal_flags)
     loyal_test_code(${name})
+    loyal_split_if_edited(${name})
     if(TARGET test_headers)
         target_link_libraries(${name} PRIVATE rapidcheck)
         target_precompile_headers(${name} REUSE_FROM test_headers)
@@ -69,6 +68,13 @@ function(loyal_test name)
     foreach(label ${ARG_LABELS})
         add_dependencies(tests_${label} ${name})
     endforeach()
+    cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME directory)
+    if("unit" IN_LIST ARG_LABELS)
+        if(NOT TARGET tests_unit_${directory})
+            add_custom_target(tests_unit_${directory})  # for script/unit
+        endif()
+        add_dependencies(tests_unit_${directory} ${name})
+    endif()
 endfunction()
 
 # The stages asan and tsan run the library's examples.
