@@ -12,7 +12,6 @@ RealCluster::RealCluster(Scenario scenario, std::uint64_t seed)
 
 RealCluster::~RealCluster() {
     stop_ = true;
-    thread_.join();
 }
 
 void RealCluster::work(const Scenario& scenario, std::uint64_t seed) {

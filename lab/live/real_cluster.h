@@ -44,7 +44,7 @@ class RealCluster {
     Scenario scenario_;
     std::optional<Record> record_;
     std::optional<Error> error_;
-    std::thread thread_;
+    std::jthread thread_;  // Declared last, so that it is joined before the other members are destroyed.
 };
 
 }  // namespace loyal::lab

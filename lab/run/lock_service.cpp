@@ -41,16 +41,13 @@ void LockService::pause_next_holder(std::uint64_t ms) {
 }
 
 void LockService::close() {
-    std::list<std::thread> threads;
+    std::list<std::jthread> threads;  // They are joined on return, without the mutex.
     {
         const std::lock_guard lock(mutex_);
         closing_ = true;
         threads.swap(threads_);
     }
     closed_.notify_all();
-    for (std::thread& thread : threads) {
-        thread.join();
-    }
 }
 
 bool LockService::sleep(std::uint64_t ms) {

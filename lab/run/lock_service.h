@@ -56,7 +56,7 @@ class LockService final : public Service {
     ConditionVariable closed_;
     bool closing_ = false;
     std::uint64_t pause_ms_ = 0;
-    std::list<std::thread> threads_;
+    std::list<std::jthread> threads_;
 };
 
 }  // namespace loyal::lab
