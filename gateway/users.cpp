@@ -180,11 +180,11 @@ void Users::follow_file() {
         finish_reload(loading_.get());
     } else if (!loading_.valid() && reload_at_ && *reload_at_ <= Clock::now()) {
         reload_at_.reset();
-        const auto result = std::make_shared<std::promise<Setup<UserList>>>();
-        loading_ = result->get_future();
-        loader_.add([this, result] {
+        std::promise<Setup<UserList>> result;
+        loading_ = result.get_future();
+        loader_.add([this, result = std::move(result)]() mutable {
             const Setup<void> is_whole = with_exit_code(check_no_writer(options_.file), FatalCode::config);
-            result->set_value(is_whole.and_then([this] { return read_users(); }));
+            result.set_value(is_whole.and_then([this] { return read_users(); }));
         });
     }
 }

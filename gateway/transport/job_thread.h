@@ -17,7 +17,7 @@ class JobThread {
     explicit JobThread(const char* name) : name_(name) {}
 
     // The caller bounds the number of jobs. Call add() and stop() from one thread.
-    void add(std::function<void()> job) {
+    void add(std::move_only_function<void()> job) {
         if (!thread_.joinable()) {
             thread_ = std::jthread([this](const std::stop_token& token) { run(token); });
         }
@@ -34,7 +34,7 @@ class JobThread {
         name_this_thread(name_);
         std::unique_lock lock(mutex_);
         while (!token.stop_requested()) {
-            std::function<void()> job = give_back_memory;
+            std::move_only_function<void()> job = give_back_memory;
             if (has_work_.wait_for(lock, token, rest_before_giving_back, [this] { return !jobs_.empty(); }) &&
                 !token.stop_requested()) {
                 job = std::move(jobs_.front());
@@ -49,7 +49,7 @@ class JobThread {
     const char* name_;
     std::mutex mutex_;
     StoppableConditionVariable has_work_;
-    std::deque<std::function<void()>> jobs_;
+    std::deque<std::move_only_function<void()>> jobs_;
     std::jthread thread_;  // Last, so that it stops before the other members are destroyed.
 };
 
