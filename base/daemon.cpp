@@ -20,6 +20,7 @@
 #include <mutex>
 #include <new>
 #include <system_error>
+#include <utility>
 
 #include "base/descriptor_limit.h"
 #include "base/fatal.h"
@@ -47,7 +48,7 @@ bool stderr_is_journal() {
 
 std::atomic<bool> is_journal{false};
 std::atomic<pid_t> exits_without_memory{0};  // The process that has called exit_when_out_of_memory().
-std::atomic<int> out_of_memory_exit_code{static_cast<int>(FatalCode::system)};
+std::atomic<int> out_of_memory_exit_code{std::to_underlying(FatalCode::system)};
 
 // Returns only in a process that has not called exit_when_out_of_memory(). The caller may be inside the allocator and
 // hold any lock, so this function neither allocates nor locks. That rules out the log's queue and localtime_r().

@@ -141,7 +141,7 @@ bool SessionReads::start_first(ReadLane lane) {
         return false;
     }
     queue.pop_front();
-    if (lane != ReadLane::large && waiting_.at(static_cast<std::size_t>(ReadLane::large)).empty() &&
+    if (lane != ReadLane::large && waiting_.at(std::to_underlying(ReadLane::large)).empty() &&
         window_.has_spare_bytes()) {
         read->share.allowance = read_allowance_max;
     }

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
+#include <utility>
 
 namespace loyal::config {
 
@@ -58,7 +59,7 @@ inline constexpr std::array<LearnerReasonText, static_cast<std::size_t>(LearnerR
 }};
 
 [[nodiscard]] constexpr const LearnerReasonText& describe(LearnerReason reason) {
-    return learner_reasons.at(static_cast<std::size_t>(reason));
+    return learner_reasons.at(std::to_underlying(reason));
 }
 
 }  // namespace loyal::config

@@ -89,7 +89,7 @@ const char* explanation_of(EvidenceKind kind) {
 
 Bytes encode_evidence(const Evidence& evidence) {
     CanonicalWriter out(overhead_bytes + evidence.first.size() + evidence.second.size() + evidence.path.size());
-    out.number(static_cast<std::uint8_t>(evidence.kind)).number(evidence.culprit.value);
+    out.number(std::to_underlying(evidence.kind)).number(evidence.culprit.value);
     out.sized(evidence.first).sized(evidence.second).sized(evidence.path);
     return out.take();
 }

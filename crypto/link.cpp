@@ -61,8 +61,8 @@ struct Hello {
 
 Bytes encode_hello(const Hello& hello) {
     CanonicalWriter out(hello_bytes + signature_bytes);
-    out.number(static_cast<std::uint8_t>(hello.kind)).raw(view_of(magic)).number(link_version);
-    out.digest(hello.cluster_id).number(hello.epoch).number(static_cast<std::uint8_t>(hello.author.role));
+    out.number(std::to_underlying(hello.kind)).raw(view_of(magic)).number(link_version);
+    out.digest(hello.cluster_id).number(hello.epoch).number(std::to_underlying(hello.author.role));
     out.raw(hello.author.key.bytes).raw(hello.ephemeral);
     return out.take();
 }
@@ -252,7 +252,7 @@ Result<std::optional<Bytes>> LinkHandshake::State::on_responder_hello(ByteView f
     TRY(derive_keys(hello.ephemeral));
     const Signature signature = TRY(sign_as(FrameKind::proof));
     CanonicalWriter proof;
-    proof.number(static_cast<std::uint8_t>(FrameKind::proof));
+    proof.number(std::to_underlying(FrameKind::proof));
     proof.signature(signature);
     phase = Phase::done;
     return std::optional<Bytes>(proof.take());
@@ -261,7 +261,7 @@ Result<std::optional<Bytes>> LinkHandshake::State::on_responder_hello(ByteView f
 // Handles the last frame of the handshake, on the responder.
 Result<std::optional<Bytes>> LinkHandshake::State::on_proof(ByteView frame) {
     TRY(check_size(frame, 1 + signature_bytes));
-    if (frame.front() != static_cast<std::uint8_t>(FrameKind::proof)) {
+    if (frame.front() != std::to_underlying(FrameKind::proof)) {
         return fail(Errc::invalid_argument, "malformed frame: expected the initiator's PROOF");
     }
     TRY(check_signature(FrameKind::proof, signature_in(frame.last(signature_bytes))));

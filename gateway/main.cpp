@@ -11,6 +11,7 @@
 #include <iostream>
 #include <optional>
 #include <thread>
+#include <utility>
 
 #include "base/arguments/empty_arguments.h"
 #include "base/arguments/help_format.h"
@@ -440,7 +441,7 @@ int main(int argc, char** argv) {
         spdlog::set_level(spdlog::level::from_str(arguments.log_level));
         loyal::gateway::serve(arguments);
     } catch (const CLI::ParseError& error) {
-        return app.exit(error) == 0 ? 0 : static_cast<int>(loyal::FatalCode::config);
+        return app.exit(error) == 0 ? 0 : std::to_underlying(loyal::FatalCode::config);
     } catch (const std::exception& error) {
         loyal::fatal(loyal::FatalCode::internal, error.what());
     }

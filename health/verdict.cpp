@@ -1,6 +1,7 @@
 #include "health/verdict.h"
 
 #include <array>
+#include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -145,7 +146,7 @@ std::string excess_text(const ClusterHealth& health) {
 Json health_fields(const ClusterHealth& health) {
     Json faulty = Json::array();
     for (const auto& [id, kind] : health.faulty) {
-        faulty.push_back({{"id", id}, {"kind", fault_words.at(static_cast<std::size_t>(kind)).name}});
+        faulty.push_back({{"id", id}, {"kind", fault_words.at(std::to_underlying(kind)).name}});
     }
     Json disagreement;
     if (const auto& found = health.disagreement) {

@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <exception>
 #include <thread>
+#include <utility>
 
 #include "base/arguments/empty_arguments.h"
 #include "base/arguments/help_format.h"
@@ -44,7 +45,7 @@ struct Arguments {
     bool check = false;
     std::string fault;
     std::string start_after;
-    int oom_exit_code = static_cast<int>(FatalCode::system);
+    int oom_exit_code = std::to_underlying(FatalCode::system);
     loyal::replica::UpgradeOptions upgrade;
     std::vector<std::string> all;  // The full command line, starting with the program name.
 };
@@ -317,7 +318,7 @@ int main(int argc, char** argv) {
         loyal::parse_arguments(app, argc, argv);
     } catch (const CLI::ParseError& error) {
         const int code = app.exit(error);
-        return code == 0 ? 0 : static_cast<int>(FatalCode::config);
+        return code == 0 ? 0 : std::to_underlying(FatalCode::config);
     }
     loyal::prepare_to_serve();
     loyal::replica::hold_hangups();

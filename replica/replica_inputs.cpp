@@ -34,7 +34,7 @@ constexpr CpuTime vote_cost{10'000};
 
 bool is_denial(const Result<kvstore::ReadAnswer>& answer) {
     return answer && !answer->result.empty() &&
-           answer->result.front() == static_cast<std::uint8_t>(kvstore::Status::denied);
+           answer->result.front() == std::to_underlying(kvstore::Status::denied);
 }
 
 bool is_from_operator(const wire::ClientMessage& request) {

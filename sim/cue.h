@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -33,7 +34,7 @@ struct ScriptedOperation {
     [[nodiscard]] Fact begun(std::uint64_t token) const {
         constexpr std::array verbs = {"put", "get", "lock", "put", "unlock", "sleep"};
         Fact fact{
-            "asks", party(), {{"verb", verbs.at(static_cast<std::size_t>(kind))}, {"key", key}, {"value", value}}};
+            "asks", party(), {{"verb", verbs.at(std::to_underlying(kind))}, {"key", key}, {"value", value}}};
         fact.numbers = {{"ms", static_cast<double>(duration_ms)},
                         {"token", static_cast<double>(kind == Kind::fenced_put ? token : 0)}};
         return fact;

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <fstream>
 #include <memory>
+#include <utility>
 
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
@@ -63,7 +64,7 @@ Json json_of_voting(const consensus::VotingState& voting) {
 }
 
 Json json_of_log(const kvstore::LogInspection& log) {
-    const auto of = [&](kvstore::RecordKind kind) { return log.of_kind.at(static_cast<std::size_t>(kind)); };
+    const auto of = [&](kvstore::RecordKind kind) { return log.of_kind.at(std::to_underlying(kind)); };
     Json found{{"records", log.records},
                {"blocks", of(kvstore::RecordKind::block)},
                {"commits", of(kvstore::RecordKind::commit)},

@@ -11,6 +11,7 @@
 #include <memory>
 #include <set>
 #include <thread>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -153,12 +154,12 @@ Answer<void> ReplicaStartup::detect_exits() {
         }
         replica.dead = true;
         const auto& [code, how] = *exit;
-        if (code == static_cast<int>(FatalCode::retired) || replica.files.standing == DirectoryStanding::leaver) {
+        if (code == std::to_underlying(FatalCode::retired) || replica.files.standing == DirectoryStanding::leaver) {
             replica.role = "retired";
             continue;
         }
         replica.role = "died: " + how;
-        replica.stopped_for_good = code == static_cast<int>(FatalCode::crash_stop);
+        replica.stopped_for_good = code == std::to_underlying(FatalCode::crash_stop);
         if (replica.stopped_for_good) {
             result_.deaths.push_back(fmt::format(
                 "replica {0} cannot restart: it has crashed, and the crash-stop fault model forbids its return; "

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <memory>
 #include <thread>
+#include <utility>
 
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
@@ -161,7 +162,7 @@ Answer<void> Measurement::measure_load(double seconds, bool counts,
     }
     const std::vector<lab::Costs> after = TRY(costs());
     side_.busy = TRY(lab::costs_between(before, after).transform_error(failure_of));
-    const BenchTally& puts = report.by_op[static_cast<std::size_t>(BenchOp::put)];
+    const BenchTally& puts = report.by_op[std::to_underlying(BenchOp::put)];
     side_.seconds = report.seconds;
     side_.operations = puts.latency_ns.count();
     side_.errors = puts.failed + puts.unknown;

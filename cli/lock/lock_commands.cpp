@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <memory>
 #include <thread>
+#include <utility>
 
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
@@ -39,7 +40,7 @@ struct LockOptions {
     bool query = false;
     bool evict = false;
     bool quiet = false;
-    int conflict_exit_code = static_cast<int>(Exit::negative);
+    int conflict_exit_code = std::to_underlying(Exit::negative);
     std::vector<std::string> command;
 };
 

@@ -11,6 +11,7 @@
 #include <cstdio>
 #include <future>
 #include <memory>
+#include <utility>
 
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
@@ -72,7 +73,7 @@ class Shell {
         scope_.globals.session->begin();
         const int exit = run(*words, &scope_);
         std::clearerr(stdout);
-        if (exit >= static_cast<int>(Exit::not_applied)) {
+        if (exit >= std::to_underlying(Exit::not_applied)) {
             scope_.globals.session->forget();
         }
         return exit;

@@ -9,6 +9,7 @@
 #include <cerrno>
 #include <future>
 #include <string>
+#include <utility>
 
 #include "base/files.h"
 #include "client/backup/backup_file.h"
@@ -167,8 +168,8 @@ Result<Section> BackupReader::State::read_section() {
     crypto::CanonicalReader fields(head);
     const auto kind = fields.number<std::uint8_t>();
     const auto length = fields.number<std::uint32_t>();
-    if (kind < static_cast<std::uint8_t>(SectionKind::cluster) ||
-        kind > static_cast<std::uint8_t>(SectionKind::versions)) {
+    if (kind < std::to_underlying(SectionKind::cluster) ||
+        kind > std::to_underlying(SectionKind::versions)) {
         return damaged("unknown section kind " + std::to_string(kind));
     }
     if (length == 0) {  // A few kilobytes would decompress to millions of such sections.

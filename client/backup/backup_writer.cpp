@@ -8,6 +8,7 @@
 #include <future>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/files.h"
@@ -96,7 +97,7 @@ Result<void> BackupWriter::add(SectionKind kind, ByteView payload) {
     TRY(state_->await_section());
     Bytes& section = state_->section;
     section.clear();
-    section = crypto::CanonicalWriter(std::move(section)).number(static_cast<std::uint8_t>(kind)).sized(payload).take();
+    section = crypto::CanonicalWriter(std::move(section)).number(std::to_underlying(kind)).sized(payload).take();
     state_->writing = std::async(launch_policy_for(payload.size()), &State::compress, state_.get(), ByteView(section),
                                  ZSTD_e_continue);
     return {};

@@ -1,5 +1,7 @@
 #include "client/backup/tree_sections.h"
 
+#include <utility>
+
 #include "base/limits.h"
 #include "crypto/canonical.h"
 
@@ -31,7 +33,7 @@ Result<std::uint64_t> write_tree_sections(BackupWriter& writer, const TreeStream
     };
     const auto add_record = [&](const kvstore::StateRecord& record) {
         return begin_item(SectionKind::tree_records).transform([&] {
-            out.number(static_cast<std::uint8_t>(record.table)).sized(record.key).sized(record.content);
+            out.number(std::to_underlying(record.table)).sized(record.key).sized(record.content);
         });
     };
     const auto add_version = [&](ByteView encoded) {

@@ -1,6 +1,8 @@
 // The Byzantine behavior `play-dead`: participates normally, but its heartbeats claim that it is not participating and
 // receives nothing from its peers. The protocol ignores these heartbeat fields, so the attack targets only the status
 // and health reports that operators see.
+#include <utility>
+
 #include "faults/traitors/behaviours.h"
 
 namespace loyal::faults {
@@ -11,7 +13,7 @@ class PlayDead final : public FaultModel {
     [[nodiscard]] std::vector<PeerSend> to_peer(PeerSend send) override {
         if (auto* beat = std::get_if<consensus::Heartbeat>(&send.message)) {
             beat->hears = 0;
-            beat->part = static_cast<std::uint32_t>(consensus::Part::none);
+            beat->part = std::to_underlying(consensus::Part::none);
         }
         return one(std::move(send));
     }

@@ -114,7 +114,7 @@ std::string websocket_accept(std::string_view key) {
 }
 
 std::string websocket_frame(Opcode opcode, std::string_view payload) {
-    Bytes header{static_cast<std::uint8_t>(final_bit | static_cast<std::uint8_t>(opcode))};
+    Bytes header{static_cast<std::uint8_t>(final_bit | std::to_underlying(opcode))};
     if (payload.size() <= short_length_max) {
         header.push_back(static_cast<std::uint8_t>(payload.size()));
     } else if (payload.size() <= UINT16_MAX) {

@@ -41,7 +41,7 @@ std::unexpected<Error> not_proven(const std::string& why) {
 // ---- Encoding
 
 void write_record(CanonicalWriter& out, const RecordProof& record) {
-    out.number(static_cast<std::uint8_t>(record.table)).number(static_cast<std::uint16_t>(record.key.size()));
+    out.number(std::to_underlying(record.table)).number(static_cast<std::uint16_t>(record.key.size()));
     out.raw(record.key).number(static_cast<std::uint8_t>(record.content ? 1 : 0));
     if (record.content) {
         out.sized(*record.content);
@@ -85,8 +85,8 @@ bool read_record(CanonicalReader& in, RecordProof& record) {
     const auto key_bytes = in.number<std::uint16_t>();
     const ByteView key = in.raw(key_bytes);
     const auto present = in.number<std::uint8_t>();
-    if (!in.ok() || table < static_cast<std::uint8_t>(StateTable::keys) ||
-        table > static_cast<std::uint8_t>(StateTable::meta) || key.empty() || key.size() > limits::key_bytes_max ||
+    if (!in.ok() || table < std::to_underlying(StateTable::keys) ||
+        table > std::to_underlying(StateTable::meta) || key.empty() || key.size() > limits::key_bytes_max ||
         present > 1) {
         return false;
     }

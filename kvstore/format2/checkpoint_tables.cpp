@@ -80,7 +80,7 @@ Result<std::pair<Height, LeafName>> parse_pre_key(ByteView key) {
 
 Bytes checksummed_pre(ByteView pre_key, const PreRecord& record) {
     crypto::CanonicalWriter out(40 + record.key.size() + (record.content ? record.content->size() : 0));
-    out.number(static_cast<std::uint8_t>(record.table)).sized(record.key);
+    out.number(std::to_underlying(record.table)).sized(record.key);
     if (record.spared) {
         out.number(pre_spared).digest(*record.spared);
     } else {
@@ -177,7 +177,7 @@ Bytes checksummed_leaves(Bucket bucket, const BucketLeaves& leaves) {
     crypto::CanonicalWriter out(bytes);
     for (const LeafRecord& record : leaves) {
         out.raw(record.leaf.name).digest(record.leaf.digest);
-        out.number(static_cast<std::uint8_t>(record.table)).sized(record.key);
+        out.number(std::to_underlying(record.table)).sized(record.key);
     }
     return crypto::with_checksum(leaves_table_name, bucket_key(bucket), out.view());
 }

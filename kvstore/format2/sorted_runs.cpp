@@ -40,7 +40,7 @@ bool before(StateTable table_a, ByteView a, StateTable table_b, ByteView b) {
 }
 
 void encode(crypto::CanonicalWriter& out, const RunEntry& entry) {
-    out.number(static_cast<std::uint8_t>(entry.table)).sized(entry.key);
+    out.number(std::to_underlying(entry.table)).sized(entry.key);
     out.number(static_cast<std::uint8_t>(entry.content ? 1 : 0)).sized(entry.content.value_or(ByteView{}));
 }
 

@@ -26,8 +26,8 @@ std::uint32_t nodes_on(std::size_t level) {
 }
 
 bool is_table(std::uint8_t number) {
-    return number >= static_cast<std::uint8_t>(StateTable::keys) &&
-           number <= static_cast<std::uint8_t>(StateTable::clients);
+    return number >= std::to_underlying(StateTable::keys) &&
+           number <= std::to_underlying(StateTable::clients);
 }
 
 std::unexpected<Error> refuse_chunk(const char* why) {
@@ -41,7 +41,7 @@ Salt salt_of(const Digest& cluster_id) {
 }
 
 LeafName leaf_name(const Salt& salt, StateTable table, ByteView key) {
-    const auto number = static_cast<std::uint8_t>(table);
+    const auto number = std::to_underlying(table);
     const Digest digest =
         crypto::Hasher("leaf-name").update(salt.view()).update(ByteView(&number, 1)).update(key).finish();
     LeafName name{};
@@ -51,7 +51,7 @@ LeafName leaf_name(const Salt& salt, StateTable table, ByteView key) {
 
 Digest leaf_digest(StateTable table, ByteView key, ByteView content) {
     crypto::CanonicalWriter head(16 + key.size());
-    head.number(static_cast<std::uint8_t>(table)).sized(key).number(static_cast<std::uint32_t>(content.size()));
+    head.number(std::to_underlying(table)).sized(key).number(static_cast<std::uint32_t>(content.size()));
     return crypto::Hasher("leaf").update(head.view()).update(content).finish();
 }
 
@@ -205,7 +205,7 @@ Result<std::vector<Leaf>> decode_leaves(Bucket bucket, ByteView bytes) {
 Bytes encode_records(const std::vector<StateRecord>& records) {
     crypto::CanonicalWriter out;
     for (const StateRecord& record : records) {
-        out.number(static_cast<std::uint8_t>(record.table)).sized(record.key).sized(record.content);
+        out.number(std::to_underlying(record.table)).sized(record.key).sized(record.content);
     }
     return out.take();
 }

@@ -1,6 +1,7 @@
 #include "kvstore/journal/journal.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "kvstore/operation/operation_codec.h"
 #include "kvstore/operation/prefix_rules.h"
@@ -65,7 +66,7 @@ const char* journal_change_name(const JournalEntry& entry) {
 
 Bytes encode_journal_entry(const JournalEntry& entry) {
     crypto::CanonicalWriter out(256 + entry.key.size());
-    out.numbers(static_cast<std::uint8_t>(entry.kind), entry.number).digest(entry.previous);
+    out.numbers(std::to_underlying(entry.kind), entry.number).digest(entry.previous);
     write_short(out.numbers(entry.revision.value, entry.time.packed), entry.prefix);
     write_short(out, view_of(entry.author));
     write_short(out, view_of(entry.organization));

@@ -1,6 +1,7 @@
 #include "kvstore/log/record_format.h"
 
 #include <initializer_list>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/big_endian.h"
@@ -27,7 +28,7 @@ Bytes checksummed_payload(LogSequence number, RecordKind kind, std::initializer_
         size += part.size();
     }
     CanonicalWriter out(size);
-    out.number(static_cast<std::uint8_t>(kind));
+    out.number(std::to_underlying(kind));
     for (const ByteView part : payload) {
         out.raw(part);
     }
@@ -141,7 +142,7 @@ Bytes checksummed_record(LogSequence number, const consensus::LogRecord& record)
 }
 
 Result<RecordKind> kind_of(ByteView stored) {
-    if (stored.size() <= crypto::checksum_bytes || stored[0] > static_cast<std::uint8_t>(RecordKind::lost)) {
+    if (stored.size() <= crypto::checksum_bytes || stored[0] > std::to_underlying(RecordKind::lost)) {
         return malformed("record: it is too short or its kind is unknown");
     }
     return static_cast<RecordKind>(stored[0]);
@@ -152,7 +153,7 @@ Result<ByteView> open_record(LogSequence number, ByteView stored, RecordKind kin
     if (!content) {
         return content;
     }
-    if (content->empty() || (*content)[0] != static_cast<std::uint8_t>(kind)) {
+    if (content->empty() || (*content)[0] != std::to_underlying(kind)) {
         return malformed("record: it is not of the expected kind");
     }
     return content->subspan(1);
@@ -233,7 +234,7 @@ Result<BlockHead> open_block_head(const consensus::ClusterContext& context, Byte
     BlockHead head;
     head.ref.id = in.digest();
     const ByteView header = in.raw(consensus::header_bytes);
-    if (!in.ok() || kind != static_cast<std::uint8_t>(RecordKind::block)) {
+    if (!in.ok() || kind != std::to_underlying(RecordKind::block)) {
         return malformed("block record");
     }
     head.header = TRY(consensus::decode_header(header));

@@ -1,5 +1,7 @@
 #include "kvstore/log/record_reader.h"
 
+#include <utility>
+
 namespace loyal::kvstore {
 
 using consensus::BlockPtr;
@@ -29,7 +31,7 @@ std::string missing_between(LogSequence first, LogSequence last) {
 Result<std::optional<LogRecords::Record>> next_without_body(const LogRecords::View& view, LogSequence number) {
     const auto record = TRY(view.next(number, block_head_bytes));
     const bool is_whole = !record || record->bytes.size() < block_head_bytes;
-    if (is_whole || record->bytes.front() == static_cast<std::uint8_t>(RecordKind::block)) {
+    if (is_whole || record->bytes.front() == std::to_underlying(RecordKind::block)) {
         return record;
     }
     return view.next(record->number);

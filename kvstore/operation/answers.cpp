@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "base/limits.h"
 #include "kvstore/operation/item_codec.h"
@@ -223,7 +224,7 @@ Bytes encode_range_result(const RangeResult& result) {
 
 Bytes encode_range_answer(const RangeResult& result) {
     CanonicalWriter out = writer_for(result);
-    write_range_result(out.number(static_cast<std::uint8_t>(Status::ok)), result);
+    write_range_result(out.number(std::to_underlying(Status::ok)), result);
     return out.take();
 }
 
@@ -407,11 +408,11 @@ Result<UsageReport> decode_usage_report(ByteView bytes) {
 }
 
 Bytes encode_approval_report(const ApprovalReport& report) {
-    return {static_cast<std::uint8_t>(report.state), static_cast<std::uint8_t>(report.is_own)};
+    return {std::to_underlying(report.state), static_cast<std::uint8_t>(report.is_own)};
 }
 
 std::optional<ApprovalReport> decode_approval_report(ByteView bytes) {
-    if (bytes.size() != 2 || bytes[0] == 0 || bytes[0] > static_cast<std::uint8_t>(ApprovalState::rejected) ||
+    if (bytes.size() != 2 || bytes[0] == 0 || bytes[0] > std::to_underlying(ApprovalState::rejected) ||
         bytes[1] > 1) {
         return std::nullopt;
     }
@@ -529,7 +530,7 @@ std::size_t bytes_before_parts(ByteView txn_result) {
 
 Bytes encode_query_answer(const QueryAnswer& answer) {
     CanonicalWriter out(1 + answer.result.size());
-    return out.number(static_cast<std::uint8_t>(answer.status)).raw(answer.result).take();
+    return out.number(std::to_underlying(answer.status)).raw(answer.result).take();
 }
 
 Result<QueryAnswer> decode_query_answer(ByteView bytes) {

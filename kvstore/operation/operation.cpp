@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <type_traits>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/limits.h"
@@ -23,7 +24,7 @@ std::uint8_t flags_of(std::initializer_list<std::pair<bool, std::uint8_t>> flags
 }
 
 void write_head(CanonicalWriter& out, Kind kind, std::uint8_t flags = 0) {
-    out.number(static_cast<std::uint8_t>(kind)).number(flags);
+    out.number(std::to_underlying(kind)).number(flags);
 }
 
 void write_name(CanonicalWriter& out, const std::string& name) {
@@ -193,7 +194,7 @@ struct Encoder {
         write_head(out, Kind::snapshot_take, take.for_proof ? snapshot_for_proof : 0);
     }
     void operator()(const MembersStep& step) const {
-        write_head(out, Kind::members_step, static_cast<std::uint8_t>(step.kind));
+        write_head(out, Kind::members_step, std::to_underlying(step.kind));
         switch (step.kind) {
             case MembersStep::Kind::propose: out.sized(step.roster).signature(step.approval); break;
             case MembersStep::Kind::approve: out.digest(step.change).signature(step.approval); break;
@@ -239,7 +240,7 @@ struct Encoder {
         write_short(out, change.prefix);
     }
     void operator()(const ProposalStep& step) const {
-        write_head(out, Kind::proposal_step, static_cast<std::uint8_t>(step.kind));
+        write_head(out, Kind::proposal_step, std::to_underlying(step.kind));
         write_key(out, step.key);
         if (step.kind == ProposalStep::Kind::propose) {
             out.sized(step.proposal);

@@ -147,10 +147,10 @@ Compare read_compare(CanonicalReader& in) {
     const bool has_end = (first & compare_has_end) != 0;
     const auto target = static_cast<std::uint8_t>(first & ~compare_has_end);
     const auto relation = in.number<std::uint8_t>();
-    if (target < static_cast<std::uint8_t>(CompareTarget::value) ||
-        target > static_cast<std::uint8_t>(CompareTarget::lease) ||
-        relation < static_cast<std::uint8_t>(Relation::equal) ||
-        relation > static_cast<std::uint8_t>(Relation::greater)) {
+    if (target < std::to_underlying(CompareTarget::value) ||
+        target > std::to_underlying(CompareTarget::lease) ||
+        relation < std::to_underlying(Relation::equal) ||
+        relation > std::to_underlying(Relation::greater)) {
         in.reject();
     }
     compare.target = static_cast<CompareTarget>(target);

@@ -1,11 +1,13 @@
 #include "kvstore/operation/outcome.h"
 
+#include <utility>
+
 #include "crypto/canonical.h"
 
 namespace loyal::kvstore {
 
 bool is_status(std::uint8_t number) {
-    return number <= static_cast<std::uint8_t>(Status::last_operator);
+    return number <= std::to_underlying(Status::last_operator);
 }
 
 std::string_view to_string(Status status) {
@@ -36,7 +38,7 @@ std::string_view to_string(Status status) {
 crypto::Digest outcome_digest(const Outcome& outcome) {
     const auto fixed = crypto::little_endian(
         outcome.seq.value, outcome.height.value, outcome.view.value, outcome.hlc.packed, outcome.revision.value,
-        static_cast<std::uint8_t>(outcome.status), static_cast<std::uint32_t>(outcome.result.size()));
+        std::to_underlying(outcome.status), static_cast<std::uint32_t>(outcome.result.size()));
     return crypto::Hasher("outcome").update(fixed).update(outcome.result).finish();
 }
 

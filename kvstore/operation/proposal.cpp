@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "kvstore/operation/governed_clients.h"
 #include "kvstore/operation/operation_codec.h"
@@ -30,10 +31,10 @@ constexpr std::size_t proposed_value_bytes_max = limits::value_bytes_max - 2 * l
 struct ActionWriter {
     crypto::CanonicalWriter& out;
 
-    void begin(ActionKind kind) const { out.number(static_cast<std::uint8_t>(kind)); }
+    void begin(ActionKind kind) const { out.number(std::to_underlying(kind)); }
     void operator()(const consensus::ClientAction& action) const {
         begin(ActionKind::client);
-        write_short(out.number(static_cast<std::uint8_t>(action.kind)), view_of(action.client));
+        write_short(out.number(std::to_underlying(action.kind)), view_of(action.client));
         write_short(out, view_of(action.organization));
         write_short(out.raw(action.key.bytes), view_of(action.prefix));
         out.number(action.rights);
@@ -271,7 +272,7 @@ Bytes encode_obstacle(const Obstacle& obstacle) {
 
 std::optional<Obstacle> decode_obstacle(ByteView result) {
     if (result.size() < 3 || result.size() > 3 + Obstacle::name_bytes_max || result[0] == 0 ||
-        result[0] > static_cast<std::uint8_t>(Obstacle::Cause::creator_remains) || result[2] > 1) {
+        result[0] > std::to_underlying(Obstacle::Cause::creator_remains) || result[2] > 1) {
         return std::nullopt;
     }
     return Obstacle{

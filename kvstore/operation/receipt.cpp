@@ -52,7 +52,7 @@ Bytes encode_receipt(const Receipt& receipt) {
     crypto::CanonicalWriter out(256 + receipt.operation.size() + outcome.result.size() + receipt.path.size() * 32);
     out.raw(receipt.client.bytes).number(receipt.session.value).sized(receipt.operation);
     out.number(outcome.seq.value).number(outcome.height.value).number(outcome.view.value).number(outcome.hlc.packed);
-    out.number(outcome.revision.value).number(static_cast<std::uint8_t>(outcome.status)).sized(outcome.result);
+    out.number(outcome.revision.value).number(std::to_underlying(outcome.status)).sized(outcome.result);
     out.number(receipt.leaf).number(receipt.leaves).number(static_cast<std::uint8_t>(receipt.path.size()));
     for (const crypto::Digest& digest : receipt.path) {
         out.digest(digest);

@@ -28,7 +28,7 @@ Digest result_leaf(const consensus::ClientId& client, consensus::SessionId sessi
     crypto::CanonicalWriter out(160);
     out.raw(client.bytes).number(session.value).number(outcome.seq.value).number(outcome.height.value);
     out.number(outcome.view.value).number(outcome.hlc.packed).number(outcome.revision.value);
-    out.number(static_cast<std::uint8_t>(outcome.status)).digest(crypto::digest_of("operation", operation));
+    out.number(std::to_underlying(outcome.status)).digest(crypto::digest_of("operation", operation));
     out.digest(outcome.result.empty() ? Digest{} : crypto::digest_of("result", outcome.result));
     return crypto::digest_of("result-leaf", out.view());
 }

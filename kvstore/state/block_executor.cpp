@@ -446,7 +446,7 @@ crypto::Digest effects_digest(const std::vector<Replies>& replies) {
         out.raw(reply.client.bytes).number(reply.session.value);
         out.number(static_cast<std::uint16_t>(reply.outcomes.size()));
         for (const Outcome& outcome : reply.outcomes) {
-            out.numbers(outcome.seq.value, static_cast<std::uint8_t>(outcome.status), outcome.revision.value);
+            out.numbers(outcome.seq.value, std::to_underlying(outcome.status), outcome.revision.value);
             out.digest(outcome.result.empty() ? crypto::Digest{} : crypto::digest_of("result", outcome.result));
         }
     }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
 
 #include "consensus/quorum.h"
 #include "kvstore/operation/former_approvers.h"
@@ -25,7 +26,7 @@ bool has_no_approval(const consensus::Proposal& proposal) {
 
 std::optional<MembersStep> ready_in(const consensus::Envelope& envelope) {
     if (envelope.count != 1 || envelope.operations.empty() ||
-        envelope.operations.front() != static_cast<std::uint8_t>(OperationKind::members_step)) {
+        envelope.operations.front() != std::to_underlying(OperationKind::members_step)) {
         return std::nullopt;
     }
     const auto operations = decode_operations(envelope.operations, 1);

@@ -1,6 +1,7 @@
 #include "kvstore/state/queries.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/limits.h"
 #include "consensus/envelope.h"
@@ -47,7 +48,7 @@ Result<QueryAnswer> answer_one_lease(const QuerySource& source, const LeaseQuery
     LeaseReport report;
     report.leases.push_back(state_of(query.lease, lease, source));
     Bytes begin = lease_key(query.lease);
-    begin.push_back(static_cast<std::uint8_t>(LeaseItem::key));
+    begin.push_back(std::to_underlying(LeaseItem::key));
     Bytes end = begin;
     ++end.back();
     if (!query.after_key.empty()) {

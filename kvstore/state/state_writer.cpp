@@ -285,7 +285,7 @@ Result<void> StateWriter::detach(LeaseId id, LeaseItem kind, ByteView name) {
 Result<std::vector<Bytes>> StateWriter::items_of(LeaseId id, LeaseItem kind) {
     std::vector<Bytes> names;
     Bytes begin = lease_key(id);
-    begin.push_back(static_cast<std::uint8_t>(kind));
+    begin.push_back(std::to_underlying(kind));
     Bytes end = begin;
     ++end.back();
     const auto visit = [&](ByteView key, ByteView) -> Result<bool> {

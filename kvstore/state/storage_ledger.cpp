@@ -678,7 +678,7 @@ Bytes StorageLedger::encode() const {
         out.numbers(account.quota_bytes, static_cast<std::uint8_t>(account.prefixes.size()));
         for (const Prefix& each : account.prefixes) {
             out.sized(each.prefix).number(each.bytes);
-            out.number(each.uncounted ? static_cast<std::uint8_t>(each.uncounted->table) : std::uint8_t{0});
+            out.number(each.uncounted ? std::to_underlying(each.uncounted->table) : std::uint8_t{0});
             if (each.uncounted) {
                 out.sized(each.uncounted->key).number(each.uncounted->written_bytes);
             }

@@ -1,5 +1,7 @@
 #include "kvstore/state/tree_records.h"
 
+#include <utility>
+
 #include "base/assert.h"
 
 namespace loyal::kvstore {
@@ -14,7 +16,7 @@ Bytes tree_bound(StateTable table, ByteView end) {
 class TreeRecordCursor final : public RecordCursor {
  public:
     TreeRecordCursor(const ReadTxn& txn, const NodeRef& root, StateTable table, bool reverse, TreeCursor::Visits visits)
-        : cursor_(txn, root, reverse, visits), table_(static_cast<std::uint8_t>(table)) {}
+        : cursor_(txn, root, reverse, visits), table_(std::to_underlying(table)) {}
 
     Result<void> start(ByteView from) { return cursor_.start(from); }
     [[nodiscard]] ByteView key() const override {

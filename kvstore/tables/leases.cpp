@@ -1,6 +1,7 @@
 #include "kvstore/tables/leases.h"
 
 #include <cstring>
+#include <utility>
 
 #include "base/big_endian.h"
 #include "base/limits.h"
@@ -76,7 +77,7 @@ Result<LeaseRecord> decode_lease(ByteView content) {
 
 Bytes lease_item_key(LeaseId id, LeaseItem kind, ByteView name) {
     Bytes key = lease_key(id);
-    key.push_back(static_cast<std::uint8_t>(kind));
+    key.push_back(std::to_underlying(kind));
     key.insert(key.end(), name.begin(), name.end());
     return key;
 }
@@ -84,7 +85,7 @@ Bytes lease_item_key(LeaseId id, LeaseItem kind, ByteView name) {
 Result<LeaseItemKey> parse_lease_item_key(ByteView key) {
     const bool long_enough = key.size() > lease_key_bytes + 1;
     const std::uint8_t kind = long_enough ? key[lease_key_bytes] : 0;
-    if (kind != static_cast<std::uint8_t>(LeaseItem::key) && kind != static_cast<std::uint8_t>(LeaseItem::lock)) {
+    if (kind != std::to_underlying(LeaseItem::key) && kind != std::to_underlying(LeaseItem::lock)) {
         return malformed_lease("key in the lease_items table");
     }
     return LeaseItemKey{LeaseId(read_big_endian<std::uint64_t>(key)), static_cast<LeaseItem>(kind),

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 #include <vector>
 
 #include "base/assert.h"
@@ -147,7 +148,7 @@ Bytes encode_session(const ExecutedWindow& session) {
         }
         const auto origin = std::ranges::lower_bound(origins, origin_of(executed));
         out.number(static_cast<std::uint16_t>(origin - origins.begin())).number(executed.revision.value);
-        out.number(static_cast<std::uint8_t>(executed.status)).sized(executed.result);
+        out.number(std::to_underlying(executed.status)).sized(executed.result);
     }
     return out.take();
 }

@@ -1,5 +1,7 @@
 #include "kvstore/tree/tree_entries.h"
 
+#include <utility>
+
 #include "base/assert.h"
 #include "base/limits.h"
 #include "crypto/canonical.h"
@@ -35,13 +37,13 @@ crypto::Digest digest_of_record(std::uint8_t table, ByteView key, ByteView conte
 
 bool is_key_entry(ByteView tree_key, ByteView content) {
     LOYAL_ASSERT(!tree_key.empty(), "a tree key must begin with its table");
-    return tree_key.front() == static_cast<std::uint8_t>(StateTable::keys) && content.size() == key_entry_bytes;
+    return tree_key.front() == std::to_underlying(StateTable::keys) && content.size() == key_entry_bytes;
 }
 
 }  // namespace
 
 Bytes tree_key(StateTable table, ByteView key) {
-    return crypto::CanonicalWriter(1 + key.size()).number(static_cast<std::uint8_t>(table)).raw(key).take();
+    return crypto::CanonicalWriter(1 + key.size()).number(std::to_underlying(table)).raw(key).take();
 }
 
 std::size_t version_bytes(const Version& version) {
@@ -79,7 +81,7 @@ Result<Version> decode_version(ByteView encoded) {
 crypto::Digest version_digest(ByteView encoded) {
     crypto::CanonicalReader in(encoded);
     const ByteView key = in.raw(in.number<std::uint16_t>());
-    return digest_of_record(static_cast<std::uint8_t>(StateTable::keys), key, in.raw(in.left()));
+    return digest_of_record(std::to_underlying(StateTable::keys), key, in.raw(in.left()));
 }
 
 Bytes encode_key_entry(const KeyEntry& entry) {

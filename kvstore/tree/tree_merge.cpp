@@ -172,7 +172,7 @@ class TreeMerger final : private NodeSink {
         if (!changes_.empty()) {
             const TreeChange& next = changes_.front();
             change_key_.resize(1 + next.key.size());
-            change_key_.front() = static_cast<std::uint8_t>(next.table);
+            change_key_.front() = std::to_underlying(next.table);
             std::ranges::copy(next.key, change_key_.begin() + 1);
         }
     }

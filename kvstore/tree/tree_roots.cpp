@@ -1,6 +1,7 @@
 #include "kvstore/tree/tree_roots.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "crypto/canonical.h"
 #include "crypto/checksum.h"
@@ -73,7 +74,7 @@ Result<TreeRoots> read_tree_roots(const ReadTxn& txn) {
 
 Result<void> write_tree_roots(WriteTxn& txn, const TreeRoots& roots) {
     crypto::CanonicalWriter out;
-    out.numbers(static_cast<std::uint8_t>(roots.phase), roots.first_interval);
+    out.numbers(std::to_underlying(roots.phase), roots.first_interval);
     write_tree_root(out, roots.current);
     for (const TreeRoot& root : roots.kept) {
         write_tree_root(out, root);

@@ -240,7 +240,7 @@ std::vector<Death> LabCluster::take_deaths() {
             continue;
         }
         const config::ProcessExit how = entry->second.reap();
-        deaths.push_back({entry->first, how.text, how.code == static_cast<int>(FatalCode::retired)});
+        deaths.push_back({entry->first, how.text, how.code == std::to_underlying(FatalCode::retired)});
         entry = processes_.erase(entry);
     }
     return deaths;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -43,7 +44,7 @@ std::vector<ListedChange> listed_changes() {
     std::ranges::sort(entries, {}, [](const sim::RuleEntry& entry) { return std::pair(entry.kind, entry.name); });
     for (const sim::RuleEntry& entry : entries) {
         all.push_back({std::string(entry.name),
-                       &switch_groups.at(static_cast<std::size_t>(entry.kind)),
+                       &switch_groups.at(std::to_underlying(entry.kind)),
                        sim::rule_sentence(entry.name),
                        {entry.name}});
     }

@@ -45,7 +45,7 @@ NamedFields named_fields(const consensus::PeerMessage& message) {
                 {"committed height", std::to_string(beat->committed.value)},
                 {"prepared height", std::to_string(beat->prepared.value)},
                 {"announced block", beat->proposed == crypto::Digest() ? "" : short_id(beat->proposed)},
-                {"state", beat->part == static_cast<std::uint32_t>(consensus::Part::none) ? "inactive" : "active"},
+                {"state", beat->part == std::to_underlying(consensus::Part::none) ? "inactive" : "active"},
                 {"replicas heard", std::to_string(std::popcount(beat->hears))}};
     }
     return named_fields(summarize(message));

@@ -44,7 +44,7 @@ void SendQueue::push(SharedBytes frame, wire::PeerFrameKind kind) {
 }
 
 void SendQueue::limit_proposals(std::optional<std::size_t> bytes) {
-    Lane& lane = lanes_[static_cast<std::size_t>(wire::SendClass::proposal)];
+    Lane& lane = lanes_[std::to_underlying(wire::SendClass::proposal)];
     lane.due = std::max(lane.due, virtual_time_);  // A held class does not save up its share either.
     lane.limit = bytes;
 }

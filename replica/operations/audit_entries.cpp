@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <set>
+#include <utility>
 
 #include "base/overloaded.h"
 #include "base/text/phrases.h"
@@ -59,7 +60,7 @@ bool is_refusal(Status status) {
 // The state machine lists each operation in a run of its own.
 bool is_taken_proposal_step(const kvstore::ExecutedOperationRef& executed) {
     return executed.outcome.status == Status::ok && !executed.operations.empty() &&
-           executed.operations.front() == static_cast<std::uint8_t>(kvstore::OperationKind::proposal_step);
+           executed.operations.front() == std::to_underlying(kvstore::OperationKind::proposal_step);
 }
 
 bool ends_epoch(const consensus::Governance& governance, consensus::Height height) {
@@ -188,7 +189,7 @@ AuditFields policy_fields(const consensus::Policy& policy) {
 void add_actions(AuditFields& fields, const consensus::Actions& actions) {
     constexpr std::string_view names[] = {"client_add", "client_remove", "right_grant", "right_revoke"};
     for (const consensus::ClientAction& each : actions.clients) {
-        AuditFields action{{"operation", names[static_cast<std::size_t>(each.kind)]},
+        AuditFields action{{"operation", names[std::to_underlying(each.kind)]},
                            {"subject", each.client},
                            {"organization", each.organization}};
         if (each.kind == consensus::ClientAction::Kind::add) {

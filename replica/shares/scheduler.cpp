@@ -59,7 +59,7 @@ Scheduler::Scheduler(boost::asio::io_context& loop, SchedulerHooks hooks)
 Payer Scheduler::payer(const consensus::Principal& principal) {
     std::shared_ptr<Account>& account = accounts_[principal.party];
     if (!account) {
-        account = std::make_shared<Account>(usage_.at(static_cast<std::size_t>(principal.party.kind)));
+        account = std::make_shared<Account>(usage_.at(std::to_underlying(principal.party.kind)));
     }
     return {principal, account};
 }

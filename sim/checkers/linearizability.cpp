@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <unordered_set>
+#include <utility>
 
 namespace loyal::sim {
 namespace {
@@ -217,7 +218,7 @@ std::string Search::explain() const {
     static constexpr const char* kinds[] = {"put", "get", "del", "cas"};
     std::string text = "after " + std::to_string(deepest_.depth) + " operations the value may be " +
                        name(deepest_.state) + ", and no valid order explains " + op.who + " " +
-                       kinds[static_cast<std::size_t>(op.kind)];
+                       kinds[std::to_underlying(op.kind)];
     if (op.kind == RegisterOp::Kind::get) {
         return text + " -> " + op.out.value_or("(absent)");
     }

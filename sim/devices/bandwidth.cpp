@@ -1,6 +1,7 @@
 #include "sim/devices/bandwidth.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace loyal::sim {
 namespace {
@@ -26,7 +27,7 @@ void Bandwidth::send(const Ends& ends, const Route& route, SendClass kind, std::
         connection.route = route;
     }
     const std::size_t size = std::max<std::size_t>(bytes, 1);
-    connection.queues.at(static_cast<std::size_t>(kind)).push_back({size, std::move(frame), std::move(on_fragment)});
+    connection.queues.at(std::to_underlying(kind)).push_back({size, std::move(frame), std::move(on_fragment)});
     connection.queued_bytes += size;
     resume(connection);
 }
@@ -64,7 +65,7 @@ void Bandwidth::resume(Connection& connection) {
 bool Bandwidth::holds(const Ends& ends, SendClass kind, const Bytes& frame) const {
     const auto found = connections_.find(ends);
     return found != connections_.end() &&
-           std::ranges::any_of(found->second.queues.at(static_cast<std::size_t>(kind)),
+           std::ranges::any_of(found->second.queues.at(std::to_underlying(kind)),
                                [&](const Queued& each) { return each.frame && *each.frame == frame; });
 }
 
@@ -95,7 +96,7 @@ std::size_t Bandwidth::queued_bytes(const Ends& ends) const {
 std::size_t Bandwidth::queued_bytes(const Ends& ends, SendClass kind) const {
     std::size_t bytes = 0;
     if (const auto found = connections_.find(ends); found != connections_.end()) {
-        for (const Queued& message : found->second.queues.at(static_cast<std::size_t>(kind))) {
+        for (const Queued& message : found->second.queues.at(std::to_underlying(kind))) {
             bytes += message.bytes_left;
         }
     }
