@@ -23,6 +23,7 @@ FIRST_GOVERNED = "59fab4e"
 FIRST_WITH_HOLD = "9ec6c4c"
 FIRST_WITH_LOG_FILES = "9ec6c4c"
 FIRST_WITH_FORMAT_3 = "59fab4e"
+FIRST_WITH_KILLED_PUTS = "9b7b728"
 
 
 def releases() -> list[str]:
@@ -66,7 +67,7 @@ def sources_of(commit: str) -> list[Source]:
     sources = [Source(commit, "stopped", commit)]
     if is_since(commit, FIRST_GOVERNED):
         sources.append(Source(commit, "governed", f"governed/{commit}", "."))
-    if commit == "9b7b728":
+    if is_since(commit, FIRST_WITH_KILLED_PUTS):
         sources += [Source(commit, "killed-puts", f"killed/{commit}", name) for name in ("byzantine", "crash-recovery")]
     return sources + [killed_source(commit, case) for case in killed_cases(commit)]
 
