@@ -7,7 +7,7 @@ import pytest
 from rig import ROOT
 from test_tutorial import Shell, commands, matches, run_page
 
-LATEST_RELEASE = "9b7b728"
+LATEST_RELEASE = "f861c1d"
 
 
 @pytest.mark.parametrize("page", ["README.md", "docs/tutorial.md"])
