@@ -1,10 +1,10 @@
-"""The record of encrypted prefixes among organizations, and with release 0.6.0 (docs/develop/encryption.md)."""
+"""The record of encrypted prefixes among organizations, and with the previous release (docs/develop/encryption.md)."""
 import shutil
 
 from rig import Cluster, soon
 from test_governed import agree, as_client
 from test_shared_records import orgs, share  # noqa: F401
-from test_upgrade import Machines, programs_of
+from test_upgrade import PREVIOUS, Machines, programs_of
 
 KEYRING = "--keyring app.keyring"
 
@@ -40,8 +40,8 @@ def test_an_organization_records_its_own_prefix_and_the_approvers_record_a_share
     assert recorded(d) == {"a/secret/": False}
 
 
-def test_a_client_of_release_0_6_works_beside_a_recorded_prefix_and_stores_no_plaintext_there(cluster, at_end):
-    old = Cluster(cluster.folder, at_end, up=False, programs=programs_of("0.6.0"))
+def test_a_client_of_the_previous_release_obeys_and_restores_a_recorded_prefix(cluster, at_end):
+    old = Cluster(cluster.folder, at_end, up=False, programs=programs_of(PREVIOUS))
     cluster.loyal(f"keyring new secret/ {KEYRING}")
     old.loyal("put public 1")
     old.loyal(f"put secret/a hidden {KEYRING}")
@@ -56,19 +56,17 @@ def test_a_client_of_release_0_6_works_beside_a_recorded_prefix_and_stores_no_pl
     assert "is encrypted" in restored.loyal("put secret/a plain", 5)
 
 
-def test_the_keyring_of_release_0_6_can_be_recorded_only_after_the_upgrade(tmp_path, at_end):
-    machines = Machines(tmp_path / "cluster", at_end, programs_of("0.6.0"))
+def test_a_held_cluster_of_the_previous_release_records_a_prefix_only_after_the_upgrade(tmp_path, at_end):
+    machines = Machines(tmp_path / "cluster", at_end, programs_of(PREVIOUS))
     old, new = machines.old, machines.new
     for number in range(4):
-        machines.start(number, old)
+        machines.start(number, old, "--hold-upgrade")
     machines.await_health()
-    old.loyal(f"keyring new secret/ {KEYRING}")
+    old.loyal(f"keyring new secret/ {KEYRING} --no-record")
     old.loyal(f"put secret/a hidden {KEYRING} --timeout 60s")
-    for number in range(4):
-        assert '"upgrade_needed"' in new.loyal(f"-w json keyring record {KEYRING} --timeout 60s", 1)
-        machines.stop(number)
-        machines.start(number, new)
-        machines.await_health()
+    assert '"upgrade_needed"' in new.loyal(f"-w json keyring record {KEYRING} --timeout 60s", 1)
+    machines.stop_all()
+    machines.start_all(new)
     soon(lambda: new.loyal(f"keyring record {KEYRING}", None), "feature version 10")
     assert recorded(new) == {"secret/": False}
     new.loyal("put secret/a plain", 5)

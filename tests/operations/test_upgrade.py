@@ -1,4 +1,4 @@
-"""Upgrades from earlier releases (docs/operate/upgrade.md). The previous release and 0.5.0 run their real programs,
+"""Upgrades from earlier releases (docs/operate/upgrade.md). The previous release and 0.6.0 run their real programs,
 which take minutes to compile (tests/released/build). Older releases take part only through their archives."""
 import contextlib
 import json
@@ -17,8 +17,8 @@ from load import Load
 RELEASED = rig.ROOT / "tests/released"
 COMMITS = {line.split()[1]: line.split()[0] for line in (RELEASED / "releases").read_text().splitlines()[1:]}
 *_, PREVIOUS = COMMITS
-REFUSED = "0.5.0"  # The newest release whose replicas are refused as peers.
-TOO_OLD = "older than 0.6.0"
+REFUSED = "0.6.0"  # The newest release whose replicas are refused as peers.
+TOO_OLD = "older than 0.7.0"
 LIES = "byzantine lie-to-clients"  # it votes: the others need it while one of them is replaced
 
 
@@ -440,13 +440,24 @@ def test_an_old_client_backs_up_and_proves_a_checkpoint_that_an_erasure_forced(t
         reader.loyal(f"backup verify {name}.lkv")
         writer.loyal(f"get k --proof-state {name}.proof")
         assert reader.json(f"verify {name}.proof")["value"] == "v"
-    # The old client asks for a checkpoint by default, and the new one only with an option.
-    assert new.json("verify old.proof")["sequence"] % 200 != 0
-    new.loyal("get k --proof-state extra.proof --checkpoint")
-    assert old.json("verify extra.proof")["sequence"] == new.status()[0]["stable_checkpoint"]
+        writer.loyal(f"get k --proof-state {name}-extra.proof --checkpoint")
+        assert reader.json(f"verify {name}-extra.proof")["sequence"] == new.status()[0]["stable_checkpoint"]
 
 
-# ---- Release 0.5.0, whose replicas are refused
+def test_a_held_replica_of_the_previous_release_catches_up_after_it_has_lost_its_data(tmp_path, at_end):
+    """Until then, it reports a feature version for which the new release makes no blocks."""
+    machines = Machines(tmp_path / "cluster", at_end, programs_of(PREVIOUS))
+    machines.start_all(machines.new)
+    machines.new.loyal("put a 1 --timeout 90s")
+    machines.stop(3)
+    shutil.rmtree(machines.data(3))
+    machines.start(3, machines.old, "--hold-upgrade")
+    machines.await_health()
+    machines.stop(2)  # A quorum now needs the old replica.
+    machines.new.loyal("put a 2 --timeout 90s")
+
+
+# ---- Release 0.6.0, whose replicas are refused
 
 
 def of_the_refused_release(tmp_path, at_end):
@@ -528,8 +539,7 @@ def test_a_cluster_of_a_refused_release_keeps_everything_when_it_stops_for_the_u
     machines.await_health()
     assert new.json("put other 1 --timeout 90s")["revision"] > revision
     leases.assert_not_early(new)
-    version = 9 if started == 3 else new.status()[0]["execution_rules"]
-    machines.await_all(f"feature version {version}", lambda row: row["execution_rules_in_force"] == version)
+    machines.await_switch()
 
     for (line, field), then in stored.items():
         assert_same_records(new.json(line)[field], then)
@@ -544,7 +554,6 @@ def test_a_cluster_of_a_refused_release_keeps_everything_when_it_stops_for_the_u
 
     replicas += [machines.start(number, new) for number in range(started, 4)]
     machines.await_health()
-    machines.await_switch()
     for replica in replicas:
         assert_lost_nothing(replica)
     machines.stop(2)
@@ -572,7 +581,7 @@ def test_a_replica_of_a_refused_release_is_named_by_the_status_and_harms_nothing
         assert "replica 3" in await_refusal(machines, number)["text"]
     assert any("replica 3" in line and TOO_OLD in line for line in new.loyal("status", None).splitlines())
     machines.await_every_turn(witness=0)
-    machines.await_all("feature version 9", lambda row: row["execution_rules_in_force"] == 9)
+    machines.await_switch()
     assert new.loyal("get a").strip() == "1"
 
     refused.kill()
@@ -589,29 +598,26 @@ def test_a_replica_of_a_refused_release_is_named_by_the_status_and_harms_nothing
 # ---- Without the programs of an earlier release
 
 
-@pytest.mark.parametrize("version", ["0.1.0", "0.2.0", "0.3.0", "0.4.0", REFUSED])
+@pytest.mark.parametrize("version", ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", REFUSED])
 def test_hold_upgrade_refuses_a_directory_of_a_refused_release_and_changes_nothing(tmp_path, at_end, version):
     machines = Machines(unpack(COMMITS[version], tmp_path), at_end, rig.PROGRAMS)
     before = content_of(machines.data(0))
     replica = machines.start(0, machines.new, "--hold-upgrade")
     assert replica.wait() == 2
-    assert "--hold-upgrade" in replica.log.read_text() and "0.6.0" in replica.log.read_text()
+    assert "--hold-upgrade" in replica.log.read_text() and "0.7.0" in replica.log.read_text()
     assert content_of(machines.data(0)) == before
 
 
-def test_an_upgrade_waits_for_a_dead_replica_until_it_is_explicitly_excluded(tmp_path, at_end):
-    machines = GovernedMachines(tmp_path / "cluster", at_end, "0.6.0")
-    new = machines.new
+def test_an_upgrade_with_a_stop_waits_for_a_quorum_but_not_for_a_dead_replica(tmp_path, at_end):
+    machines = GovernedMachines(tmp_path / "cluster", at_end, REFUSED)
     assert "--upgrade-without" in rig.run(f"{machines.command(0)} --upgrade-without 2,3", 2)
-    for number in range(3):
-        machines.start(number, new)
-    machines.await_all("waiting for 3", lambda row: row["upgrade"]["waits_for"] == [3])
-    for number in range(3):
-        new.loyal("--timeout 60s put a/written 1")
-        assert new.status()[number]["can_go_back"]
-        machines.stop(number)
-        machines.start(number, new, "--upgrade-without 3")
-    machines.await_switch()
+    for number in range(2):
+        machines.start(number, machines.new)
+    machines.await_all("waiting for 2 and 3", lambda row: row["upgrade"]["waits_for"] == [2, 3] and row["can_go_back"])
+    machines.start(2, machines.new)
+    machines.new.loyal("--timeout 60s put a/written 1")
+    rows = machines.await_switch()
+    assert not any(rows[number]["can_go_back"] for number in range(3))
 
 
 def test_a_new_cluster_has_no_pending_upgrade(cluster):
@@ -622,7 +628,7 @@ def test_a_new_cluster_has_no_pending_upgrade(cluster):
 
 
 def test_a_cluster_of_the_first_release_replaces_a_replica_that_was_lost_before_the_upgrade(tmp_path, at_end):
-    """That release had no membership changes. Three replicas reach feature version 9, which has them."""
+    """That release had no membership changes. Three replicas reach a feature version that has them."""
     cluster = rig.Cluster(unpack(COMMITS["0.1.0"], tmp_path), at_end, up=False)
     cluster.loyal("cluster up --only 0,1,2")
     cluster.loyal("--timeout 80s members replace 3")
