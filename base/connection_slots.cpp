@@ -114,9 +114,8 @@ std::unique_ptr<ConnectionSlots::Slot> ConnectionSlots::take(const std::string& 
 
 bool ConnectionSlots::evict_for(const std::string& host, Clock::time_point now) {
     // max_element returns the oldest of equal connections.
-    const auto victim =
-        std::ranges::max_element(state_->pending,
-                         [now](const auto& a, const auto& b) { return a.second.rank(now) < b.second.rank(now); });
+    const auto victim = std::ranges::max_element(
+        state_->pending, [now](const auto& a, const auto& b) { return a.second.rank(now) < b.second.rank(now); });
     if (victim == state_->pending.end()) {
         return false;
     }

@@ -41,7 +41,7 @@ constexpr std::size_t log_text_bytes_max = std::size_t{16} << 10U;
 // such as "<4>" (systemd.exec(5), sd-daemon(3)).
 bool stderr_is_journal() {
     const char* journal = ::secure_getenv("JOURNAL_STREAM");
-    struct stat stream {};
+    struct stat stream{};
     return journal != nullptr && ::fstat(STDERR_FILENO, &stream) == 0 &&
            journal == std::to_string(stream.st_dev) + ":" + std::to_string(stream.st_ino);
 }

@@ -99,7 +99,7 @@ class TemporaryFile {
 // it could replace the file anyway.
 bool is_in_directory_of_its_group(const std::filesystem::path& path, const struct stat& file) {
     std::error_code ignored;
-    struct stat directory {};
+    struct stat directory{};
     return ::stat(std::filesystem::canonical(path, ignored).parent_path().c_str(), &directory) == 0 &&
            directory.st_gid == file.st_gid &&
            (directory.st_mode & (S_ISGID | S_IWGRP | S_ISVTX)) == (S_ISGID | S_IWGRP);
@@ -257,7 +257,7 @@ Result<std::size_t> read_file(const std::filesystem::path& path, std::span<std::
         }
         return failure;
     }
-    struct stat status {};
+    struct stat status{};
     if (::fstat(file.get(), &status) != 0) {
         return fail_errno("cannot inspect", path, errno);
     }

@@ -37,7 +37,7 @@ struct LogQueue::State {
         pollfd writable{options.descriptor, POLLOUT, 0};
         while (::poll(&writable, 1, writable_poll_ms) == 0) {
         }
-        struct stat file {};
+        struct stat file{};
         const bool is_whole = wanted <= PIPE_BUF || (::fstat(options.descriptor, &file) == 0 && S_ISREG(file.st_mode));
         return is_whole ? wanted : PIPE_BUF;
     }

@@ -187,9 +187,7 @@ std::string quoted_key(std::string_view key) {
 }
 
 bool is_plain_word(std::string_view text) {
-    const auto is_plain = [](char c) {
-        return c > ' ' && c <= '~' && !std::string_view("\"'`\\(),;").contains(c);
-    };
+    const auto is_plain = [](char c) { return c > ' ' && c <= '~' && !std::string_view("\"'`\\(),;").contains(c); };
     return !text.empty() && std::ranges::all_of(text, is_plain) && !text.ends_with('.');
 }
 
@@ -200,8 +198,7 @@ std::string shown_key(std::string_view key) {
 std::string shown_text(std::string_view text) {
     const std::vector<Glyph> glyphs = glyphs_of(text);
     const bool is_ordinary = !text.starts_with('"') && !text.starts_with("''") && !text.starts_with(' ') &&
-                             !text.ends_with(' ') && !text.ends_with(" (binary)") &&
-                             !text.contains("  ") &&
+                             !text.ends_with(' ') && !text.ends_with(" (binary)") && !text.contains("  ") &&
                              std::ranges::none_of(glyphs, &Glyph::is_escaped) && !may_reorder_digits(glyphs);
     return is_ordinary ? std::string(text) : quoted_text(text);
 }

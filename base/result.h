@@ -40,9 +40,7 @@ struct Error {
     return error.message;
 }
 template <class E>
-concept HasErrorMessage = requires(const E& error) {
-    error_message(error);
-};
+concept HasErrorMessage = requires(const E& error) { error_message(error); };
 
 }  // namespace loyal
 
@@ -85,11 +83,11 @@ T value_of(std::expected<T, E>&& result) {
 //     const Block block = TRY(read_block(id));
 // Use it only at the start of a statement, after `=` or after `return`. Do not use it in the arguments of a call or
 // inside another TRY.
-#define TRY(...)                                               \
-    __extension__({                                            \
-        auto tried = (__VA_ARGS__);                            \
-        if (!tried) [[unlikely]] {                             \
-            return std::unexpected(std::move(tried).error());  \
-        }                                                      \
-        ::loyal::value_of(std::move(tried));                   \
+#define TRY(...)                                              \
+    __extension__({                                           \
+        auto tried = (__VA_ARGS__);                           \
+        if (!tried) [[unlikely]] {                            \
+            return std::unexpected(std::move(tried).error()); \
+        }                                                     \
+        ::loyal::value_of(std::move(tried));                  \
     })

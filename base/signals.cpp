@@ -9,7 +9,7 @@ namespace loyal {
 
 void exit_on_stop_signals() {
     for (const int number : {SIGTERM, SIGINT, SIGHUP}) {
-        struct sigaction inherited {};
+        struct sigaction inherited{};
         if (::sigaction(number, nullptr, &inherited) == 0 && inherited.sa_handler == SIG_DFL) {
             exit_on_signal(number);
         }
@@ -17,7 +17,7 @@ void exit_on_stop_signals() {
 }
 
 void exit_on_signal(int number) {
-    struct sigaction action {};
+    struct sigaction action{};
     action.sa_handler = SIG_DFL;
     if (::getpid() == 1) {
         action.sa_handler = [](int caught) { ::_exit(128 + caught); };

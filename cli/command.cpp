@@ -131,8 +131,7 @@ std::vector<std::string> command_words_in(const std::vector<std::string>& argume
         const std::string& word = arguments[i];
         if (!word.starts_with('-')) {
             words.push_back(word);
-        } else if (word == "-w" ||
-                   (word.starts_with("--") && !word.contains('=') && word != "--raw-values")) {
+        } else if (word == "-w" || (word.starts_with("--") && !word.contains('=') && word != "--raw-values")) {
             ++i;
         }
     }
@@ -201,8 +200,7 @@ std::unique_ptr<CLI::App> parse_with_program(const std::vector<std::string>& arg
         }
         return nullptr;  // the full command line may still be valid; if not, parsing it reports the error
     }
-    if (std::ranges::none_of(context.program_takers,
-                     [](const CLI::App* command) { return command->parsed(); })) {
+    if (std::ranges::none_of(context.program_takers, [](const CLI::App* command) { return command->parsed(); })) {
         return nullptr;
     }
     context.program.assign(dashes + 1, arguments.end());

@@ -761,9 +761,8 @@ void WatchTable::advance(WatchId id, Watch& watch) {
     if (watch.options.whole_revisions) {
         confirm_position(watch);
         drop_delivered(id, watch);
-        const auto rest = std::ranges::partition_point(changes, [&](const Change& change) {
-            return change.now.id.revision <= whole_revision(watch.at);
-        });
+        const auto rest = std::ranges::partition_point(
+            changes, [&](const Change& change) { return change.now.id.revision <= whole_revision(watch.at); });
         watch.held.assign(std::make_move_iterator(rest), std::make_move_iterator(changes.end()));
         changes.erase(rest, changes.end());
     }

@@ -19,8 +19,7 @@ const consensus::Approver* only_approver_not_in(const consensus::Configuration& 
                                                 const consensus::Configuration& other) {
     const auto is_missing = [&](const consensus::Approver& each) { return other.approver(each.key) == nullptr; };
     const auto& all = configuration.approvers;
-    return std::ranges::count_if(all, is_missing) == 1 ? &*std::ranges::find_if(all, is_missing)
-                                                                  : nullptr;
+    return std::ranges::count_if(all, is_missing) == 1 ? &*std::ranges::find_if(all, is_missing) : nullptr;
 }
 
 // `before` holds the approvers of the members of `previous`.

@@ -77,8 +77,8 @@ Result<Cluster> assemble_cluster(const Parties& parties, const InitOptions& opti
     TRY(take_parties(parties, cluster));
     cluster.instance = new_instance(cluster.instance);
 
-    const auto approvers = static_cast<std::size_t>(std::ranges::count_if(
-        cluster.clients, [](const auto& each) { return each.rights & right_admin; }));
+    const auto approvers = static_cast<std::size_t>(
+        std::ranges::count_if(cluster.clients, [](const auto& each) { return each.rights & right_admin; }));
     if (approvers == 0 || approvers > limits::approvers_max) {
         return invalid(
             fmt::format("found {} admin keys, but a cluster needs 1 to {}; they come from the replicas' descriptions "

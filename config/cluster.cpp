@@ -65,8 +65,7 @@ consensus::Configuration founders_of(const Cluster& cluster) {
             configuration.approvers.push_back({client.name, client.public_key});
         }
     }
-    std::ranges::sort(configuration.approvers,
-              {}, &consensus::Approver::key);
+    std::ranges::sort(configuration.approvers, {}, &consensus::Approver::key);
     return configuration;
 }
 

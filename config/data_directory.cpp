@@ -105,7 +105,7 @@ Result<DirectoryContent> list_content(const fs::path& root, DirectoryKind root_k
 
 bool is_set_aside(const fs::path& relative) {
     return std::ranges::any_of(relative,
-                       [](const fs::path& part) { return is_numbered(part.native(), set_aside_prefix); });
+                               [](const fs::path& part) { return is_numbered(part.native(), set_aside_prefix); });
 }
 
 Result<void> remove_own_content(const fs::path& root, DirectoryKind kind) {

@@ -170,8 +170,8 @@ Result<std::string> sign_description(const Description& description, std::span<c
     }
     text += fmt::format("nonce = \"{}\"\n", crypto::to_base64(description.nonce));
     for (const Signatory& signatory : signatories_of(description)) {
-        const auto signer = std::ranges::find_if(signers,
-                                         [&](const auto* each) { return each->public_key() == signatory.key; });
+        const auto signer =
+            std::ranges::find_if(signers, [&](const auto* each) { return each->public_key() == signatory.key; });
         if (signer == signers.end()) {
             return fail(Errc::internal, fmt::format("the private key for {} is missing", signatory.key_field));
         }

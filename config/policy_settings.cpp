@@ -49,8 +49,8 @@ Organization& find_or_add_organization(Policy& policy, const std::string& name) 
     if (at != all.end() && at->name == name) {
         return *at;
     }
-    const auto smallest = std::ranges::min_element(all,
-                                           [](const auto& a, const auto& b) { return a.quota_bytes < b.quota_bytes; });
+    const auto smallest =
+        std::ranges::min_element(all, [](const auto& a, const auto& b) { return a.quota_bytes < b.quota_bytes; });
     const std::uint64_t quota_bytes = all.empty() ? consensus::quota_bytes_default : smallest->quota_bytes;
     return *all.insert(at, Organization{name, "", {}, quota_bytes});
 }
@@ -133,8 +133,8 @@ void add_organization_of(Policy& policy, const std::string& approver) {
 Result<void> apply_policy_settings(Policy& policy, std::vector<std::string> words) {
     // Apply `prefixes.*` first, because it adds organizations. Then apply `quota=`, which covers all organizations, so
     // that the quota of a single organization overrides it.
-    const auto rest = std::ranges::stable_partition(words,
-                                            [](const std::string& word) { return word.starts_with("prefixes."); });
+    const auto rest =
+        std::ranges::stable_partition(words, [](const std::string& word) { return word.starts_with("prefixes."); });
     std::ranges::stable_partition(rest, [](const std::string& word) { return word.starts_with("quota="); });
     std::set<std::string> names;
     for (const std::string& word : words) {

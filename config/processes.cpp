@@ -273,8 +273,7 @@ Result<ProcessHandle> start_daemon(const fs::path& program, const Daemon& daemon
         words.insert(words.end(), {option, value});
     }
     std::vector<char*> arguments;
-    std::ranges::transform(words, std::back_inserter(arguments),
-                   [](std::string& word) { return word.data(); });
+    std::ranges::transform(words, std::back_inserter(arguments), [](std::string& word) { return word.data(); });
     arguments.push_back(nullptr);
     pid_t pid = 0;
     const int failed = ::posix_spawn(&pid, program.c_str(), &actions, &attributes, arguments.data(),

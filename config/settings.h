@@ -18,12 +18,12 @@ struct Setting {
     // The comment in a generated file. It may contain {least}, {most} and {log_quota}.
     std::string_view comment;
     // Exactly one of these two is set. A timer has its own description, because replicas can agree on its value.
-    std::uint64_t Cluster::*limit = nullptr;
+    std::uint64_t Cluster::* limit = nullptr;
     const consensus::TimerSetting* timer = nullptr;
 };
 
-[[nodiscard]] constexpr Setting limit_setting(std::string_view name, std::uint64_t Cluster::*field, std::uint64_t least,
-                                              std::uint64_t most, std::string_view comment) {
+[[nodiscard]] constexpr Setting limit_setting(std::string_view name, std::uint64_t Cluster::* field,
+                                              std::uint64_t least, std::uint64_t most, std::string_view comment) {
     return {"limits", name, least, most, comment, field};
 }
 

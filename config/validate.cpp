@@ -67,7 +67,7 @@ void find_in_keys(const Cluster& cluster, Findings& found) {
 std::string machine_of(const ReplicaEntry& replica) {
     std::string name = replica.advertise;
     std::ranges::transform(name, name.begin(),
-                   [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; });
+                           [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; });
     return name == "localhost" || name == "::1" ? "127.0.0.1" : name;
 }
 
@@ -123,8 +123,8 @@ void find_in_hosts(const Cluster& cluster, Findings& found) {
 void find_in_faults(const Cluster& cluster, Findings& found) {
     for (std::size_t i = 0; i < cluster.replicas.size(); ++i) {
         const std::string& fault = cluster.replicas[i].fault;
-        const bool plain = std::ranges::all_of(fault,
-                                       [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; });
+        const bool plain =
+            std::ranges::all_of(fault, [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; });
         if (!plain) {
             found.push_back(about_replica(
                 cluster, i, "fault",
@@ -285,9 +285,8 @@ std::vector<std::string> warnings_about(FaultModel model, std::size_t n) {
 }
 
 bool is_valid_instance(std::string_view instance) noexcept {
-    return instance.size() == 32 && std::ranges::all_of(instance, [](char c) {
-               return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
-           });
+    return instance.size() == 32 &&
+           std::ranges::all_of(instance, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
 }
 
 bool is_valid_host(std::string_view host) noexcept {

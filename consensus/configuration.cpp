@@ -9,9 +9,8 @@ namespace loyal::consensus {
 namespace {
 
 template <class Entry, class Field>
-const Entry* entry_with(const std::vector<Entry>& entries, Field Entry::*field, const Field& value) {
-    const auto found =
-        std::ranges::find_if(entries, [&](const Entry& each) { return each.*field == value; });
+const Entry* entry_with(const std::vector<Entry>& entries, Field Entry::* field, const Field& value) {
+    const auto found = std::ranges::find_if(entries, [&](const Entry& each) { return each.*field == value; });
     return found == entries.end() ? nullptr : &*found;
 }
 

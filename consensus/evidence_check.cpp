@@ -55,8 +55,8 @@ Result<ViewChange> check_change(const MessageVerifier& verifier, const Evidence&
 
 Result<NewView> check_new_view(const MessageVerifier& verifier, const Evidence& evidence, ByteView bytes) {
     auto message = TRY(decode_new_view(bytes));
-    const bool bare = std::ranges::all_of(message.view_changes,
-                                  [](const ViewChange& change) { return change.signature == crypto::Signature{}; });
+    const bool bare = std::ranges::all_of(
+        message.view_changes, [](const ViewChange& change) { return change.signature == crypto::Signature{}; });
     if (message.leader != evidence.culprit || message.certificate || !message.headers.empty() || !bare) {
         return unproven("a NEW-VIEW is not from the accused replica, or has unsigned attachments");
     }
@@ -84,9 +84,9 @@ bool path_proves(const std::vector<Header>& path, const std::vector<crypto::Dige
     const auto shows = [&](const Vote& low, const Vote& high) {
         const std::vector<BlockRef> lows = heads_of(low);
         const std::vector<BlockRef> highs = heads_of(high);
-        return std::ranges::contains(highs, top) &&
-               std::ranges::any_of(lows,
-                           [&](const BlockRef& head) { return head.height == below && head.id != path[begin].parent; });
+        return std::ranges::contains(highs, top) && std::ranges::any_of(lows, [&](const BlockRef& head) {
+                   return head.height == below && head.id != path[begin].parent;
+               });
     };
     return shows(one, other) || shows(other, one);
 }

@@ -77,7 +77,7 @@ const Organization* Policy::managed_by(std::string_view approver) const {
 const Organization* Policy::owner_of(ByteView key) const {
     return organization_where(*this, [key](const Organization& each) {
         return std::ranges::any_of(each.prefixes,
-                           [key](const std::string& prefix) { return text_of(key).starts_with(prefix); });
+                                   [key](const std::string& prefix) { return text_of(key).starts_with(prefix); });
     });
 }
 

@@ -20,9 +20,8 @@ class RuleSet {
     explicit RuleSet(const std::vector<std::string>& off) : off_(off.begin(), off.end()) {}
     // Returns true if the protocol is still correct, because the only disabled rules are optional optimizations.
     [[nodiscard]] bool is_sound() const {
-        return std::ranges::all_of(off_, [](std::string_view rule) {
-            return rule == "N5-wait" || rule == "N6-fast" || rule == "N9-late";
-        });
+        return std::ranges::all_of(
+            off_, [](std::string_view rule) { return rule == "N5-wait" || rule == "N6-fast" || rule == "N9-late"; });
     }
     [[nodiscard]] bool has(std::string_view rule) const { return off_.empty() || !off_.contains(rule); }
 

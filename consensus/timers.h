@@ -62,7 +62,7 @@ struct TimerSetting {
 
     const char* name;
     Kind kind;
-    std::uint64_t Timers::*field;  // Null unless the kind is `integer`.
+    std::uint64_t Timers::* field;  // Null unless the kind is `integer`.
     // The range of an agreed value. It is narrower than in cluster.toml, because the cluster must still commit blocks
     // in order to correct a bad value.
     std::uint64_t least, most;

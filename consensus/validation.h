@@ -24,8 +24,7 @@ namespace loyal::consensus {
 // Names are used in file paths, and names and hosts appear in log lines, so only a few safe characters are allowed.
 [[nodiscard]] inline bool is_plain(const std::string& text, std::string_view signs) {
     return std::ranges::all_of(text, [&](char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-               signs.contains(c);
+        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || signs.contains(c);
     });
 }
 

@@ -85,7 +85,7 @@ void append_seed(SecretText& text, const Identity& identity) noexcept {
 }
 
 Result<void> prepare_directory(const std::filesystem::path& directory) {
-    struct stat status {};
+    struct stat status{};
     if (::stat(directory.c_str(), &status) != 0) {
         return errno == ENOENT ? make_directory(directory, 0700) : fail_errno("cannot inspect", directory, errno);
     }
@@ -277,8 +277,7 @@ bool is_valid_key_name(std::string_view name) noexcept {
         return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
     };
     return !name.empty() && name.size() <= limits::client_name_bytes_max && is_alphanumeric(name.front()) &&
-           std::ranges::all_of(name,
-                       [&](char c) { return is_alphanumeric(c) || c == '.' || c == '_' || c == '-'; });
+           std::ranges::all_of(name, [&](char c) { return is_alphanumeric(c) || c == '.' || c == '_' || c == '-'; });
 }
 
 Result<void> write_stored_key(const std::filesystem::path& path, const StoredKey& key) {

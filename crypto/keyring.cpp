@@ -66,7 +66,7 @@ Result<void> Keyring::check_active() const {
 
 bool Keyring::covers(ByteView key) const {
     return std::ranges::any_of(prefixes_,
-                       [&](const Bytes& prefix) { return text_of(key).starts_with(text_of(prefix)); });
+                               [&](const Bytes& prefix) { return text_of(key).starts_with(text_of(prefix)); });
 }
 
 bool Keyring::overlaps(ByteView begin, ByteView end) const {

@@ -199,7 +199,7 @@ Result<FileHandle> lock_keyring_directory(const std::filesystem::path& directory
 // any of them. If the group cannot be kept, the file stays private, so that another group does not gain access.
 Result<void> copy_keyring_access(const std::filesystem::path& from, const std::filesystem::path& to) {
     constexpr const char* acl_name = "system.posix_acl_access";
-    struct stat status {};
+    struct stat status{};
     if (::stat(from.c_str(), &status) != 0) {
         return fail_errno("cannot inspect", from, errno);
     }

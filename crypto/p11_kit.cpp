@@ -119,8 +119,7 @@ bool has_unknown_query_attribute(std::string_view uri) {
     for (std::size_t at = uri.find('?'); at != std::string_view::npos; at = uri.find('&', at + 1)) {
         const std::string_view rest = uri.substr(at + 1), attribute = rest.substr(0, rest.find('&'));
         const auto starts = [&](std::string_view name) { return attribute.starts_with(name); };
-        if (std::ranges::none_of(known, starts) ||
-            attribute.find("pin-value=", 1) != std::string_view::npos) {
+        if (std::ranges::none_of(known, starts) || attribute.find("pin-value=", 1) != std::string_view::npos) {
             return true;
         }
     }

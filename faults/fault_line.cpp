@@ -93,8 +93,7 @@ Result<Behaviour> parse_behaviour(std::string_view word) {
 Result<void> parse_options(const Words& words, const std::vector<std::pair<std::string_view, std::uint64_t*>>& options,
                            std::string_view kind) {
     for (std::size_t i = 0; i < words.size(); i += 2) {
-        const auto found =
-            std::ranges::find_if(options, [&](const auto& option) { return option.first == words[i]; });
+        const auto found = std::ranges::find_if(options, [&](const auto& option) { return option.first == words[i]; });
         if (found == options.end()) {
             return refuse(quoted(kind) + " does not take " + quoted(words[i]));
         }
@@ -181,7 +180,8 @@ Result<void> take_link_setting(LinkFault& fault, std::string_view word) {
         if (parse_link_rate(value) == 0U) {
             return refuse(quoted(word) + " has no effect; omit it");
         }
-        return parse_link_rate(value).transform_error(with_name).transform([&](std::uint64_t rate) { fault.rate_bytes_s = rate; });
+        return parse_link_rate(value).transform_error(with_name).transform(
+            [&](std::uint64_t rate) { fault.rate_bytes_s = rate; });
     }
     return refuse("unknown network fault " + quoted(word) +
                   "; use one of: drop=P, delay=20ms, jitter=5ms, duplicate=P, reorder=P, rate=BYTES, cut");

@@ -133,8 +133,7 @@ std::string quoted(std::string_view word) {
 
 bool has(const Fault& fault, Special special) {
     const auto* lies = std::get_if<Lies>(&fault);
-    return lies != nullptr &&
-           std::ranges::any_of(lies->behaviours, [&](const Behaviour& configured) {
+    return lies != nullptr && std::ranges::any_of(lies->behaviours, [&](const Behaviour& configured) {
                const auto& all = behaviours();
                return std::ranges::any_of(all, [&](const BehaviourInfo& each) {
                    return each.name == configured.name && each.special == special;

@@ -167,8 +167,7 @@ const BehaviourKind* find_behaviour(std::string_view name) {
     if (name == traitors::script.info.name) {
         return &traitors::script;
     }
-    const auto* found =
-        std::ranges::find_if(kinds, [&](const BehaviourKind* each) { return each->info.name == name; });
+    const auto* found = std::ranges::find_if(kinds, [&](const BehaviourKind* each) { return each->info.name == name; });
     return found == kinds.end() ? nullptr : *found;
 }
 

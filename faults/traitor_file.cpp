@@ -93,8 +93,7 @@ Result<std::string> stripped_text(const TraitorFile& file) {
 
 Result<std::string> pack_traitor_file(const TraitorFile& file) {
     std::string name = file.name.substr(0, file_name_bytes_max);
-    std::ranges::replace_if(
-        name, [](char c) { return !fits_file_name(c); }, '_');
+    std::ranges::replace_if(name, [](char c) { return !fits_file_name(c); }, '_');
     const std::string text = TRY(stripped_text(file));
     return fmt::format("{}{}{}{}", script_prefix, name, content_marker, crypto::to_base64(view_of(text)));
 }
@@ -118,9 +117,8 @@ Result<TraitorFile> unpack_traitor_file(std::string_view argument) {
 }
 
 bool names_traitor_file(std::string_view word) {
-    return word.starts_with(script_prefix)
-               ? word != script_prefix && !word.contains(content_marker)
-               : word.ends_with(".toml") && !word.contains('=');
+    return word.starts_with(script_prefix) ? word != script_prefix && !word.contains(content_marker)
+                                           : word.ends_with(".toml") && !word.contains('=');
 }
 
 Result<std::string> load_traitor_files(std::string_view line, const std::filesystem::path& directory) {

@@ -12,7 +12,7 @@ using FileStamp = std::tuple<ino_t, off_t, time_t, long>;
 
 // Follows symbolic links. Returns zeros if the file is missing.
 [[nodiscard]] inline FileStamp stamp_of(const std::string& path) {
-    struct stat status {};
+    struct stat status{};
     if (::stat(path.c_str(), &status) != 0) {
         return {};
     }

@@ -64,9 +64,8 @@ struct Arguments {
 std::string version_problem(const std::string& version) {
     const auto is_digit = [](char each) { return each >= '0' && each <= '9'; };
     const auto dots = std::ranges::count(version, '.');
-    const bool is_valid =
-        dots == 2 && std::ranges::count_if(version, is_digit) + dots == std::ssize(version) &&
-        is_digit(version.front()) && is_digit(version.back()) && !version.contains("..");
+    const bool is_valid = dots == 2 && std::ranges::count_if(version, is_digit) + dots == std::ssize(version) &&
+                          is_digit(version.front()) && is_digit(version.back()) && !version.contains("..");
     return is_valid ? "" : "the version must be three numbers, such as 3.6.0";
 }
 

@@ -27,7 +27,7 @@ constexpr std::chrono::seconds users_retry_interval(2);
 bool has_reliable_leases(const FileHandle& file) {
     constexpr std::uint32_t local[] = {EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC, TMPFS_MAGIC,
                                        OVERLAYFS_SUPER_MAGIC};
-    struct statfs system {};
+    struct statfs system{};
     return ::fstatfs(file.get(), &system) == 0 &&
            std::ranges::contains(local, static_cast<std::uint32_t>(system.f_type));
 }

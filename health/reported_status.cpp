@@ -237,7 +237,7 @@ void parse_counters(Value json, ReportedStatus& status) {
 
 }  // namespace
 
-bool ReportedStatus::has_reason(std::string Reason::*field, std::string_view value) const {
+bool ReportedStatus::has_reason(std::string Reason::* field, std::string_view value) const {
     return std::ranges::any_of(reasons, [&](const Reason& reason) { return reason.*field == value; });
 }
 

@@ -127,7 +127,7 @@ struct ReportedStatus {
 
     // Returns true if the replica reports that it is the primary or a backup replica.
     [[nodiscard]] bool is_voting() const { return role == "primary" || role == "backup"; }
-    [[nodiscard]] bool has_reason(std::string Reason::*field, std::string_view value) const;
+    [[nodiscard]] bool has_reason(std::string Reason::* field, std::string_view value) const;
 };
 using ReportedStatuses = std::vector<ReportedStatus>;
 

@@ -233,8 +233,8 @@ std::optional<ChangeReport> EpochTransition::report() const {
     const auto& proposals = state.governance->proposals;
     // Finds the oldest unexpired proposal. Expired ones can remain, because an idle cluster has no block to remove
     // them.
-    const auto waiting = std::ranges::find_if(proposals,
-                                      [now](const consensus::Proposal& each) { return each.roster.expires >= now; });
+    const auto waiting =
+        std::ranges::find_if(proposals, [now](const consensus::Proposal& each) { return each.roster.expires >= now; });
     if (waiting == proposals.end()) {
         return std::nullopt;
     }

@@ -180,8 +180,8 @@ void not_executing(const Report& report, Reasons& reasons) {
 // ---- Interaction with the other replicas
 
 std::size_t refused_peers(const Report& report) {
-    return static_cast<std::size_t>(std::ranges::count_if(report.peers.statuses,
-                                                  [](const PeerStatus& peer) { return !peer.refused.empty(); }));
+    return static_cast<std::size_t>(
+        std::ranges::count_if(report.peers.statuses, [](const PeerStatus& peer) { return !peer.refused.empty(); }));
 }
 
 void settings_differ(const Report& report, Reasons& reasons) {
@@ -525,8 +525,7 @@ std::string sentence(const Reason& reason) {
 }
 
 bool is_healthy(const std::vector<Reason>& reasons) {
-    return std::ranges::all_of(reasons,
-                       [](const Reason& reason) { return reason.hinders == Hinders::nothing; });
+    return std::ranges::all_of(reasons, [](const Reason& reason) { return reason.hinders == Hinders::nothing; });
 }
 
 bool is_healthy(const Report& report) {

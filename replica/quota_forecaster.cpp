@@ -74,7 +74,7 @@ std::optional<kvstore::QuotaForecast> QuotaForecaster::forecast(const kvstore::Q
         if (begin == samples.end()) {
             return std::nullopt;
         }
-        const auto rate_of = [&](std::uint64_t Sample::*bytes) {
+        const auto rate_of = [&](std::uint64_t Sample::* bytes) {
             return (static_cast<double>((*end).*bytes) - static_cast<double>((*begin).*bytes)) /
                    static_cast<double>(end->at_ms - begin->at_ms);
         };

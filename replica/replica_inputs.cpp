@@ -33,8 +33,7 @@ constexpr CpuTime cached_outcome_cost{1'000};
 constexpr CpuTime vote_cost{10'000};
 
 bool is_denial(const Result<kvstore::ReadAnswer>& answer) {
-    return answer && !answer->result.empty() &&
-           answer->result.front() == std::to_underlying(kvstore::Status::denied);
+    return answer && !answer->result.empty() && answer->result.front() == std::to_underlying(kvstore::Status::denied);
 }
 
 bool is_from_operator(const wire::ClientMessage& request) {

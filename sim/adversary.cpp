@@ -22,8 +22,9 @@ void Adversary::schedule(ReplicaIndex from, ReplicaIndex to, const PeerMessage& 
 }
 
 void Adversary::tick() {
-    const auto late = std::ranges::stable_partition(held_,
-                                            [this](const Held& held) { return !too_late(held.to, held.what); }).begin();
+    const auto late = std::ranges::stable_partition(held_, [this](const Held& held) {
+                          return !too_late(held.to, held.what);
+                      }).begin();
     std::vector<Held> going(std::make_move_iterator(late), std::make_move_iterator(held_.end()));
     held_.erase(late, held_.end());
     for (const Held& held : going) {

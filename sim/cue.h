@@ -33,8 +33,7 @@ struct ScriptedOperation {
     // distributed lock that the client last acquired.
     [[nodiscard]] Fact begun(std::uint64_t token) const {
         constexpr std::array verbs = {"put", "get", "lock", "put", "unlock", "sleep"};
-        Fact fact{
-            "asks", party(), {{"verb", verbs.at(std::to_underlying(kind))}, {"key", key}, {"value", value}}};
+        Fact fact{"asks", party(), {{"verb", verbs.at(std::to_underlying(kind))}, {"key", key}, {"value", value}}};
         fact.numbers = {{"ms", static_cast<double>(duration_ms)},
                         {"token", static_cast<double>(kind == Kind::fenced_put ? token : 0)}};
         return fact;
@@ -56,12 +55,9 @@ struct Split {
     std::vector<std::string> kinds;
 
     [[nodiscard]] bool parts(std::uint16_t from, std::uint16_t to, std::uint64_t view, std::string_view kind) const {
-        const auto has = [](const auto& list, const auto& one) {
-            return std::ranges::contains(list, one);
-        };
+        const auto has = [](const auto& list, const auto& one) { return std::ranges::contains(list, one); };
         return first_view <= view && view <= last_view && (kinds.empty() || has(kinds, kind)) &&
-               std::ranges::none_of(groups,
-                            [&](const auto& group) { return has(group, from) && has(group, to); });
+               std::ranges::none_of(groups, [&](const auto& group) { return has(group, from) && has(group, to); });
     }
 };
 

@@ -28,8 +28,7 @@ const char* name_of(Failures failures) {
 }
 
 const char* name_of(MixKind kind) {
-    return std::ranges::find(mix_names, kind, &MixName::kind)
-        ->name;
+    return std::ranges::find(mix_names, kind, &MixName::kind)->name;
 }
 
 // These names are also trace events. Trace hashes are compared between builds, so the names must not change.

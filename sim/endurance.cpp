@@ -159,8 +159,8 @@ void Endurance::entered(View view, TimeUs now) {
 
 Finding Endurance::primaries(TimeUs now) {
     // A replacement counts only once the view's last block, which may mark a planned rotation, has had time to execute.
-    const auto deposed = std::ranges::count_if(deposed_,
-                                       [now](const auto& each) { return now - each.second >= execution_max; });
+    const auto deposed =
+        std::ranges::count_if(deposed_, [now](const auto& each) { return now - each.second >= execution_max; });
     longest_.deposed = static_cast<std::uint64_t>(deposed);
     if (longest_.deposed <= (greedy_ ? 0 : deposed_max)) {
         return std::nullopt;

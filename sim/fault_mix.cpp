@@ -38,8 +38,7 @@ std::string some_others(Random& random, std::size_t n, std::uint16_t self) {
 
 std::optional<std::string> fellows(std::uint16_t self, const std::vector<std::uint16_t>& traitors) {
     std::vector<std::uint16_t> ids;
-    std::ranges::copy_if(traitors, std::back_inserter(ids),
-                 [self](std::uint16_t id) { return id != self; });
+    std::ranges::copy_if(traitors, std::back_inserter(ids), [self](std::uint16_t id) { return id != self; });
     std::ranges::sort(ids);
     return ids.empty() ? std::nullopt : std::optional<std::string>(fmt::format("{}", fmt::join(ids, ",")));
 }

@@ -258,8 +258,8 @@ void Planner::crash(TimeUs now) {
         return crash_for_good(now);
     }
     const std::uint16_t victim = random_.one_in(3) ? std::uint16_t{0} : any();
-    const auto down = static_cast<std::size_t>(
-        std::ranges::count_if(down_until_, [now](TimeUs until) { return until > now; }));
+    const auto down =
+        static_cast<std::size_t>(std::ranges::count_if(down_until_, [now](TimeUs until) { return until > now; }));
     // Keeps the crashed and Byzantine replicas at or below f, except one time in ten. The cluster must then wait for a
     // restart, and lose no data.
     if (down_until_[victim] > now || (down + s_.traitors.size() >= s_.quorum().f && !random_.one_in(10))) {
@@ -438,8 +438,7 @@ void Planner::choose_weak() {
     const std::size_t wanted = faults_left == 0 ? 0 : random_.between(1, faults_left);
     while (weak_.size() < wanted) {
         const std::uint16_t candidate = any();
-        if (!std::ranges::contains(s_.traitors, candidate) &&
-            !std::ranges::contains(weak_, candidate)) {
+        if (!std::ranges::contains(s_.traitors, candidate) && !std::ranges::contains(weak_, candidate)) {
             weak_.push_back(candidate);
         }
     }

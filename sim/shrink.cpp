@@ -177,7 +177,7 @@ class Shrinker {
         }
         return any;
     }
-    bool lower(std::optional<std::size_t> Reduction::*field, std::size_t now) {
+    bool lower(std::optional<std::size_t> Reduction::* field, std::size_t now) {
         bool any = false;
         for (std::size_t to = 1; to < now && best_.runs < runs_max_; to = to * 2) {
             Reduction candidate = best_.reduction;

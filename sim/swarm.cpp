@@ -127,7 +127,8 @@ class Worker {
         std::string reason;
         bool hangs = false;  // True if the run reached its limit of CPU time.
     };
-    // Returns why the stream ended: the limit of CPU time, or the child's exit status and the end of its standard error.
+    // Returns why the stream ended: the limit of CPU time, or the child's exit status and the end of its standard
+    // error.
     [[nodiscard]] Death death() {
         const int status = stop();
         if (WIFSIGNALED(status) && WTERMSIG(status) == SIGPROF) {

@@ -506,8 +506,7 @@ void World::read_back() {
 
 // Waits for all pending operations first, so that the final reads see the result of the last write.
 void World::read_back_when_idle() {
-    const bool idle =
-        std::ranges::all_of(clients_, [](const auto& client) { return client->finished(); });
+    const bool idle = std::ranges::all_of(clients_, [](const auto& client) { return client->finished(); });
     if (!idle && scheduler_.now() <= scenario_.faults_end_us + scenario_.recovery_max_us) {
         scheduler_.after(poll_us, [this] { read_back_when_idle(); });
         return;
@@ -554,8 +553,8 @@ void World::poll() {
         keep_load();
     }
     const bool load_is_over = scenario_.steady_us == 0 || (endurance_.begun() && !is_steady());
-    const bool clients_done = load_is_over && std::ranges::all_of(clients_,
-                                                          [](const auto& client) { return client->finished(); });
+    const bool clients_done =
+        load_is_over && std::ranges::all_of(clients_, [](const auto& client) { return client->finished(); });
     const bool must_recover = scenario_.ending == Ending::recover;
     const bool awaits_step = awaits_clock_step();
     const bool has_recovered = clients_done && must_recover && converged() && drain_log_upkeep() && !awaits_step;

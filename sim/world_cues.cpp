@@ -44,7 +44,7 @@ bool World::is_split(const Host& from, const Host& to, const consensus::PeerMess
     const replica::MessageSummary what = replica::summarize(message);
     const std::uint64_t view = what.view != 0 ? what.view : from.process.node().state().view.value;
     return std::ranges::any_of(splits_,
-                       [&](const Split& split) { return split.parts(from.party, to.party, view, what.kind); });
+                               [&](const Split& split) { return split.parts(from.party, to.party, view, what.kind); });
 }
 
 }  // namespace loyal::sim

@@ -355,8 +355,7 @@ void World::spoil_links(const faults::Links& links, const Host& from) {
         }
     }
     for (ProcessIndex to = 0; !links.clients && to < addresses_; ++to) {
-        const bool is_named =
-            links.to.empty() || std::ranges::contains(links.to, to % scenario_.n);
+        const bool is_named = links.to.empty() || std::ranges::contains(links.to, to % scenario_.n);
         if (is_named && to != from.address) {
             network_.set_fault(from.address, to, links.fault);
         }

@@ -20,12 +20,12 @@ namespace loyal::wire::detail {
 template <class Message, class Member, class Wire, class Value>
 struct NumberField {
     using Type = Member;
-    Member Message::*member;
+    Member Message::* member;
     Value (Wire::*get)() const;
     void (Wire::*set)(Value);
 };
 template <class Message, class Member, class Wire, class Value>
-constexpr NumberField<Message, Member, Wire, Value> number_field(Member Message::*member, Value (Wire::*get)() const,
+constexpr NumberField<Message, Member, Wire, Value> number_field(Member Message::* member, Value (Wire::*get)() const,
                                                                  void (Wire::*set)(Value)) {
     return {member, get, set};
 }
@@ -136,7 +136,7 @@ void put_numbers(Wire& out, const Message& message) {
 }
 
 template <class Frame, class Message>
-requires std::is_member_function_pointer_v<std::remove_const_t<decltype(place_of<Message>)>>
+    requires std::is_member_function_pointer_v<std::remove_const_t<decltype(place_of<Message>)>>
 void fill(Frame& out, const Message& message) {
     put_numbers(*(out.*place_of<Message>)(), message);
 }

@@ -105,7 +105,8 @@ Answer<Exit> assemble(const Globals& globals, const AssembleArguments& arguments
             "--ungoverned lets any one admin key read or delete all data, discard its history and remove any client");
     }
     const auto there = config::load_cluster(file);
-    const config::Cluster cluster = TRY(config::assemble_cluster(parties, arguments.options).transform_error(failure_of));
+    const config::Cluster cluster =
+        TRY(config::assemble_cluster(parties, arguments.options).transform_error(failure_of));
     TRY(check_tolerates_a_fault(cluster.fault_model, cluster.replicas.size(), arguments.fewer_faults)
             .transform_error(failure_of));
     const std::string text = config::render_cluster(cluster);

@@ -264,8 +264,8 @@ void print_facts(const std::string& file, const backup::BackupFacts& facts) {
 Answer<void> verify_restored(const Globals& globals, const BackupVerifyArguments& arguments, const std::string& file,
                              const backup::BackupFacts& facts, const backup::Decryption& decryption) {
     const config::Cluster restored = TRY(load_cluster_of(arguments.restored));
-    const backup::RestoreCheck check =
-        TRY(backup::check_restored(file, decryption, facts, restored, arguments.skipped).transform_error(input_failure_of));
+    const backup::RestoreCheck check = TRY(
+        backup::check_restored(file, decryption, facts, restored, arguments.skipped).transform_error(input_failure_of));
     const bool is_governed = restored.founded().policy.has_value();
     if (!is_governed && !arguments.ungoverned && facts.cluster.membership().configuration().policy) {
         return refuse(Exit::negative, "changes_not_accepted",

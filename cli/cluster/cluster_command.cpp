@@ -256,10 +256,11 @@ Answer<StartedCluster> start_cluster_over_ssh(const Globals& globals, ClusterArg
     const bool had_keys = fs::exists(directory / "keys", ignored);
     (void)catch_interrupt(SecondInterrupt::ends_program);
     config::Cluster cluster = TRY(create(directory, arguments.init));
-    Answer<UpResult> result = config::save_ssh_layout(cluster.directory, layout).transform_error(failure_of).and_then([&] {
-        return bring_up_on_hosts(cluster, layout, globals, numbers_of(arguments.only),
-                                 OnFailure::caller_deletes_cluster);
-    });
+    Answer<UpResult> result =
+        config::save_ssh_layout(cluster.directory, layout).transform_error(failure_of).and_then([&] {
+            return bring_up_on_hosts(cluster, layout, globals, numbers_of(arguments.only),
+                                     OnFailure::caller_deletes_cluster);
+        });
     if (!result) {
         (void)wipe_directory(cluster, had_keys);
         return std::unexpected(std::move(result.error()));

@@ -226,8 +226,8 @@ class RestoreChecker {
             print_error("note: " + printable(view_of(note), TextForm::plain) + "\n");
         };
         options.on_step = [this](const std::string& step) { show(step); };
-        const backup::DataRestoreReport report =
-            TRY(backup::reproduce_restore(options, arguments_.own_data, reproduction_).transform_error(input_failure_of));
+        const backup::DataRestoreReport report = TRY(
+            backup::reproduce_restore(options, arguments_.own_data, reproduction_).transform_error(input_failure_of));
         findings_ = {
             report.from,     report.old_clients,           report.keys, report.meta.revision.value, report.skipped,
             report.meta.hlc, std::move(findings_.unproven)};

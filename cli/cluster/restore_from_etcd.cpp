@@ -164,7 +164,8 @@ Answer<void> restore_from_etcd(const Globals& globals, const std::filesystem::pa
     } else if (!arguments.lease_owner.empty()) {
         options.lease_owner = arguments.lease_owner;
     }
-    const std::optional<std::string> loss = TRY(backup::why_etcd_may_lack_writes(file).transform_error(input_failure_of));
+    const std::optional<std::string> loss =
+        TRY(backup::why_etcd_may_lack_writes(file).transform_error(input_failure_of));
     if (loss && !may_lose_writes) {
         return refuse(Exit::negative, "may_lose_writes",
                       "acknowledged writes may be missing: " + *loss +

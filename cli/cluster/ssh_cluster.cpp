@@ -79,7 +79,9 @@ Answer<UpResult> install_and_start(const config::Cluster& cluster, const config:
                                    std::vector<const RemoteReplica*>& started, OnFailure on_failure) {
     const std::atomic<bool>& stop = catch_interrupt(SecondInterrupt::ends_program);
     const config::ProgramFiles program = TRY(config::read_program_files().transform_error(failure_of));
-    TRY(config::on_each_host(hosts, [&](RemoteReplica& host) { return host.connect(&stop); }).transform_error(failure_of));
+    TRY(config::on_each_host(hosts, [&](RemoteReplica& host) {
+            return host.connect(&stop);
+        }).transform_error(failure_of));
     const auto install = [&](const RemoteReplica& host) -> Result<void> {
         if (TRY(host.process()).pid) {
             return {};
@@ -191,7 +193,8 @@ Answer<Exit> show_log_on_host(const config::Cluster& cluster, const config::SshL
     std::vector<RemoteReplica> hosts = TRY(selected_hosts(cluster, layout, {id}));
     RemoteReplica& host = hosts.front();
     TRY(host.connect().transform_error(failure_of));
-    TRY(host.run("log", "0").transform_error(failure_of));  // Otherwise the error message would be printed as a log line.
+    TRY(host.run("log", "0")
+            .transform_error(failure_of));  // Otherwise the error message would be printed as a log line.
     std::atomic<bool> cannot_print = false;
     Answer<void> printed;
     config::SshRequest request{.verb = follow ? "follow" : "log", .argument = std::to_string(lines)};

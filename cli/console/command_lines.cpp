@@ -30,8 +30,8 @@ std::string key_option_of(const Globals& globals, const config::Cluster& cluster
 // clipboard or a terminal, a backslash (which fish interprets even in single quotes), or a start that the option parser
 // interprets.
 bool is_typable(std::string_view key) {
-    return terminal_safe(key, Lines::escaped) == key && shown_block(key) == key &&
-           !key.contains('\\') && key.find_first_of("-+[@") != 0;
+    return terminal_safe(key, Lines::escaped) == key && shown_block(key) == key && !key.contains('\\') &&
+           key.find_first_of("-+[@") != 0;
 }
 
 }  // namespace

@@ -117,8 +117,7 @@ CommandLines::Values values_of(const kvstore::Range& range, const crypto::Keyrin
 std::string proof_file_name(ByteView key, kvstore::Revision revision) {
     constexpr std::size_t readable_bytes_max = 32, hash_digits = 12;
     std::string readable(text_of(key).substr(0, readable_bytes_max));
-    std::ranges::replace_if(
-        readable, [](unsigned char each) { return each > 0x7FU || std::isalnum(each) == 0; }, '_');
+    std::ranges::replace_if(readable, [](unsigned char each) { return each > 0x7FU || std::isalnum(each) == 0; }, '_');
     return fmt::format("key-{}-{}-at-{}.proof", readable,
                        crypto::digest_of("proof-file-name", key).hex().substr(0, hash_digits), revision.value);
 }
@@ -213,8 +212,8 @@ Answer<Json> key_proof(client::Client& client, const CommandLines& commands, con
         proof::collect_state_proof(client, verifier, key, timeout_ms,
                                    {.from_checkpoint_name = "`loyal get --proof-state FILE --checkpoint`",
                                     .boundary_keys_name = "`loyal get --proof-state FILE --boundary-keys`"});
-    const auto proven =
-        TRY(collected.and_then([&](const proof::Proof& each) { return verifier.check(each); }).transform_error(failure_of));
+    const auto proven = TRY(
+        collected.and_then([&](const proof::Proof& each) { return verifier.check(each); }).transform_error(failure_of));
     const kvstore::StateFacts& facts = std::get<proof::ProvenRecord>(proven.what).facts;
     const std::string name = proof_file_name(key, facts.revision);
     return Json{{"revision", facts.revision.value},

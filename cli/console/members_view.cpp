@@ -114,9 +114,9 @@ Json usage_json(client::Client& client) {
 Json members_view(const Globals& globals, ApproverClient& approver, const CommandLines& commands,
                   MembersDenials& denials) {
     MembersSnapshot snapshot = approver.query_members();
-    Answer<void> queried = denials.changes
-                               ? Answer<void>()
-                               : approver.query_proposals(snapshot, QueryTimeout::brief).transform_error(failure_of_read);
+    Answer<void> queried =
+        denials.changes ? Answer<void>()
+                        : approver.query_proposals(snapshot, QueryTimeout::brief).transform_error(failure_of_read);
     if (!queried && queried.error().exit == Exit::not_allowed) {
         denials.changes = queried.error();
     }

@@ -66,8 +66,7 @@ void add_dialect_options(CLI::App* command, Dialect& dialect) {
         ->delimiter(',')
         ->allow_extra_args(false);
     const auto add_switch = [command](const char* names, std::optional<bool>& value, const char* meaning) {
-        command->add_flag_function(
-            names, [&value](std::int64_t count) { value = count > 0; }, meaning);
+        command->add_flag_function(names, [&value](std::int64_t count) { value = count > 0; }, meaning);
     };
     add_switch("--header,!--no-header", dialect.header,
                "Whether the first row is a header row rather than a record (default: detected)");

@@ -64,7 +64,7 @@ Answer<ExportFile> ExportFile::create(const std::filesystem::path& path) {
 
 Answer<ExportFile> ExportFile::resume(const std::filesystem::path& path, FileFormat format, ByteView prefix) {
     FileHandle file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, export_mode));
-    struct stat status {};
+    struct stat status{};
     if (!file.valid() || ::fstat(file.get(), &status) != 0) {
         return refuse_input(fmt::format("cannot open {}: {}", path.string(), std::strerror(errno)));
     }
@@ -156,7 +156,9 @@ Answer<void> ExportFile::append(std::string_view text) {
 }
 
 Answer<void> ExportFile::sync() {
-    return sync_file(file_.get(), path_).and_then([this] { return sync_directory_of(path_); }).transform_error(failure_of);
+    return sync_file(file_.get(), path_)
+        .and_then([this] { return sync_directory_of(path_); })
+        .transform_error(failure_of);
 }
 
 }  // namespace loyal::cli

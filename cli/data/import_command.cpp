@@ -112,7 +112,7 @@ Answer<Input> open_input(const ImportOptions& options) {
         input.file = FileHandle(::open(options.path.c_str(), O_RDONLY | O_CLOEXEC));
         descriptor = input.file.get();
     }
-    struct stat status {};
+    struct stat status{};
     if (descriptor < 0 || ::fstat(descriptor, &status) != 0) {
         return refuse_input(fmt::format("cannot open {}: {}", input.name, std::strerror(errno)));
     }
@@ -209,7 +209,7 @@ Answer<void> Resumption::write(std::uint64_t done_below) {
         state_.offset = submitted_.front().offset;
     }
     TRY(digest_.advance_to(state_.offset));
-    struct stat status {};
+    struct stat status{};
     if (::fstat(descriptor_, &status) == 0) {
         state_.size = static_cast<std::uint64_t>(status.st_size);
         state_.modified_ns = status.st_mtim.tv_sec * 1'000'000'000 + status.st_mtim.tv_nsec;

@@ -52,7 +52,7 @@ void note_journal(const Globals& globals, const std::string& text) {
 
 // Only the reader of a pipe knows which lines it has stored, so this command cannot keep the position for it.
 Answer<void> check_output_for_position() {
-    struct stat output {};
+    struct stat output{};
     if (::fstat(STDOUT_FILENO, &output) == 0 && (S_ISFIFO(output.st_mode) || S_ISSOCK(output.st_mode))) {
         return refuse_input(
             "--position cannot be used when the output is a pipe or socket, because the lines that a failing reader "

@@ -106,7 +106,8 @@ Answer<Exit> delete_range(const Globals& globals, kvstore::Delete erase) {
     if (!deleted) {
         Failure failure = failure_of_write(deleted.error());
         failure.message += deleted.error().applied ? ". Run the command again to delete the rest" : "";
-        return interrupted ? refuse_interrupted("interrupted: " + failure.message) : std::unexpected(std::move(failure));
+        return interrupted ? refuse_interrupted("interrupted: " + failure.message)
+                           : std::unexpected(std::move(failure));
     }
     if (globals.format == OutputFormat::json) {
         Json document = deleted->write ? write_json(*deleted->write) : Json{{"revision", deleted->revision.value}};

@@ -138,8 +138,7 @@ std::vector<const HeldEvidence*> sorted_evidence(const CollectedEvidence& found)
         return std::tuple(held->charge.culprit(), subject ? subject->view : consensus::View(),
                           held->charge.evidence.kind, subject ? subject->height : consensus::Height());
     };
-    std::ranges::stable_sort(all,
-                     [&](const HeldEvidence* a, const HeldEvidence* b) { return rank(a) < rank(b); });
+    std::ranges::stable_sort(all, [&](const HeldEvidence* a, const HeldEvidence* b) { return rank(a) < rank(b); });
     return all;
 }
 

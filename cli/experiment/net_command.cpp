@@ -205,7 +205,7 @@ void add_ends(CLI::App* command, NetOptions& options, bool required = true) {
 
 // Adds one of the subcommands that take a probability: drop, duplicate or reorder.
 void add_share(CLI::App& group, CommandContext& context, const char* name, const char* what,
-               double faults::LinkFault::*share) {
+               double faults::LinkFault::* share) {
     auto options = std::make_shared<NetOptions>();
     CLI::App* command = add_command(group, name, what, fmt::format("loyal net {} 0 1,2 30%", name));
     add_ends(command, *options);
@@ -213,9 +213,9 @@ void add_share(CLI::App& group, CommandContext& context, const char* name, const
         ->required();
     when_chosen(command, context, [&context, options, share] {
         return change_links(context.globals, between(options), [options, share](faults::LinkFault& fault) {
-            return faults::parse_link_share(options->value).transform_error(input_failure_of).transform([&](double value) {
-                fault.*share = value;
-            });
+            return faults::parse_link_share(options->value)
+                .transform_error(input_failure_of)
+                .transform([&](double value) { fault.*share = value; });
         });
     });
 }
@@ -247,9 +247,9 @@ void add_rate(CLI::App& group, CommandContext& context) {
         ->required();
     when_chosen(command, context, [&context, options] {
         return change_links(context.globals, between(options), [options](faults::LinkFault& fault) {
-            return faults::parse_link_rate(options->value).transform_error(input_failure_of).transform([&](std::uint64_t rate) {
-                fault.rate_bytes_s = rate;
-            });
+            return faults::parse_link_rate(options->value)
+                .transform_error(input_failure_of)
+                .transform([&](std::uint64_t rate) { fault.rate_bytes_s = rate; });
         });
     });
 }

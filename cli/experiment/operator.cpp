@@ -27,7 +27,7 @@ constexpr std::uint64_t status_look_ms = 2'000, epoch_look_ms = 250;
 constexpr std::chrono::milliseconds look_again_after{100};
 
 std::unexpected<Failure> refuse_unreachable(const std::map<MemberNumber, std::string>& unreachable,
-                                           const std::string& consequence) {
+                                            const std::string& consequence) {
     std::string text;
     for (const auto& [id, why] : unreachable) {
         text += fmt::format("{}replica {} is unreachable ({})", text.empty() ? "" : ", ", id, why);

@@ -43,8 +43,8 @@ Answer<std::shared_ptr<lab::Placement>> placement_of(const Globals& globals, con
         // After a membership change, some members may run elsewhere.
         placement->ssh = cluster.as_changed ? std::nullopt : TRY(ssh_layout_of(cluster));
     } else {
-        placement->ssh =
-            TRY(config::new_ssh_layout(arguments.hosts, arguments.ssh.directory.value_or(".")).transform_error(failure_of));
+        placement->ssh = TRY(
+            config::new_ssh_layout(arguments.hosts, arguments.ssh.directory.value_or(".")).transform_error(failure_of));
         placement->base_port = arguments.base_port;
     }
     return placement;

@@ -41,7 +41,7 @@ struct SweepArguments {
 // An option that is short for --set PATH=VALUES.
 struct SweepShorthand {
     const char *option, *path;
-    std::string SweepArguments::*values;
+    std::string SweepArguments::* values;
 };
 constexpr std::array<SweepShorthand, 3> sweep_shorthands{
     {{"--replicas", "cluster.replicas", &SweepArguments::replicas},
@@ -50,7 +50,7 @@ constexpr std::array<SweepShorthand, 3> sweep_shorthands{
 
 struct SweepOutput {
     const char* option;
-    std::string SweepArguments::*path;
+    std::string SweepArguments::* path;
     bool is_figure = false;
 };
 constexpr std::array<SweepOutput, 5> sweep_outputs{{{"--csv", &SweepArguments::csv},

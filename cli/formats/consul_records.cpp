@@ -17,8 +17,8 @@ constexpr std::array consul_fields{"key",     "value",     "flags",       "names
 
 // The export spells the names in lowercase, and the HTTP API with capitals.
 const JsonNode* consul_field(const JsonNode& entry, std::string_view name) {
-    const auto found = std::ranges::find_if(entry.children,
-                                    [&](const JsonNode& member) { return is_named(member.name, name); });
+    const auto found =
+        std::ranges::find_if(entry.children, [&](const JsonNode& member) { return is_named(member.name, name); });
     return found == entry.children.end() ? nullptr : &*found;
 }
 
@@ -44,8 +44,7 @@ bool ConsulRecords::has_flags(const JsonNode& entry) {
 
 Answer<Record> ConsulRecords::take(const JsonNode& entry) {
     for (const JsonNode& member : entry.children) {
-        if (std::ranges::none_of(consul_fields,
-                         [&](const char* name) { return is_named(member.name, name); })) {
+        if (std::ranges::none_of(consul_fields, [&](const char* name) { return is_named(member.name, name); })) {
             return refuse_input(fmt::format(
                 R"(the record is read as an entry of Consul, whose values are base64, but has the field {}; )"
                 R"(remove that field, or keep only "key" and "value" if the values are plain text)",

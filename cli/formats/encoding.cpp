@@ -60,9 +60,8 @@ std::string code_page_for(const std::string& encoding) {
         }
     }
     label += ' ';
-    const auto* found = std::ranges::find_if(code_pages, [&](const CodePage& page) {
-        return page.labels.contains(label);
-    });
+    const auto* found =
+        std::ranges::find_if(code_pages, [&](const CodePage& page) { return page.labels.contains(label); });
     return found == code_pages.end() ? encoding : found->name;
 }
 

@@ -39,8 +39,8 @@ std::optional<FileFormat> format_of_name(const std::string& path) {
 
 std::optional<std::string> unsupported_extension(const std::string& path) {
     const std::string extension = std::filesystem::path(path).extension().string();
-    const bool known = std::ranges::any_of(other_extensions,
-                                   [&](const char* other) { return is_named(extension, other); });
+    const bool known =
+        std::ranges::any_of(other_extensions, [&](const char* other) { return is_named(extension, other); });
     return known ? std::optional(extension) : std::nullopt;
 }
 

@@ -160,8 +160,7 @@ std::optional<FileFormat> format_by(const std::string& name, std::string_view li
         return FileFormat::env;
     }
     const std::string_view before_tab = line.substr(0, line.find('\t'));
-    const bool tab_in_quotes = named_csv && (before_tab.contains(",\"") ||
-                                             before_tab.contains(";\""));
+    const bool tab_in_quotes = named_csv && (before_tab.contains(",\"") || before_tab.contains(";\""));
     if (line.empty() || (has_tab && !tab_in_quotes)) {
         return FileFormat::tsv;
     }

@@ -22,12 +22,10 @@ constexpr std::array frequent_column_names{"setting", "settings", "parameter",  
                                            "valeur",  "clave",    "nombre",      "valor",   "chiave",   "valore"};
 
 bool is_words(std::string_view field) {
-    return !field.empty() && field.size() <= column_name_bytes_max &&
-           std::ranges::all_of(field, [](char c) {
-               const auto byte = static_cast<unsigned char>(c);
-               return byte >= 0x80 || std::isalpha(byte) != 0 ||
-                      std::string_view(" _-#()\n").contains(c);
-           });
+    return !field.empty() && field.size() <= column_name_bytes_max && std::ranges::all_of(field, [](char c) {
+        const auto byte = static_cast<unsigned char>(c);
+        return byte >= 0x80 || std::isalpha(byte) != 0 || std::string_view(" _-#()\n").contains(c);
+    });
 }
 
 bool is_usual_name(std::string_view field) {
@@ -52,7 +50,7 @@ bool is_named(std::string_view field, std::string_view name) {
     field.remove_prefix(std::min(field.find_first_not_of(' '), field.size()));
     field = field.substr(0, field.find_last_not_of(' ') + 1);
     return std::ranges::equal(field, name,
-                      [](unsigned char a, unsigned char b) { return std::tolower(a) == std::tolower(b); });
+                              [](unsigned char a, unsigned char b) { return std::tolower(a) == std::tolower(b); });
 }
 
 bool is_header_row(std::string_view key, std::string_view value) {

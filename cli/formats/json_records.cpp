@@ -225,9 +225,7 @@ class JsonRecords {
     }
 
     [[nodiscard]] Answer<void> take_document(const JsonNode& node) {
-        const auto has = [&](const auto& such) {
-            return std::ranges::any_of(node.children, such);
-        };
+        const auto has = [&](const auto& such) { return std::ranges::any_of(node.children, such); };
         if (node.kind == JsonKind::array) {
             return {};
         }

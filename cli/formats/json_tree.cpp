@@ -182,8 +182,7 @@ void append_children(const JsonNode& node, std::string& text) {
 }  // namespace
 
 const JsonNode* JsonNode::find(std::string_view member) const {
-    const auto found =
-        std::ranges::find(children, member, &JsonNode::name);
+    const auto found = std::ranges::find(children, member, &JsonNode::name);
     return found == children.end() ? nullptr : &*found;
 }
 

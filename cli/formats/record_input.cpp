@@ -18,7 +18,7 @@ namespace loyal::cli {
 namespace {
 
 std::optional<std::uint64_t> size_of_file(int descriptor) {
-    struct stat status {};
+    struct stat status{};
     const bool regular = ::fstat(descriptor, &status) == 0 && S_ISREG(status.st_mode);
     return regular ? std::optional(static_cast<std::uint64_t>(status.st_size)) : std::nullopt;
 }

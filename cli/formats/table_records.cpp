@@ -45,8 +45,7 @@ Answer<std::size_t> column_named(const TableRow& header, const std::string& name
             fmt::format("{} column is named \"{}\"; --columns accepts the names in this row, or numbers from 1 to {}",
                         count == 0 ? "no" : "more than one", name, header.fields.size()));
     }
-    return static_cast<std::size_t>(std::ranges::find_if(header.fields, has_name) -
-                                    header.fields.begin());
+    return static_cast<std::size_t>(std::ranges::find_if(header.fields, has_name) - header.fields.begin());
 }
 
 class TableRecords {

@@ -362,7 +362,8 @@ Answer<Exit> accept_keyring(const Globals& globals, const KeyringArguments& argu
     std::array<std::uint8_t, 16> fingerprint{};
     TRY(hex_argument(arguments.fingerprint, "fingerprint", fingerprint));
     Bytes text(crypto::keyring_file_bytes_max);
-    const std::size_t size = TRY(read_file(arguments.file, text, Secrecy::open_to_all).transform_error(input_failure_of));
+    const std::size_t size =
+        TRY(read_file(arguments.file, text, Secrecy::open_to_all).transform_error(input_failure_of));
     text.resize(size);
     const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
     const crypto::Identity identity =

@@ -324,7 +324,7 @@ bool is_external_signal(int number, int code, pid_t sender) {
 
 void run_witness(const GuardPlan& plan) {
     become_helper("lock-witness");
-    struct sigaction on_child {};
+    struct sigaction on_child{};
     (void)::sigaction(SIGCHLD, nullptr, &on_child);
     (void)::signal(SIGCHLD, SIG_DFL);  // If it were ignored, the kernel would discard the exit statuses.
     const pid_t guard = ::fork();

@@ -65,12 +65,12 @@ class CountedSignals {
     CountedSignals() {
         stop_requested_by = 0;
         ctrl_c_was_typed = false;
-        struct sigaction counting {};
+        struct sigaction counting{};
         counting.sa_sigaction = count_signal;
         counting.sa_flags = SA_SIGINFO;
         for (int number = 1; number < NSIG; ++number) {
             (void)take(number);
-            struct sigaction before {};
+            struct sigaction before{};
             if (::sigaction(number, nullptr, &before) == 0 && before.sa_handler != SIG_IGN &&
                 ::sigaction(number, &counting, nullptr) == 0) {
                 before_[number] = before;
@@ -95,8 +95,8 @@ class CountedSignals {
     // Stops this process as the signal would have without a handler, so that the shell sees a stopped job.
     static void stop_if_requested() {
         if (const int number = stop_requested_by.exchange(0); number != 0) {
-            struct sigaction stopping {};
-            struct sigaction counting {};
+            struct sigaction stopping{};
+            struct sigaction counting{};
             stopping.sa_handler = SIG_DFL;
             (void)::sigaction(number, &stopping, &counting);
             (void)::raise(number);

@@ -29,7 +29,8 @@ Answer<KeyProtection> protection_of(const NewKeyArguments& arguments, const KeyF
     KeyProtection protection{std::nullopt, arguments.token};
     if (arguments.passphrase || !arguments.passphrase_file.empty()) {
         const std::filesystem::path& key = arguments.client ? files.key : files.admin_key;
-        protection.passphrase = TRY(new_passphrase(arguments.passphrase_file, key.string()).transform_error(failure_of));
+        protection.passphrase =
+            TRY(new_passphrase(arguments.passphrase_file, key.string()).transform_error(failure_of));
     }
     return protection;
 }

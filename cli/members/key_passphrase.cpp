@@ -27,7 +27,7 @@ Result<crypto::StoredKey> decrypted_client_key(const std::filesystem::path& path
 Result<void> rewrite_key_file(const std::filesystem::path& path, const crypto::StoredKey& key) {
     std::error_code error;
     const std::filesystem::path target = std::filesystem::canonical(path, error);
-    struct stat before {};
+    struct stat before{};
     if (error || ::stat(target.c_str(), &before) != 0) {
         return fail_errno("cannot inspect", path, error ? error.value() : errno);
     }
@@ -42,8 +42,10 @@ Result<void> rewrite_key_file(const std::filesystem::path& path, const crypto::S
 
 Answer<void> protect_key_file(const std::filesystem::path& path, const std::string& passphrase_file) {
     crypto::StoredKey key = TRY(decrypted_client_key(path).transform_error(input_failure_of));
-    const crypto::Passphrase passphrase = TRY(new_passphrase(passphrase_file, path.string()).transform_error(failure_of));
-    key.secret = TRY(crypto::encrypt_seed(std::get<crypto::Identity>(key.secret), passphrase).transform_error(failure_of));
+    const crypto::Passphrase passphrase =
+        TRY(new_passphrase(passphrase_file, path.string()).transform_error(failure_of));
+    key.secret =
+        TRY(crypto::encrypt_seed(std::get<crypto::Identity>(key.secret), passphrase).transform_error(failure_of));
     return rewrite_key_file(path, key).transform_error(failure_of);
 }
 

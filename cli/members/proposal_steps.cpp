@@ -366,8 +366,8 @@ Answer<bool> report_if_applied(const Globals& globals, ApproverClient& approver,
                              "nothing was proposed: " + failure.why + "; omit --once if it is a new change"}
                    : failure_of_read(failure);
     };
-    const auto applied =
-        TRY(find_applied_change(approver.client(), *proposal.key_change(), formatter.keyring).transform_error(explained));
+    const auto applied = TRY(
+        find_applied_change(approver.client(), *proposal.key_change(), formatter.keyring).transform_error(explained));
     if (applied) {
         const std::string result = report_applied(globals, approver, formatter, proposal, *applied);
         print(globals.format == OutputFormat::json ? ""
@@ -393,8 +393,8 @@ client::Answer<bool> report_if_current(const Globals& globals, ApproverClient& a
 }
 
 std::unexpected<Failure> refuse_unlisted(const ProposalFormatter& formatter,
-                                        const std::optional<kvstore::PrefixRule>& rule,
-                                        const client::Failure& failure) {
+                                         const std::optional<kvstore::PrefixRule>& rule,
+                                         const client::Failure& failure) {
     if (failure.status != kvstore::Status::denied) {
         return std::unexpected(failure_of_read(failure));
     }
@@ -476,9 +476,10 @@ Answer<bool> is_needless(const Globals& globals, ApproverClient& approver, const
                    : refuse_unlisted(formatter, rule, failure).error();
     };
     // A creation is looked up first, so that one which happens in between is reported as the current value.
-    const bool was_created = TRY(was_created_before(approver.client(), change, formatter.keyring).transform_error(explained));
-    const bool is_current =
-        TRY(report_if_current(globals, approver, formatter, proposal, "nothing was proposed").transform_error(explained));
+    const bool was_created =
+        TRY(was_created_before(approver.client(), change, formatter.keyring).transform_error(explained));
+    const bool is_current = TRY(
+        report_if_current(globals, approver, formatter, proposal, "nothing was proposed").transform_error(explained));
     if (!is_current && was_created) {
         return refuse(Exit::negative, "repeated",
                       "nothing was proposed: the key was created with this value before, and has changed since; pass "

@@ -61,7 +61,8 @@ Answer<void> read_rights_action(const TypedAction& typed, ProposedOperations& op
 }
 
 Answer<void> read_added_client(const TypedAction& typed, ProposedOperations& operations) {
-    const config::Description description = TRY(config::load_description(typed.subject).transform_error(input_failure_of));
+    const config::Description description =
+        TRY(config::load_description(typed.subject).transform_error(input_failure_of));
     if (!description.is_client()) {
         return refuse_input(typed.subject + " describes a replica; create a client with `loyal key new NAME --client`");
     }
@@ -173,13 +174,13 @@ std::vector<ActionParser> add_epoch_operations(CLI::App& group) {
     add.offer_rights("--rights");
     add.typed->keys.add_all(add.command);
 
-    const ActionParser remove(
-        group, "remove-client", "Remove a client of another organization, or of none",
-        "loyal propose remove-client d-app --organization org-d",
-        [](const TypedAction& typed, ProposedOperations& operations) {
-            append_client_action(operations, {ActionKind::remove, typed.subject}, typed.organization);
-            return Answer<void>();
-        });
+    const ActionParser remove(group, "remove-client", "Remove a client of another organization, or of none",
+                              "loyal propose remove-client d-app --organization org-d",
+                              [](const TypedAction& typed, ProposedOperations& operations) {
+                                  append_client_action(operations, {ActionKind::remove, typed.subject},
+                                                       typed.organization);
+                                  return Answer<void>();
+                              });
     remove.offer_client();
 
     const ActionParser grant(group, "grant", "Grant a client a role, or permissions outside its organization",

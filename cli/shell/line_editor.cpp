@@ -52,8 +52,8 @@ bool prepare_directory(const fs::path& path) {
 
 // Characters as libedit counts them.
 int characters_of(std::string_view text) {
-    return static_cast<int>(std::ranges::count_if(text,
-                                          [](char c) { return (static_cast<unsigned char>(c) & 0xC0U) != 0x80U; }));
+    return static_cast<int>(
+        std::ranges::count_if(text, [](char c) { return (static_cast<unsigned char>(c) & 0xC0U) != 0x80U; }));
 }
 
 std::string in_columns(const std::vector<std::string>& words, std::size_t width) {

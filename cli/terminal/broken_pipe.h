@@ -20,7 +20,7 @@ class BrokenPipeAsError {
     [[nodiscard]] Answer<void> flush_optional_output() const;
 
  private:
-    struct sigaction before_ {};
+    struct sigaction before_{};
 };
 
 // Returns true if standard output is a pipe or socket whose reader has exited. A command that only prints checks this

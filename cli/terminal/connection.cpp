@@ -70,7 +70,8 @@ Answer<client::ClientOptions> client_options_of(const config::Cluster& cluster, 
         }
         return input_failure_of(error);
     }));
-    client::ClientOptions options = TRY(client::options_for_signer(cluster, std::move(signer)).transform_error(failure_of));
+    client::ClientOptions options =
+        TRY(client::options_for_signer(cluster, std::move(signer)).transform_error(failure_of));
     options.on_cache_error = warn_of_cache_error;
     return options;
 }

@@ -31,10 +31,10 @@ std::atomic<int> interrupts_seen = 0;
 std::atomic<int> wake_descriptor = -1;
 
 void handle_interrupts(void (*handler)(int)) {
-    struct sigaction action {};
+    struct sigaction action{};
     action.sa_handler = handler;
     for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
-        struct sigaction before {};
+        struct sigaction before{};
         ::sigaction(number, nullptr, &before);
         if (number != SIGHUP || before.sa_handler != SIG_IGN) {
             replaced_actions.emplace(number, before);

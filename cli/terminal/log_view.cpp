@@ -24,7 +24,7 @@ std::unexpected<Failure> cannot(const std::filesystem::path& path) {
 
 // Prints from `offset` to the end of the file and returns the new offset. Starts over if the file was truncated.
 Answer<off_t> print_from(int file, off_t offset, const std::filesystem::path& path) {
-    struct stat status {};
+    struct stat status{};
     if (::fstat(file, &status) != 0) {
         return cannot(path);
     }
@@ -51,7 +51,7 @@ Answer<off_t> print_from(int file, off_t offset, const std::filesystem::path& pa
 
 Answer<Exit> show_log(const std::filesystem::path& path, std::size_t lines, bool follow) {
     const FileHandle file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-    struct stat status {};
+    struct stat status{};
     if (!file.valid() || ::fstat(file.get(), &status) != 0) {
         return cannot(path);
     }

@@ -31,9 +31,8 @@ std::optional<consensus::Hlc> hlc_of(std::string_view text) {
 
 // Parses an RFC 3339 timestamp with the TOML parser, since TOML uses the same format.
 std::optional<toml::date_time> date_time_of(const std::string& text) {
-    const bool harmless = std::ranges::all_of(text, [](char c) {
-        return std::string_view("0123456789-:.+TtZz ").contains(c);
-    });
+    const bool harmless =
+        std::ranges::all_of(text, [](char c) { return std::string_view("0123456789-:.+TtZz ").contains(c); });
     if (!harmless || text.empty()) {
         return std::nullopt;
     }
@@ -55,8 +54,7 @@ std::int64_t wall_ms_of(const toml::date_time& time) {
 }  // namespace
 
 Answer<std::uint64_t> ttl_argument(const std::string& text) {
-    const bool number_alone =
-        !text.empty() && std::ranges::all_of(text, [](char c) { return c >= '0' && c <= '9'; });
+    const bool number_alone = !text.empty() && std::ranges::all_of(text, [](char c) { return c >= '0' && c <= '9'; });
     const Result<std::uint64_t> ms = parse_duration_ms(number_alone ? text + "s" : text, UINT64_MAX);
     if (!ms) {
         return refuse_input(fmt::format("time to live: {}", ms.error().message));

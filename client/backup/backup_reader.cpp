@@ -124,7 +124,7 @@ Result<std::unique_ptr<BackupReader>> BackupReader::open(const std::filesystem::
     state->path = path;
     // O_NONBLOCK avoids waiting for a writer if the path is a pipe.
     state->file = FileHandle(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
-    struct stat facts {};
+    struct stat facts{};
     if (!state->file.valid() || ::fstat(state->file.get(), &facts) != 0) {
         return fail_errno("cannot open", path, errno);
     }
@@ -168,8 +168,7 @@ Result<Section> BackupReader::State::read_section() {
     crypto::CanonicalReader fields(head);
     const auto kind = fields.number<std::uint8_t>();
     const auto length = fields.number<std::uint32_t>();
-    if (kind < std::to_underlying(SectionKind::cluster) ||
-        kind > std::to_underlying(SectionKind::versions)) {
+    if (kind < std::to_underlying(SectionKind::cluster) || kind > std::to_underlying(SectionKind::versions)) {
         return damaged("unknown section kind " + std::to_string(kind));
     }
     if (length == 0) {  // A few kilobytes would decompress to millions of such sections.

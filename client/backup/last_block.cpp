@@ -60,8 +60,8 @@ LastBlock last_block(const Heads& heads, const ParentOf& parent_of) {
             chain.pop_back();
             ++votes[chain.back()];
         }
-        const auto most = std::ranges::max_element(votes,
-                                           [](const auto& a, const auto& b) { return a.second < b.second; });
+        const auto most =
+            std::ranges::max_element(votes, [](const auto& a, const auto& b) { return a.second < b.second; });
         if (most == votes.end() || most->second < heads.votes_needed) {
             return last;
         }

@@ -84,8 +84,8 @@ Result<BackupFacts> Restoring::verify() {
         return so_far.format == StateFormat::tree ? tree.add(restored->table, restored->key, restored->content)
                                                   : linked->add(*restored);
     };
-    BackupFacts facts = TRY(verify_backup(
-        options_.file, add, [this](double fraction) { show(0, fraction); }, {}, options_.decryption));
+    BackupFacts facts =
+        TRY(verify_backup(options_.file, add, [this](double fraction) { show(0, fraction); }, {}, options_.decryption));
     if (facts.format == StateFormat::tree) {
         const kvstore::NodeRef root = TRY(tree.finish());
         root_ = root.digest;

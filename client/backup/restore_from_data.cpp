@@ -284,8 +284,7 @@ Result<void> DataRestoring::from_checkpoints(const Chain& chain) {
             }
         }
     }
-    std::ranges::stable_sort(held,
-                     std::greater<>(), &Held::checkpoint);
+    std::ranges::stable_sort(held, std::greater<>(), &Held::checkpoint);
     for (const Held& each : held) {
         const auto done = from_checkpoint(chain, each.holder.get(), each.checkpoint);
         if (done || !is_damage(done.error())) {

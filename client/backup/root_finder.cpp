@@ -177,8 +177,8 @@ Result<ProvenRoot> RootFinder::snapshot_from(consensus::Height height, std::uint
             if (same == candidates.end()) {
                 same = candidates.insert(same, kvstore::SnapshotProof{one.block, one.root, {}});
             }
-            const auto place = std::ranges::find_if(same->words,
-                                            [&](const auto& word) { return !(word.replica < from); });
+            const auto place =
+                std::ranges::find_if(same->words, [&](const auto& word) { return !(word.replica < from); });
             if (place == same->words.end() || place->replica != from) {
                 same->words.insert(place, one.words.front());
             }

@@ -106,8 +106,8 @@ Answer<void> ApproverClient::query_proposals(MembersSnapshot& snapshot, QueryTim
         auto decoded = consensus::decode_governance(read.result);
         if (!decoded) {
             return std::unexpected(Failure{.verdict = Verdict::maybe_applied,
-                                          .why = "a quorum of replicas returned the same malformed response",
-                                          .integrity = true});
+                                           .why = "a quorum of replicas returned the same malformed response",
+                                           .integrity = true});
         }
         governance = std::move(*decoded);
         if (governance.epoch() >= client_->cluster().membership().epoch() &&

@@ -260,8 +260,7 @@ ChangeResult<bool> needs_conversion(const config::Cluster& cluster, std::uint64_
 }
 
 std::string canonical_host(std::string host) {
-    std::ranges::transform(host, host.begin(),
-                   [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+    std::ranges::transform(host, host.begin(), [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
     return host == "localhost" ? "127.0.0.1" : host;
 }
 

@@ -15,7 +15,7 @@ namespace loyal::client {
 // stored with the member list in the cluster configuration (Configuration).
 struct AgreedSetting {
     const char* name;
-    std::uint64_t consensus::Configuration::*value;
+    std::uint64_t consensus::Configuration::* value;
 };
 inline constexpr std::array<AgreedSetting, 3> agreed_settings{
     {{"window", &consensus::Configuration::window},

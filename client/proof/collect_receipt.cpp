@@ -74,8 +74,7 @@ std::optional<SignedReceipt> ReceiptCollection::take(ReplicaIndex from, const wi
     }
     SignedReceipt& of =
         receipts_.try_emplace(kvstore::encode_receipt(receipt), SignedReceipt{receipt, {}}).first->second;
-    const auto place =
-        std::ranges::lower_bound(of.signatures, from, {}, &ReplicaSignature::replica);
+    const auto place = std::ranges::lower_bound(of.signatures, from, {}, &ReplicaSignature::replica);
     if (place == of.signatures.end() || place->replica != from) {
         of.signatures.insert(place, signature);
     }

@@ -390,9 +390,8 @@ Result<Proof> StateCollection::other_pages(Proof first, const ProofRange& range,
     kvstore::PageJoiner joiner(range.reverse);
     std::uint64_t keys = 0, bytes = 0;
     while (true) {
-        keys += static_cast<std::uint64_t>(std::ranges::count_if(page.versions, [](ByteView each) {
-            return !kvstore::decode_version(each)->now.deleted();
-        }));
+        keys += static_cast<std::uint64_t>(std::ranges::count_if(
+            page.versions, [](ByteView each) { return !kvstore::decode_version(each)->now.deleted(); }));
         bytes += kvstore::encode_range_proof(page).size();
         if (bytes > std::min(range.bytes_max, range_proof_bytes_max - proof_bytes_max)) {
             return fail(Errc::invalid_argument,
@@ -426,7 +425,7 @@ Result<Proof> StateCollection::finish(Proof proof, const StateProofOptions& opti
     const auto checked = TRY(kvstore::check_range_proof(state.tree->range, state.root().root));
     if (const Result<void> signed_all = sign_gaps(state.root(), checked.gaps, deadline); !signed_all) {
         return std::unexpected(with_remedy(signed_all.error(), options.boundary_keys ? "" : options.boundary_keys_name,
-                                          "proves that with the names of the nearest other keys instead"));
+                                           "proves that with the names of the nearest other keys instead"));
     }
     TRY(attach_gaps(proof));
     TRY(verifier_.check(proof));
@@ -494,11 +493,12 @@ Result<Proof> await_first_page(client::Client& client, const config::Cluster& cl
                                const PageRequest& request, const StateProofOptions& options,
                                Clock::time_point deadline) {
     if (!options.from_checkpoint) {
-        return await_snapshot_page(client, cluster, collection, request, deadline).transform_error([&](const Error& error) {
-            const bool may_help = error.code != Errc::permission && cluster.checkpoint_interval > 0;
-            return with_remedy(error, may_help ? options.from_checkpoint_name : "",
-                               "proves the last checkpoint instead, which lacks recent writes");
-        });
+        return await_snapshot_page(client, cluster, collection, request, deadline)
+            .transform_error([&](const Error& error) {
+                const bool may_help = error.code != Errc::permission && cluster.checkpoint_interval > 0;
+                return with_remedy(error, may_help ? options.from_checkpoint_name : "",
+                                   "proves the last checkpoint instead, which lacks recent writes");
+            });
     }
     auto proof = collection.first_page(request, deadline);
     if (is_unavailable(proof) && is_checkpoint_due(client, cluster, request)) {

@@ -86,8 +86,7 @@ kvstore::JournalEntry entry_in(const LineFields& fields, const Bytes& prefix) {
         }
     }
     for (const std::uint8_t rule : {kvstore::seal_write_once, kvstore::seal_creator_only, kvstore::seal_approved}) {
-        entry.rules |=
-            std::ranges::contains(fields.names("rules"), kvstore::rule_names(rule)) ? rule : std::uint8_t{0};
+        entry.rules |= std::ranges::contains(fields.names("rules"), kvstore::rule_names(rule)) ? rule : std::uint8_t{0};
     }
     const std::string time = LineFields{fields["timestamp"]}.name("hlc");
     char* counter = nullptr;

@@ -357,8 +357,8 @@ class ProposalSearch {
     [[nodiscard]] bool matches(const ProposalRecord& record) const {
         const kvstore::KeyChange* change = record.content ? record.content->key_change() : nullptr;
         return record.created > filter_.after &&
-               (filter_.key.empty() || (change == nullptr ? kvstore::is_change_key(record.key) &&
-                                                                kvstore::overlap(record.rule_prefix(), filter_.key)
+               (filter_.key.empty() || (change == nullptr   ? kvstore::is_change_key(record.key) &&
+                                                                  kvstore::overlap(record.rule_prefix(), filter_.key)
                                         : filter_.is_prefix ? text_of(change->key).starts_with(text_of(filter_.key))
                                                             : change->key == filter_.key));
     }
@@ -627,10 +627,11 @@ Answer<ProposalRecord> reread_proposal(Client& client, ProposalRecord record) {
     const kvstore::RuleBook rules = TRY(read_prefix_rules(client));
     std::optional<ProposalRecord> latest = TRY(read_proposal(client, rules, scope, record));
     if (!latest) {
-        return std::unexpected(Failure{Verdict::maybe_applied, kvstore::Status::compacted,
-                                      fmt::format("change {} has ended, but its history is compacted; check whether it "
-                                                  "took effect before you propose it again",
-                                                  record.id())});
+        return std::unexpected(
+            Failure{Verdict::maybe_applied, kvstore::Status::compacted,
+                    fmt::format("change {} has ended, but its history is compacted; check whether it "
+                                "took effect before you propose it again",
+                                record.id())});
     }
     return std::move(*latest);
 }
@@ -732,8 +733,8 @@ Answer<ProposalList> ProposalFeed::start(bool past, std::uint64_t stall_ms, cons
     }
     if (streams_.empty()) {
         return std::unexpected(Failure{Verdict::refused, kvstore::Status::denied,
-                                      "this client may not read any proposals; that needs an approver, an auditor, or "
-                                      "the read permission on the whole prefix of an `approved` rule"});
+                                       "this client may not read any proposals; that needs an approver, an auditor, or "
+                                       "the read permission on the whole prefix of an `approved` rule"});
     }
     std::vector<ProposalRecord> records =
         TRY(selected_proposals(client_, rules_, ProposalAssembler(assembler_).records(), filter));

@@ -122,8 +122,8 @@ Answer<std::optional<kvstore::Item>> find_journaled_change(Client& client, const
         const bool has_page = TRY(!read && read.error().status == kvstore::Status::denied ? false : read);
         if (!has_page && !found && is_erased) {
             return std::unexpected(Failure{Verdict::refused, kvstore::Status::mismatch,
-                                          "an approved change of this key and revision was applied, and its value is "
-                                          "erased, so this may repeat it"});
+                                           "an approved change of this key and revision was applied, and its value is "
+                                           "erased, so this may repeat it"});
         }
         if (!has_page) {
             return found;
@@ -226,8 +226,8 @@ Answer<std::optional<kvstore::Item>> find_current_result(Client& client, const k
     const Result<void> decrypted = crypto::decrypt_value(keyring, change.key, newest.value);
     if (change.value && newest.revision == change.revision && !decrypted && decrypted.error().code == Errc::not_found) {
         return std::unexpected(Failure{Verdict::refused, kvstore::Status::mismatch,
-                                      "the key may already have this value, because its current one is encrypted with "
-                                      "a key that this client lacks"});
+                                       "the key may already have this value, because its current one is encrypted with "
+                                       "a key that this client lacks"});
     }
     return std::nullopt;
 }

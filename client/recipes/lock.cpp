@@ -160,7 +160,8 @@ Answer<Lock> Lock::enter(Client& client, std::string_view name, const LockTerms&
         client.write_sync(kvstore::LockAcquire{position->name, position->keeper->lease(), bytes_of(terms.value)}, call);
     position->was_canceled = call.stop.stop_requested();
     TRY(answer_to(entered));
-    const kvstore::LockPlace place = TRY(kvstore::decode_lock_place(entered.outcome.result).transform_error(undecodable));
+    const kvstore::LockPlace place =
+        TRY(kvstore::decode_lock_place(entered.outcome.result).transform_error(undecodable));
     position->move_to(place.ahead, place.token);
     position->follow();
     return Lock(std::move(position));

@@ -109,9 +109,9 @@ class PrefixCopy::Follower {
             }
             if (page->undecryptable) {
                 return std::unexpected(Failure{.verdict = Verdict::refused,
-                                              .status = kvstore::Status::invalid,
-                                              .why = "a value under the prefix cannot be decrypted; check the keyring",
-                                              .undecryptable = true});
+                                               .status = kvstore::Status::invalid,
+                                               .why = "a value under the prefix cannot be decrypted; check the keyring",
+                                               .undecryptable = true});
             }
             for (const kvstore::Item& item : page->range.items) {
                 items.emplace_hint(items.end(), string_of(item.key), item);
@@ -199,7 +199,7 @@ PrefixCopy::Follower& PrefixCopy::follower() const {
 Answer<PrefixCopy> PrefixCopy::open(Client& client, std::string_view prefix, const CallOptions& call) {
     if (call.raw_values) {
         return std::unexpected(Failure{Verdict::refused, kvstore::Status::invalid,
-                                      "a watch has no `raw_values`; call Client::use_raw_values() instead"});
+                                       "a watch has no `raw_values`; call Client::use_raw_values() instead"});
     }
     auto follower = std::make_unique<Follower>(client, prefix, call);
     TRY(follower->start(call.stop));
@@ -234,10 +234,10 @@ Answer<void> PrefixCopy::wait_for(kvstore::Revision revision, const CallOptions&
     }
     const State now = keys.state();
     return std::unexpected(Failure{Verdict::not_applied,
-                                  {},
-                                  "the copy has only reached revision " + std::to_string(now.revision.value) +
-                                      (now.is_connected ? "" : ": " + now.why),
-                                  now.revision});
+                                   {},
+                                   "the copy has only reached revision " + std::to_string(now.revision.value) +
+                                       (now.is_connected ? "" : ": " + now.why),
+                                   now.revision});
 }
 
 }  // namespace loyal::client

@@ -34,7 +34,7 @@ void delete_range(Client& client, kvstore::Delete keys, OnDeletedRange done, Ran
 // An empty prefix usually comes from a variable that was not set.
 [[nodiscard]] inline std::unexpected<Failure> empty_prefix_refused() {
     return std::unexpected(Failure{Verdict::refused, kvstore::Status::invalid,
-                                  "the prefix is empty; to delete all keys, use a kvstore::Delete with empty bounds"});
+                                   "the prefix is empty; to delete all keys, use a kvstore::Delete with empty bounds"});
 }
 
 }  // namespace loyal::client

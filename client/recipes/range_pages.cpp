@@ -43,7 +43,7 @@ Answer<bool> RangePages::next(ReadResult& page) {
         return false;
     } else if (reader_->rest().selection) {
         return std::unexpected(Failure{Verdict::refused, kvstore::Status::invalid,
-                                      "a range with a selection cannot be read page by page; use read_whole()"});
+                                       "a range with a selection cannot be read page by page; use read_whole()"});
     } else {
         page = reader_->next_sync();
     }

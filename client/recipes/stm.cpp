@@ -177,7 +177,8 @@ Answer<kvstore::Revision> transact(Client& client, const std::function<void(Stm&
             client.write(run.transaction(), std::bind_front(wait_for_outcome, std::ref(client), call.stop, done), call);
         });
         TRY(answer_to(written));
-        kvstore::TxnResult result = TRY(kvstore::decode_txn_result(written.outcome.result).transform_error(undecodable));
+        kvstore::TxnResult result =
+            TRY(kvstore::decode_txn_result(written.outcome.result).transform_error(undecodable));
         if (result.succeeded) {
             return written.outcome.revision;
         }

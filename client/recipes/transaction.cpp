@@ -88,8 +88,8 @@ kvstore::Txn Transaction::operation() const {
 OnWrite Transaction::completing(Client& client, kvstore::Txn txn, OnCommitted done, CallOptions call) {
     return [&client, txn = std::move(txn), done = std::move(done), call = std::move(call)](const WriteResult& written) {
         const auto finish = [txn, written, done](Answer<WholeTxn> whole) {
-            done(
-                std::move(whole).transform([&](WholeTxn&& each) { return Committed(txn, written, std::move(each.result)); }));
+            done(std::move(whole).transform(
+                [&](WholeTxn&& each) { return Committed(txn, written, std::move(each.result)); }));
         };
         complete_write(client, txn, written, finish, call);
     };

@@ -76,7 +76,7 @@ struct Watcher::Inbox {
 Answer<Watcher> Watcher::open(Client& client, WatchOptions watched, const CallOptions& call) {
     if (watched.end && !watched.end->empty() && text_of(*watched.end) <= text_of(watched.begin)) {
         return std::unexpected(Failure{Verdict::refused, kvstore::Status::invalid,
-                                      "the range is empty; its end key must sort after its start key"});
+                                       "the range is empty; its end key must sort after its start key"});
     }
     const ReadResult now = client.read_sync(kvstore::Range{watched.begin, watched.end, 1, false, true},
                                             {.timeout_ms = call.timeout_ms, .stop = call.stop, .exact_revision = true});

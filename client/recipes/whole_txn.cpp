@@ -26,8 +26,7 @@ class Completion : public std::enable_shared_from_this<Completion> {
         const auto fits = [](const kvstore::TxnOperation* step, const kvstore::TxnPart& part) {
             return step->index() == part.index();
         };
-        if (!steps || (result.parts &&
-                       !std::ranges::equal(*steps, *result.parts, fits))) {
+        if (!steps || (result.parts && !std::ranges::equal(*steps, *result.parts, fits))) {
             return done_(
                 std::unexpected(undecodable({Errc::invalid_argument, "result that does not match the transaction"})));
         }

@@ -132,8 +132,7 @@ bool Amnesia::recovers(const PeerRequest& request, std::uint64_t tick) const {
 }
 
 bool Amnesia::somebody_recovers(std::uint64_t tick) const {
-    return std::ranges::any_of(requests_,
-                       [&](const PeerRequest& request) { return recovers(request, tick); });
+    return std::ranges::any_of(requests_, [&](const PeerRequest& request) { return recovers(request, tick); });
 }
 
 // All correct replicas receive the same RECOVER and entered this view at about the same time, so they request the next

@@ -376,8 +376,7 @@ void CatchUp::entered(const NewView& message) {
     if (flow_.has_chunks(now_ms_) && !setup_.crash_mode && setup_.rules.has("N10-arrives")) {
         body_rotation_ = {body_rotation_.turn, proposer_, now_ms_, now_ms_, 0, {}};
         peers_[proposer_.value].is_queried = true;
-        std::ranges::stable_partition(base_reporters_,
-                              [&](ReplicaIndex reporter) { return reporter == proposer_; });
+        std::ranges::stable_partition(base_reporters_, [&](ReplicaIndex reporter) { return reporter == proposer_; });
     }
     flow_ = {};
 }
@@ -532,8 +531,8 @@ std::optional<FetchRequest> CatchUp::request_repair(const Position& position) {
     }
     Fetch fetch{Fetch::What::committed, position.missing_header.value_or(Height()), {}, 1, limits::fetch_bytes_max};
     if (!damaged_.empty()) {
-        const auto [lowest, highest] = std::ranges::minmax_element(
-            damaged_, [](const auto& a, const auto& b) { return a.second < b.second; });
+        const auto [lowest, highest] =
+            std::ranges::minmax_element(damaged_, [](const auto& a, const auto& b) { return a.second < b.second; });
         fetch.from = lowest->second;
         fetch.blocks_max = static_cast<std::uint32_t>(
             std::min<std::uint64_t>(highest->second.value - lowest->second.value + 1, limits::fetch_blocks_max));

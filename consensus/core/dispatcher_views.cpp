@@ -283,9 +283,9 @@ void Core::Dispatcher::try_new_view() {
     if (!message) {
         return;
     }
-    if (!setup_.rules.has("V4-body") &&
-        std::ranges::any_of(message->view_changes,
-                    [&](const ViewChange& change) { return !chain_.tree().has_body(change.lock.block.id); })) {
+    if (!setup_.rules.has("V4-body") && std::ranges::any_of(message->view_changes, [&](const ViewChange& change) {
+            return !chain_.tree().has_body(change.lock.block.id);
+        })) {
         return;  // Test only: wait for the bodies of all reported locks (pitfall 21).
     }
     // In crash mode, fetch the base's bodies first. Receivers lock on the base, and if its only copy were then lost, no

@@ -441,8 +441,7 @@ void EnvelopePool::pretend_relayed() {
 }
 
 bool EnvelopePool::primary_has_any() const {
-    return std::ranges::any_of(entries_,
-                       [](const Entry& entry) { return entry.at_primary_tick.has_value(); });
+    return std::ranges::any_of(entries_, [](const Entry& entry) { return entry.at_primary_tick.has_value(); });
 }
 
 std::optional<std::uint64_t> EnvelopePool::left_out_since() const {

@@ -35,9 +35,8 @@ std::optional<PersistId> Journal::flush(const VotingState& decided) {
 }
 
 void Journal::flush_evidence() {
-    const auto evidence = std::ranges::stable_partition(lazy_, [](const LogRecord& record) {
-        return !std::holds_alternative<EvidenceRecord>(record);
-    });
+    const auto evidence = std::ranges::stable_partition(
+        lazy_, [](const LogRecord& record) { return !std::holds_alternative<EvidenceRecord>(record); });
     if (evidence.empty()) {
         return;
     }

@@ -243,8 +243,7 @@ BlockPtr Proposals::held_at(Height height) const {
 }
 
 BlockPtr Proposals::held(const crypto::Digest& id) const {
-    const auto found =
-        std::ranges::find_if(held_, [&](const auto& entry) { return entry.second.block->id == id; });
+    const auto found = std::ranges::find_if(held_, [&](const auto& entry) { return entry.second.block->id == id; });
     return found == held_.end() ? nullptr : found->second.block;
 }
 

@@ -181,9 +181,8 @@ BlockSource* RangeScheduler::choose(Height from, Kind kind, const Demand& demand
     const auto has_it = [&](const BlockSource& each) {
         return each.is_measured() && offered_by(each, kind, demand) >= from;
     };
-    const auto usable = std::ranges::count_if(sources_, [&](const BlockSource& each) {
-        return has_it(each) && !each.is_avoided(now_ms);
-    });
+    const auto usable = std::ranges::count_if(
+        sources_, [&](const BlockSource& each) { return has_it(each) && !each.is_avoided(now_ms); });
     const auto rank = [&](const BlockSource& each) {
         return std::tuple(usable == 0 ? each.failed_ms() : 0, each.peer() == demand.primary, each.outstanding(),
                           each.requested_ms());

@@ -118,8 +118,7 @@ void LatelyAdded::add(std::uint64_t tick, std::uint64_t amount) {
 }
 
 std::uint64_t LatelyAdded::since(std::uint64_t tick) const {
-    const auto first =
-        std::ranges::partition_point(before_, [tick](const auto& entry) { return entry.first < tick; });
+    const auto first = std::ranges::partition_point(before_, [tick](const auto& entry) { return entry.first < tick; });
     return first == before_.end() ? 0 : total_ - first->second;
 }
 
@@ -128,8 +127,7 @@ std::optional<std::uint64_t> LatelyAdded::reached(std::uint64_t tick, std::uint6
     if (goal > total_) {
         return std::nullopt;
     }
-    const auto after =
-        std::ranges::partition_point(before_, [goal](const auto& entry) { return entry.second < goal; });
+    const auto after = std::ranges::partition_point(before_, [goal](const auto& entry) { return entry.second < goal; });
     LOYAL_ASSERT(after != before_.begin(), "the amount must be at least 1");
     return std::prev(after)->first;
 }

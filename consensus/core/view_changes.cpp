@@ -100,8 +100,8 @@ bool ViewChanges::take(MemberIndex from, const ViewChange& message) {
 }
 
 std::size_t ViewChanges::count_wanting(View view) const {
-    return static_cast<std::size_t>(std::ranges::count_if(
-        latest_, [&](const auto& change) { return change && change->new_view >= view; }));
+    return static_cast<std::size_t>(
+        std::ranges::count_if(latest_, [&](const auto& change) { return change && change->new_view >= view; }));
 }
 
 // If w other replicas have promised a higher view, at least one of them is correct, so the w-th highest of these views

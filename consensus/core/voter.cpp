@@ -176,8 +176,7 @@ std::vector<crypto::Digest> Voter::ids_from(Height lower, const std::vector<Bloc
     }
     std::ranges::reverse(ids);
     if (!ids.empty()) {
-        std::ranges::transform(proposals, std::back_inserter(ids),
-                       [](const BlockPtr& block) { return block->id; });
+        std::ranges::transform(proposals, std::back_inserter(ids), [](const BlockPtr& block) { return block->id; });
     }
     return ids;
 }
@@ -198,7 +197,7 @@ bool Voter::quorum_prepared_above(Height height) const {
     return votes_.count(vs_.entered, [&](const Vote& vote) { return vote.prep.height > height; }) >= setup_.quorum.q;
 }
 
-void Voter::sort_by_head(VoteRefs& votes, BlockRef Vote::*head) const {
+void Voter::sort_by_head(VoteRefs& votes, BlockRef Vote::* head) const {
     std::ranges::sort(votes, [&](const Vote* a, const Vote* b) {
         const Height one = (a->*head).height, other = (b->*head).height;
         if (one != other) {
@@ -215,8 +214,7 @@ Height Voter::certified_height(const std::vector<BlockPtr>& proposals) const {
     if (violates("prepared-quorum", support.size() < setup_.quorum.q)) {
         return Height(0);
     }
-    std::ranges::sort(support,
-              [](const Vote* a, const Vote* b) { return a->prep.height > b->prep.height; });
+    std::ranges::sort(support, [](const Vote* a, const Vote* b) { return a->prep.height > b->prep.height; });
     return support.at(setup_.quorum.q - 1)->prep.height;
 }
 
@@ -346,8 +344,7 @@ std::optional<Voter::NextLock> Voter::next_lock(const std::vector<BlockPtr>& pro
     }
     Certificate certificate{CertKind::prepare, vs_.entered, target->header, {}, {}};
     // Use the quorum of votes whose heads are closest to the target, to keep the certificate's path short.
-    const auto end =
-        std::ranges::find_if(support, [&](const Vote* vote) { return vote->prep.height < reached; });
+    const auto end = std::ranges::find_if(support, [&](const Vote* vote) { return vote->prep.height < reached; });
     LOYAL_ASSERT(static_cast<std::size_t>(end - support.begin()) >= setup_.quorum.q,
                  "a quorum must have voted for the block to lock");
     std::transform(end - static_cast<std::ptrdiff_t>(setup_.quorum.q), end, std::back_inserter(certificate.votes),
@@ -449,8 +446,9 @@ std::optional<Voter::Committed> Voter::next_commit(View view, const std::vector<
     for (std::size_t i = setup_.quorum.q - 1; i < support.size(); ++i) {
         const BlockRef candidate = counted(support[i]);
         VoteRefs agreeing;
-        std::ranges::copy_if(support, std::back_inserter(agreeing),
-                     [&](const Vote* vote) { return tree.contains(counted(vote), candidate) == Relation::yes; });
+        std::ranges::copy_if(support, std::back_inserter(agreeing), [&](const Vote* vote) {
+            return tree.contains(counted(vote), candidate) == Relation::yes;
+        });
         const BlockTree::Node* node = tree.find(candidate.id);
         if (violates("commit-quorum", agreeing.size() < setup_.quorum.q) ||
             violates("commit-header-known", node == nullptr)) {

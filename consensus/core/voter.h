@@ -171,7 +171,7 @@ class Voter {
     // Sorts votes by block height, highest first. Each vote names two blocks, one to prepare (Vote::prep) and one to
     // commit (Vote::com), and `head` selects which block's height to sort by. At equal heights, votes whose signatures
     // still need verification come first.
-    void sort_by_head(VoteRefs& votes, BlockRef Vote::*head) const;
+    void sort_by_head(VoteRefs& votes, BlockRef Vote::* head) const;
     // Returns the index of the replica that cast `vote`. Pass only stored votes, whose senders are known to be members.
     [[nodiscard]] MemberIndex voter_of(const Vote& vote) const { return setup_.members.find(vote.voter).value(); }
     // Returns true if the vote's signature still has to be verified. This replica's own votes and already verified

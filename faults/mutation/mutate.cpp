@@ -289,8 +289,8 @@ class Mutate final : public FaultModel {
         std::shared_ptr<const Draft> good = std::make_shared<const Draft>(std::move(original));
         std::shared_ptr<const Draft> base = good;
         const std::vector<mutation::Field>& fields = good->fields();
-        const bool is_nested = std::ranges::any_of(fields,
-                                           [](const mutation::Field& field) { return field.type->element != nullptr; });
+        const bool is_nested =
+            std::ranges::any_of(fields, [](const mutation::Field& field) { return field.type->element != nullptr; });
         std::uint64_t wanted = 1 + choices_.below(is_nested ? 6 : 2);
         for (std::uint64_t left = candidates_per_edit * wanted; left > 0 && wanted > 0; --left) {
             const std::shared_ptr<const Draft> candidate = editor_.edit(*base);

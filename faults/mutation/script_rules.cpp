@@ -121,7 +121,7 @@ class RuleParser {
 
     // A rule that names no kind is narrowed to the kinds that have the field.
     [[nodiscard]] Result<std::optional<NumberRange>> read_range(std::string_view key,
-                                                                std::string_view NamedKind::*path) {
+                                                                std::string_view NamedKind::* path) {
         const toml::node* node = table_.get(key);
         if (node == nullptr) {
             return std::optional<NumberRange>();

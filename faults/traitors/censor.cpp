@@ -82,8 +82,8 @@ class Censor final : public FaultModel {
             return true;
         }
         const auto operations = kvstore::decode_operations(envelope.operations, envelope.count);
-        return operations && std::ranges::any_of(*operations,
-                                         [this](const auto& each) { return touches_victim(each.operation); });
+        return operations &&
+               std::ranges::any_of(*operations, [this](const auto& each) { return touches_victim(each.operation); });
     }
     [[nodiscard]] bool touches_victim(const kvstore::Operation& operation) const {
         const std::vector<Bytes> keys = keys_of(operation);

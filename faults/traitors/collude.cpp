@@ -150,9 +150,8 @@ std::vector<PeerSend> Collude::to_peer(PeerSend send) {
         send_vote(send.to, *vote, out);
         return out;
     } else if (auto* answer = std::get_if<consensus::Blocks>(&send.message)) {
-        const bool other = std::ranges::any_of(answer->blocks, [&](const BlockPtr& block) {
-            return receives_twin(block->header.view, send.to);
-        });
+        const bool other = std::ranges::any_of(
+            answer->blocks, [&](const BlockPtr& block) { return receives_twin(block->header.view, send.to); });
         if (other) {
             *answer = twins_.retold(std::move(*answer));
         }
@@ -198,9 +197,8 @@ bool Collude::from_peer(ReplicaIndex from, const consensus::PeerMessage& message
         return !twins_.is_twin(vote->prep.id);
     } else if (const auto* answer = std::get_if<consensus::Blocks>(&message)) {
         const auto& blocks = answer->blocks;
-        if (answer->headers.empty() && std::ranges::any_of(blocks, [this](const BlockPtr& block) {
-                return twins_.is_twin(block->id);
-            })) {
+        if (answer->headers.empty() &&
+            std::ranges::any_of(blocks, [this](const BlockPtr& block) { return twins_.is_twin(block->id); })) {
             return false;
         }
         std::ranges::for_each(blocks, [this](const BlockPtr& block) { learn(block); });

@@ -158,8 +158,8 @@ std::vector<PeerSend> FeedSlowly::to_peer(PeerSend send) {
         owed_.insert_or_assign(send.to, std::move(send));
         return {};
     }
-    const bool has_hostage = std::ranges::any_of(peers_,
-                                         [this](const auto& peer) { return is_behind(peer.second, hostage_blocks); });
+    const bool has_hostage =
+        std::ranges::any_of(peers_, [this](const auto& peer) { return is_behind(peer.second, hostage_blocks); });
     return has_hostage && std::holds_alternative<Vote>(send.message) ? std::vector<PeerSend>() : one(std::move(send));
 }
 

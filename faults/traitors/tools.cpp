@@ -152,8 +152,8 @@ Vote Twins::retold(const Vote& vote) const {
 consensus::Blocks Twins::retold(consensus::Blocks answer) const {
     bool changed = false;
     for (BlockPtr& block : answer.blocks) {
-        const bool covered = std::ranges::any_of(answer.headers,
-                                         [&](const Header& header) { return header == block->header; });
+        const bool covered =
+            std::ranges::any_of(answer.headers, [&](const Header& header) { return header == block->header; });
         if (const BlockPtr twin = find(block->id); twin && !covered) {
             block = twin;
             changed = true;

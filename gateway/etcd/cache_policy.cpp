@@ -36,8 +36,7 @@ std::optional<std::string> CacheAdmission::note_read(const kvstore::Range& range
         return std::nullopt;  // Caching saves nothing: the probe would cost as much as this read.
     }
     // A list counts as repeated while its oldest version remains, because the feed resends only what has changed.
-    const auto oldest = std::ranges::min_element(result.items,
-                                         {}, &kvstore::Item::revision);
+    const auto oldest = std::ranges::min_element(result.items, {}, &kvstore::Item::revision);
     const std::uint64_t hash = std::hash<std::string_view>()(text_of(range.begin));
     const auto fingerprint = static_cast<std::uint32_t>((hash >> 32U) + oldest->revision.value);
     seen_.resize(fingerprints);
@@ -66,8 +65,8 @@ std::optional<std::string> CacheAdmission::note_read(const kvstore::Range& range
 
 void CacheAdmission::back_off(std::string_view prefix) {
     if (pauses_.size() == directories_max) {
-        pauses_.erase(std::ranges::min_element(pauses_,
-                                       [](const auto& a, const auto& b) { return a.second.until < b.second.until; }));
+        pauses_.erase(std::ranges::min_element(
+            pauses_, [](const auto& a, const auto& b) { return a.second.until < b.second.until; }));
     }
     Pause& pause = pauses_[std::string(directory_of(prefix))];
     const bool is_recent = ticks_ < pause.until + pause_ticks_max;

@@ -161,8 +161,7 @@ class RangeRead : public std::enable_shared_from_this<RangeRead> {
             self->finish(std::move(*encoded));
             self->lane_->turns().discard(std::make_shared<client::WholeRange>(std::move(self->whole_)));
         };
-        lane_->offload(
-            bytes, [self, encoded] { *encoded = encode_range(self->whole_); }, done);
+        lane_->offload(bytes, [self, encoded] { *encoded = encode_range(self->whole_); }, done);
     }
     // finish() and fail() release everything that must be destroyed on the server's thread, because the client
     // library's thread may destroy this object.

@@ -21,7 +21,7 @@ constexpr std::uint64_t status_timeout_ms = 500;
 // Returns the median of the sizes that replicas report. A Byzantine minority cannot push it outside the honest range.
 // A field that a replica omits counts as 0, because a faulty replica could otherwise be its only source.
 std::int64_t median_size(const health::ReportedStatuses& replicas,
-                         health::ReportedStatus::Count health::ReportedStatus::*field) {
+                         health::ReportedStatus::Count health::ReportedStatus::* field) {
     std::vector<std::int64_t> sizes;
     for (const health::ReportedStatus& replica : replicas) {
         if (replica.db_bytes) {

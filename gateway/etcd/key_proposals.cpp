@@ -215,9 +215,9 @@ std::expected<std::string, std::string> plain_value(const crypto::Keyring* keyri
             "the value is encrypted, and the user lacks its keyring or key; give the user the writer's keyring");
     }
     return std::unexpected(fmt::format("the value {}; it must be written or proposed again with the keyring",
-                                      crypto::has_encrypted_value_marker(value)
-                                          ? "is not a valid ciphertext for this key"
-                                          : "is plaintext under an encrypted prefix"));
+                                       crypto::has_encrypted_value_marker(value)
+                                           ? "is not a valid ciphertext for this key"
+                                           : "is plaintext under an encrypted prefix"));
 }
 
 // ---- Requests

@@ -14,7 +14,7 @@ using ProposalReply = std::expected<T, ProposalError>;
 
 // Decrypts a value, unless `keyring` is null. Returns the text of the field `value_error` if that fails.
 [[nodiscard]] std::expected<std::string, std::string> plain_value(const crypto::Keyring* keyring, ByteView key,
-                                                                 Bytes value);
+                                                                  Bytes value);
 
 class KeyProposals {
  public:

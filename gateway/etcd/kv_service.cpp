@@ -110,9 +110,8 @@ void serve_with_txn(Backend& backend, const CallPtr& call, kvstore::Txn txn, Com
             complete(response, result);
             return std::move(response);
         };
-        encode_result(*call, executed, std::move(build), [&backend, call](const EncodedField& all) {
-            backend.finish(*call, Response(), {&all, 1});
-        });
+        encode_result(*call, executed, std::move(build),
+                      [&backend, call](const EncodedField& all) { backend.finish(*call, Response(), {&all, 1}); });
     };
     const Backend::Weight weight = Backend::weight_of(txn);
     backend.start(Backend::Access::write, call, weight,
@@ -130,8 +129,7 @@ bool count_operations(const etcd::TxnRequest& txn, std::size_t& left) {
         --left;
         return count_operations(each.request_txn(), left);
     };
-    return std::ranges::all_of(txn.success(), fits) &&
-           std::ranges::all_of(txn.failure(), fits);
+    return std::ranges::all_of(txn.success(), fits) && std::ranges::all_of(txn.failure(), fits);
 }
 
 // Executes a transaction whose only step is a range delete, even if the range is too large for one transaction.

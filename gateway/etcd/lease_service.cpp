@@ -52,7 +52,7 @@ struct LeasePages {
             return;
         }
         std::ranges::copy_if(page->leases, std::back_inserter(all.leases),
-                     [](const kvstore::LeaseState& lease) { return lease.ttl_ms != 0; });  // 0: being deleted.
+                             [](const kvstore::LeaseState& lease) { return lease.ttl_ms != 0; });  // 0: being deleted.
         all.keys.insert(all.keys.end(), page->keys.begin(), page->keys.end());
         if (!page->more || query.limit != 0 || page->leases.empty()) {
             return done(all, result.revision);
@@ -223,9 +223,8 @@ Reply<void> serve_leases(Backend& backend, const CallPtr& call, const etcd::Empt
         }
         backend.finish(*call, response);
     };
-    backend.start(Backend::Access::read, call, {0, lease_list_cost}, [&backend, call, done] {
-        LeasePages{backend, call, {}, done}.read();
-    });
+    backend.start(Backend::Access::read, call, {0, lease_list_cost},
+                  [&backend, call, done] { LeasePages{backend, call, {}, done}.read(); });
     return {};
 }
 

@@ -80,11 +80,12 @@ class ProofHandler final : public Handler {
             });
         const std::uint64_t timeout_ms =
             std::min(call_->timeout_ms != 0 ? call_->timeout_ms : UINT64_MAX, backend_.shared.timeout_ms);
-        backend_.proof_thread.add([&client = backend_.client(), request, timeout_ms, gone = call_->gone.get_token(),
-                                   done]() mutable {
-            done(gone.stop_requested() ? Result<Bytes>(fail(Errc::unavailable, "the request was canceled"))
-                                       : collect_requested_proof(client, request, timeout_ms).transform(proof::encode_proof));
-        });
+        backend_.proof_thread.add(
+            [&client = backend_.client(), request, timeout_ms, gone = call_->gone.get_token(), done]() mutable {
+                done(gone.stop_requested()
+                         ? Result<Bytes>(fail(Errc::unavailable, "the request was canceled"))
+                         : collect_requested_proof(client, request, timeout_ms).transform(proof::encode_proof));
+            });
     }
 
  private:

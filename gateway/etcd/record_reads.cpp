@@ -72,7 +72,8 @@ ProposalError error_of_journal(const proof::JournalFailure& failure) {
 ProposalReply<proof::JournalReader> open_journal(client::Client& client, const etcd::JournalRequest& request,
                                                  bool has_position) {
     const Bytes prefix = bytes_of(request.prefix());
-    const std::optional<Bytes> covering = TRY(proof::journal_covering(client, prefix).transform_error(error_of_journal));
+    const std::optional<Bytes> covering =
+        TRY(proof::journal_covering(client, prefix).transform_error(error_of_journal));
     if (covering != prefix && has_position) {
         return std::unexpected(error_of_journal(
             {proof::JournalFailure::Kind::diverged, {.why = "the cluster no longer contains this journal"}}));
@@ -185,7 +186,8 @@ ProposalReply<etcd::JournalResponse> read_journal(client::Client& client, const 
             "the position is from another cluster, and this one was not restored from it; check the gateway's address");
     }
     const proof::JournalReader reader = TRY(open_journal(client, request, at.entry.number != 0));
-    TRY(reader.read_page(at.entry, at.entry.number, {}).transform_error(error_of_journal));  // This only checks the position.
+    TRY(reader.read_page(at.entry, at.entry.number, {})
+            .transform_error(error_of_journal));  // This only checks the position.
     if (const std::string tag = proof::SavedPosition::cluster_tag(cluster.cluster_id);
         !request.no_compare() && at.compared != tag) {
         TRY(reader.compare_with_state().transform_error(error_of_journal));

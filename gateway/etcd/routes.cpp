@@ -235,9 +235,8 @@ Reply<const Method*> EtcdRoutes::method(std::string_view path) const {
     if (const auto found = methods_.find(path); found != methods_.end()) {
         return &found->second;
     }
-    const auto* known = std::ranges::find_if(elsewhere, [&](const Elsewhere& each) {
-        return path.starts_with(each.grpc) || path.starts_with(each.post);
-    });
+    const auto* known = std::ranges::find_if(
+        elsewhere, [&](const Elsewhere& each) { return path.starts_with(each.grpc) || path.starts_with(each.post); });
     return refuse(Code::unimplemented,
                   fmt::format("LoyalKV's gateway does not support {}: {}", path.substr(0, 100),
                               known != std::end(elsewhere) ? known->advice : "it serves the v3 API of etcd 3.6"));

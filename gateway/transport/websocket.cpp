@@ -30,7 +30,8 @@ struct FrameHeader {
     std::uint64_t payload_bytes = 0;
 };
 
-std::unexpected<WebSocketError> invalid_frame(const std::string& why, CloseStatus status = CloseStatus::protocol_error) {
+std::unexpected<WebSocketError> invalid_frame(const std::string& why,
+                                              CloseStatus status = CloseStatus::protocol_error) {
     return std::unexpected(WebSocketError{status, {Code::invalid_argument, "invalid WebSocket frame: " + why}});
 }
 

@@ -120,7 +120,8 @@ class ConvertingCheckpoints final : public Checkpoints {
                                                             !options_.grid.has(roots.front().height)));
         }
         const auto txn = TRY(store_.begin_read());
-        return read_tree_roots(*txn).transform([](const TreeRoots& roots) { return roots.phase == TreePhase::converted; });
+        return read_tree_roots(*txn).transform(
+            [](const TreeRoots& roots) { return roots.phase == TreePhase::converted; });
     }
 
     [[nodiscard]] Result<bool> erase_linked_tables(std::size_t records_max) {

@@ -85,9 +85,8 @@ bool read_record(CanonicalReader& in, RecordProof& record) {
     const auto key_bytes = in.number<std::uint16_t>();
     const ByteView key = in.raw(key_bytes);
     const auto present = in.number<std::uint8_t>();
-    if (!in.ok() || table < std::to_underlying(StateTable::keys) ||
-        table > std::to_underlying(StateTable::meta) || key.empty() || key.size() > limits::key_bytes_max ||
-        present > 1) {
+    if (!in.ok() || table < std::to_underlying(StateTable::keys) || table > std::to_underlying(StateTable::meta) ||
+        key.empty() || key.size() > limits::key_bytes_max || present > 1) {
         return false;
     }
     record.table = static_cast<StateTable>(table);
@@ -151,8 +150,8 @@ bool read_cosigned(CanonicalReader& in, StateProof& proof) {
 // ---- Checking
 
 const Vote* lowest_head(const std::vector<Vote>& votes) {
-    const auto lowest = std::ranges::min_element(votes,
-                                         [](const Vote& a, const Vote& b) { return a.com.height < b.com.height; });
+    const auto lowest =
+        std::ranges::min_element(votes, [](const Vote& a, const Vote& b) { return a.com.height < b.com.height; });
     return lowest == votes.end() ? nullptr : &*lowest;
 }
 
@@ -294,8 +293,7 @@ std::optional<CertifiedRoot> certified_root(const CheckpointProof& proof, std::s
     CertifiedRoot certified;
     certified.view = proof.commit->view;
     certified.votes = proof.commit->votes;
-    std::ranges::sort(certified.votes,
-              {}, &Vote::voter);
+    std::ranges::sort(certified.votes, {}, &Vote::voter);
     certified.votes.resize(q);
     certified.headers = proof.headers;
     certified.headers.insert(certified.headers.end(), proof.commit->path.begin(), proof.commit->path.end());

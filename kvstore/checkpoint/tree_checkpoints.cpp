@@ -288,8 +288,8 @@ class TreeCheckpoints final : public Checkpoints {
             const auto worth = [this](const auto& each) {
                 return std::pair(each.first == backup_snapshot_, each.second.use);
             };
-            snapshots_.erase(std::ranges::min_element(snapshots_,
-                                              [&](const auto& a, const auto& b) { return worth(a) < worth(b); }));
+            snapshots_.erase(std::ranges::min_element(
+                snapshots_, [&](const auto& a, const auto& b) { return worth(a) < worth(b); }));
         }
     }
 
@@ -314,8 +314,8 @@ class TreeCheckpoints final : public Checkpoints {
             return std::pair(each.first == backup_checkpoint_, *each.second);
         };
         while (last_read_.size() > fetched_checkpoints_max) {
-            last_read_.erase(std::ranges::min_element(last_read_,
-                                              [&](const auto& a, const auto& b) { return worth(a) < worth(b); }));
+            last_read_.erase(std::ranges::min_element(
+                last_read_, [&](const auto& a, const auto& b) { return worth(a) < worth(b); }));
         }
     }
 

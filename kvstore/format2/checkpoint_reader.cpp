@@ -110,8 +110,7 @@ Result<BucketLeaves> CheckpointReader::leaves(Bucket bucket) const {
             leaves.push_back(*record);
         }
     }
-    std::ranges::sort(leaves,
-              [](const LeafRecord& a, const LeafRecord& b) { return a.leaf.name < b.leaf.name; });
+    std::ranges::sort(leaves, [](const LeafRecord& a, const LeafRecord& b) { return a.leaf.name < b.leaf.name; });
     return leaves;
 }
 

@@ -28,7 +28,7 @@ std::unexpected<Error> malformed_in(std::string_view table) {
 
 bool rooted(std::uint8_t number) {
     return std::ranges::any_of(rooted_tables,
-                       [&](const RootedTable& table) { return static_cast<std::uint8_t>(table.id) == number; });
+                               [&](const RootedTable& table) { return static_cast<std::uint8_t>(table.id) == number; });
 }
 
 LeafName read_leaf_name(crypto::CanonicalReader& in) {

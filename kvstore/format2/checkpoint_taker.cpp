@@ -17,7 +17,8 @@ constexpr std::uint64_t held_intervals_max = 32, held_blocks_max = 2048;
 constexpr std::size_t held_max = 3;
 
 void set_leaf(BucketLeaves& bucket, const PreRecord& of, const std::optional<crypto::Digest>& digest) {
-    const auto at = std::ranges::lower_bound(bucket, of.name, {}, [](const LeafRecord& record) -> auto& { return record.leaf.name; });
+    const auto at = std::ranges::lower_bound(bucket, of.name, {},
+                                             [](const LeafRecord& record) -> auto& { return record.leaf.name; });
     const bool is_there = at != bucket.end() && at->leaf.name == of.name;
     if (!digest) {
         if (is_there) {

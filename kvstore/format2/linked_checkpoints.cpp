@@ -172,9 +172,8 @@ Result<std::vector<StateRecord>> StoredCheckpoints::records(Height checkpoint, c
             bucket = bucket_of(name);
             leaves = TRY(reading.leaves(*bucket));
         }
-        const auto leaf =
-            std::ranges::lower_bound(leaves, name,
-                             {}, [](const LeafRecord& record) -> auto& { return record.leaf.name; });
+        const auto leaf = std::ranges::lower_bound(leaves, name, {},
+                                                   [](const LeafRecord& record) -> auto& { return record.leaf.name; });
         if (leaf == leaves.end() || leaf->leaf.name != name) {
             continue;
         }

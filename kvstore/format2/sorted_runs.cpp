@@ -50,9 +50,8 @@ Result<RunEntry> decode(crypto::CanonicalReader& in) {
     entry.key = in.sized(limits::table_key_bytes_max - 1);
     const auto present = in.number<std::uint8_t>();
     const ByteView content = in.sized(in.left());
-    const bool known = std::ranges::any_of(rooted_tables, [&](const RootedTable& rooted) {
-        return static_cast<std::uint8_t>(rooted.id) == table;
-    });
+    const bool known = std::ranges::any_of(
+        rooted_tables, [&](const RootedTable& rooted) { return static_cast<std::uint8_t>(rooted.id) == table; });
     if (!in.ok() || !known || entry.key.empty() || present > 1 || (present == 0 && !content.empty())) {
         return fail(Errc::corrupted, "malformed record in the table runs");
     }
@@ -65,7 +64,8 @@ Result<RunEntry> decode(crypto::CanonicalReader& in) {
 
 Result<std::uint32_t> next_run(const ReadTxn& txn) {
     const auto last = TRY(txn.seek_before(runs_table, {}));
-    return last ? parse_block_key(last->key).transform([](BlockId id) { return id.run + 1; }) : Result<std::uint32_t>(0);
+    return last ? parse_block_key(last->key).transform([](BlockId id) { return id.run + 1; })
+                : Result<std::uint32_t>(0);
 }
 
 // Reads one run from front to back, over several transactions.
@@ -244,8 +244,7 @@ Result<void> Merge::read_batch() {
     while (!heap.empty()) {
         RunReader& run = *heap.top();
         const RunEntry entry = *run.entry();
-        const bool outdated =
-            last_table == entry.table && std::ranges::equal(last, entry.key);
+        const bool outdated = last_table == entry.table && std::ranges::equal(last, entry.key);
         if (gathered_bytes_ >= batch_bytes_ && last_is_stored && !outdated) {
             break;
         }
@@ -292,7 +291,7 @@ Result<bool> Merge::step(Durability durability) {
 
 Result<void> write_run(WriteTxn& txn, std::vector<RunEntry> entries, std::size_t block_bytes) {
     std::ranges::sort(entries,
-              [](const RunEntry& a, const RunEntry& b) { return before(a.table, a.key, b.table, b.key); });
+                      [](const RunEntry& a, const RunEntry& b) { return before(a.table, a.key, b.table, b.key); });
     const auto run = TRY(next_run(txn));
     BlockId at{run, 0};
     crypto::CanonicalWriter block(block_bytes);

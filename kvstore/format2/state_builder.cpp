@@ -173,9 +173,8 @@ Result<void> StoredBuilder::put(Bucket bucket, const std::vector<Leaf>& leaves, 
         const auto before = TRY(tree_.at(bucket_level, bucket).is_zero() ? BucketLeaves() : read_leaves(*txn, bucket));
         const auto after = TRY(merged_leaves(bucket, before, leaves, records));
         for (const LeafRecord& old : before) {
-            const bool stays =
-                std::ranges::binary_search(after, old,
-                                   [](const LeafRecord& a, const LeafRecord& b) { return a.leaf.name < b.leaf.name; });
+            const bool stays = std::ranges::binary_search(
+                after, old, [](const LeafRecord& a, const LeafRecord& b) { return a.leaf.name < b.leaf.name; });
             if (!stays) {
                 change.gone.push_back({old.table, Bytes(old.key.begin(), old.key.end())});
             }

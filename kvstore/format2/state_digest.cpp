@@ -26,8 +26,7 @@ std::uint32_t nodes_on(std::size_t level) {
 }
 
 bool is_table(std::uint8_t number) {
-    return number >= std::to_underlying(StateTable::keys) &&
-           number <= std::to_underlying(StateTable::clients);
+    return number >= std::to_underlying(StateTable::keys) && number <= std::to_underlying(StateTable::clients);
 }
 
 std::unexpected<Error> refuse_chunk(const char* why) {

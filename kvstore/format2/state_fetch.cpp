@@ -314,9 +314,8 @@ bool StateFetch::request_next() {
 }
 
 StateFetch::PeerChoice StateFetch::choose(StatePart part, std::uint32_t index, PeerChoice avoid) {
-    return peers_.pick(avoid, now_ms_, [&](ReplicaIndex peer) {
-        return outstanding_.contains(RequestKey{peer, part, index});
-    });
+    return peers_.pick(avoid, now_ms_,
+                       [&](ReplicaIndex peer) { return outstanding_.contains(RequestKey{peer, part, index}); });
 }
 
 void StateFetch::send(ReplicaIndex peer, StateRequest request, Outstanding one, FetchPeers::ResponseSize size) {
@@ -438,9 +437,8 @@ void StateFetch::expire() {
             ++given_up_[key];
         }
         if (late_.size() >= late_max) {
-            late_.erase(std::ranges::min_element(late_, [](const auto& a, const auto& b) {
-                return a.second.ticket.number < b.second.ticket.number;
-            }));
+            late_.erase(std::ranges::min_element(
+                late_, [](const auto& a, const auto& b) { return a.second.ticket.number < b.second.ticket.number; }));
         }
         late_[key] = retire(at++, key.peer);
     }

@@ -93,8 +93,7 @@ Result<void> StateScrubber::check_leaf(const ReadTxn& txn, const RootedTable& ro
     }
     const auto leaves = TRY(read_leaves(txn, bucket_of(name)));
     const Leaf expected{name, leaf_digest(rooted.id, entry.key, entry.content)};
-    const bool agrees =
-        std::ranges::contains(leaves, expected, &LeafRecord::leaf);
+    const bool agrees = std::ranges::contains(leaves, expected, &LeafRecord::leaf);
     return agrees ? Result<void>()
                   : rooted.table.damaged(entry.key, "the record does not match its digest in the checkpoint");
 }

@@ -163,8 +163,7 @@ std::uint64_t journal_charge(ByteView key, std::size_t value_bytes, bool creates
 // ---- Keys
 
 bool is_journal_prefix(ByteView prefix) {
-    return fits_journal(prefix) && prefix.size() <= rule_prefix_bytes_max &&
-           !text_of(prefix).contains('!');
+    return fits_journal(prefix) && prefix.size() <= rule_prefix_bytes_max && !text_of(prefix).contains('!');
 }
 
 bool fits_journal(ByteView key) {

@@ -193,9 +193,9 @@ void ConsensusLog::follow(Draft& draft) {
     for (const LogSequence repaired : draft.repaired) {
         holes_.erase(repaired);
     }
-    repairing_.store(std::ranges::any_of(holes_,
-                                 [&](const auto& hole) { return can_repair(hole.first, hole.second, voting_); }),
-                     std::memory_order_release);
+    repairing_.store(
+        std::ranges::any_of(holes_, [&](const auto& hole) { return can_repair(hole.first, hole.second, voting_); }),
+        std::memory_order_release);
     repairs_.blocks += draft.repairs.blocks;
     repairs_.records += draft.repairs.records;
 }
@@ -445,9 +445,8 @@ void ConsensusLog::note_hole(LogSequence first, LogSequence last) const {
 
 std::optional<LogSequence> ConsensusLog::hole_of(const crypto::Digest& block) const {
     const std::shared_lock guard(mutex_);
-    const auto found = std::ranges::find_if(holes_, [&](const auto& hole) {
-        return hole.second.block && hole.second.block->id == block;
-    });
+    const auto found = std::ranges::find_if(
+        holes_, [&](const auto& hole) { return hole.second.block && hole.second.block->id == block; });
     return found == holes_.end() ? std::nullopt : std::optional(found->first);
 }
 

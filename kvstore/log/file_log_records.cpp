@@ -395,8 +395,7 @@ Result<void> FileLogRecords::write_again(const Newest& newest) {
     if (!newest.file->read(newest.frame.first, sectors)) {
         return {};  // a failed write does not leave unreadable sectors
     }
-    const auto used =
-        std::ranges::find(files_, newest.file, &Used::file);
+    const auto used = std::ranges::find(files_, newest.file, &Used::file);
     LOYAL_ASSERT(used != files_.end(), "the newest frame must be in an open file");
     return used->file->write(newest.frame.first, sectors);
 }
@@ -437,8 +436,8 @@ Result<bool> FileLogRecords::clear_deleted(bool is_first) {
         files_.pop_front();
         return true;
     }
-    const auto used = std::ranges::find_if(files_,
-                                   [this](const Used& one) { return one.file->number() >= clearing_->next_file; });
+    const auto used =
+        std::ranges::find_if(files_, [this](const Used& one) { return one.file->number() >= clearing_->next_file; });
     if (used == files_.end() || used->file->number() > clearing_->last_file) {
         TRY(options_.system->sync_directory(directory_));
         clearing_.reset();

@@ -48,7 +48,7 @@ class RealFileSystem final : public FileSystem {
         const bool creates = access == Access::create;
         const int mode = access == Access::read ? O_RDONLY : O_RDWR;
         FileHandle file(::open(path.c_str(), mode | (creates ? O_CREAT | O_TRUNC : 0) | O_CLOEXEC | O_NOFOLLOW, 0600));
-        struct stat status {};
+        struct stat status{};
         if (!file.valid() || ::fstat(file.get(), &status) != 0) {
             return fail_errno(creates ? "cannot create" : "cannot open", path, errno);
         }

@@ -198,8 +198,7 @@ void LogIndex::forget_below(const consensus::VotingState& voting) {
 }
 
 bool LogIndex::has_block_up_to(Height height) const {
-    return std::ranges::any_of(blocks_,
-                       [height](const auto& one) { return one.second.height <= height; });
+    return std::ranges::any_of(blocks_, [height](const auto& one) { return one.second.height <= height; });
 }
 
 void LogIndex::forget_record(LogSequence sequence, const crypto::Digest& block) {
@@ -284,8 +283,8 @@ bool LogIndex::leans_on(const consensus::VotingState& voting, LogSequence sequen
 }
 
 std::optional<BlockRef> LogIndex::block_in(LogSequence sequence) const {
-    const auto found = std::ranges::find_if(blocks_,
-                                    [&](const auto& entry) { return entry.second.sequence == sequence; });
+    const auto found =
+        std::ranges::find_if(blocks_, [&](const auto& entry) { return entry.second.sequence == sequence; });
     return found == blocks_.end() ? std::nullopt : std::optional(BlockRef{found->second.height, found->first});
 }
 

@@ -66,11 +66,9 @@ Bytes page_field_of(const Seal& seal) {
 }
 
 std::uint8_t page_flags(const RangeResult& result) {
-    const bool authors =
-        std::ranges::any_of(result.items, [](const Item& item) { return !item.author.empty(); });
-    const bool seals = std::ranges::any_of(result.items, [](const Item& item) {
-        return item.seal.flags != 0 || !item.seal.organization.empty();
-    });
+    const bool authors = std::ranges::any_of(result.items, [](const Item& item) { return !item.author.empty(); });
+    const bool seals = std::ranges::any_of(
+        result.items, [](const Item& item) { return item.seal.flags != 0 || !item.seal.organization.empty(); });
     return static_cast<std::uint8_t>((result.more ? page_has_more : 0) | (result.total ? page_has_total : 0) |
                                      (authors ? page_has_authors : 0) | (seals ? page_has_seals : 0));
 }
@@ -412,8 +410,7 @@ Bytes encode_approval_report(const ApprovalReport& report) {
 }
 
 std::optional<ApprovalReport> decode_approval_report(ByteView bytes) {
-    if (bytes.size() != 2 || bytes[0] == 0 || bytes[0] > std::to_underlying(ApprovalState::rejected) ||
-        bytes[1] > 1) {
+    if (bytes.size() != 2 || bytes[0] == 0 || bytes[0] > std::to_underlying(ApprovalState::rejected) || bytes[1] > 1) {
         return std::nullopt;
     }
     return ApprovalReport{static_cast<ApprovalState>(bytes[0]), bytes[1] == 1};

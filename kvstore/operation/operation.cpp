@@ -285,9 +285,7 @@ Query to_query(Operation operation) {
 }
 
 bool covers(ByteView begin, const std::optional<Bytes>& end, ByteView key) {
-    const auto less = [](ByteView a, ByteView b) {
-        return std::ranges::lexicographical_compare(a, b);
-    };
+    const auto less = [](ByteView a, ByteView b) { return std::ranges::lexicographical_compare(a, b); };
     if (!end) {
         return std::ranges::equal(key, begin);
     }

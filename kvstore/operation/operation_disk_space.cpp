@@ -16,8 +16,7 @@ struct NeedsNoDiskSpace {
     bool operator()(const Range&) const { return true; }
     bool operator()(const Txn& txn) const {
         const auto all = [this](const std::vector<TxnOperation>& branch) {
-            return std::ranges::all_of(branch,
-                               [this](const TxnOperation& each) { return std::visit(*this, each); });
+            return std::ranges::all_of(branch, [this](const TxnOperation& each) { return std::visit(*this, each); });
         };
         return all(txn.then) && all(txn.otherwise);
     }

@@ -147,10 +147,8 @@ Compare read_compare(CanonicalReader& in) {
     const bool has_end = (first & compare_has_end) != 0;
     const auto target = static_cast<std::uint8_t>(first & ~compare_has_end);
     const auto relation = in.number<std::uint8_t>();
-    if (target < std::to_underlying(CompareTarget::value) ||
-        target > std::to_underlying(CompareTarget::lease) ||
-        relation < std::to_underlying(Relation::equal) ||
-        relation > std::to_underlying(Relation::greater)) {
+    if (target < std::to_underlying(CompareTarget::value) || target > std::to_underlying(CompareTarget::lease) ||
+        relation < std::to_underlying(Relation::equal) || relation > std::to_underlying(Relation::greater)) {
         in.reject();
     }
     compare.target = static_cast<CompareTarget>(target);

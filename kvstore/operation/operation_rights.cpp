@@ -58,8 +58,7 @@ struct Needs {
     }
     bool operator()(const Txn& txn) const {
         const auto branch_ok = [&](const std::vector<TxnOperation>& branch) {
-            return std::ranges::all_of(branch,
-                               [&](const TxnOperation& each) { return std::visit(*this, each); });
+            return std::ranges::all_of(branch, [&](const TxnOperation& each) { return std::visit(*this, each); });
         };
         const bool compares = std::ranges::all_of(txn.compares, [&](const Compare& compare) {
             return may(client, {compare.key, end_of(compare.end)}, right_read);

@@ -16,8 +16,7 @@ bool begins_with(ByteView bytes, ByteView prefix) {
 }
 
 bool has_suspension(const ClientRecord& client) {
-    return std::ranges::any_of(client.grants,
-                       [](const Grant& grant) { return grant.suspended != 0; });
+    return std::ranges::any_of(client.grants, [](const Grant& grant) { return grant.suspended != 0; });
 }
 
 auto place_of(std::vector<Grant>& grants, const Bytes& prefix) {
@@ -54,8 +53,7 @@ bool is_below(const KeySpan& keys, ByteView prefix) {
         return true;
     }
     ++behind.back();
-    return !keys.end->empty() &&
-           !std::ranges::lexicographical_compare(behind, *keys.end);
+    return !keys.end->empty() && !std::ranges::lexicographical_compare(behind, *keys.end);
 }
 
 bool may(const ClientRecord& client, const KeySpan& keys, std::uint8_t rights) {
@@ -69,8 +67,7 @@ bool may(const ClientRecord& client, const KeySpan& keys, std::uint8_t rights) {
 }
 
 bool may_anything(const ClientRecord& client, std::uint8_t rights) {
-    return std::ranges::any_of(client.grants,
-                       [&](const Grant& grant) { return (grant.rights & rights) != 0; });
+    return std::ranges::any_of(client.grants, [&](const Grant& grant) { return (grant.rights & rights) != 0; });
 }
 
 bool is_operator(const ClientRecord& client) {

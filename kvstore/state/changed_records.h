@@ -60,9 +60,7 @@ class ChangedRecords {
         }
         return at;
     }
-    static bool is_of(const Record& record, const HashedKey& key) {
-        return std::ranges::equal(record.key, key.bytes);
-    }
+    static bool is_of(const Record& record, const HashedKey& key) { return std::ranges::equal(record.key, key.bytes); }
     void grow();
 
     // The changed records. A deque keeps their addresses stable, even when this object is moved.

@@ -20,9 +20,8 @@ Applied done(Status status) {
 // Each organization gets an equal share of the cluster's clients, and one share is left for approved changes.
 bool is_at_client_limit(const ClientDirectory& clients, const std::string& organization,
                         const consensus::Policy& policy) {
-    const auto own = std::ranges::count_if(clients.all(), [&](const auto& each) {
-        return each.second.affiliation->organization == organization;
-    });
+    const auto own = std::ranges::count_if(
+        clients.all(), [&](const auto& each) { return each.second.affiliation->organization == organization; });
     return static_cast<std::size_t>(own) >= limits::known_clients_max / (policy.organizations.size() + 1);
 }
 

@@ -14,8 +14,7 @@ namespace loyal::kvstore {
 namespace {
 
 auto find_proposal(auto& proposals, const crypto::Digest& change) {
-    return std::ranges::find_if(proposals,
-                        [&](const consensus::Proposal& each) { return each.roster.id() == change; });
+    return std::ranges::find_if(proposals, [&](const consensus::Proposal& each) { return each.roster.id() == change; });
 }
 
 bool has_no_approval(const consensus::Proposal& proposal) {

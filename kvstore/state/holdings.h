@@ -28,8 +28,8 @@ struct Holding {
 };
 inline constexpr Holding organization_holding_max{
     limits::keys_per_organization_limit * limits::leases_per_client_max,
-    limits::keys_per_organization_limit* limits::sessions_per_client_max,
-    limits::keys_per_organization_limit* limits::remembered_operations_per_client_max,
+    limits::keys_per_organization_limit * limits::sessions_per_client_max,
+    limits::keys_per_organization_limit * limits::remembered_operations_per_client_max,
     limits::client_bytes_per_organization_max};
 
 class Holdings {

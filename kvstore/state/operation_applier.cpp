@@ -284,7 +284,8 @@ Result<Applied> OperationApplier::compare_and_set(const CompareAndSet& cas) {
         return writer_.put_key(cas.key, *cas.value, LeaseId()).transform([] { return Applied{}; });
     }
     // If the key is absent as expected and should stay absent, nothing changes.
-    return previous ? writer_.delete_key(cas.key).transform([](bool) { return Applied{}; }) : Result<Applied>(Applied{});
+    return previous ? writer_.delete_key(cas.key).transform([](bool) { return Applied{}; })
+                    : Result<Applied>(Applied{});
 }
 
 // ---- Queries

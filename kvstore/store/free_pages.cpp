@@ -106,11 +106,11 @@ struct FreePages::Step {
 
     [[nodiscard]] std::uint64_t allocated() const {
         constexpr std::uint64_t stat_block_bytes = 512;  // stat(2)
-        struct stat status {};
+        struct stat status{};
         return ::fstat(file, &status) == 0 ? static_cast<std::uint64_t>(status.st_blocks) * stat_block_bytes : 0;
     }
     [[nodiscard]] std::uint64_t size() const {
-        struct stat status {};
+        struct stat status{};
         return ::fstat(file, &status) == 0 ? static_cast<std::uint64_t>(status.st_size) : 0;
     }
     // XFS preallocates blocks beyond the end of a growing file, and truncating the file to its size releases them. The

@@ -35,7 +35,7 @@ using Environment = LmdbStore::Environment;
 Result<void> cover_last_page(Environment& environment) {
     const std::uint64_t wanted = environment.used_bytes();
     mdb_filehandle_t file = -1;
-    struct stat status {};
+    struct stat status{};
     if (mdb_env_get_fd(environment.env, &file) != MDB_SUCCESS || ::fstat(file, &status) != 0) {
         return environment.error(errno, "stat the data file");
     }

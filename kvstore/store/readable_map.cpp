@@ -34,7 +34,7 @@ namespace {
 // The head of a list that only grows, so that the handler can walk it without a lock. Places are reused.
 std::atomic<ReadableMap::Place*> newest_place{nullptr};
 std::mutex places_mutex;
-struct sigaction handled_before {};
+struct sigaction handled_before{};
 
 // Page addresses are stored as integers, because they are shared with the signal handler through atomics.
 void* pointer_to(std::uintptr_t page) {
@@ -77,7 +77,7 @@ void on_sigbus(int, siginfo_t* info, void*) {
 
 void handle_sigbus() {
     static const bool once = [] {
-        struct sigaction handler {};
+        struct sigaction handler{};
         handler.sa_sigaction = on_sigbus;
         handler.sa_flags = SA_SIGINFO | SA_NODEFER;
         ::sigemptyset(&handler.sa_mask);

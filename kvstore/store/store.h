@@ -29,9 +29,7 @@ struct RawEntry {
 // Compares keys in the store's order, which is bytewise lexicographic.
 struct KeyLess {
     using is_transparent = void;
-    bool operator()(ByteView a, ByteView b) const noexcept {
-        return std::ranges::lexicographical_compare(a, b);
-    }
+    bool operator()(ByteView a, ByteView b) const noexcept { return std::ranges::lexicographical_compare(a, b); }
 };
 [[nodiscard]] inline bool key_less(ByteView a, ByteView b) {
     return KeyLess()(a, b);

@@ -70,9 +70,8 @@ Result<ExecutedOperation> read_executed(crypto::CanonicalReader& in, const std::
 template <class Executed>
 auto first_from(Executed& executed, Seq seq) {
     const auto is_below = [seq](const auto& each) { return each.first < seq.value; };
-    return executed.empty() || is_below(executed.back())
-               ? executed.end()
-               : std::ranges::partition_point(executed, is_below);
+    return executed.empty() || is_below(executed.back()) ? executed.end()
+                                                         : std::ranges::partition_point(executed, is_below);
 }
 
 }  // namespace

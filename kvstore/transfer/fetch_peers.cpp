@@ -337,8 +337,7 @@ bool FetchPeers::nobody_has_it() const {
 }
 
 std::size_t FetchPeers::dropped_count() const {
-    return static_cast<std::size_t>(
-        std::ranges::count_if(peers_, &Peer::dropped));
+    return static_cast<std::size_t>(std::ranges::count_if(peers_, &Peer::dropped));
 }
 
 }  // namespace loyal::kvstore

@@ -132,9 +132,8 @@ void TreeFetch::expire() {
         ++counts_.late;
         peers_.late(ticket, now_ms_);
         if (late_.size() >= late_requests_max) {
-            late_.erase(std::ranges::min_element(late_, [](const auto& a, const auto& b) {
-                return a.second.ticket.number < b.second.ticket.number;
-            }));
+            late_.erase(std::ranges::min_element(
+                late_, [](const auto& a, const auto& b) { return a.second.ticket.number < b.second.ticket.number; }));
         }
         const Tag tag = request->first;
         late_[tag] = retire(request, ticket.peer);

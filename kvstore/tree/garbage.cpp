@@ -220,8 +220,7 @@ Result<void> write_garbage(WriteTxn& txn, consensus::Height height, const std::v
     std::uint32_t chunk = 0;
     for (const TreeRoot& root : kept) {
         const auto nodes = std::ranges::lower_bound(left.nodes, root.next_node);
-        const auto versions =
-            std::ranges::lower_bound(left.versions, ChangeId{root.revision.next(), 0});
+        const auto versions = std::ranges::lower_bound(left.versions, ChangeId{root.revision.next(), 0});
         TRY(put_garbage_list(txn, height, &root == &kept.front() ? height : root.height, chunk,
                              {{left.nodes.begin(), nodes}, {left.versions.begin(), versions}}));
         left = {{nodes, left.nodes.end()}, {versions, left.versions.end()}};

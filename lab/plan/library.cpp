@@ -17,8 +17,7 @@ namespace {
 std::string close_names(const std::string& name) {
     std::vector<std::string> close;
     for (const ShippedScenario& each : shipped_scenarios()) {
-        if (edit_distance(name, each.name) <= 3 ||
-            (name.size() > 3 && each.name.contains(name))) {
+        if (edit_distance(name, each.name) <= 3 || (name.size() > 3 && each.name.contains(name))) {
             close.emplace_back(each.name);
         }
     }
@@ -45,9 +44,7 @@ Result<std::string> scenario_text(const std::string& name_or_path) {
     const auto size = TRY(read_file(name_or_path, buffer, Secrecy::open_to_all));
     return with_traitor_files(string_of(ByteView(buffer).first(size)),
                               std::filesystem::path(name_or_path).parent_path())
-        .transform_error([&](const Error& why) {
-            return Error{why.code, name_or_path + ": " + why.message};
-        });
+        .transform_error([&](const Error& why) { return Error{why.code, name_or_path + ": " + why.message}; });
 }
 
 }  // namespace loyal::lab

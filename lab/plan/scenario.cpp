@@ -26,8 +26,7 @@ std::string Scenario::protocol_text(bool simulated) const {
 
 std::string client_name_of(std::string_view person) {
     std::string name(person);
-    std::ranges::transform(name, name.begin(),
-                   [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+    std::ranges::transform(name, name.begin(), [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
     return name;
 }
 

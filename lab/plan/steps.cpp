@@ -48,9 +48,7 @@ Result<Step> parse_replace(const std::string& value, const ClusterShape& cluster
 // Tracks which replicas are down as the steps are applied in order.
 class Lives {
  public:
-    explicit Lives(std::uint16_t replicas) : everybody_(replicas) {
-        std::ranges::iota(everybody_, std::uint16_t{0});
-    }
+    explicit Lives(std::uint16_t replicas) : everybody_(replicas) { std::ranges::iota(everybody_, std::uint16_t{0}); }
 
     [[nodiscard]] Result<void> take(const Step& step) {
         TRY(check_not_replaced(step));
@@ -72,8 +70,7 @@ class Lives {
             all_saved_ = all_saved_ || who.role != faults::Who::Role::ids;
             saved_.insert(ids.begin(), ids.end());
         }
-        if (machine->kind == Kind::roll_back_disk && !all_saved_ &&
-            !std::ranges::includes(saved_, ids)) {
+        if (machine->kind == Kind::roll_back_disk && !all_saved_ && !std::ranges::includes(saved_, ids)) {
             return refuse(step, "cannot roll back a disk that was never saved; add a save-disk step first");
         }
         if (machine->kind != Kind::start && !ends_processes(machine->kind)) {

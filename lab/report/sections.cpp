@@ -191,7 +191,7 @@ std::string convicted_text(const Record& record) {
 }
 
 struct Finding {
-    Held Verdict::*held;
+    Held Verdict::* held;
     const char *name, *if_held, *if_violated;
 };
 constexpr std::array<Finding, 5> findings{{

@@ -280,7 +280,7 @@ std::string evidence(const Record& record, const Verdict& verdict) {
     }
     std::vector<std::uint16_t> unproven;
     std::ranges::copy_if(record.traitors, std::back_inserter(unproven),
-                 [&](std::uint16_t id) { return !first.contains(id); });
+                         [&](std::uint16_t id) { return !first.contains(id); });
     if (!unproven.empty()) {
         append_sentence(
             text, fmt::format(

@@ -304,8 +304,7 @@ void Injector::apply(const std::vector<std::uint16_t>& ids, const faults::Machin
 
 void Injector::kill(const std::vector<std::uint16_t>& ids) {
     std::vector<std::uint16_t> running;
-    std::ranges::copy_if(ids, std::back_inserter(running),
-                 [this](std::uint16_t id) { return cluster_.running(id); });
+    std::ranges::copy_if(ids, std::back_inserter(running), [this](std::uint16_t id) { return cluster_.running(id); });
     cluster_.kill_at_once(running);
     for (const std::uint16_t id : running) {
         dead_.insert(id);

@@ -248,7 +248,7 @@ void ProcessRun::perform_due() {
         step.at_s = clock_.now_s();
         follow_messages(step.at_s);
         const auto place = std::ranges::partition_point(scenario_.steps,
-                                                [&step](const Step& other) { return other.at_s <= step.at_s; });
+                                                        [&step](const Step& other) { return other.at_s <= step.at_s; });
         scenario_.steps.insert(place, std::move(step));
     }
     const double now = await_baseline();

@@ -214,8 +214,7 @@ class Translation {
     }
 
     void sort() {
-        std::ranges::stable_sort(events_,
-                         [](const Sub& a, const Sub& b) { return a.second.at < b.second.at; });
+        std::ranges::stable_sort(events_, [](const Sub& a, const Sub& b) { return a.second.at < b.second.at; });
         for (Sub& sub : events_) {
             plan_.step_of.push_back(sub.first);
             plan_.scenario.plan.push_back(std::move(sub.second));

@@ -52,26 +52,22 @@ void add_fault(const faults::Fault& fault, std::uint16_t id, std::uint16_t repli
     const std::map<std::string, std::string> words = {{"fault", to_string(fault)}};
     const auto add = [&facts](sim::Fact fact) { facts.push_back(std::move(fact)); };
     std::visit(
-        Overloaded{[&](const faults::Mend& mend) {
-                       using Part = faults::Mend::Part;
-                       add({mend.part == Part::behaviour ? "lies" : mend.part == Part::clock ? "skew" : "disk", id});
-                   },
-                   [&](const faults::Lies& lies) {
-                       add({"lies", id, {{"fault", to_string(fault)}, {"plain", plain_words(lies)}}});
-                   },
-                   [](const faults::Crash&) {},
-                   [&](const faults::Links& links) { add_links(links, id, replicas, facts); },
-                   [&](const faults::Clock& clock) {
-                       const bool is_off =
-                           clock.kind == faults::Clock::Kind::offset || clock.kind == faults::Clock::Kind::jump;
-                       add({"skew", id, words, {{"ms", is_off ? static_cast<double>(clock.value) : 0}}});
-                   },
-                   [&](const faults::Disk&) {
-                       add({"disk", id, words});
-                   },
-                   [&](const faults::Pause& paused) {
-                       add({"pause", id, {}, {{"ms", static_cast<double>(paused.ms)}}});
-                   }},
+        Overloaded{
+            [&](const faults::Mend& mend) {
+                using Part = faults::Mend::Part;
+                add({mend.part == Part::behaviour ? "lies" : mend.part == Part::clock ? "skew" : "disk", id});
+            },
+            [&](const faults::Lies& lies) {
+                add({"lies", id, {{"fault", to_string(fault)}, {"plain", plain_words(lies)}}});
+            },
+            [](const faults::Crash&) {}, [&](const faults::Links& links) { add_links(links, id, replicas, facts); },
+            [&](const faults::Clock& clock) {
+                const bool is_off =
+                    clock.kind == faults::Clock::Kind::offset || clock.kind == faults::Clock::Kind::jump;
+                add({"skew", id, words, {{"ms", is_off ? static_cast<double>(clock.value) : 0}}});
+            },
+            [&](const faults::Disk&) { add({"disk", id, words}); },
+            [&](const faults::Pause& paused) { add({"pause", id, {}, {{"ms", static_cast<double>(paused.ms)}}}); }},
         fault);
 }
 

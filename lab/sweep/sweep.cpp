@@ -194,7 +194,7 @@ PerCommitByKind medians_by_kind(const std::vector<const PerCommitByKind*>& runs)
         medians.insert(run->begin(), run->end());
     }
     for (auto& [kind, median] : medians) {
-        for (double PerCommit::*field : {&PerCommit::messages, &PerCommit::bytes}) {
+        for (double PerCommit::* field : {&PerCommit::messages, &PerCommit::bytes}) {
             std::vector<double> values;
             for (const PerCommitByKind* run : runs) {
                 values.push_back(run->contains(kind) ? run->at(kind).*field : 0);
@@ -246,7 +246,7 @@ void summarise(const std::vector<std::optional<SweepRun>>& all, std::size_t inde
 
 // Describes the cluster of a series. A property that varies along the x-axis is given as a range.
 std::string swept_cluster_text(std::span<const Scenario> points) {
-    const auto range_of = [points](std::size_t consensus::Quorum::*field) {
+    const auto range_of = [points](std::size_t consensus::Quorum::* field) {
         std::vector<std::size_t> values;
         for (const Scenario& point : points) {
             values.push_back(point.cluster.quorum().*field);

@@ -84,8 +84,7 @@ std::vector<Moment> moments_of(const Record& record, const Verdict& verdict, con
     const std::vector<Message>& messages = record.messages;
     const auto index_at = [&messages](double at_s) {
         const auto before = [at_s](const Message& message) { return message.sent_s < at_s; };
-        return static_cast<std::size_t>(std::ranges::partition_point(messages, before) -
-                                        messages.begin());
+        return static_cast<std::size_t>(std::ranges::partition_point(messages, before) - messages.begin());
     };
     std::vector<Moment> moments, later;
     if (const Violation* breach = first_breach(verdict); breach != nullptr && breach->at_s) {

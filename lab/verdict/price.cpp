@@ -15,7 +15,7 @@ namespace {
 struct Field {
     const char* name;
     const char* what;
-    std::uint64_t Costs::*count;
+    std::uint64_t Costs::* count;
 };
 constexpr Field price_fields[] = {
     {"messages", "messages between replicas", &Costs::messages},
@@ -50,7 +50,7 @@ double price_rounded(double value) {
     return std::round(value * scale) / scale;
 }
 
-Json side_json(const Price& price, const PriceSide& side, double PriceRow::*value) {
+Json side_json(const Price& price, const PriceSide& side, double PriceRow::* value) {
     Json each = Json::object(), idle = Json::object();
     for (const PriceRow& made : price_rows(price)) {
         (made.idle ? idle : each)[made.name] = price_rounded(made.*value);

@@ -54,8 +54,7 @@ StartResult<kvstore::DataLock> lock_directory(const fs::path& path) {
 StartResult<void> sync_parents(const fs::path& path) {
     for (fs::path at = path; at.has_relative_path(); at = at.parent_path()) {
         const fs::path parent = at.parent_path();
-        struct stat inner {
-        }, outer{};
+        struct stat inner{}, outer{};
         if (::lstat(at.c_str(), &inner) != 0 || ::stat(parent.c_str(), &outer) != 0 || inner.st_dev != outer.st_dev ||
             ::faccessat(AT_FDCWD, parent.c_str(), W_OK, AT_EACCESS) != 0) {
             break;

@@ -18,7 +18,7 @@ constexpr auto shares = static_cast<std::uint64_t>(DiskReserve::Share::whole);
 }  // namespace
 
 std::uint64_t free_bytes(const std::filesystem::path& path) {
-    struct statvfs info {};
+    struct statvfs info{};
     if (::statvfs(path.c_str(), &info) != 0) {
         return 0;
     }
@@ -26,7 +26,7 @@ std::uint64_t free_bytes(const std::filesystem::path& path) {
 }
 
 std::uint64_t total_bytes(const std::filesystem::path& path) {
-    struct statvfs info {};
+    struct statvfs info{};
     if (::statvfs(path.c_str(), &info) != 0) {
         return 0;
     }
@@ -41,7 +41,7 @@ DiskReserve::DiskReserve(const std::filesystem::path& data)
 // The file can be sparse: copy tools skip empty blocks, and some file systems record a preallocation without allocating
 // the blocks.
 bool DiskReserve::keeps_only_blocks() {
-    struct stat status {};
+    struct stat status{};
     const bool known = ::fstat(file_.get(), &status) == 0;
     bytes_ = known ? static_cast<std::uint64_t>(status.st_size) : 0;
     if (static_cast<std::uint64_t>(status.st_blocks) * S_BLKSIZE >= bytes_) {

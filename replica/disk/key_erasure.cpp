@@ -41,10 +41,9 @@ Result<FileHandle> open_to_erase(const fs::path& key, std::span<const crypto::Pu
     }
     const crypto::CanonicalKeyText canonical(text_of(ByteView(content).first(static_cast<std::size_t>(size))));
     const std::string_view text = canonical.text();
-    const bool is_expected =
-        text.starts_with(key_file_start) && std::ranges::any_of(keys, [text](const auto& each) {
-            return text.contains("\npublic: " + crypto::to_base64(each.bytes) + "\n");
-        });
+    const bool is_expected = text.starts_with(key_file_start) && std::ranges::any_of(keys, [text](const auto& each) {
+                                 return text.contains("\npublic: " + crypto::to_base64(each.bytes) + "\n");
+                             });
     ::explicit_bzero(content.data(), content.size());
     if (!is_expected) {
         return fail(Errc::conflict, key.string() + " holds something other than the old key, and was not overwritten");

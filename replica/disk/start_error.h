@@ -23,7 +23,7 @@ using StartResult = std::expected<T, StartError>;
 
 // `on_conflict` is the exit code for Errc::conflict, whose meaning depends on the operation that failed.
 [[nodiscard]] inline std::unexpected<StartError> refuse(const Error& error,
-                                                       FatalCode on_conflict = FatalCode::internal) {
+                                                        FatalCode on_conflict = FatalCode::internal) {
     return refuse(error.code == Errc::conflict ? on_conflict : fatal_code_of(error.code), error.message);
 }
 

@@ -218,7 +218,7 @@ std::int64_t StateDirectory::spare_bytes() {
 }
 
 std::uint64_t StateDirectory::stored_bytes(std::uint64_t generation) {
-    struct stat status {};
+    struct stat status{};
     const bool exists = ::stat((generation_path(setup_.data, generation) / "data.mdb").c_str(), &status) == 0;
     return exists ? static_cast<std::uint64_t>(status.st_blocks) * S_BLKSIZE : 0;
 }

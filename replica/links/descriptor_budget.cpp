@@ -15,7 +15,7 @@ constexpr std::size_t storage_descriptors_min = 9, storage_descriptors_max = 256
 constexpr std::size_t recommended_descriptors = 4096;
 
 struct DescriptorShare {
-    std::size_t DescriptorBudget::*field;
+    std::size_t DescriptorBudget::* field;
     std::size_t least, most;
 };
 

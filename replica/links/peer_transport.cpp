@@ -285,8 +285,7 @@ void PeerTransport::link_down(Link& link, const std::string& why) {
 }
 
 void PeerTransport::handshake_failed(const Link& link, const FailedHandshake& failure) {
-    const auto dialled =
-        std::ranges::find_if(peers_, [&link](const Peer& peer) { return peer.dialled == link.id(); });
+    const auto dialled = std::ranges::find_if(peers_, [&link](const Peer& peer) { return peer.dialled == link.id(); });
     if (dialled != peers_.end()) {
         attempt_failed(ReplicaIndex(static_cast<std::uint16_t>(dialled - peers_.begin())), failure.why);
     } else if (events_.refused && !stopped() && !link.is_outgoing()) {

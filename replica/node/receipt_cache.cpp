@@ -57,8 +57,8 @@ Result<wire::ReceiptAnswer> ReceiptCache::answer(const consensus::ClientId& clie
         return fail(Errc::not_found, "this replica can issue receipts only from block " + std::to_string(first.value) +
                                          " onward; request a receipt soon after the write");
     }
-    Page& page = *std::ranges::partition_point(pages_,
-                                       [&](const Page& each) { return each.results->height < request.height; });
+    Page& page =
+        *std::ranges::partition_point(pages_, [&](const Page& each) { return each.results->height < request.height; });
     const kvstore::BlockResults& results = *page.results;
     const auto found = std::ranges::find_if(results.operations, [&](const auto& each) {
         return each.client == client && each.session == request.session && each.outcome.seq == request.seq;

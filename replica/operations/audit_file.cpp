@@ -27,15 +27,15 @@ Result<AuditFile> AuditFile::open(const std::filesystem::path& path) {
 
 bool AuditFile::is_low_on_disk_space() const {
     const int descriptor = file_.valid() ? file_.get() : STDERR_FILENO;
-    struct stat file {};
-    struct statvfs disk {};
+    struct stat file{};
+    struct statvfs disk{};
     return ::fstat(descriptor, &file) == 0 && S_ISREG(file.st_mode) && ::fstatvfs(descriptor, &disk) == 0 &&
            disk.f_bavail * disk.f_frsize < 2 * disk_reserve_of(disk.f_blocks * disk.f_frsize);
 }
 
 // Returns true if the file's last line is incomplete, as it can be after a power failure or on a full disk.
 bool AuditFile::ends_within_line() const {
-    struct stat file {};
+    struct stat file{};
     char last = '\n';
     return ::fstat(file_.get(), &file) == 0 && file.st_size > 0 &&
            ::pread(file_.get(), &last, 1, file.st_size - 1) == 1 && last != '\n';
@@ -51,7 +51,7 @@ Result<void> AuditFile::append(const std::vector<std::string>& entries, const st
         }
         return {};
     }
-    struct stat file {};
+    struct stat file{};
     const bool is_on_disk = ::fstat(file_.get(), &file) == 0 && S_ISREG(file.st_mode);
     std::string text = ends_within_line() ? "\n" : "";
     for (const std::string& entry : entries) {

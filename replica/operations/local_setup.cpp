@@ -93,7 +93,7 @@ class NamedFiles {
 
     template <class Use>
     void use_secret(const char* field, const config::NamedFile& file, const Use& use_it) {
-        struct stat status {};
+        struct stat status{};
         if (use(field, file, FatalCode::key, use_it) && ::stat(file.path.c_str(), &status) == 0 &&
             (status.st_mode & S_IROTH) != 0) {
             setup_.warnings.push_back(fmt::format("{0} is world-readable; run chmod o-r {0}", file.path.string()));
@@ -185,7 +185,7 @@ void check_http_security(LocalSetup& setup, const config::ReplicaEntry& own, con
 }
 
 std::optional<std::int64_t> key_expiry(const config::LocalSettings& settings, const fs::path& key) {
-    struct stat status {};
+    struct stat status{};
     if (!settings.key_max_age_ms || ::stat(key.c_str(), &status) != 0) {
         return std::nullopt;
     }

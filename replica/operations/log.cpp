@@ -19,8 +19,7 @@ bool is_same_file(const struct stat& a, const struct stat& b) {
 // The standard error stream that the process started with.
 struct FirstStream {
     FirstStream() {
-        struct stat own {
-        }, out{};
+        struct stat own{}, out{};
         if (::fstat(STDERR_FILENO, &own) == 0 && S_ISREG(own.st_mode) && own.st_nlink > 0) {
             std::error_code ignored;
             name = std::filesystem::read_symlink("/proc/self/fd/2", ignored);
@@ -33,8 +32,7 @@ struct FirstStream {
 
     // Reopens the file only if it was rotated, because the process that opened it may have had more permissions.
     [[nodiscard]] Result<void> follow_name() {
-        struct stat open {
-        }, named{};
+        struct stat open{}, named{};
         if (name.empty() ||
             (::fstat(file.get(), &open) == 0 && ::stat(name.c_str(), &named) == 0 && is_same_file(open, named))) {
             return {};

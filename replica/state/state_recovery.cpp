@@ -464,7 +464,8 @@ Result<consensus::Recovered> StateRecovery::install(StateRebuilt rebuilt, OpenSt
         record.records.emplace_back(consensus::InstalledRecord{rebuilt.from.block});
         TRY(log.append({record}).transform_error(explained_as("cannot write the consensus log")));
     }
-    TRY(storage.activate(rebuilt.state.generation).transform_error(explained_as("cannot activate the transferred state")));
+    TRY(storage.activate(rebuilt.state.generation)
+            .transform_error(explained_as("cannot activate the transferred state")));
     storage.remove_obsolete(rebuilt.state.generation);
     active = std::move(rebuilt.state);
     // Blocks that were committed since the last replay step.

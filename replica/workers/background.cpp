@@ -37,7 +37,7 @@ std::uint64_t allocated_bytes(const std::filesystem::path& path) {
     std::uint64_t total = 0;
     std::error_code error;
     for (std::filesystem::recursive_directory_iterator at(path, error), end; !error && at != end; at.increment(error)) {
-        struct stat info {};
+        struct stat info{};
         if (::lstat(at->path().c_str(), &info) == 0) {
             total += static_cast<std::uint64_t>(info.st_blocks) * S_BLKSIZE;
         }

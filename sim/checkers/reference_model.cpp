@@ -54,8 +54,7 @@ bool is_before(SortBy order, const Item& a, const Item& b) {
 bool collide(const TxnOperation& a, const TxnOperation& b) {
     if (const auto* txn = std::get_if<Txn>(&a)) {
         const auto with_b = [&](const TxnOperation& each) { return collide(each, b); };
-        return std::ranges::any_of(txn->then, with_b) ||
-               std::ranges::any_of(txn->otherwise, with_b);
+        return std::ranges::any_of(txn->then, with_b) || std::ranges::any_of(txn->otherwise, with_b);
     }
     const auto* put = std::get_if<Put>(&a);
     const auto* other = std::get_if<Put>(&b);
@@ -128,8 +127,8 @@ std::vector<ReferenceModel::TimedLease> ReferenceModel::running() const {
 
 void ReferenceModel::end_block() {
     for (;;) {
-        const auto next = std::ranges::min_element(leases_,
-                                           [](const auto& a, const auto& b) { return a.second.ends < b.second.ends; });
+        const auto next = std::ranges::min_element(
+            leases_, [](const auto& a, const auto& b) { return a.second.ends < b.second.ends; });
         if (next == leases_.end() || next->second.ends + lease_margin_ms_ > clock_) {
             break;
         }

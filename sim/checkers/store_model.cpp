@@ -54,8 +54,7 @@ bool StoreModel::predicts(const kvstore::Operation& operation) const {
 }
 
 kvstore::ClientRecord* StoreModel::named(const std::string& name) {
-    const auto found =
-        std::ranges::find_if(clients_, [&](const auto& each) { return each.second.name == name; });
+    const auto found = std::ranges::find_if(clients_, [&](const auto& each) { return each.second.name == name; });
     return found == clients_.end() ? nullptr : &found->second;
 }
 
@@ -367,8 +366,7 @@ StoreModel::Answer StoreModel::list_clients(const kvstore::ClientQuery& listing,
                       [](const kvstore::Grant& each) { return each.rights == 0 && each.suspended == 0; });
         report.clients.push_back(std::move(client));
     }
-    std::ranges::sort(report.clients,
-              {}, &kvstore::ClientRecord::name);
+    std::ranges::sort(report.clients, {}, &kvstore::ClientRecord::name);
     report.more = listing.limit != 0 && report.clients.size() > listing.limit;
     report.clients.resize(report.more ? listing.limit : report.clients.size());
     return {Status::ok, kvstore::encode_client_report(report)};

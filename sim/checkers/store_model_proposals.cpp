@@ -409,10 +409,9 @@ StoreModel::Refusal StoreModel::plan_removal(const Bytes& prefix, Plan& plan) co
     }
     const kvstore::PrefixRule remnant{prefix};
     const auto observed = observed_rules_.upper_bound(data_.revision());
-    const bool stays =
-        rule->has(kvstore::seal_write_once) &&
-        data_.stores_anything_below(prefix).value_or(observed != observed_rules_.end() &&
-                                                     std::ranges::contains(observed->second.rules, remnant));
+    const bool stays = rule->has(kvstore::seal_write_once) &&
+                       data_.stores_anything_below(prefix).value_or(
+                           observed != observed_rules_.end() && std::ranges::contains(observed->second.rules, remnant));
     rules.erase(rule);
     if (stays && !std::ranges::contains(rules, remnant)) {
         rules.push_back(remnant);

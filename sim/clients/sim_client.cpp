@@ -192,8 +192,8 @@ std::size_t SimClient::last_operations() const {
 
 bool SimClient::finished() const {
     const bool all_issued = reading_back_ ? to_read_back_.empty() : last_phase_ && last_done_ >= last_operations();
-    const bool all_caught_up = reading_back_ || std::ranges::all_of(watches_,
-                                                            [](const auto& watch) { return watch->caught_up(); });
+    const bool all_caught_up =
+        reading_back_ || std::ranges::all_of(watches_, [](const auto& watch) { return watch->caught_up(); });
     return all_issued && all_caught_up && outstanding_ == 0;
 }
 

@@ -53,9 +53,8 @@ class CatchUp {
     // As many writes as the others take, all the time.
     void run_under_load() {
         leave_behind();
-        Pump pump(fleet_.open_client("default", 20'000), 64, 0, [this](std::uint64_t i) {
-            return kvstore::Put{bulk_key(i * 7'919 % count_), bulk_value(i, 2)};
-        });
+        Pump pump(fleet_.open_client("default", 20'000), 64, 0,
+                  [this](std::uint64_t i) { return kvstore::Put{bulk_key(i * 7'919 % count_), bulk_value(i, 2)}; });
         const std::uint64_t from = executed(0), acknowledged = pump.done();
         const auto begin = std::chrono::steady_clock::now();
         fleet_.start(away);
@@ -92,14 +91,12 @@ class CatchUp {
 
     void fill() {
         const auto begin = std::chrono::steady_clock::now();
-        Pump pump(fleet_.open_client("default", 60'000), 2'000, count_, [](std::uint64_t i) {
-            return kvstore::Put{bulk_key(i), bulk_value(i, 0)};
-        });
+        Pump pump(fleet_.open_client("default", 60'000), 2'000, count_,
+                  [](std::uint64_t i) { return kvstore::Put{bulk_key(i), bulk_value(i, 0)}; });
         pump.wait();
         // The checkpoint that has all of them becomes stable two intervals later.
-        Pump more(fleet_.open_client("default", 60'000), 1, 3 * interval(), [](std::uint64_t i) {
-            return kvstore::Put{bytes_of(fmt::format("more-{}", i)), {}};
-        });
+        Pump more(fleet_.open_client("default", 60'000), 1, 3 * interval(),
+                  [](std::uint64_t i) { return kvstore::Put{bytes_of(fmt::format("more-{}", i)), {}}; });
         more.wait();
         const double took_s = seconds_since(begin);
         report_.check(pump.done() == count_,
@@ -170,9 +167,8 @@ class CatchUp {
             report_.check(fleet_.stop(id, 60s), "it stops in order");
         } else {
             // With writes in its overlay.
-            Pump pump(fleet_.open_client("default", 20'000), 64, 5'000, [](std::uint64_t i) {
-                return kvstore::Put{bulk_key(i), bulk_value(i, 1)};
-            });
+            Pump pump(fleet_.open_client("default", 20'000), 64, 5'000,
+                      [](std::uint64_t i) { return kvstore::Put{bulk_key(i), bulk_value(i, 1)}; });
             pump.wait();
             fleet_.kill(id);
         }

@@ -35,7 +35,7 @@ double on_disk_mib(const fs::path& directory) {
     std::error_code error;
     for (auto entry = fs::recursive_directory_iterator(directory, error);
          !error && entry != fs::recursive_directory_iterator(); entry.increment(error)) {
-        struct stat status {};
+        struct stat status{};
         if (::stat(entry->path().c_str(), &status) == 0 && S_ISREG(status.st_mode)) {
             sum += static_cast<double>(status.st_blocks) * 512 / mib;
         }

@@ -38,7 +38,7 @@ class Ballast {
     explicit Ballast(const fs::path& disk) : path_(disk / "ballast") {}
     // Until no more than so much is free.
     void fill(std::uint64_t leave_bytes) const {
-        struct statvfs info {};
+        struct statvfs info{};
         const int file = ::open(path_.c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600);
         // It gets all or nothing, and the replica may have taken some meanwhile.
         for (int error = ENOSPC; (error == ENOSPC || error == EINTR) && ::fstatvfs(file, &info) == 0;) {

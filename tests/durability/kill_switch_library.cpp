@@ -114,7 +114,7 @@ Verdict ask(FileCall call, int file) {
 }
 
 bool is_file(int file) {
-    struct stat status {};
+    struct stat status{};
     char name[PATH_MAX];
     return file > STDERR_FILENO && ::fstat(file, &status) == 0 && S_ISREG(status.st_mode) &&
            !is_clock_record(name_file(file, name));

@@ -5,7 +5,6 @@
 #include <chrono>
 #include <cstdint>
 #include <string>
-#include <string>
 #include <string_view>
 
 namespace loyal::durability {

@@ -434,12 +434,8 @@ Frames long_key_watches(const Sender& sender) {
 Variants variants(Of<Propose> /*type*/) {
     constexpr std::size_t most = limits::block_envelopes_max;
     return {"propose",
-            [](const Sender& s) {
-                return only(Propose{own_block(s, 0, 0), {}});
-            },
-            [](const Sender& s) {
-                return only(Propose{own_block(s, most, limits::body_bytes_max / most - 200), {}});
-            },
+            [](const Sender& s) { return only(Propose{own_block(s, 0, 0), {}}); },
+            [](const Sender& s) { return only(Propose{own_block(s, most, limits::body_bytes_max / most - 200), {}}); },
             {{"signatures",
               [](const Sender& s) {
                   Frames frames;
@@ -448,9 +444,7 @@ Variants variants(Of<Propose> /*type*/) {
                   }
                   return frames;
               }},
-             {"invalid", [](const Sender& s) {
-                  return only(Propose{own_block(s, most, 0, true), {}});
-              }}}};
+             {"invalid", [](const Sender& s) { return only(Propose{own_block(s, most, 0, true), {}}); }}}};
 }
 
 Variants variants(Of<Vote> /*type*/) {
@@ -508,9 +502,7 @@ Variants variants(Of<Relay> /*type*/) {
 
 Variants variants(Of<Heartbeat> /*type*/) {
     return {"heartbeat",
-            [](const Sender&) {
-                return only(Heartbeat{{}, {}, {}, {}, 0, 0, consensus::feature_version_newest});
-            },
+            [](const Sender&) { return only(Heartbeat{{}, {}, {}, {}, 0, 0, consensus::feature_version_newest}); },
             [](const Sender& s) { return padded(s.heartbeat()); },
             {{"ahead", [](const Sender& s) { return only(far_ahead(s)); }}}};
 }
@@ -555,21 +547,14 @@ Variants variants(Of<PreVoteGrant> /*type*/) {
 }
 
 Variants variants(Of<ClockProbe> /*type*/) {
-    return {"clock_probe",
-            [](const Sender&) {
-                return only(ClockProbe{1, 0});
-            },
-            [](const Sender&) {
-                return only(ClockProbe{1, ClockProbe::padding_bytes_max});
-            }};
+    return {"clock_probe", [](const Sender&) { return only(ClockProbe{1, 0}); },
+            [](const Sender&) { return only(ClockProbe{1, ClockProbe::padding_bytes_max}); }};
 }
 
 Variants variants(Of<ClockAnswer> /*type*/) {
     return {"clock_answer",
             [](const Sender&) { return only(ClockAnswer{}); },
-            [](const Sender&) {
-                return padded(ClockAnswer{1, 2, 3});
-            },
+            [](const Sender&) { return padded(ClockAnswer{1, 2, 3}); },
             {{"keepalive", [](const Sender&) { return keepalives(ClockAnswer{}, wire::peer_keepalive()); }}}};
 }
 
@@ -723,31 +708,20 @@ Variants variants(Of<wire::Control> /*type*/) {
         return only(wire::Control{1, "fault script=flood:base64:" + crypto::to_base64(view_of(rules))});
     };
     return {"control",
-            [](const Sender&) {
-                return only(wire::Control{1, "evidence"}, any_response);
-            },
+            [](const Sender&) { return only(wire::Control{1, "evidence"}, any_response); },
             large,
             {{"script", script}}};
 }
 
 Variants variants(Of<wire::CheckpointAsk> /*type*/) {
     return {"checkpoint_ask",
-            [](const Sender& s) {
-                return only(wire::CheckpointAsk{1, s.snapshot(), true, true}, any_response);
-            },
-            [](const Sender&) {
-                return padded(wire::CheckpointAsk{1, {}, true, true});
-            }};
+            [](const Sender& s) { return only(wire::CheckpointAsk{1, s.snapshot(), true, true}, any_response); },
+            [](const Sender&) { return padded(wire::CheckpointAsk{1, {}, true, true}); }};
 }
 
 Variants variants(Of<wire::StateAsk> /*type*/) {
-    return {"state_ask",
-            [](const Sender& s) {
-                return only(wire::StateAsk{1, root_request(s)}, any_response);
-            },
-            [](const Sender& s) {
-                return only(wire::StateAsk{1, values_request(s)}, large_response);
-            }};
+    return {"state_ask", [](const Sender& s) { return only(wire::StateAsk{1, root_request(s)}, any_response); },
+            [](const Sender& s) { return only(wire::StateAsk{1, values_request(s)}, large_response); }};
 }
 
 Variants variants(Of<wire::ReceiptAsk> /*type*/) {
@@ -776,23 +750,15 @@ Variants variants(Of<wire::Watch> /*type*/) {
         "watch",
         [](const Sender& s) { return watches({bytes_of(small_key)}, newest_revision(s), 0); },
         [](const Sender&) { return watches(seeded_range(), kvstore::Revision(1), limits::watch_read_bytes_max / 2); },
-        {{"live",
-          [](const Sender& s) {
-              return watches({bytes_of("a"), Bytes()}, newest_revision(s), 0);
-          }},
+        {{"live", [](const Sender& s) { return watches({bytes_of("a"), Bytes()}, newest_revision(s), 0); }},
          {"keys", long_key_watches},
          {"values", large_value_watches},
          {"progress", progress_requests}}};
 }
 
 Variants variants(Of<wire::Unwatch> /*type*/) {
-    return {"unwatch",
-            [](const Sender&) {
-                return only(wire::Unwatch{wire::WatchId(1), 1});
-            },
-            [](const Sender&) {
-                return padded(wire::Unwatch{wire::WatchId(1), 1});
-            }};
+    return {"unwatch", [](const Sender&) { return only(wire::Unwatch{wire::WatchId(1), 1}); },
+            [](const Sender&) { return padded(wire::Unwatch{wire::WatchId(1), 1}); }};
 }
 
 template <class... Message>

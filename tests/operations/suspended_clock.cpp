@@ -25,7 +25,7 @@ std::time_t offset_of(clockid_t clock) {
     const int before = errno;
     const bool has_resumed = clock == CLOCK_BOOTTIME && ::access("resumed", F_OK) == 0;
     const bool is_set_back = clock == CLOCK_REALTIME && ::access("set_back", F_OK) == 0;
-    struct stat skipped {};
+    struct stat skipped{};
     const bool has_skipped = (clock == CLOCK_BOOTTIME || clock == CLOCK_REALTIME) && ::stat("skipped", &skipped) == 0;
     errno = before;
     return (has_resumed ? 7'200 : 0) - (is_set_back ? 3'600 : 0) + (has_skipped ? skipped.st_size : 0);

@@ -31,7 +31,7 @@ CK_ATTRIBUTE* find_attribute(CK_ATTRIBUTE* list, CK_ULONG size, CK_ATTRIBUTE_TYP
 }
 
 off_t wrong_pins() {
-    struct stat status {};
+    struct stat status{};
     return ::stat("wrong-pins", &status) == 0 ? status.st_size : 0;
 }
 

@@ -79,11 +79,7 @@ TEST(BackupAndRestore, a_backup_under_load_restores_all_data_into_a_new_cluster)
     const std::string file = cluster.path("backup.lkv");
     {
         const auto load = cluster.start_loyal({"bench", "--clients", "4", "--seconds", until_stopped, "--keys", "100"});
-        ASSERT_TRUE(eventually(
-            [&] {
-                return cluster.loyal({"backup", file}).exit == 0;
-            },
-            std::chrono::seconds(90)))
+        ASSERT_TRUE(eventually([&] { return cluster.loyal({"backup", file}).exit == 0; }, std::chrono::seconds(90)))
             << cluster.loyal({"backup", file}).error;
         EXPECT_TRUE(load->running()) << "the backup was to be taken under load";
     }

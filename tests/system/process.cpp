@@ -31,7 +31,7 @@ int memory_file(const char* name) {
 }
 
 std::string content_of(int descriptor) {
-    struct stat status {};
+    struct stat status{};
     ::fstat(descriptor, &status);
     std::string text(static_cast<std::size_t>(status.st_size), '\0');
     const ssize_t got = ::pread(descriptor, text.data(), text.size(), 0);

@@ -57,7 +57,7 @@ TEST_F(CliShellTest, the_interactive_shell_runs_commands_completes_keys_on_tab_a
         shell->type("\x04");
         EXPECT_EQ(shell->finish(), 0) << shell->screen();
     }
-    struct stat status {};
+    struct stat status{};
     ASSERT_EQ(::stat((cluster_.path("state") + "/loyal/history").c_str(), &status), 0);
     EXPECT_EQ(status.st_mode & 0777U, 0600U);
     const auto later = open_shell();

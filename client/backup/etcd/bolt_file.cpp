@@ -94,7 +94,7 @@ struct BoltFile::Scan {
 
 Result<BoltFile> BoltFile::open(const std::filesystem::path& path) {
     FileHandle handle(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-    struct stat status {};
+    struct stat status{};
     if (!handle.valid() || ::fstat(handle.get(), &status) != 0) {
         return fail_errno("cannot open", path, errno);
     }

@@ -102,8 +102,7 @@ Result<void> RecordSorter::end_run() {
     if (unsorted_.empty()) {
         return {};
     }
-    std::ranges::stable_sort(unsorted_,
-                     [](const auto& a, const auto& b) { return a.first < b.first; });
+    std::ranges::stable_sort(unsorted_, [](const auto& a, const auto& b) { return a.first < b.first; });
     for (const auto& [key, content] : std::exchange(unsorted_, {})) {
         TRY(append(file_, key, content));
     }

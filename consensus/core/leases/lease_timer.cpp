@@ -255,7 +255,8 @@ const LeaseTimer::Timed* LeaseTimer::reportable() const {
     return waits ? nullptr : &timed;
 }
 
-std::optional<Ms> LeaseTimer::ranked(std::optional<Figures> Peer::*source, Ms Figures::*from, std::size_t rank) const {
+std::optional<Ms> LeaseTimer::ranked(std::optional<Figures> Peer::* source, Ms Figures::* from,
+                                     std::size_t rank) const {
     std::vector<Ms> starts;
     for (const Peer& peer : peers_) {
         if (const std::optional<Figures>& figures = peer.*source; figures && figures->height == committed_.height) {

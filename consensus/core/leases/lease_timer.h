@@ -110,7 +110,7 @@ class LeaseTimer {
     [[nodiscard]] std::optional<std::size_t> committed_index() const;
     [[nodiscard]] const Timed* reportable() const;  // Returns the committed block, or null if its figures are unknown.
     // Returns the `rank`-th smallest start of a figure that the peers have for the committed block, if enough do.
-    [[nodiscard]] std::optional<Ms> ranked(std::optional<Figures> Peer::*source, Ms Figures::*from,
+    [[nodiscard]] std::optional<Ms> ranked(std::optional<Figures> Peer::* source, Ms Figures::* from,
                                            std::size_t rank) const;
     [[nodiscard]] Ms witnessed() const;
     // These two return what a quorum has for the head. The witnessed time is 0 if that is unknown.

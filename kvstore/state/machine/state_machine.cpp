@@ -117,9 +117,7 @@ StateMachine::StateMachine(Store& store, StateFormat format, StateMachineOptions
     if (const auto& founders = options_.charter.founders; founders && founders->policy) {
         options_.clients = founding_clients(ClientDirectory(options_.clients), *founders).all();
     }
-    const auto is_off = [&](std::string_view rule) {
-        return std::ranges::contains(options_.rules_off, rule);
-    };
+    const auto is_off = [&](std::string_view rule) { return std::ranges::contains(options_.rules_off, rule); };
     rules_.dedupe = !is_off("C4");
     rules_.horizon = !is_off("horizon");
     checks_rights_on_admission_ = is_off("C6");

@@ -39,8 +39,8 @@ TEST_F(ClientLibraryEndToEnd, a_transaction_result_rebuilt_from_mvcc_history_equ
         for (int i = 0; i < 100; ++i) {
             const kvstore::Operation operation = generate.operation();
             const auto* txn = std::get_if<kvstore::Txn>(&operation);
-            const auto first =
-                txn != nullptr ? await([&](auto done) { write_whole(*store, *txn, done); }) : std::unexpected(Failure{});
+            const auto first = txn != nullptr ? await([&](auto done) { write_whole(*store, *txn, done); })
+                                              : std::unexpected(Failure{});
             if (!first) {
                 continue;
             }

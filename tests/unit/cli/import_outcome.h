@@ -70,7 +70,7 @@ inline std::string read(std::string_view text, const Dialect& told = {}, const s
 }
 
 template <class Field, class Value>
-Dialect with(Field Dialect::*field, Value value) {
+Dialect with(Field Dialect::* field, Value value) {
     Dialect dialect;
     dialect.*field = std::move(value);
     return dialect;

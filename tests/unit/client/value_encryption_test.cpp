@@ -66,8 +66,7 @@ struct EncryptingClient {
 
     WriteResult write(kvstore::Operation operation, const CallOptions& call = {}) {
         std::vector<WriteResult> results;
-        layer.write(
-            std::move(operation), [&](const WriteResult& result) { results.push_back(result); }, call);
+        layer.write(std::move(operation), [&](const WriteResult& result) { results.push_back(result); }, call);
         run();
         EXPECT_EQ(results.size(), 1U);
         return results.at(0);
@@ -259,8 +258,7 @@ TEST(ClientValueEncryption, a_conditional_write_on_an_encrypted_value_is_not_reo
                 client.put_directly(secret_key, bytes_of("old"));
             }
         };
-        client.layer.write(
-            operation, [](const WriteResult&) {}, ordered);
+        client.layer.write(operation, [](const WriteResult&) {}, ordered);
         EXPECT_EQ(client.write(kvstore::Delete{secret_key}, ordered).verdict(), Verdict::not_applied);
         EXPECT_EQ(client.get("s/k"), "new");
         EXPECT_EQ(client.write(kvstore::Delete{secret_key}, ordered).verdict(), Verdict::success);
@@ -327,8 +325,7 @@ TEST(ClientValueEncryption, a_range_read_returns_an_undecryptable_value_as_a_pla
         news.changes[0].now.version = 1;
         news.changes[0].now.value = marker;
         std::vector<WatchNews> told;
-        client.layer.decrypting(
-            WatchId(7), [&](const WatchNews& each) { told.push_back(each); }, Scope())(news);
+        client.layer.decrypting(WatchId(7), [&](const WatchNews& each) { told.push_back(each); }, Scope())(news);
         ASSERT_EQ(told.size(), 1U);
         EXPECT_EQ(told[0].changes.at(0).now.value, placeholder);
         EXPECT_TRUE(told[0].undecryptable);

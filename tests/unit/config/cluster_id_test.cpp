@@ -32,9 +32,7 @@ TEST(ClusterId, changes_if_the_replicas_clients_fault_model_genesis_state_or_pro
         [](Cluster& c, ProtocolRules&) { c.replicas[2].public_key = key_of(60); },
         [](Cluster& c, ProtocolRules&) { std::swap(c.replicas[0].public_key, c.replicas[1].public_key); },
         [](Cluster& c, ProtocolRules&) { c.clients.pop_back(); },
-        [](Cluster& c, ProtocolRules&) {
-            c.clients.push_back({"third", key_of(103), right_read});
-        },
+        [](Cluster& c, ProtocolRules&) { c.clients.push_back({"third", key_of(103), right_read}); },
         [](Cluster& c, ProtocolRules&) { c.clients[0].public_key = key_of(61); },
         [](Cluster& c, ProtocolRules&) { c.clients[0].rights = right_read; },
         [](Cluster& c, ProtocolRules&) { c.clients[0].name = "other"; },

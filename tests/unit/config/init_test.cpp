@@ -29,7 +29,7 @@ using testing::HasSubstr;
 using testing::IsEmpty;
 
 mode_t mode_of(const std::filesystem::path& path) {
-    struct stat status {};
+    struct stat status{};
     EXPECT_EQ(::lstat(path.c_str(), &status), 0) << path;
     return status.st_mode & 07777U;
 }
@@ -201,48 +201,18 @@ const BadOptions refusals[] = {
     {"two_replicas", with([](auto& o) { o.replicas = 2; }), {"--replicas", "2 replicas", "3 to 31"}},
     {"no_replicas", with([](auto& o) { o.replicas = 0; }), {"--replicas", "3 to 31"}},
     {"too_many_replicas", with([](auto& o) { o.replicas = 32; }), {"--replicas", "32 replicas", "3 to 31"}},
-    {"too_few_hosts",
-     with([](auto& o) {
-         o.hosts = {"a", "b"};
-     }),
-     {"--hosts", "2 hosts for 4"}},
-    {"host_with_port",
-     with([](auto& o) {
-         o.hosts = {"a", "b", "c", "[::1]:5"};
-     }),
-     {"--hosts", "[::1]:5"}},
-    {"host_with_quote",
-     with([](auto& o) {
-         o.hosts = {"a", "b", "c", "x\"y"};
-     }),
-     {"--hosts", "x\"y"}},
-    {"wildcard_host",
-     with([](auto& o) {
-         o.hosts = {"a", "b", "c", "0.0.0.0"};
-     }),
-     {"--hosts", "0.0.0.0"}},
+    {"too_few_hosts", with([](auto& o) { o.hosts = {"a", "b"}; }), {"--hosts", "2 hosts for 4"}},
+    {"host_with_port", with([](auto& o) { o.hosts = {"a", "b", "c", "[::1]:5"}; }), {"--hosts", "[::1]:5"}},
+    {"host_with_quote", with([](auto& o) { o.hosts = {"a", "b", "c", "x\"y"}; }), {"--hosts", "x\"y"}},
+    {"wildcard_host", with([](auto& o) { o.hosts = {"a", "b", "c", "0.0.0.0"}; }), {"--hosts", "0.0.0.0"}},
     {"ports_too_high", with([](auto& o) { o.base_port = 65400; }), {"--base-port", "65400", "at most 65332"}},
     {"stop_for_byzantine", with([](auto& o) { o.crash_mode = CrashMode::stop; }), {"--crash-mode", "crash"}},
-    {"client_name",
-     with([](auto& o) {
-         o.clients = {{"../x", right_read}};
-     }),
-     {"--client", "../x"}},
+    {"client_name", with([](auto& o) { o.clients = {{"../x", right_read}}; }), {"--client", "../x"}},
     {"client_twice",
-     with([](auto& o) {
-         o.clients = {{"x", right_read}, {"x", right_read}};
-     }),
+     with([](auto& o) { o.clients = {{"x", right_read}, {"x", right_read}}; }),
      {"--client", "x is taken"}},
-    {"client_default",
-     with([](auto& o) {
-         o.clients = {{"default", right_read}};
-     }),
-     {"--client", "always exist"}},
-    {"client_without_rights",
-     with([](auto& o) {
-         o.clients = {{"x", 0}};
-     }),
-     {"--client", "no permissions"}},
+    {"client_default", with([](auto& o) { o.clients = {{"default", right_read}}; }), {"--client", "always exist"}},
+    {"client_without_rights", with([](auto& o) { o.clients = {{"x", 0}}; }), {"--client", "no permissions"}},
 };
 
 INSTANTIATE_TEST_SUITE_P(Each, InitClusterRefusal, testing::ValuesIn(refusals),

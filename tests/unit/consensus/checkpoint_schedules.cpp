@@ -54,10 +54,11 @@ bool write_until(TestCluster& cluster, Height height, const Members& members) {
         const bool moved = run_until(
             cluster, members,
             [&] {
-                return reached() ||
-                       (top < height && std::any_of(members.begin(), members.end(), [&](std::size_t member) {
-                            return cluster.status(member).committed.height > top;
-                        }));
+                return reached() || (top < height && std::any_of(
+                                                         members.begin(), members.end(),
+                                                         [&](std::size_t member) {
+                                                             return cluster.status(member).committed.height > top;
+                                                         }));
             },
             ticks_a_write);
         if (!moved) {

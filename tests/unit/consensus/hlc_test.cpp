@@ -20,8 +20,7 @@ struct OffClocks {
         set_clocks();
     }
 
-    void run(
-        std::size_t ticks, const TestCluster::Filter& filter = [](const Packet&) { return true; }) {
+    void run(std::size_t ticks, const TestCluster::Filter& filter = [](const Packet&) { return true; }) {
         for (std::size_t t = 0; t < ticks; ++t) {
             cluster.wall_ms += cluster.tick_ms;
             set_clocks();

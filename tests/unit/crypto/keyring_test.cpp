@@ -352,7 +352,8 @@ TEST(KeyringFile, is_private_and_concurrent_updates_lose_no_key) {
     std::vector<std::thread> updaters;
     for (int i = 0; i < 8; ++i) {
         updaters.emplace_back([&] {
-            EXPECT_TRUE(update_keyring_file(link, [](Keyring& keyring) { return keyring.add_key().transform([](auto) {}); }));
+            EXPECT_TRUE(
+                update_keyring_file(link, [](Keyring& keyring) { return keyring.add_key().transform([](auto) {}); }));
         });
     }
     for (std::thread& updater : updaters) {

@@ -125,7 +125,9 @@ class ModelCluster final : public ClusterPort {
             if (status_of(range) == kvstore::Status::ok) {
                 answer = client::WholeRange{range_at(range, range.revision.value_or(revision())), revision()};
             }
-            defer([done, answer] { done(answer.transform(encode_range), answer ? answer->range : kvstore::RangeResult()); });
+            defer([done, answer] {
+                done(answer.transform(encode_range), answer ? answer->range : kvstore::RangeResult());
+            });
         });
     }
     void probe(kvstore::Range range, client::OnRead done) override {

@@ -96,8 +96,7 @@ TEST_F(GatewayFairScheduling, large_worker_jobs_do_not_delay_a_small_one_and_shu
     for (int i = 0; i < 10; ++i) {
         a_->offload(100U << 20U, blocks, slow('a'));
     }
-    b_->offload(
-        10'000, [] {}, slow('b'));
+    b_->offload(10'000, [] {}, slow('b'));
     while (order_.empty()) {
         wakes.acquire();
         turns_.run();

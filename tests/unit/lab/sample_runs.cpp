@@ -287,8 +287,7 @@ Run lie_among_crash_tolerant() {
     }
     record.events = {{1.503, Event::Kind::inject, 0, "replica 0: byzantine equivocate"},
                      {1.62, Event::Kind::violation, 2, "replicas 1 and 2 differ at height 57"}};
-    add_operations(
-        record, 4, [](double) { return 2.1; }, 9);
+    add_operations(record, 4, [](double) { return 2.1; }, 9);
     Verdict& verdict = run.verdict;
     sum_up(run);
     verdict.expected = "agreement or linearizability is broken";

@@ -118,25 +118,17 @@ const std::vector<Case>& cases() {
         {"timers", Hinders::nothing, "replica 0 has tenure_ms 4, this replica has 8", "use the same timer settings",
          [](Report& report) { report.peers.statuses[0].unlike = "replica 0 has tenure_ms 4, this replica has 8"; }},
         {"bans", Hinders::nothing, "replica 3 is banned for another 8 s", "clear its injected fault",
-         [](Report& report) {
-             report.bans_ms = {{3_id, 7'100}};
-         }},
+         [](Report& report) { report.bans_ms = {{3_id, 7'100}}; }},
         {"convicted", Hinders::nothing, "replica 3 is convicted", "`loyal members replace 3`",
          [](Report& report) { report.convicted = {3_id}; }},
         {"slow_disk", Hinders::nothing, "most log syncs taking longer than 100 ms", "a faster one",
          [](Report& report) { report.pace.slow_disk = true; }},
         {"slow_disk", Hinders::nothing, "of the consensus log took over 1.4 s", "a faster one",
-         [](Report& report) {
-             report.long_disk_call = {DiskCall::Target::consensus_log, 1'400, false};
-         }},
+         [](Report& report) { report.long_disk_call = {DiskCall::Target::consensus_log, 1'400, false}; }},
         {"slow_disk", Hinders::nothing, "hangs, and a write or sync in the data directory", "a restart does not help",
-         [](Report& report) {
-             report.long_disk_call = {DiskCall::Target::data, 25'000, true};
-         }},
+         [](Report& report) { report.long_disk_call = {DiskCall::Target::data, 25'000, true}; }},
         {"disk_hangs", Hinders::part, "of the consensus log has been pending for 25.0 s", "a restart does not help",
-         [](Report& report) {
-             report.long_disk_call = {DiskCall::Target::consensus_log, 25'000, true};
-         }},
+         [](Report& report) { report.long_disk_call = {DiskCall::Target::consensus_log, 25'000, true}; }},
         {"slow_peer", Hinders::nothing, "replica 3 is slow, with its votes arriving 250 ms after",
          "the network path to it is slow",
          [](Report& report) {
@@ -148,29 +140,17 @@ const std::vector<Case>& cases() {
         {"busy_processor", Hinders::nothing, "was busy for 95 %", "faster cores",
          [](Report& report) { report.pace.loop_ran_percent = 95; }},
         {"throttled", Hinders::nothing, "has been throttling organization org-d for 30 s (queue)", "reduce that load",
-         [](Report& report) {
-             report.throttled = {{"organization", "org-d", consensus::Resource::queue, 30}};
-         }},
+         [](Report& report) { report.throttled = {{"organization", "org-d", consensus::Resource::queue, 30}}; }},
         {"throttled", Hinders::nothing, "unauthenticated callers for 99 s (cpu), and 14 more", "reduce that load",
-         [](Report& report) {
-             report.throttled.assign(16, {"unauthenticated", "", consensus::Resource::cpu, 99});
-         }},
+         [](Report& report) { report.throttled.assign(16, {"unauthenticated", "", consensus::Resource::cpu, 99}); }},
         {"quota_low", Hinders::nothing, "the storage quota of org-a is nearly full", "raise the quota",
-         [](Report& report) {
-             report.quotas = {{"org-a", "", 800, 1'000}};
-         }},
+         [](Report& report) { report.quotas = {{"org-a", "", 800, 1'000}}; }},
         {"quota_low", Hinders::nothing, "the storage quota of org-a is nearly full", "raise the quota",
-         [](Report& report) {
-             report.quotas = {{"org-a", "", 990'000'000, 1'000'000'000}};
-         }},
+         [](Report& report) { report.quotas = {{"org-a", "", 990'000'000, 1'000'000'000}}; }},
         {"quota_full", Hinders::nothing, "quota of org-b on the prefixes of org-a is full", "raise the quota",
-         [](Report& report) {
-             report.quotas = {{"org-a", "org-b", 951, 1'000}};
-         }},
+         [](Report& report) { report.quotas = {{"org-a", "org-b", 951, 1'000}}; }},
         {"quota_full", Hinders::nothing, "the storage quota of org-a is full", "raise the quota",
-         [](Report& report) {
-             report.quotas = {{"org-a", "", 5'000, 1'000}};
-         }},
+         [](Report& report) { report.quotas = {{"org-a", "", 5'000, 1'000}}; }},
         {"quota_filling", Hinders::nothing,
          "org-b on the prefixes of org-a will be full in about 1 h 5 min at the rate",
          "ask org-a to run `loyal auth limit 'org-b' SIZE`",
@@ -180,9 +160,7 @@ const std::vector<Case>& cases() {
                               {"org-b", "", 100, 1'000}};
          }},
         {"state_filling", Hinders::nothing, "the state file will be full in about 1 min", "map_bytes",
-         [](Report& report) {
-             report.state_quota.forecast = {1, 1};
-         }},
+         [](Report& report) { report.state_quota.forecast = {1, 1}; }},
         {"disk_full", Hinders::writes, "nearly full", "larger disk",
          [](Report& report) { report.alarms["disk_full"] = "the disk is nearly full"; }},
         {"log_quota", Hinders::writes, "log", "log_quota_bytes",

@@ -64,10 +64,7 @@ TEST(SimByzantineClientTest, sends_conflicting_and_malformed_envelopes_to_differ
         }
     };
     HostileClient client({scenario, membership, scheduler, trace, [] { return consensus::ReplicaIndex(0); },
-                          [] {
-                              return OperationSource::Present{kvstore::Revision(3), 10'000};
-                          },
-                          send});
+                          [] { return OperationSource::Present{kvstore::Revision(3), 10'000}; }, send});
     for (std::uint64_t episode = 0; episode < 30; ++episode) {
         client.begin_episode(episode, 8);
     }

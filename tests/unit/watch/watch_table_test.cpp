@@ -39,8 +39,7 @@ class ClientWatchTableTest : public testing::Test {
         options.from = from;
         options.progress_ms = prompt ? 1 : progress_ms;
         options.prompt = prompt;
-        book->add(
-            the_watch, options, [this](const WatchNews& news) { hear(news); }, now);
+        book->add(the_watch, options, [this](const WatchNews& news) { hear(news); }, now);
         take();
     }
     void hear(const WatchNews& news) {
@@ -399,8 +398,7 @@ TEST_F(ClientWatchTableTest, watches_do_not_deadlock_when_the_per_replica_event_
             WatchOptions options;
             options.begin = bytes_of("key");
             options.from = Revision(1);
-            table.add(
-                WatchId(id), options, [&](const WatchNews& news) { delivered += news.changes.size(); }, now);
+            table.add(WatchId(id), options, [&](const WatchNews& news) { delivered += news.changes.size(); }, now);
         }
         numbers.clear();
         for (int round = 0; round < 1'000; ++round) {
@@ -464,8 +462,7 @@ TEST_F(ClientWatchTableTest, an_event_reported_by_a_single_replica_is_delivered_
     WatchOptions options;
     options.begin = bytes_of("key");
     options.from = Revision(1);
-    book->add(
-        the_watch, options, [this](const WatchNews& news) { hear(news); }, now);
+    book->add(the_watch, options, [this](const WatchNews& news) { hear(news); }, now);
     take();
     say(2, events(2, 0, 5));
     EXPECT_EQ(revisions(), list({1, 2, 4, 5}));

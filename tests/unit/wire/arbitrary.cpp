@@ -452,20 +452,20 @@ ReplicaMessage any_replica_message() {
         case 0:
             return Welcome{any_replica(), any_view(), any_replica(), Hlc(number()), Bytes(pick<std::size_t>(0, 3), 7)};
         case 1:
-            return Reply{
-                any_replica(),
-                SessionId(number()),
-                any_view(),
-                Hlc(number()),
-                up_to<OutcomeReply>(5,
-                                    [] {
-                                        if (coin()) {
-                                            return OutcomeReply{Seq(number()), {}, any_digest()};
-                                        }
-                                        const kvstore::Outcome outcome = any_outcome();
-                                        return OutcomeReply{outcome.seq, outcome, kvstore::outcome_digest(outcome)};
-                                    }),
-                coin()};
+            return Reply{any_replica(),
+                         SessionId(number()),
+                         any_view(),
+                         Hlc(number()),
+                         up_to<OutcomeReply>(5,
+                                             [] {
+                                                 if (coin()) {
+                                                     return OutcomeReply{Seq(number()), {}, any_digest()};
+                                                 }
+                                                 const kvstore::Outcome outcome = any_outcome();
+                                                 return OutcomeReply{outcome.seq, outcome,
+                                                                     kvstore::outcome_digest(outcome)};
+                                             }),
+                         coin()};
         case 2:
             return Refusal{any_replica(), static_cast<RefusalCode>(pick<int>(1, 9)),
                            coin(),        SessionId(number()),

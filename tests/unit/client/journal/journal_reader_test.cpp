@@ -141,10 +141,7 @@ TEST_F(AuditJournalReader, comparing_the_change_journal_with_the_stored_keys_det
         {"ok", false, [](S&) {}},
         {"p/a differs", true, [](S& s) { s.keys["p/a"].value = bytes_of("9"); }},
         {"p/a differs", false, [](S& s) { s.keys["p/a"].revision = kvstore::Revision(999); }},
-        {"approvers of p/a differ", true,
-         [](S& s) {
-             s.keys["p/a"].seal = {kvstore::seal_approved, "", {}, {"b"}};
-         }},
+        {"approvers of p/a differ", true, [](S& s) { s.keys["p/a"].seal = {kvstore::seal_approved, "", {}, {"b"}}; }},
         {"older than entry 1", false, [](S& s) { s.imitate(S::entry(7), kvstore::seal_system); }},
         {"p/c is absent", false, [](S& s) { s.keys.erase("p/c"); }},
         {"p/b exists, but was removed", false, [](S& s) { s.store("p/b", {}); }},

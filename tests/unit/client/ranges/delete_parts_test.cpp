@@ -40,8 +40,7 @@ class ClientDeleteParts : public testing::Test {
         return parts.size() > 0;
     }
     // Executes all parts, and returns the sizes of those that were applied. `interfere` runs just before each.
-    std::vector<std::size_t> run(
-        DeleteParts parts, const std::function<void()>& interfere = [] {}) {
+    std::vector<std::size_t> run(DeleteParts parts, const std::function<void()>& interfere = [] {}) {
         std::vector<std::size_t> sizes;
         while (list(parts)) {
             interfere();

@@ -325,8 +325,7 @@ TEST(PrimaryRotationInRecovery, while_a_peer_recovers_primaries_get_longer_turns
             for (const std::size_t replica : everybody) {
                 timed.cluster.submit(replica, "slow");
             }
-            const bool commits = run_with_recover(
-                timed, [&] { return timed.executed_envelopes(1) > 0; }, 10'000);
+            const bool commits = run_with_recover(timed, [&] { return timed.executed_envelopes(1) > 0; }, 10'000);
             EXPECT_EQ(timed.cluster.status(1).progress_timeout_ms, 5'000U);
             return !commits;
         },
@@ -336,8 +335,7 @@ TEST(PrimaryRotationInRecovery, while_a_peer_recovers_primaries_get_longer_turns
 TEST(PrimaryRotationInRecovery, while_a_peer_recovers_the_primary_keeps_rotating_quickly_if_blocks_commit_in_time) {
     TimedCluster timed = with_blocks_that_take(100, {});
     timed.load = {50, 0, everybody};
-    EXPECT_TRUE(run_with_recover(
-        timed, [&] { return timed.highest_view() >= View(7); }, 6'500));
+    EXPECT_TRUE(run_with_recover(timed, [&] { return timed.highest_view() >= View(7); }, 6'500));
 }
 
 TEST(PrimaryRotationInRecovery, a_replica_recovers_from_disk_loss_even_if_every_block_is_slow_to_commit) {

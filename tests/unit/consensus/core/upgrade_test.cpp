@@ -28,8 +28,7 @@ class Upgrade {
         };
     }
 
-    void restart_as_new(
-        std::size_t replica, const std::function<void(Options&)>& tune = [](Options&) {}) {
+    void restart_as_new(std::size_t replica, const std::function<void(Options&)>& tune = [](Options&) {}) {
         old_.erase(replica);
         tunes_[replica] = tune;
         timed.cluster.restart(replica);

@@ -42,7 +42,7 @@ extern "C" ssize_t pread(int file, void* bytes, size_t size, off_t at) {
 }
 
 extern "C" int fsync(int file) {
-    struct stat status {};
+    struct stat status{};
     if (synced_directories != nullptr && ::fstat(file, &status) == 0 && S_ISDIR(status.st_mode)) {
         synced_directories->emplace(status.st_dev, status.st_ino);
     }
@@ -86,7 +86,7 @@ std::optional<std::size_t> size_of(Store& store, std::string_view key) {
     return found ? std::optional(found->size()) : std::nullopt;
 }
 std::uint64_t allocated(const std::filesystem::path& file) {
-    struct stat status {};
+    struct stat status{};
     ::stat(file.c_str(), &status);
     return static_cast<std::uint64_t>(status.st_blocks) * 512;
 }
@@ -437,10 +437,12 @@ TEST(StoreDiskFailure, the_directory_of_a_new_store_is_synced) {
     const TemporaryDirectory directory;
     std::set<std::pair<dev_t, ino_t>> synced;
     synced_directories = &synced;
-    { const auto store = open(directory.path()); }
+    {
+        const auto store = open(directory.path());
+    }
     synced_directories = nullptr;
     for (const auto& path : {directory.path(), directory.path() / "env"}) {
-        struct stat status {};
+        struct stat status{};
         ASSERT_EQ(::stat(path.c_str(), &status), 0);
         EXPECT_EQ(synced.count({status.st_dev, status.st_ino}), 1U) << path;
     }

@@ -20,7 +20,9 @@ TEST(DataDirectoryLock, locking_an_already_locked_data_directory_fails_with_an_e
 
 TEST(DataDirectoryLock, the_data_directory_can_be_locked_again_after_its_lock_is_released) {
     const test::TemporaryDirectory directory;
-    { const auto first = DataLock::acquire(directory.path()); }
+    {
+        const auto first = DataLock::acquire(directory.path());
+    }
     auto second = DataLock::acquire(directory.path());
     ASSERT_TRUE(second);
     const DataLock moved = std::move(*second);

@@ -60,7 +60,9 @@ TEST(LmdbStoreIntegrityCheck, an_intact_store_passes_and_is_not_modified) {
 TEST(LmdbStoreIntegrityCheck, an_empty_store_passes_and_a_missing_one_is_an_error) {
     const TemporaryDirectory directory;
     EXPECT_EQ(check_store({directory.path() / "env", two_tables, {}}).error().code, Errc::not_found);
-    { const auto store = must(LmdbStore::open({directory.path() / "env", two_tables, false})); }
+    {
+        const auto store = must(LmdbStore::open({directory.path() / "env", two_tables, false}));
+    }
     EXPECT_EQ(checked(directory.path()), std::nullopt);
     std::filesystem::resize_file(directory.path() / "env" / "data.mdb", 0);
     EXPECT_EQ(checked(directory.path()), std::nullopt);

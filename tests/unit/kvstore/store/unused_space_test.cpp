@@ -43,7 +43,7 @@ class LmdbUnusedSpace : public testing::Test {
         }
     }
     [[nodiscard]] std::uint64_t allocated() const {
-        struct stat status {};
+        struct stat status{};
         ::stat((directory_.path() / "env/data.mdb").c_str(), &status);
         return static_cast<std::uint64_t>(status.st_blocks) * 512;
     }

@@ -142,8 +142,7 @@ TEST_F(DataDirectoryStartupTest, a_start_removes_only_its_own_temporary_files) {
 TEST_F(DataDirectoryStartupTest,
        recovery_from_a_lost_identity_file_moves_symlinked_data_aside_within_its_own_file_system) {
     const fs::path disk = fs::temp_directory_path() / (directory_.path().filename().string() + "-disk");
-    struct stat here {
-    }, there{};
+    struct stat here{}, there{};
     ASSERT_EQ(::stat(directory_.path().c_str(), &here) | ::stat(disk.parent_path().c_str(), &there), 0);
     if (here.st_dev == there.st_dev) {
         GTEST_SKIP() << "needs two file systems";

@@ -364,9 +364,8 @@ TEST_F(SimProofAssumptionChecker, detects_an_epoch_change_certificate_without_a_
     const BlockRef last = last_block(b_);
     expect_breach("G6-last", [&] { hand_over(b_, of_b); });
     expect_breach("G6-committed", [&] { hand_over(last, of_b); });
-    expect_breach("N6-locked", [&] {
-        hand_over(last, Certificate{{}, {}, blocks_.at(last)->header, {}, prepare(last).votes});
-    });
+    expect_breach("N6-locked",
+                  [&] { hand_over(last, Certificate{{}, {}, blocks_.at(last)->header, {}, prepare(last).votes}); });
     hand_over(last, commit(last));
     history_.byzantine = false;
     hand_over(last, {});

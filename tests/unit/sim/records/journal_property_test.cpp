@@ -114,8 +114,7 @@ class JournalRun {
     }
 
     // All approvers send the proposal, which allows for two steps. `meanwhile` runs before each approval.
-    void enact(
-        const Action& action, const std::function<void()>& meanwhile = [] {}) {
+    void enact(const Action& action, const std::function<void()>& meanwhile = [] {}) {
         const Bytes encoded =
             encode_proposal({founders_->previous, {}, now_ms_ + 60'000, approvers_digest(*founders_), {action}});
         const Bytes key = proposal_key(proposal_id(encoded), nullptr);
