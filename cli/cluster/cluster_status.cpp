@@ -75,7 +75,7 @@ ClusterStatus cluster_status(const config::Cluster& cluster, const std::vector<c
     status.failure_model = config::fault_model_name(cluster);
     status.health = health::cluster_health(membership, crypto::Ed25519Verifier(), status.replicas);
     status.change_reporter = reporter_of_agreed_change(status.replicas, needed);
-    status.upgrade = upgrade_progress(status.replicas, needed);
+    status.upgrade = upgrade_progress(status.replicas, membership.quorum());
     status.peers = peer_reports(status.replicas, needed);
     status.throttled = agreed_throttled(status.replicas, needed);
     status.quotas = agreed_quotas(status.replicas, needed);

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "consensus/quorum.h"
 #include "health/reported_status.h"
 
 namespace loyal::cli {
@@ -15,9 +16,8 @@ struct UpgradeProgress {
     bool is_unsupported = false;  // True if the replicas of `waits_for` report a release older than 0.7.0.
 };
 
-// Returns nullopt if no rolling upgrade is in progress and no replica is too old. `needed` replicas include a correct
-// one.
+// Returns nullopt if no rolling upgrade is in progress and no replica is too old.
 [[nodiscard]] std::optional<UpgradeProgress> upgrade_progress(const health::ReportedStatuses& replicas,
-                                                              std::size_t needed);
+                                                              const consensus::Quorum& quorum);
 
 }  // namespace loyal::cli

@@ -336,6 +336,16 @@ TEST(CliStatusReport, names_the_replicas_whose_release_is_too_old_and_the_remedy
     EXPECT_THAT(text_for({upgraded(0, 0), with_versions(1, "")}), testing::EndsWith("start them with this release"));
     EXPECT_THAT(text_for({upgraded(0, 10), upgraded(1, 10), upgraded(2, 10), old(3)}),
                 testing::EndsWith(": restart that replica with this release"));
+
+    const auto previous = [](std::uint16_t id) {
+        return with_versions(id, R"("version":"0.7.0","execution_rules":10,"execution_rules_in_force":9)");
+    };
+    EXPECT_THAT(
+        text_for({previous(0), previous(1), previous(2), old(3)}),
+        testing::EndsWith(": install 0.7.0 on that replica, or finish the upgrade to 0.7.0 with --upgrade-without 3"));
+    EXPECT_THAT(text_for({previous(0), previous(1), old(2), old(3)}),
+                testing::EndsWith(": install 0.7.0 on those replicas"));
+    EXPECT_THAT(text_for({previous(0), upgraded(1, 9), old(2), old(3)}), HasSubstr(": stop all replicas"));
 }
 
 TEST(CliStatusReport, one_replica_cannot_fill_the_terminal) {
