@@ -85,8 +85,9 @@ void define(CLI::App& app, Arguments& arguments) {
                  "key, data directory and ports, and test whether the peers are reachable. Reports all problems and "
                  "changes nothing, so it is safe while the replica is running");
     app.add_flag("--hold-upgrade", arguments.upgrade.hold,
-                 "During a rolling upgrade, keep the cluster on its current feature version and on-disk formats, so "
-                 "that every replica can still roll back to the previous release. Setting it on one replica is enough")
+                 "Keep the cluster on its current feature version during a rolling upgrade. This release adds no "
+                 "feature version, so the option has no effect, and a rollback to 0.7.0 does not need it. With it, a "
+                 "replica whose data is below feature version 10 does not start")
         ->envname("LOYAL_HOLD_UPGRADE");
     app.add_option(
            "--upgrade-without", arguments.upgrade.without,
