@@ -255,7 +255,8 @@ std::string others_text(const Report& report, const char* what, bool (*is_true)(
 // A replica is not told that its peers have banned it.
 const char* connection_remedy(const Report& report) {
     if (std::ranges::any_of(report.peers.statuses, &PeerStatus::must_upgrade)) {
-        return "restart the replicas that run a release before 0.7.0 with this release, and start those that are down";
+        return "restart the ignored replicas without --hold-upgrade if they run 0.7.0, and otherwise with this "
+               "release; start those that are down";
     }
     if (refused_peers(report) > 0) {
         return "give all replicas the same cluster.toml, and start those that are down";
@@ -466,10 +467,10 @@ Reason reason_of(const std::string& name, const std::string& text) {
 }
 
 const char* refusal_remedy(const PeerStatus& peer) {
-    return peer.must_upgrade ? "stop all replicas of that release and start them with this one; or, if the old release "
-                               "is 0.2.0 or later and no "
-                               "quorum has run 0.7.0 or later yet, start the old release again on the upgraded replicas"
-                             : "copy the correct cluster.toml to the mismatched replica and restart it";
+    return peer.must_upgrade
+               ? "if it runs 0.7.0, restart it without --hold-upgrade; otherwise stop all replicas of its "
+                 "release and start them with this one; to go back instead, see docs/operate/upgrade.md"
+               : "copy the correct cluster.toml to the mismatched replica and restart it";
 }
 
 std::string_view name_of(Hinders hinders) noexcept {

@@ -42,9 +42,12 @@ Result<void> check_hold(const UpgradeOptions& options, const std::filesystem::pa
         return {};
     }
     return fail(Errc::invalid_argument,
-                "--hold-upgrade (LOYAL_HOLD_UPGRADE) cannot keep a rollback open, because " + data.string() +
-                    " has the feature version of a release before 0.7.0. Nothing was changed. Take a backup with the "
-                    "old release, stop all replicas, and start them without this option");
+                "--hold-upgrade (LOYAL_HOLD_UPGRADE) cannot keep " + data.string() +
+                    " at its feature version, because this release makes no blocks below version " +
+                    std::to_string(consensus::feature_version_oldest_made) +
+                    ". Nothing was changed. If the cluster runs 0.7.0, finish that upgrade first: restart the held "
+                    "replicas with 0.7.0 and without this option. Otherwise take a backup with the old release, stop "
+                    "all replicas, and start them without this option");
 }
 
 consensus::UpgradeStance upgrade_stance(const UpgradeOptions& options, const config::Cluster& cluster,

@@ -22,7 +22,8 @@ struct UpgradeOptions {
 // Validates the upgrade options against the cluster. Fails with Errc::invalid_argument and a message that names the
 // option.
 [[nodiscard]] Result<void> check_upgrade(const UpgradeOptions& options, const config::Cluster& cluster);
-// Fails with Errc::invalid_argument if the options ask for a rollback that the data directory `data` cannot have.
+// Fails with Errc::invalid_argument if the options hold the upgrade, and the data directory `data` has a feature
+// version for which this release makes no blocks.
 [[nodiscard]] Result<void> check_hold(const UpgradeOptions& options, const std::filesystem::path& data);
 // Converts the command-line upgrade options to the consensus core's upgrade settings. `directory_feature_version` is
 // the cluster feature version recorded in the data directory (disk/directory_formats.h).

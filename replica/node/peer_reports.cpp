@@ -69,7 +69,9 @@ void PeerReports::compare(ReplicaIndex peer, const std::vector<Setting>& theirs)
 }
 
 // A replica of the previous release that holds its upgrade reports its oldest version until it has committed a newer
-// block, for example after it has lost its data. It must be able to catch up with a cluster that has moved on.
+// block, for example after it has lost its data. It is accepted, so that it can catch up, if this replica's data
+// directory already had the newer version at startup. Otherwise it stays refused even after the others have committed
+// that version, until it drops the hold or this replica restarts.
 bool PeerReports::is_too_old(const Heartbeat& beat) const {
     const consensus::Options& options = state_.options.core;
     const std::uint8_t oldest = options.oldest_feature_version();
@@ -195,8 +197,9 @@ PeersView PeerReports::view(std::uint64_t now_ms) const {
         status.silent = !peer.is_refused() && !works(i, now_ms);
         status.part = works(i, now_ms) ? static_cast<Part>(peer.last_heartbeat.part) : Part::unknown;
         const consensus::MemberNumber id = state_.membership.id_of(ReplicaIndex(static_cast<std::uint16_t>(i)));
-        status.refused =
-            peer.must_upgrade ? "replica " + std::to_string(id) + " reports a release older than 0.7.0" : peer.mismatch;
+        status.refused = peer.must_upgrade ? "replica " + std::to_string(id) + " reports a feature version below " +
+                                                 std::to_string(state_.options.core.oldest_feature_version())
+                                           : peer.mismatch;
         status.unlike = peer.unlike;
         status.must_upgrade = peer.must_upgrade;
         status.amnesiac = is_recent(peer.recover_at_ms, now_ms) && status.part != Part::full;

@@ -42,7 +42,7 @@ struct PeerStatus {
     // Describes how the peer's timer settings differ from this replica's. Empty if they are equal. Such a difference is
     // only reported, and the two replicas keep working together.
     std::string unlike;
-    bool must_upgrade = false;  // True if the peer is refused because its release is too old.
+    bool must_upgrade = false;  // True if the peer is refused because its feature version is too old.
     bool amnesiac = false;      // True if the peer has recently asked for help to recover from lost votes (A3).
 };
 

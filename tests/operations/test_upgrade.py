@@ -18,7 +18,8 @@ RELEASED = rig.ROOT / "tests/released"
 COMMITS = {line.split()[1]: line.split()[0] for line in (RELEASED / "releases").read_text().splitlines()[1:]}
 *_, PREVIOUS = COMMITS
 REFUSED = "0.6.0"  # The newest release whose replicas are refused as peers.
-TOO_OLD = "older than 0.7.0"
+TOO_OLD = "older than 0.7.0"  # what `loyal status` concludes
+IGNORED = "reports a feature version below 10"  # what a replica says of a peer that it refuses
 LIES = "byzantine lie-to-clients"  # it votes: the others need it while one of them is replaced
 
 
@@ -476,12 +477,12 @@ def shorten_turns(machines):
 
 def await_refusal(machines, number):
     """Waits until replica `number` has logged and reported that it refuses a peer. Returns the report."""
-    machines.running[number].says(TOO_OLD)
+    machines.running[number].says(IGNORED)
 
     def reason():
         reasons = machines.new.status()[number].get("reasons") or []
-        return next((each for each in reasons if TOO_OLD in each["text"]), None)
-    return rig.soon(reason, f"a reason with '{TOO_OLD}'")
+        return next((each for each in reasons if IGNORED in each["text"]), None)
+    return rig.soon(reason, f"a reason with '{IGNORED}'")
 
 
 @pytest.mark.parametrize("upgraded", [[1], [1, 2]], ids=["one", "two"])
@@ -588,7 +589,7 @@ def test_a_replica_of_a_refused_release_is_named_by_the_status_and_harms_nothing
     replica = machines.start(3, new)
     machines.await_health()
     machines.await_switch()
-    rig.soon(lambda: TOO_OLD not in new.loyal("status", None), "the end of the alarm")
+    rig.soon(lambda: not re.search(f"{TOO_OLD}|{IGNORED}", new.loyal("status", None)), "the end of the alarm")
     end = load.goes_on()
     assert load.finish().errors(begin, end) == 0
     assert_lost_nothing(replica)
@@ -604,7 +605,8 @@ def test_hold_upgrade_refuses_a_directory_of_a_refused_release_and_changes_nothi
     before = content_of(machines.data(0))
     replica = machines.start(0, machines.new, "--hold-upgrade")
     assert replica.wait() == 2
-    assert "--hold-upgrade" in replica.log.read_text() and "0.7.0" in replica.log.read_text()
+    for part in "--hold-upgrade", "no blocks below version 10", "restart the held replicas", "stop all replicas":
+        assert part in replica.log.read_text()
     assert content_of(machines.data(0)) == before
 
 

@@ -109,10 +109,10 @@ const std::vector<Case>& cases() {
         {"settings", Hinders::nothing, "replica 0 has window 4, this replica has 8, so the two ignore each other",
          "copy the correct cluster.toml",
          [](Report& report) { report.peers.statuses[0].refused = "replica 0 has window 4, this replica has 8"; }},
-        {"settings", Hinders::nothing, "replica 0 reports a release older than 0.7.0, so its messages are ignored",
-         "start them with this one",
+        {"settings", Hinders::nothing, "replica 0 reports a feature version below 10, so its messages are ignored",
+         "if it runs 0.7.0, restart it without --hold-upgrade; otherwise stop all replicas of its release",
          [](Report& report) {
-             report.peers.statuses[0].refused = "replica 0 reports a release older than 0.7.0";
+             report.peers.statuses[0].refused = "replica 0 reports a feature version below 10";
              report.peers.statuses[0].must_upgrade = true;
          }},
         {"timers", Hinders::nothing, "replica 0 has tenure_ms 4, this replica has 8", "use the same timer settings",

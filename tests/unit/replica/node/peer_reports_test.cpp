@@ -184,13 +184,13 @@ TEST(PeerStatusAndSettings, a_settings_mismatch_message_lists_every_differing_se
     EXPECT_EQ(alone.of(0).unlike, "replica 0 has heartbeat_ms 500, this replica has 50");
 }
 
-TEST(PeerStatusAndSettings, a_peer_is_refused_while_its_latest_heartbeat_reports_a_release_older_than_0_7_0) {
+TEST(PeerStatusAndSettings, a_peer_is_refused_while_its_latest_heartbeat_reports_a_feature_version_below_10) {
     Alone alone;
     for (const std::uint8_t version : {std::uint8_t{0}, consensus::feature_version_lease_time}) {
         EXPECT_FALSE(alone.hear(0, heartbeat_of(version)));
         EXPECT_FALSE(alone.hear(0, consensus::Recover{1}));
         EXPECT_EQ(alone.fill_heartbeat().hears & consensus::bit_of(0), 0U);
-        EXPECT_EQ(alone.of(0).refused, "replica 0 reports a release older than 0.7.0");
+        EXPECT_EQ(alone.of(0).refused, "replica 0 reports a feature version below 10");
         EXPECT_TRUE(alone.of(0).must_upgrade);
         EXPECT_TRUE(alone.hear(0, heartbeat_of(consensus::feature_version_oldest_made)));
         EXPECT_TRUE(alone.hear(0, consensus::Recover{1}));
