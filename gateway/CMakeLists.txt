@@ -15,11 +15,14 @@ loyal_library(loyal_gateway_transport
 
 # loyal_gateway: implements etcd's API methods with the client library.
 loyal_library(loyal_gateway
-    HOT etcd/authenticator.cpp etcd/backend.cpp etcd/cache_policy.cpp etcd/cached_range.cpp etcd/cluster_service.cpp
-        etcd/election_service.cpp etcd/feeds.cpp etcd/hash_service.cpp etcd/health.cpp etcd/kv_service.cpp
-        etcd/lease_service.cpp etcd/lock_service.cpp etcd/members.cpp etcd/metrics.cpp etcd/proof_service.cpp
-        etcd/cluster_port.cpp etcd/key_proposals.cpp etcd/proposal_service.cpp etcd/record_reads.cpp etcd/snapshot_service.cpp
-        etcd/queue_follower.cpp etcd/read_cache.cpp etcd/routes.cpp etcd/translation.cpp etcd/watch_service.cpp
+    HOT
+        etcd/authenticator.cpp etcd/backend.cpp etcd/cache_policy.cpp etcd/cached_range.cpp etcd/cluster_port.cpp
+        etcd/feeds.cpp etcd/kv_service.cpp etcd/lease_service.cpp etcd/read_cache.cpp etcd/routes.cpp
+        etcd/translation.cpp etcd/watch_service.cpp
+    COLD
+        etcd/cluster_service.cpp etcd/election_service.cpp etcd/hash_service.cpp etcd/health.cpp etcd/key_proposals.cpp
+        etcd/lock_service.cpp etcd/members.cpp etcd/metrics.cpp etcd/proof_service.cpp etcd/proposal_service.cpp
+        etcd/queue_follower.cpp etcd/record_reads.cpp etcd/snapshot_service.cpp
     PUBLIC loyal_gateway_transport loyal_etcd_proto loyal_client
     PRIVATE loyal_backup loyal_status nlohmann_json::nlohmann_json
         PkgConfig::prometheus spdlog::spdlog)

@@ -4,9 +4,8 @@
 # shares with the others, so prefer adding a file to an existing library over adding a library.
 
 # Code is compiled in one of these modes:
-# - hot: it takes a measurable share of a benchmark's profile. These options take a third off the time of GCC's -O2.
-#   They limit inlining, most of which goes into error paths, and skip passes that gain nothing in code without
-#   numerical loops.
+# - hot: it takes a measurable share of a benchmark's profile. GCC's -O2 is told to spend its budget for inlining on
+#   small functions, and to skip passes that gain little in code without numerical loops.
 # - cold: all other code.
 # - edited: the directory LOYAL_EDITED, in small units and with line numbers.
 set(loyal_hot_options)
@@ -16,9 +15,8 @@ if(NOT LOYAL_SANITIZE)
     set(loyal_cold_options $<$<CONFIG:RelWithDebInfo>:-Og>)
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-    # In a large unit, GCC would use up its default budget for inlining, and leave calls to accessors in hot loops.
-    set(loyal_hot_options -fno-inline-functions --param=max-inline-insns-single=30 --param=inline-unit-growth=200
-        -fno-tree-vectorize -fno-schedule-insns2 -fno-gcse -fno-rerun-cse-after-loop)
+    set(loyal_hot_options --param=max-inline-insns-single=30 -fno-tree-vectorize -fno-schedule-insns2 -fno-gcse
+        -fno-rerun-cse-after-loop)
 endif()
 
 # Clang builds use no precompiled headers: their flags differ from target to target, and clang-tidy needs each file's
@@ -26,7 +24,7 @@ endif()
 set(loyal_precompiles OFF)
 if(PROJECT_IS_TOP_LEVEL AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT LOYAL_SANITIZE)
     set(loyal_precompiles ON)
-    set(CMAKE_PCH_WARN_INVALID ON)
+    set(CMAKE_PCH_WARN_INVALID OFF)
     file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/empty.cpp CONTENT "")
 endif()
 # Every unit instantiates the templates that the inline functions of a precompiled header use, so a header that only

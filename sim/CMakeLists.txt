@@ -7,23 +7,25 @@ loyal_library(loyal_reference_model
 # loyal_sim: the deterministic simulator. It runs the production core, node, state machine, log and client session with
 # a simulated network, clock, disk and signatures. It does not use the real transport.
 loyal_library(loyal_sim
-    HOT checkers/chain_checker.cpp checkers/change_ledger.cpp checkers/epoch_ledger.cpp
-        checkers/lease_checker.cpp checkers/linearizability.cpp checkers/performance.cpp
-        checkers/recovery_checker.cpp checkers/signing_ledger.cpp checkers/store_model.cpp
-        checkers/traffic_checker.cpp checkers/validity_checker.cpp
+    HOT
+        adversary.cpp bound_checker.cpp connections.cpp disturbances.cpp endurance.cpp host.cpp sim_replica.cpp
+        sim_replica_disk.cpp sim_replica_recovery.cpp view_change_checker.cpp world.cpp world_checks.cpp
+        world_messages.cpp world_premises.cpp
+        checkers/chain_checker.cpp checkers/linearizability.cpp checkers/recovery_checker.cpp
+        checkers/signing_ledger.cpp checkers/store_model.cpp checkers/validity_checker.cpp
         clients/sim_client.cpp clients/sim_watch.cpp
         devices/bandwidth.cpp devices/network.cpp devices/sim_file_system.cpp devices/sim_signer.cpp
         devices/sim_store.cpp devices/trace.cpp
-        bound_checker.cpp connections.cpp host.cpp latency_checker.cpp sim_replica.cpp sim_replica_disk.cpp
-        view_change_checker.cpp witness.cpp world.cpp world_checks.cpp world_messages.cpp world_premises.cpp
-        premises/history.cpp premises/read_premises.cpp premises/voting_premises.cpp
-    COLD checkers/store_model_proposals.cpp
+        premises/history.cpp premises/read_premises.cpp premises/recovery_premises.cpp premises/voting_premises.cpp
+    COLD
+        calm_tail.cpp describe.cpp fault_mix.cpp generator.cpp host_faults.cpp latency_checker.cpp planner.cpp
+        random_changes.cpp scenario_geography.cpp scenario_leases.cpp shrink.cpp swarm.cpp witness.cpp world_cues.cpp
+        world_epochs.cpp world_faults.cpp
+        checkers/change_ledger.cpp checkers/epoch_ledger.cpp checkers/lease_checker.cpp checkers/performance.cpp
+        checkers/store_model_proposals.cpp checkers/traffic_checker.cpp
         clients/greedy_client.cpp clients/hostile_client.cpp clients/operation_source.cpp clients/proposal_source.cpp
-        adversary.cpp calm_tail.cpp describe.cpp disturbances.cpp endurance.cpp fault_mix.cpp generator.cpp host_faults.cpp
-        planner.cpp random_changes.cpp scenario_geography.cpp scenario_leases.cpp shrink.cpp sim_replica_recovery.cpp
-        swarm.cpp world_cues.cpp world_epochs.cpp world_faults.cpp
         export/message_log.cpp
-        premises/base_choice.cpp premises/epoch_premises.cpp premises/recovery_premises.cpp
+        premises/base_choice.cpp premises/epoch_premises.cpp
         rounds/forger.cpp rounds/guide.cpp rounds/rounds.cpp
         rules/protocol_change.cpp rules/rule_search.cpp rules/rule_sentences.cpp rules/rule_table.cpp
     PUBLIC loyal_reference_model loyal_node loyal_faults loyal_client loyal_kvstore loyal_consensus loyal_wire loyal_actions

@@ -22,12 +22,12 @@ std::string phase_rate_text(const Run& run, std::size_t phase, const char* unit 
     return rate ? number_text(*rate) + unit : "–";
 }
 
-struct Named {
+struct StatusMark {
     const char* mark;
     const char* css;
     const char* word;
 };
-Named named(Outcome outcome) {
+StatusMark named(Outcome outcome) {
     switch (outcome) {
         case Outcome::as_expected: return {"✓", "good", "as expected"};
         case Outcome::violated: return {"✗", "bad", "not as expected"};
@@ -35,14 +35,14 @@ Named named(Outcome outcome) {
     }
     return {"?", "open", "inconclusive"};
 }
-Named named(const Held& held) {
+StatusMark named(const Held& held) {
     if (!held) {
         return {"?", "open", "undecided"};
     }
-    return *held ? Named{"✓", "good", "holds"} : Named{"✗", "bad", "violated"};
+    return *held ? StatusMark{"✓", "good", "holds"} : StatusMark{"✗", "bad", "violated"};
 }
 
-std::string mark_html(const Named& name) {
+std::string mark_html(const StatusMark& name) {
     return fmt::format("<span class=\"mark {}\" aria-hidden=\"true\">{}</span>", name.css, name.mark);
 }
 
@@ -190,11 +190,11 @@ std::string convicted_text(const Record& record) {
     return convicted.empty() ? "none" : replicas_text({convicted.begin(), convicted.end()});
 }
 
-struct Finding {
+struct FindingRow {
     Held Verdict::* held;
     const char *name, *if_held, *if_violated;
 };
-constexpr std::array<Finding, 5> findings{{
+constexpr std::array<FindingRow, 5> findings{{
     {&Verdict::agreement, "Agreement", "correct replicas had equal states at equal heights",
      "correct replicas had different states at the same height"},
     {&Verdict::linearizable, "Linearizability", "one order of all operations explains every result",
@@ -225,7 +225,7 @@ std::string costs_text(const Costs& costs, std::uint64_t operations) {
 }  // namespace
 
 std::string badge_html(Outcome outcome) {
-    const Named name = named(outcome);
+    const StatusMark name = named(outcome);
     return fmt::format("<span class=\"badge {}\">{} {}</span>", name.css, name.mark, name.word);
 }
 
@@ -305,7 +305,7 @@ std::string evidence_html(const Record& record, const Verdict& verdict) {
 std::string findings_html(const Run& run, std::size_t number) {
     const Verdict& verdict = run.verdict;
     std::string text = "<ul class=\"findings\">\n";
-    for (const Finding& finding : findings) {
+    for (const FindingRow& finding : findings) {
         const Held& held = verdict.*finding.held;
         text += fmt::format("<li>{}<span><b>{}</b> {}: {}{}</span></li>\n", mark_html(named(held)), finding.name,
                             named(held).word, held ? "" : "the run does not show whether ",
@@ -388,9 +388,9 @@ std::string comparison_html(const std::vector<Run>& runs) {
     add("Replicas", [](const Run& run) {
         return fmt::format("{}, {}", run.record.n, html(fault_model_text(run.record, run.scenario)));
     });
-    for (const Finding& finding : findings) {
+    for (const FindingRow& finding : findings) {
         add(finding.name, [&finding](const Run& run) {
-            const Named found = named(run.verdict.*finding.held);
+            const StatusMark found = named(run.verdict.*finding.held);
             return mark_html(found) + " " + found.word;
         });
     }
