@@ -81,7 +81,7 @@ endfunction()
 add_subdirectory(${PROJECT_SOURCE_DIR}/client/examples examples EXCLUDE_FROM_ALL)
 
 # tests/unit mirrors the source tree, and tests/system drives real processes. tests/fuzz is built only with LOYAL_FUZZ.
-foreach(folder unit/base unit/config unit/crypto unit/consensus unit/kvstore unit/wire unit/client unit/gateway unit/replica unit/watch unit/faults unit/health unit/cli unit/sim unit/lab system operations floods compare durability mutations)
+foreach(folder unit/base unit/config unit/crypto unit/consensus unit/kvstore unit/wire unit/client unit/gateway unit/replica unit/faults unit/health unit/cli unit/sim unit/lab system operations floods compare durability mutations)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
         add_subdirectory(${folder})
     endif()

@@ -11,7 +11,10 @@ loyal_test(consensus_test
         core/due_test.cpp
         core/leases/lease_timer_test.cpp
         core/fast_commit_test.cpp
+        checkpoint_grid_test.cpp
+        configuration_test.cpp
         encoding_test.cpp
+        epoch_certificate_test.cpp
         evidence_test.cpp
         hlc_test.cpp
         skipped_safety_check.cpp
@@ -48,14 +51,10 @@ loyal_test(consensus_test
     LONG RandomConsensusSchedules.* RandomConsensusCheckpoints.* RandomConsensusMutantCheck.* SlowPrimaryPitfall15.*
          PrepareCertificatePitfall16.a_prepare* ConsensusAccountability.no_evidence_can_be_built_*)
 if(LOYAL_SANITIZE)
-    # The part of consensus_test that decodes and verifies what peers send. The rest is too slow to compile for CI.
+    # The part of consensus_test that decodes and verifies what peers send.
     loyal_test(verifier_test
-        SOURCES encoding_test.cpp skipped_safety_check.cpp verifier_recovery_test.cpp verifier_test.cpp
+        SOURCES checkpoint_grid_test.cpp configuration_test.cpp encoding_test.cpp epoch_certificate_test.cpp
+            skipped_safety_check.cpp verifier_recovery_test.cpp verifier_test.cpp
         LINK consensus_test_support rapidcheck rapidcheck_gtest
         LABELS memory)
 endif()
-# Tests of configurations, epoch-change certificates, and how the verifier treats messages from other epochs.
-loyal_test(epochs_test
-    SOURCES checkpoint_grid_test.cpp epoch_certificate_test.cpp configuration_test.cpp skipped_safety_check.cpp ${PROJECT_SOURCE_DIR}/sim/devices/sim_signer.cpp
-    LINK loyal_consensus
-    LABELS unit memory)

@@ -12,7 +12,7 @@
 #include "sim/generator.h"
 #include "tests/unit/tested_format.h"
 
-namespace loyal::sim {
+namespace loyal::sim::disk_faults_test {
 namespace {
 
 using Kind = faults::Machine::Kind;
@@ -304,4 +304,4 @@ TEST(SimDiskFaultRegressionSeeds, logs_that_are_truncated_and_erased_continually
 }
 
 }  // namespace
-}  // namespace loyal::sim
+}  // namespace loyal::sim::disk_faults_test

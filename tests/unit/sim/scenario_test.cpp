@@ -11,7 +11,7 @@
 namespace loyal::sim {
 namespace {
 
-constexpr std::uint64_t seeds = 2'000;
+constexpr std::uint64_t seed_count = 2'000;
 
 // What is ordered, without who and how much.
 std::string name_of(const faults::Order& order) {
@@ -48,7 +48,7 @@ TEST(SimScenarioGeneratorTest, generated_scenarios_cover_all_cluster_configurati
         }
     };
     std::size_t calm = 0;
-    for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    for (std::uint64_t seed = 1; seed <= seed_count; ++seed) {
         const Scenario scenario = make_scenario(seed);
         shapes.emplace(scenario.fault_model, scenario.n);
         windows.insert(scenario.window);
@@ -59,7 +59,7 @@ TEST(SimScenarioGeneratorTest, generated_scenarios_cover_all_cluster_configurati
     EXPECT_EQ(windows, (std::set<std::uint64_t>{1, 2, 4, 8}));
     Mix disks;
     disks.disk_faults = true;
-    for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    for (std::uint64_t seed = 1; seed <= seed_count; ++seed) {
         const std::vector<PlannedFault> plan = make_scenario(seed, disks).plan;
         std::for_each(plan.begin(), plan.end(), note);
     }
@@ -71,7 +71,7 @@ TEST(SimScenarioGeneratorTest, generated_scenarios_cover_all_cluster_configurati
 }
 
 TEST(SimScenarioGeneratorTest, every_scenario_keeps_the_assumptions_of_the_protocol) {
-    for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    for (std::uint64_t seed = 1; seed <= seed_count; ++seed) {
         const Scenario s = make_scenario(seed);
         EXPECT_TRUE(s.quorum().is_sound());
         EXPECT_LE(s.traitors.size(), s.quorum().fb);
@@ -92,7 +92,7 @@ TEST(SimScenarioGeneratorTest, every_scenario_keeps_the_assumptions_of_the_proto
 
 TEST(SimScenarioGeneratorTest, all_timing_and_failure_models_are_generated_and_can_be_selected) {
     std::set<std::pair<Timing, Failures>> drawn;
-    for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    for (std::uint64_t seed = 1; seed <= seed_count; ++seed) {
         const Scenario s = make_scenario(seed);
         drawn.emplace(s.timing, s.failures);
         EXPECT_EQ(s.fault_model == consensus::FaultModel::byzantine, s.failures == Failures::byzantine);
@@ -112,7 +112,7 @@ TEST(SimScenarioGeneratorTest, all_timing_and_failure_models_are_generated_and_c
 // Those who end for good and those who lie are at most f together, in every model: nobody makes up for them.
 TEST(SimScenarioGeneratorTest, permanent_crashes_count_toward_the_fault_limit) {
     std::size_t stopped_in_all = 0, with_f_stopped = 0;
-    for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    for (std::uint64_t seed = 1; seed <= seed_count; ++seed) {
         const Scenario s = make_scenario(seed);
         std::set<std::uint16_t> stopped;
         for (const PlannedFault& planned : s.plan) {
@@ -145,7 +145,7 @@ TEST(SimScenarioGeneratorTest, synchronous_scenarios_have_no_network_or_clock_fa
     Mix mix;
     mix.timing = Timing::synchronous;
     std::size_t faults = 0;
-    for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    for (std::uint64_t seed = 1; seed <= seed_count; ++seed) {
         const Scenario s = make_scenario(seed, mix);
         EXPECT_EQ(s.quality.loss_ppm + s.quality.slow_ppm + s.quality.corrupt_ppm, 0U);
         EXPECT_LE(s.quality.delay_min_us + s.quality.delay_spread_us, 2 * ms);
@@ -157,7 +157,7 @@ TEST(SimScenarioGeneratorTest, synchronous_scenarios_have_no_network_or_clock_fa
         }
         faults += s.plan.size();
     }
-    EXPECT_GT(faults, seeds);
+    EXPECT_GT(faults, seed_count);
 }
 
 TEST(SimScenarioGeneratorTest, a_constant_load_phase_is_generated_for_the_steady_scenario_type_but_not_by_default) {
@@ -178,7 +178,7 @@ TEST(SimScenarioGeneratorTest, scenarios_favor_the_newest_state_format_and_featu
     using consensus::StateFormat;
     std::map<std::pair<StateFormat, std::uint8_t>, std::uint64_t> drawn;
     std::uint64_t tree_upgrades = 0;
-    for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    for (std::uint64_t seed = 1; seed <= seed_count; ++seed) {
         const Scenario s = make_scenario(seed);
         ++drawn[{s.state_format, s.core.feature_version}];
         const bool upgrades = std::ranges::any_of(s.plan, [](const PlannedFault& planned) {
@@ -187,8 +187,8 @@ TEST(SimScenarioGeneratorTest, scenarios_favor_the_newest_state_format_and_featu
         });
         tree_upgrades += upgrades && s.state_format == StateFormat::tree ? 1U : 0U;
     }
-    EXPECT_GT((drawn[{StateFormat::tree, consensus::feature_version_newest}]), seeds * 6 / 10);
-    EXPECT_GT(tree_upgrades, seeds / 50);
+    EXPECT_GT((drawn[{StateFormat::tree, consensus::feature_version_newest}]), seed_count * 6 / 10);
+    EXPECT_GT(tree_upgrades, seed_count / 50);
     for (std::uint8_t version = 0; version <= consensus::feature_version_newest; ++version) {
         EXPECT_TRUE(drawn.contains({StateFormat::linked_tables, version})) << +version;
         EXPECT_EQ(drawn.contains({StateFormat::tree, version}), version >= consensus::feature_version_tree) << +version;

@@ -16,7 +16,7 @@ using wire::WatchEvents;
 using wire::WatchId;
 using wire::WatchProgress;
 
-constexpr std::uint64_t link = 5, other_party = 105;
+constexpr std::uint64_t client_link = 5, other_party = 105;
 
 wire::Watch watch_of(std::uint64_t id, const std::string& begin, std::optional<std::string> end = {},
                      std::uint64_t behind = 0, std::uint64_t nonce = 1) {
@@ -44,7 +44,7 @@ Committed some_writes(int count) {
 void start_live_watches(HubWorld& world, std::uint64_t count) {
     world.execute_all();
     for (std::uint64_t id = 1; id <= count; ++id) {
-        world.hub.subscribe(link, watch_of(id, "a", {}, world.committed.blocks().size()));
+        world.hub.subscribe(client_link, watch_of(id, "a", {}, world.committed.blocks().size()));
     }
     world.answer_reads();
 }
@@ -53,16 +53,16 @@ TEST(ReplicaWatchServer, sends_the_history_and_then_live_changes) {
     Committed log = some_writes(20);
     HubWorld world(log);
     world.execute_all();
-    world.hub.subscribe(link, watch_of(1, "a", {}, 4));
-    EXPECT_TRUE(world.told_of<WatchEvents>(link).empty());  // not before the executor was asked whether it may
+    world.hub.subscribe(client_link, watch_of(1, "a", {}, 4));
+    EXPECT_TRUE(world.told_of<WatchEvents>(client_link).empty());  // not before the executor was asked whether it may
     world.answer_reads();
     world.tick();
     log.change("a", "later");
     log.change("b", "later");
     log.block();
     world.execute_all();
-    EXPECT_EQ(world.changes_told(link, WatchId(1)), test::matching(log.all(), watch_of(1, "a", {}, 4)));
-    EXPECT_TRUE(world.told_of<WatchEvents>(link).back().live);
+    EXPECT_EQ(world.changes_told(client_link, WatchId(1)), test::matching(log.all(), watch_of(1, "a", {}, 4)));
+    EXPECT_TRUE(world.told_of<WatchEvents>(client_link).back().live);
     EXPECT_EQ(world.hub.counters().reads, 1U);  // the rest was at hand
 }
 
@@ -72,17 +72,18 @@ TEST(ReplicaWatchServer, a_watch_for_authors_without_organizations_is_refused_an
     world.execute_all();
     wire::Watch watch = watch_of(1, "a");
     watch.want_authors = true;
-    world.hub.subscribe(link, watch);
+    world.hub.subscribe(client_link, watch);
     world.answer_reads();
-    EXPECT_TRUE(world.told_of<WatchEvents>(link).empty());
-    ASSERT_EQ(world.told_of<WatchEnd>(link).size(), 1U);
-    EXPECT_EQ(world.told_of<WatchEnd>(link)[0].reason, WatchEndReason::invalid);
+    EXPECT_TRUE(world.told_of<WatchEvents>(client_link).empty());
+    ASSERT_EQ(world.told_of<WatchEnd>(client_link).size(), 1U);
+    EXPECT_EQ(world.told_of<WatchEnd>(client_link)[0].reason, WatchEndReason::invalid);
 
     watch.want_organizations = true;  // With the same nonce, which a watch that the hub held would ignore.
-    world.hub.subscribe(link, watch);
+    world.hub.subscribe(client_link, watch);
     world.answer_reads();
-    EXPECT_EQ(world.changes_told(link, WatchId(1)).size(), 2U);
-    EXPECT_EQ(world.told_of<WatchEvents>(link).at(0).number, 2U) << "the refusal counts in the connection's sequence";
+    EXPECT_EQ(world.changes_told(client_link, WatchId(1)).size(), 2U);
+    EXPECT_EQ(world.told_of<WatchEvents>(client_link).at(0).number, 2U)
+        << "the refusal counts in the connection's sequence";
 }
 
 TEST(ReplicaWatchServer, a_keys_only_watch_omits_values_and_is_reauthorized_when_it_requests_values) {
@@ -91,17 +92,17 @@ TEST(ReplicaWatchServer, a_keys_only_watch_omits_values_and_is_reauthorized_when
     world.execute_all();
     wire::Watch watch = watch_of(1, "a");
     watch.want_previous = watch.keys_only = true;
-    world.hub.subscribe(link, watch);
+    world.hub.subscribe(client_link, watch);
     world.answer_reads();
-    const auto told = world.changes_told(link, WatchId(1));
+    const auto told = world.changes_told(client_link, WatchId(1));
     ASSERT_EQ(told.size(), 2U);
     for (const kvstore::Change& change : told) {
         EXPECT_TRUE(change.now.value.empty() && (!change.previous || change.previous->value.empty()));
     }
-    const std::size_t messages = world.told_of<WatchEvents>(link).size();
-    world.hub.subscribe(link, watch_of(1, "a", {}, 4, 2));
+    const std::size_t messages = world.told_of<WatchEvents>(client_link).size();
+    world.hub.subscribe(client_link, watch_of(1, "a", {}, 4, 2));
     world.tick();
-    EXPECT_EQ(world.told_of<WatchEvents>(link).size(), messages);
+    EXPECT_EQ(world.told_of<WatchEvents>(client_link).size(), messages);
     EXPECT_EQ(world.hub.counters().reads, 2U);
 }
 
@@ -111,36 +112,36 @@ TEST(ReplicaWatchServer, a_long_history_is_delivered_completely_in_many_batches)
     bounds.recent_bytes = 0;
     HubWorld world(log, bounds);
     world.execute_all();
-    world.hub.subscribe(link, watch_of(1, "a", "c"));
+    world.hub.subscribe(client_link, watch_of(1, "a", "c"));
     for (int i = 0; i < 100; ++i) {
         world.answer_reads();
         world.tick();
     }
-    EXPECT_EQ(world.changes_told(link, WatchId(1)).size(), 100U);
-    EXPECT_GT(world.told_of<WatchEvents>(link).size(), 30U);
-    EXPECT_TRUE(world.told_of<WatchEvents>(link).back().live);
+    EXPECT_EQ(world.changes_told(client_link, WatchId(1)).size(), 100U);
+    EXPECT_GT(world.told_of<WatchEvents>(client_link).size(), 30U);
+    EXPECT_TRUE(world.told_of<WatchEvents>(client_link).back().live);
 }
 
 TEST(ReplicaWatchServer, progress_notifications_carry_the_number_of_sent_messages_and_continue_while_idle) {
     Committed log = some_writes(3);
     HubWorld world(log);
     world.execute_all();
-    world.hub.subscribe(link, watch_of(1, "nothing", {}, 3));
-    world.hub.subscribe(link, watch_of(2, "a", {}, 3));
+    world.hub.subscribe(client_link, watch_of(1, "nothing", {}, 3));
+    world.hub.subscribe(client_link, watch_of(2, "a", {}, 3));
     world.answer_reads();
     log.change("a", "x");
     log.block();
     world.execute_all();
     world.tick(100);
-    const auto progress = world.told_of<WatchProgress>(link);
+    const auto progress = world.told_of<WatchProgress>(client_link);
     ASSERT_EQ(progress.size(), 1U);
     EXPECT_EQ(progress.back().upto, wire::end_of(Revision(4)));
     EXPECT_EQ(progress.back().sent, 3U);
-    EXPECT_EQ(world.told_of<WatchEvents>(link).back().number, 3U);
+    EXPECT_EQ(world.told_of<WatchEvents>(client_link).back().number, 3U);
     world.tick(100);
-    EXPECT_EQ(world.told_of<WatchProgress>(link).size(), 1U);  // nothing new
+    EXPECT_EQ(world.told_of<WatchProgress>(client_link).size(), 1U);  // nothing new
     world.tick(1'000);
-    EXPECT_EQ(world.told_of<WatchProgress>(link).size(), 2U);  // a sign of life
+    EXPECT_EQ(world.told_of<WatchProgress>(client_link).size(), 2U);  // a sign of life
 }
 
 TEST(ReplicaWatchServer, a_progress_request_gets_an_immediate_notification_if_the_revision_has_advanced) {
@@ -152,13 +153,13 @@ TEST(ReplicaWatchServer, a_progress_request_gets_an_immediate_notification_if_th
     log.block();
     world.execute_all();
     const kvstore::Range probe{.begin = bytes_of("a"), .end = bytes_of("b"), .limit = 1, .revision = Revision(99)};
-    world.hub.answering(link, kvstore::Range{bytes_of("a")});
-    world.hub.answering(link + 1, probe);
-    EXPECT_EQ(world.told_of<WatchProgress>(link).size(), 1U);
-    world.hub.answering(link, probe);
-    world.hub.answering(link, probe);
-    ASSERT_EQ(world.told_of<WatchProgress>(link).size(), 2U);
-    EXPECT_EQ(world.told_of<WatchProgress>(link).back().upto, wire::end_of(Revision(4)));
+    world.hub.answering(client_link, kvstore::Range{bytes_of("a")});
+    world.hub.answering(client_link + 1, probe);
+    EXPECT_EQ(world.told_of<WatchProgress>(client_link).size(), 1U);
+    world.hub.answering(client_link, probe);
+    world.hub.answering(client_link, probe);
+    ASSERT_EQ(world.told_of<WatchProgress>(client_link).size(), 2U);
+    EXPECT_EQ(world.told_of<WatchProgress>(client_link).back().upto, wire::end_of(Revision(4)));
 }
 
 TEST(ReplicaWatchServer, a_large_event_read_from_history_is_postponed_if_the_send_buffer_has_filled_up_meanwhile) {
@@ -167,14 +168,14 @@ TEST(ReplicaWatchServer, a_large_event_read_from_history_is_postponed_if_the_sen
     log.block();
     HubWorld world(log);
     world.execute_all();
-    world.hub.subscribe(link, watch_of(1, "a"));
-    world.slow.insert(link);
+    world.hub.subscribe(client_link, watch_of(1, "a"));
+    world.slow.insert(client_link);
     world.answer_reads();
-    EXPECT_TRUE(world.told_of<WatchEvents>(link).empty());
+    EXPECT_TRUE(world.told_of<WatchEvents>(client_link).empty());
     world.slow.clear();
     world.tick();
     world.answer_reads();
-    EXPECT_EQ(world.changes_told(link, WatchId(1)), log.all());
+    EXPECT_EQ(world.changes_told(client_link, WatchId(1)), log.all());
 }
 
 TEST(ReplicaWatchServer,
@@ -185,11 +186,11 @@ TEST(ReplicaWatchServer,
     for (const bool is_party_full : {true, false}) {
         HubWorld world(log);
         world.execute_all();
-        world.hub.subscribe(link, watch_of(1, "a"));
+        world.hub.subscribe(client_link, watch_of(1, "a"));
         world.is_party_full = is_party_full;
-        world.debtor = world.principal_of(link).party;
+        world.debtor = world.principal_of(client_link).party;
         world.answer_reads();
-        EXPECT_EQ(world.told_of<WatchEvents>(link).empty(), is_party_full);
+        EXPECT_EQ(world.told_of<WatchEvents>(client_link).empty(), is_party_full);
     }
 }
 
@@ -199,28 +200,28 @@ TEST(ReplicaWatchServer, a_slow_reader_is_marked_behind_and_catches_up_when_it_r
     bounds.recent_bytes = 1'000;
     HubWorld world(log, bounds);
     world.execute_all();
-    world.hub.subscribe(link, watch_of(1, "a", {}, 2));
-    world.hub.subscribe(link + 1, watch_of(1, "a", {}, 2));
+    world.hub.subscribe(client_link, watch_of(1, "a", {}, 2));
+    world.hub.subscribe(client_link + 1, watch_of(1, "a", {}, 2));
     world.answer_reads();
-    world.slow.insert(link);
+    world.slow.insert(client_link);
     for (int i = 0; i < 200; ++i) {
         log.change("a", "value " + std::to_string(i));
         log.block();
         world.execute_all();
         world.tick();
     }
-    const auto told = world.told_of<WatchEvents>(link);
+    const auto told = world.told_of<WatchEvents>(client_link);
     ASSERT_EQ(told.size(), 2U);  // that it is live, and that it is no longer: no queue grows
     EXPECT_FALSE(told.back().live);
-    EXPECT_TRUE(world.told_of<WatchProgress>(link).empty());
-    EXPECT_EQ(world.changes_told(link + 1, WatchId(1)).size(), 200U);  // nobody else waits
+    EXPECT_TRUE(world.told_of<WatchProgress>(client_link).empty());
+    EXPECT_EQ(world.changes_told(client_link + 1, WatchId(1)).size(), 200U);  // nobody else waits
     world.slow.clear();
     for (int i = 0; i < 300; ++i) {
         world.tick();
         world.answer_reads();
     }
-    EXPECT_EQ(world.changes_told(link, WatchId(1)), world.changes_told(link + 1, WatchId(1)));
-    EXPECT_TRUE(world.told_of<WatchEvents>(link).back().live);
+    EXPECT_EQ(world.changes_told(client_link, WatchId(1)), world.changes_told(client_link + 1, WatchId(1)));
+    EXPECT_TRUE(world.told_of<WatchEvents>(client_link).back().live);
 }
 
 TEST(ReplicaWatchServer, a_long_queue_pauses_past_events_but_not_live_ones) {
@@ -231,10 +232,10 @@ TEST(ReplicaWatchServer, a_long_queue_pauses_past_events_but_not_live_ones) {
     }
     HubWorld world(log);
     world.execute_all();
-    world.hub.subscribe(link, watch_of(1, "b"));
+    world.hub.subscribe(client_link, watch_of(1, "b"));
     world.answer_reads();
-    world.busy.insert(link);
-    world.hub.subscribe(link, watch_of(2, "a"));
+    world.busy.insert(client_link);
+    world.hub.subscribe(client_link, watch_of(2, "a"));
     log.change("b", "live");
     log.block();
     world.execute_all();
@@ -245,12 +246,12 @@ TEST(ReplicaWatchServer, a_long_queue_pauses_past_events_but_not_live_ones) {
         }
     };
     run();
-    EXPECT_EQ(world.changes_told(link, WatchId(1)).size(), 1U);
-    EXPECT_EQ(world.changes_told(link, WatchId(2)).size(), 3U) << "only the page that starts the watch";
-    EXPECT_FALSE(world.told_of<WatchProgress>(link).empty());
+    EXPECT_EQ(world.changes_told(client_link, WatchId(1)).size(), 1U);
+    EXPECT_EQ(world.changes_told(client_link, WatchId(2)).size(), 3U) << "only the page that starts the watch";
+    EXPECT_FALSE(world.told_of<WatchProgress>(client_link).empty());
     world.busy.clear();
     run();
-    EXPECT_EQ(world.changes_told(link, WatchId(2)).size(), 8U);
+    EXPECT_EQ(world.changes_told(client_link, WatchId(2)).size(), 8U);
 }
 
 TEST(ReplicaWatchServer, a_client_over_its_cpu_budget_gets_only_progress_notifications_and_catches_up_later) {
@@ -258,7 +259,7 @@ TEST(ReplicaWatchServer, a_client_over_its_cpu_budget_gets_only_progress_notific
     Committed log = some_writes(2);
     HubWorld world(log);
     start_live_watches(world, watches);
-    const consensus::Party party = world.principal_of(link).party;
+    const consensus::Party party = world.principal_of(client_link).party;
     const auto cost_of_ten_writes = [&] {
         world.charged.clear();
         for (int i = 0; i < 10; ++i) {
@@ -272,16 +273,16 @@ TEST(ReplicaWatchServer, a_client_over_its_cpu_budget_gets_only_progress_notific
     const std::chrono::nanoseconds usual = cost_of_ten_writes();
     EXPECT_GT(usual, 10 * watches * std::chrono::microseconds(1));
     world.debtor = party;
-    const std::size_t reports = world.told_of<WatchProgress>(link).size();
+    const std::size_t reports = world.told_of<WatchProgress>(client_link).size();
     EXPECT_LT(cost_of_ten_writes(), usual / 10);
-    EXPECT_GT(world.told_of<WatchProgress>(link).size(), reports);
-    EXPECT_EQ(world.changes_told(link, WatchId(watches)).size(), 10U);
+    EXPECT_GT(world.told_of<WatchProgress>(client_link).size(), reports);
+    EXPECT_EQ(world.changes_told(client_link, WatchId(watches)).size(), 10U);
     world.debtor.reset();
     for (int i = 0; i < 10; ++i) {
         world.tick();
     }
-    EXPECT_EQ(world.changes_told(link, WatchId(1)).size(), 20U);
-    EXPECT_EQ(world.changes_told(link, WatchId(watches)).size(), 20U);
+    EXPECT_EQ(world.changes_told(client_link, WatchId(1)).size(), 20U);
+    EXPECT_EQ(world.changes_told(client_link, WatchId(watches)).size(), 20U);
 }
 
 TEST(ReplicaWatchServer, events_for_a_write_that_matches_many_watches_are_sent_in_small_batches) {
@@ -311,34 +312,34 @@ TEST(ReplicaWatchServer, reading_past_events_is_paused_while_the_client_does_not
     HubWorld world(log);
     world.execute_all();
     for (std::uint64_t id = 1; id <= watches; ++id) {
-        world.hub.subscribe(link, watch_of(id, "a"));
+        world.hub.subscribe(client_link, watch_of(id, "a"));
     }
-    world.slow.insert(link);
+    world.slow.insert(client_link);
     world.answer_reads();
     world.tick();
     world.answer_reads();
-    EXPECT_EQ(world.told_of<WatchEvents>(link).size(), limits::watch_reads_max) << "only those that had begun";
+    EXPECT_EQ(world.told_of<WatchEvents>(client_link).size(), limits::watch_reads_max) << "only those that had begun";
     world.slow.clear();
     world.tick();
     world.answer_reads();
-    EXPECT_EQ(world.told_of<WatchEvents>(link).size(), watches);
+    EXPECT_EQ(world.told_of<WatchEvents>(client_link).size(), watches);
 }
 
 TEST(ReplicaWatchServer, a_request_with_an_existing_watch_id_replaces_that_watch_only_if_the_request_is_newer) {
     const Committed log = some_writes(6);
     HubWorld world(log);
     world.execute_all();
-    world.hub.subscribe(link, watch_of(1, "a", {}, 0, 5));
-    world.hub.subscribe(link, watch_of(1, "b", {}, 0, 9));
-    world.hub.subscribe(link, watch_of(1, "a", {}, 0, 7));
-    world.hub.unwatch(link, {WatchId(1), 8});  // of an earlier one
+    world.hub.subscribe(client_link, watch_of(1, "a", {}, 0, 5));
+    world.hub.subscribe(client_link, watch_of(1, "b", {}, 0, 9));
+    world.hub.subscribe(client_link, watch_of(1, "a", {}, 0, 7));
+    world.hub.unwatch(client_link, {WatchId(1), 8});  // of an earlier one
     world.answer_reads();
     EXPECT_EQ(world.hub.size(), 1U);
-    EXPECT_EQ(world.changes_told(link, WatchId(1)), test::matching(log.all(), watch_of(1, "b")));
-    for (const WatchEvents& events : world.told_of<WatchEvents>(link)) {
+    EXPECT_EQ(world.changes_told(client_link, WatchId(1)), test::matching(log.all(), watch_of(1, "b")));
+    for (const WatchEvents& events : world.told_of<WatchEvents>(client_link)) {
         EXPECT_EQ(events.nonce, 9U);
     }
-    world.hub.unwatch(link, {WatchId(1), 9});
+    world.hub.unwatch(client_link, {WatchId(1), 9});
     EXPECT_EQ(world.hub.size(), 0U);
 }
 
@@ -348,10 +349,10 @@ TEST(ReplicaWatchServer, cancelled_watches_leave_no_entries_or_queued_history_re
     bounds.reads = 1;
     HubWorld world(log, bounds);
     world.execute_all();
-    world.hub.subscribe(link, watch_of(1, "a", {}, 2));  // its read is not answered: the others wait behind it
+    world.hub.subscribe(client_link, watch_of(1, "a", {}, 2));  // its read is not answered: the others wait behind it
     for (std::uint64_t id = 2; id < 10'000; ++id) {
-        world.hub.subscribe(link, watch_of(id, "a", {}, 2));
-        world.hub.unwatch(link, {WatchId(id), 1'000'000});
+        world.hub.subscribe(client_link, watch_of(id, "a", {}, 2));
+        world.hub.unwatch(client_link, {WatchId(id), 1'000'000});
     }
     EXPECT_EQ(world.hub.size(), 1U);
     EXPECT_EQ(world.hub.behind(), 1U);
@@ -366,21 +367,21 @@ TEST(ReplicaWatchServer, a_cancelled_watch_reports_compaction_permission_denied_
     HubWorld world(log, bounds);
     world.execute_all();
     world.compacted = Revision(6);
-    world.hub.subscribe(link, watch_of(1, "a", {}, 5));
-    world.hub.subscribe(link, watch_of(2, "a", {}, 6));
-    world.hub.subscribe(link, watch_of(3, "a", {}, 6));
+    world.hub.subscribe(client_link, watch_of(1, "a", {}, 5));
+    world.hub.subscribe(client_link, watch_of(2, "a", {}, 6));
+    world.hub.subscribe(client_link, watch_of(3, "a", {}, 6));
     world.answer_reads();
-    world.denied.insert(link + 1);
-    world.hub.subscribe(link + 1, watch_of(1, "a", {}, 6));
+    world.denied.insert(client_link + 1);
+    world.hub.subscribe(client_link + 1, watch_of(1, "a", {}, 6));
     world.answer_reads();
-    const auto ends = world.told_of<WatchEnd>(link);
+    const auto ends = world.told_of<WatchEnd>(client_link);
     ASSERT_EQ(ends.size(), 2U);
     EXPECT_EQ(ends[0].reason, WatchEndReason::too_many);
     EXPECT_EQ(ends[0].id, WatchId(3));
     EXPECT_EQ(ends[1].reason, WatchEndReason::compacted);
     EXPECT_EQ(ends[1].oldest, Revision(6));
-    ASSERT_EQ(world.told_of<WatchEnd>(link + 1).size(), 1U);
-    EXPECT_EQ(world.told_of<WatchEnd>(link + 1)[0].reason, WatchEndReason::denied);
+    ASSERT_EQ(world.told_of<WatchEnd>(client_link + 1).size(), 1U);
+    EXPECT_EQ(world.told_of<WatchEnd>(client_link + 1)[0].reason, WatchEndReason::denied);
     EXPECT_EQ(world.hub.size(), 1U);
 }
 
@@ -390,13 +391,13 @@ TEST(ReplicaWatchServer, history_reads_started_before_a_state_transfer_are_disca
     for (int i = 0; i < 4; ++i) {
         world.execute();
     }
-    world.hub.subscribe(link, watch_of(1, "a", {}, 4));
-    world.hub.subscribe(link, watch_of(2, "a", {}, 0));
+    world.hub.subscribe(client_link, watch_of(1, "a", {}, 4));
+    world.hub.subscribe(client_link, watch_of(2, "a", {}, 0));
     world.answer_read();  // the first one is live; the other's read is never answered
     const auto stale = world.reads;
     world.reads.clear();
     world.hub.restart();
-    EXPECT_FALSE(world.told_of<WatchEvents>(link).back().live);
+    EXPECT_FALSE(world.told_of<WatchEvents>(client_link).back().live);
     world.executed = 9;  // a state that came by transfer
     world.hub.changes_read(stale.front().ticket, log.page(4, stale.front().query, {}), Revision(4));
     world.execute();
@@ -404,49 +405,49 @@ TEST(ReplicaWatchServer, history_reads_started_before_a_state_transfer_are_disca
         world.tick();
         world.answer_reads();
     }
-    EXPECT_EQ(world.changes_told(link, WatchId(1)), test::matching(log.all(), watch_of(1, "a", {}, 4)));
-    EXPECT_EQ(world.changes_told(link, WatchId(2)), test::matching(log.all(), watch_of(2, "a", {}, 0)));
+    EXPECT_EQ(world.changes_told(client_link, WatchId(1)), test::matching(log.all(), watch_of(1, "a", {}, 4)));
+    EXPECT_EQ(world.changes_told(client_link, WatchId(2)), test::matching(log.all(), watch_of(2, "a", {}, 0)));
 }
 
 TEST(ReplicaWatchServer, watch_permissions_are_checked_again_after_a_state_transfer) {
     const Committed log = some_writes(10);
     HubWorld world(log);
     world.execute();
-    world.hub.subscribe(link, watch_of(1, "a", {}, 1));
+    world.hub.subscribe(client_link, watch_of(1, "a", {}, 1));
     world.answer_reads();
     world.hub.restart();
-    world.denied.insert(link);  // In a block that the state transfer skipped.
+    world.denied.insert(client_link);  // In a block that the state transfer skipped.
     world.execute_all();
     world.answer_reads();
-    EXPECT_TRUE(world.changes_told(link, WatchId(1)).empty());
-    ASSERT_EQ(world.told_of<WatchEnd>(link).size(), 1U);
-    EXPECT_EQ(world.told_of<WatchEnd>(link)[0].reason, WatchEndReason::denied);
+    EXPECT_TRUE(world.changes_told(client_link, WatchId(1)).empty());
+    ASSERT_EQ(world.told_of<WatchEnd>(client_link).size(), 1U);
+    EXPECT_EQ(world.told_of<WatchEnd>(client_link)[0].reason, WatchEndReason::denied);
 }
 
 TEST(ReplicaWatchServer, a_watch_becomes_live_and_misses_no_change_after_the_replica_returns_to_an_older_state) {
     const Committed log = some_writes(10);
     HubWorld world(log);
     world.execute_all();
-    world.hub.subscribe(link, watch_of(1, "b", {}, 10));
+    world.hub.subscribe(client_link, watch_of(1, "b", {}, 10));
     world.answer_reads();
     world.tick(200);
-    ASSERT_EQ(world.told_of<WatchProgress>(link).back().upto, wire::end_of(Revision(10)));
+    ASSERT_EQ(world.told_of<WatchProgress>(client_link).back().upto, wire::end_of(Revision(10)));
     world.hub.restart();
     world.executed = 3;
     world.told.clear();
-    world.hub.subscribe(link, watch_of(2, "a", {}, 0));
+    world.hub.subscribe(client_link, watch_of(2, "a", {}, 0));
     do {
         world.answer_reads();
         world.tick(200);
     } while (world.execute());
     std::set<WatchId> live;
-    for (const WatchEvents& events : world.told_of<WatchEvents>(link)) {
+    for (const WatchEvents& events : world.told_of<WatchEvents>(client_link)) {
         if (events.live) {
             live.insert(events.id);
         }
     }
     EXPECT_TRUE(live.contains(WatchId(2)));
-    EXPECT_EQ(world.changes_told(link, WatchId(2)), test::matching(log.all(), watch_of(2, "a", {}, 0)));
+    EXPECT_EQ(world.changes_told(client_link, WatchId(2)), test::matching(log.all(), watch_of(2, "a", {}, 0)));
 }
 
 TEST(ReplicaWatchServer, long_keys_reduce_the_number_of_accepted_watches_so_that_memory_stays_bounded) {
@@ -458,9 +459,9 @@ TEST(ReplicaWatchServer, long_keys_reduce_the_number_of_accepted_watches_so_that
     const auto accepted = [&](std::size_t key_bytes) {
         HubWorld world(log, bounds);
         for (std::uint64_t id = 1; id <= bounds.total; ++id) {
-            world.hub.subscribe(link, watch_of(id, std::string(key_bytes, 'k'), std::string(key_bytes, 'l')));
+            world.hub.subscribe(client_link, watch_of(id, std::string(key_bytes, 'k'), std::string(key_bytes, 'l')));
         }
-        const auto ends = world.told_of<WatchEnd>(link);
+        const auto ends = world.told_of<WatchEnd>(client_link);
         EXPECT_EQ(world.hub.size() + ends.size(), bounds.total);
         for (const WatchEnd& end : ends) {
             EXPECT_EQ(end.reason, WatchEndReason::too_many);
@@ -481,14 +482,14 @@ TEST(ReplicaWatchServer, long_keys_take_bounded_memory) {
     bounds.long_key_bytes = 9'000;
     HubWorld world(log, bounds);
     const std::string key(limits::tree_key_bytes_max, 'k');
-    world.hub.subscribe(link, watch_of(1, key, std::string(key.size(), 'l')));
-    world.hub.subscribe(link, watch_of(2, key));
-    world.hub.subscribe(link, watch_of(3, key.substr(0, limits::key_bytes_max)));
-    world.hub.unwatch(link, {WatchId(1), 1});
-    world.hub.subscribe(link, watch_of(4, key));
-    ASSERT_EQ(world.told_of<WatchEnd>(link).size(), 1U);
-    EXPECT_EQ(world.told_of<WatchEnd>(link)[0].id, WatchId(2));
-    EXPECT_EQ(world.told_of<WatchEnd>(link)[0].reason, WatchEndReason::too_many);
+    world.hub.subscribe(client_link, watch_of(1, key, std::string(key.size(), 'l')));
+    world.hub.subscribe(client_link, watch_of(2, key));
+    world.hub.subscribe(client_link, watch_of(3, key.substr(0, limits::key_bytes_max)));
+    world.hub.unwatch(client_link, {WatchId(1), 1});
+    world.hub.subscribe(client_link, watch_of(4, key));
+    ASSERT_EQ(world.told_of<WatchEnd>(client_link).size(), 1U);
+    EXPECT_EQ(world.told_of<WatchEnd>(client_link)[0].id, WatchId(2));
+    EXPECT_EQ(world.told_of<WatchEnd>(client_link)[0].reason, WatchEndReason::too_many);
 }
 
 TEST(ReplicaWatchServer, a_client_that_exhausts_the_memory_for_long_watch_keys_has_a_watch_evicted_for_another_client) {
@@ -497,12 +498,12 @@ TEST(ReplicaWatchServer, a_client_that_exhausts_the_memory_for_long_watch_keys_h
     bounds.long_key_bytes = 9'000;
     HubWorld world(log, bounds);
     const std::string key(limits::tree_key_bytes_max, 'k');
-    world.hub.subscribe(link, watch_of(1, key));
-    world.hub.subscribe(link, watch_of(2, key));
-    world.hub.subscribe(link, watch_of(3, "short"));
+    world.hub.subscribe(client_link, watch_of(1, key));
+    world.hub.subscribe(client_link, watch_of(2, key));
+    world.hub.subscribe(client_link, watch_of(3, "short"));
     world.hub.subscribe(other_party, watch_of(1, key));
-    ASSERT_EQ(world.told_of<WatchEnd>(link).size(), 1U);
-    EXPECT_EQ(world.told_of<WatchEnd>(link)[0].id, WatchId(2));
+    ASSERT_EQ(world.told_of<WatchEnd>(client_link).size(), 1U);
+    EXPECT_EQ(world.told_of<WatchEnd>(client_link)[0].id, WatchId(2));
     EXPECT_TRUE(world.told_of<WatchEnd>(other_party).empty());
 }
 
@@ -537,7 +538,7 @@ TEST(ReplicaWatchServer, reads_of_past_events_are_scheduled_fairly_between_clien
     bounds.reads = 2;
     HubWorld world(log, bounds);
     for (std::uint64_t nonce = 1; nonce <= 5; ++nonce) {
-        world.hub.subscribe(link, watch_of(1, "a", {}, 0, nonce));
+        world.hub.subscribe(client_link, watch_of(1, "a", {}, 0, nonce));
     }
     EXPECT_EQ(world.reads.size(), 2U) << "a read counts although its request was replaced";
     for (std::uint64_t i = 10; i < 99; ++i) {
@@ -566,7 +567,7 @@ TEST(ReplicaWatchServer, a_client_with_many_events_in_one_block_does_not_delay_o
     HubWorld world(log);
     world.execute_all();
     for (std::uint64_t id = 0; id < 32; ++id) {
-        world.hub.subscribe(link, watch_of(id, "", "", 1));
+        world.hub.subscribe(client_link, watch_of(id, "", "", 1));
     }
     world.hub.subscribe(other_party, watch_of(1, "k8999", {}, 1));
     world.answer_reads();
@@ -597,7 +598,7 @@ class WatchServerHotKey : public ::testing::Test {
         world_.emplace(log_, bounds);
         world_->execute_all();
         for (std::uint64_t id = 0; id < many; ++id) {
-            world_->hub.subscribe(link, watch_of(id, "a", {}, 1));
+            world_->hub.subscribe(client_link, watch_of(id, "a", {}, 1));
         }
         for (std::uint64_t id = 0; id < few; ++id) {
             world_->hub.subscribe(other_party, watch_of(id, "a", {}, 1));
@@ -625,7 +626,7 @@ class WatchServerHotKey : public ::testing::Test {
             streams[WatchId(id)] = {};
         }
         for (const auto& [to, message] : world_->told) {
-            if (to != link) {
+            if (to != client_link) {
                 continue;
             }
             if (const auto* events = std::get_if<WatchEvents>(&message)) {
@@ -686,7 +687,7 @@ TEST_F(WatchServerHotKey, permissions_of_many_watches_are_rechecked_in_batches_a
     std::size_t checks = 0;
     world_->hub.recheck([&](std::uint64_t of, const kvstore::ChangeQuery&) {
         ++checks;
-        return of == link;
+        return of == client_link;
     });
     EXPECT_LT(checks, 300U);
     write();
@@ -699,13 +700,13 @@ TEST_F(WatchServerHotKey, permissions_of_many_watches_are_rechecked_in_batches_a
     for (int i = 0; i < 20; ++i) {
         world_->tick();
     }
-    EXPECT_EQ(world_->told_of<WatchEnd>(link).size(), many) << "also without an event";
+    EXPECT_EQ(world_->told_of<WatchEnd>(client_link).size(), many) << "also without an event";
 }
 
 TEST_F(WatchServerHotKey, the_many_watches_of_a_closed_connection_are_removed_in_small_batches) {
     start();
     write();
-    world_->hub.drop_link(link);
+    world_->hub.drop_link(client_link);
     EXPECT_GT(world_->hub.size(), many - 300);
     for (int i = 0; i < 20; ++i) {
         write();
@@ -718,15 +719,15 @@ TEST(ReplicaWatchServer, a_watch_from_a_future_revision_gets_no_earlier_events) 
     Committed log = some_writes(3);
     HubWorld world(log);
     world.execute_all();
-    world.hub.subscribe(link, watch_of(1, "", "", 8));
+    world.hub.subscribe(client_link, watch_of(1, "", "", 8));
     world.answer_reads();
     for (int i = 0; i < 8; ++i) {
         log.change("a", "x" + std::to_string(i));
         log.block();
     }
     world.execute_all();
-    EXPECT_EQ(world.changes_told(link, WatchId(1)), test::matching(log.all(), watch_of(1, "", "", 8)));
-    EXPECT_EQ(world.changes_told(link, WatchId(1)).size(), 3U);
+    EXPECT_EQ(world.changes_told(client_link, WatchId(1)), test::matching(log.all(), watch_of(1, "", "", 8)));
+    EXPECT_EQ(world.changes_told(client_link, WatchId(1)).size(), 3U);
 }
 
 TEST(ReplicaWatchServer, each_write_notifies_only_one_of_ten_thousand_watches_on_distinct_prefixes) {
@@ -735,7 +736,7 @@ TEST(ReplicaWatchServer, each_write_notifies_only_one_of_ten_thousand_watches_on
     world.execute_all();
     for (std::uint64_t i = 0; i < 10'000; ++i) {
         const std::string prefix = "p" + std::to_string(100'000 + i);
-        world.hub.subscribe(link, watch_of(i, prefix + "/", prefix + "0", 1));
+        world.hub.subscribe(client_link, watch_of(i, prefix + "/", prefix + "0", 1));
         world.answer_reads();
     }
     EXPECT_EQ(world.hub.behind(), 0U);
@@ -754,14 +755,14 @@ TEST(ReplicaWatchServer, events_are_read_from_the_stored_history_if_block_execut
     EXPECT_EQ(world.hub.wanted(), kvstore::Changes::left_out);
     for (int i = 0; i < 30; ++i) {
         if (i == 12) {
-            world.hub.subscribe(link, watch_of(1, "a"));
+            world.hub.subscribe(client_link, watch_of(1, "a"));
             EXPECT_EQ(world.hub.wanted(), kvstore::Changes::listed);
         }
         world.lists_changes = i / 5 % 2 == 0;
         world.execute();
     }
     world.answer_reads();
-    EXPECT_EQ(world.changes_told(link, WatchId(1)), test::matching(log.all(), watch_of(1, "a")));
+    EXPECT_EQ(world.changes_told(client_link, WatchId(1)), test::matching(log.all(), watch_of(1, "a")));
 }
 
 }  // namespace

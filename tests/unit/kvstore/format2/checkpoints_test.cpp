@@ -8,7 +8,7 @@
 
 #include "tests/unit/kvstore/checkpoint_support.h"
 
-namespace loyal::kvstore {
+namespace loyal::kvstore::checkpoints_test {
 namespace {
 
 using consensus::Height;
@@ -393,4 +393,4 @@ TEST(StateStoreScrub, detects_a_record_that_does_not_match_its_stored_digest) {
 }
 
 }  // namespace
-}  // namespace loyal::kvstore
+}  // namespace loyal::kvstore::checkpoints_test

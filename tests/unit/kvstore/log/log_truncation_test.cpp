@@ -21,7 +21,7 @@ using test::Log;
 using test::must;
 using test::voting_for;
 
-constexpr std::uint64_t kept = 2 * limits::window_max + 2;
+constexpr std::uint64_t kept_blocks = 2 * limits::window_max + 2;
 
 consensus::Evidence evidence_against(std::uint16_t culprit) {
     const auto one = chain_on(nullptr, 1, 10)[0];
@@ -106,7 +106,7 @@ TEST_F(ConsensusLogTruncation, deletes_old_records_in_bounded_steps_and_keeps_th
     log_->release_below(Height(250));
     EXPECT_TRUE(log_->wants_append());
     EXPECT_GE(settle(log_), (2 * (250 - 66) + 5) / 64);
-    const Height first(250 - kept + 1);
+    const Height first(250 - kept_blocks + 1);
     expect_all_there(first);
     EXPECT_FALSE(must(log_->block(chain_[0]->id)).has_value());
     EXPECT_FALSE(must(log_->block(chain_[first.value - 2]->id)).has_value());
@@ -120,9 +120,9 @@ TEST_F(ConsensusLogTruncation, deletes_old_records_in_bounded_steps_and_keeps_th
     settle(log_);
     log_->release_below(Height(280));
     settle(log_);
-    expect_all_there(Height(280 - kept + 1));
+    expect_all_there(Height(280 - kept_blocks + 1));
     log_.reopen();
-    expect_all_there(Height(280 - kept + 1));
+    expect_all_there(Height(280 - kept_blocks + 1));
 }
 
 TEST_F(ConsensusLogTruncation, appending_a_block_deletes_only_a_few_obsolete_records_but_more_than_it_adds) {
@@ -231,7 +231,7 @@ TEST_F(ConsensusLogTruncation, each_step_is_atomic_under_a_crash_at_any_write) {
         log->release_below(Height(150));
         if (log->append({})) {
             done = !log->wants_append();
-            first = Height(150 - kept + 1);
+            first = Height(150 - kept_blocks + 1);
             crashes = 0;
         }
         failing.left = -1;
@@ -253,11 +253,11 @@ TEST_F(ConsensusLogTruncation, a_step_that_fails_on_a_full_disk_is_retried) {
         while (log->wants_append()) {
             must(log->append({}));
         }
-        EXPECT_EQ(log->first_height(), Height(100 + static_cast<std::uint64_t>(writes) * 10 - kept + 1));
+        EXPECT_EQ(log->first_height(), Height(100 + static_cast<std::uint64_t>(writes) * 10 - kept_blocks + 1));
         EXPECT_TRUE(log->damaged_blocks().empty());
     }
     log_.reopen();
-    expect_all_there(Height(170 - kept + 1));
+    expect_all_there(Height(170 - kept_blocks + 1));
 }
 
 // The state may be ahead of the commit records, which are written lazily.
@@ -269,11 +269,11 @@ TEST_F(ConsensusLogTruncation, never_deletes_blocks_above_the_last_commit_record
     log.append(std::move(records));
     log->release_below(Height(300));
     settle(log);
-    EXPECT_EQ(log->first_height(), Height(100 - kept + 1));
+    EXPECT_EQ(log->first_height(), Height(100 - kept_blocks + 1));
     EXPECT_FALSE(log->wants_append());
     log.append({commit_of(chain[299])});
     settle(log);
-    EXPECT_EQ(log->first_height(), Height(300 - kept + 1));
+    EXPECT_EQ(log->first_height(), Height(300 - kept_blocks + 1));
 }
 
 // Everybody's votes committed the last blocks, which proves it to this replica alone.
@@ -286,13 +286,13 @@ TEST_F(ConsensusLogTruncation, keeps_the_records_that_prove_a_checkpoint_to_peer
     log.append(std::move(records));
     log->release_below(Height(300));
     settle(log);
-    EXPECT_EQ(log->first_height(), Height(200 - kept + 1));
+    EXPECT_EQ(log->first_height(), Height(200 - kept_blocks + 1));
     const auto recovered = log.recover(300);
     EXPECT_EQ(recovered.committed.height, Height(300));
     EXPECT_EQ(recovered.certified, Height(200));
     log.append({commit_of(chain[299])});
     settle(log);
-    EXPECT_EQ(log->first_height(), Height(300 - kept + 1));
+    EXPECT_EQ(log->first_height(), Height(300 - kept_blocks + 1));
     EXPECT_EQ(log.recover(300).certified, Height(300));
 }
 

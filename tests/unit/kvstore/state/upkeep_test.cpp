@@ -3,7 +3,7 @@
 
 #include "tests/unit/kvstore/state/shared_records.h"
 
-namespace loyal::kvstore {
+namespace loyal::kvstore::upkeep_test {
 namespace {
 
 using test::Consortium;
@@ -232,4 +232,4 @@ TEST(RemovedClientsCleanup, their_stored_records_are_deleted_from_feature_versio
 }
 
 }  // namespace
-}  // namespace loyal::kvstore
+}  // namespace loyal::kvstore::upkeep_test
