@@ -53,7 +53,7 @@ class CanonicalWriter {
         if (out_.capacity() == 0) {
             out_.reserve(std::max(first_bytes, bytes.size()));
         }
-        out_.insert(out_.end(), bytes.begin(), bytes.end());
+        out_.append_range(bytes);
         return *this;
     }
     CanonicalWriter& digest(const Digest& value) { return raw(value.bytes); }

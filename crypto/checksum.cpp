@@ -87,14 +87,14 @@ Checksum checksum_of(std::string_view table, ByteView key, ByteView first, ByteV
 Bytes with_checksum(std::string_view table, ByteView key, ByteView content) {
     Bytes stored;
     stored.reserve(content.size() + checksum_bytes);
-    stored.insert(stored.end(), content.begin(), content.end());
+    stored.append_range(content);
     append_checksum(table, key, stored);
     return stored;
 }
 
 void append_checksum(std::string_view table, ByteView key, Bytes& content) {
     const Checksum mark = checksum_of(table, key, content);
-    content.insert(content.end(), mark.begin(), mark.end());
+    content.append_range(mark);
 }
 
 Result<ByteView> verify_checksum(std::string_view table, ByteView key, ByteView stored) {

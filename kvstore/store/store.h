@@ -60,7 +60,7 @@ class WriteTxn : public ReadTxn {
     [[nodiscard]] virtual Result<void> put_parts(TableIndex table, ByteView key, std::span<const ByteView> parts) {
         Bytes value;
         for (const ByteView part : parts) {
-            value.insert(value.end(), part.begin(), part.end());
+            value.append_range(part);
         }
         return put(table, key, value);
     }

@@ -147,7 +147,7 @@ ByteView SegmentBuilder::add(const Version& version) {
 void SegmentBuilder::add_encoded(const ChangeId& id, ByteView encoded) {
     LOYAL_ASSERT(fits(encoded.size()) && (empty() || last() < id), "a version must fit, and follow the last one");
     versions_.reserve(std::max(segment_bytes_max, encoded.size() + crypto::checksum_bytes));
-    versions_.insert(versions_.end(), encoded.begin(), encoded.end());
+    versions_.append_range(encoded);
     (void)end_version(id, encoded.size());
 }
 
@@ -156,14 +156,14 @@ ByteView SegmentBuilder::end_version(const ChangeId& id, std::size_t size) {
                  "a segment must not move, because views of its versions are in use");
     const ByteView encoded = ByteView(versions_).last(size);
     const auto checksum = crypto::checksum_of(version_checksum_name, checksum_key_of(id), encoded, {});
-    versions_.insert(versions_.end(), checksum.begin(), checksum.end());
+    versions_.append_range(checksum);
     slots_.push_back({id, static_cast<std::uint32_t>(versions_.size())});
     return encoded;
 }
 
 void SegmentBuilder::copy(const SegmentView& from, std::size_t index) {
     const ByteView stored = from.stored(index);
-    versions_.insert(versions_.end(), stored.begin(), stored.end());
+    versions_.append_range(stored);
     slots_.push_back({from.id(index), static_cast<std::uint32_t>(versions_.size())});
 }
 
@@ -209,7 +209,7 @@ void VersionBuffer::add_encoded(const ChangeId& id, ByteView encoded) {
 
 void VersionBuffer::append(VersionBuffer&& newer) {
     std::ranges::move(newer.segments_, std::back_inserter(segments_));
-    first_ids_.insert(first_ids_.end(), newer.first_ids_.begin(), newer.first_ids_.end());
+    first_ids_.append_range(newer.first_ids_);
     large_bytes_ += newer.large_bytes_;
 }
 

@@ -231,8 +231,8 @@ bool NodeBuilder::add(ByteView key, ByteView content) {
         }
     }
     slots_.push_back({data_.size(), key.size(), content.size()});
-    data_.insert(data_.end(), key.begin(), key.end());
-    data_.insert(data_.end(), content.begin(), content.end());
+    data_.append_range(key);
+    data_.append_range(content);
     return ends_here();
 }
 
