@@ -40,9 +40,11 @@ TEST_F(SimByzantineReplicaTest, the_lease_checker_finds_a_late_lease_if_a_primar
 
 // Only the traitor that gets a replica to leave the view turns off the rotation.
 TEST_F(SimByzantineReplicaTest, the_lease_checker_finds_a_late_lease_if_a_replica_outside_the_view_reports_zeros) {
+    // These runs are long, and the 30 relevant seeds before this one find nothing.
+    constexpr std::uint64_t first_seed = 390;
     EXPECT_TRUE(finds(
         "LATE LEASE", [](Scenario& scenario) { scenario.core.rules_off = {"H7-committed", "H7-early", "H7-unknown"}; },
-        [](const Scenario& scenario) { return scenario.core.tenure_ms == 0; }));
+        [](const Scenario& scenario) { return scenario.core.tenure_ms == 0; }, first_seed));
 }
 
 }  // namespace
