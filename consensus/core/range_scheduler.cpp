@@ -230,31 +230,45 @@ RangeRequest RangeScheduler::range_for(const BlockSource& source, Height from, K
 // failures in order to stall the fetch.
 bool RangeScheduler::replace_slow_sources(const Demand& demand) {
     const std::size_t sharing = busy();
-    for (BlockSource& source : sources_) {
-        const RangeRequest* request = source.oldest();
-        if (request == nullptr) {
-            continue;
-        }
-        const Height from = std::max(request->from, demand.committed.next());
-        const bool takes_avoided = demand.now_ms - request->sent_ms >= sole_source_ms &&
-                                   !source.is_avoided(demand.now_ms) &&
-                                   std::ranges::none_of(sources_, [&](const BlockSource& other) {
-                                       return &other != &source && offered_by(other, request->kind, demand) >= from &&
-                                              !other.is_avoided(demand.now_ms);
-                                   });
+    // Returns true if another peer should be asked for `kind` at the height `from`, in place of `source`.
+    const auto is_outrun_at = [&](const BlockSource& source, Height from, Kind kind) {
+        const bool takes_avoided =
+            demand.now_ms - source.oldest()->sent_ms >= sole_source_ms && !source.is_avoided(demand.now_ms) &&
+            std::ranges::none_of(sources_, [&](const BlockSource& other) {
+                return &other != &source && offered_by(other, kind, demand) >= from && !other.is_avoided(demand.now_ms);
+            });
         // The view may need this replica's vote for the newest blocks, and one pause can inflate every round trip.
         const bool is_urgent = demand.horizon <= from.plus(2 * setup_.window);
         // In crash mode, this replica grants pre-votes after only half of its timeout.
         const std::uint64_t deadline_ms = setup_.crash_mode ? demand.timeout_ms / 2 : demand.timeout_ms;
         const std::uint64_t wait_ms_max = is_urgent ? deadline_ms / 2 : std::numeric_limits<std::uint64_t>::max();
-        const auto outruns = [&](const BlockSource& other) {
-            return other.outstanding() == 0 && other.is_ready(request->kind, demand.now_ms) &&
-                   offered_by(other, request->kind, demand) >= from &&
-                   (takes_avoided || !other.is_avoided(demand.now_ms)) &&
-                   (other.peer() != demand.primary || !spares_primary(from, request->kind, demand, &source)) &&
+        return std::ranges::any_of(sources_, [&](const BlockSource& other) {
+            return other.outstanding() == 0 && other.is_ready(kind, demand.now_ms) &&
+                   offered_by(other, kind, demand) >= from && (takes_avoided || !other.is_avoided(demand.now_ms)) &&
+                   (other.peer() != demand.primary || !spares_primary(from, kind, demand, &source)) &&
                    source.is_outrun_by(other, sharing, wait_ms_max, demand.now_ms);
-        };
-        if (std::ranges::any_of(sources_, outruns)) {
+        });
+    };
+    // A peer's oldest request may be for something that only this peer claims to have. Its other requests keep their
+    // heights from being assigned too, and so does a request for the headers of proposals that a new view has dropped.
+    // Each of the next heights that lacks a body is therefore judged too. Missing headers do not count, because a peer
+    // that is paused for bodies could then displace the sender of a body.
+    const auto holds_up_next = [&](const BlockSource& source) {
+        const Height last = demand.committed.plus(2 * setup_.window);
+        for (const RangeRequest& request : source.requests()) {
+            for (Height at = std::max(request.from, demand.committed.next());
+                 !request.late && at < request.end() && at <= last; at = at.next()) {
+                if (need_at(at, demand) == Kind::bodies && is_outrun_at(source, at, Kind::bodies)) {
+                    return true;
+                }
+            }
+        }
+        return false;
+    };
+    for (BlockSource& source : sources_) {
+        const RangeRequest* oldest = source.oldest();
+        if (oldest != nullptr && (is_outrun_at(source, std::max(oldest->from, demand.committed.next()), oldest->kind) ||
+                                  holds_up_next(source))) {
             source.give_up(demand.now_ms);
             return true;
         }

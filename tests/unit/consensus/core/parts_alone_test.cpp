@@ -547,6 +547,56 @@ TEST_F(CatchUpBlockFetcher, an_unanswered_fetch_is_retried_promptly_even_if_paus
     EXPECT_LT(asked_ms[1] - asked_ms[0], 400U);
 }
 
+// Pauses have inflated all round trips. Peer 1 reports commits that no other peer has, and ignores requests for them.
+class CatchUpSilentPeer : public CatchUpBlockFetcher {
+ protected:
+    CatchUpSilentPeer() {
+        for (std::uint16_t peer = 1; peer <= 3; ++peer) {
+            distances.add_round_trip(ReplicaIndex(peer), 1'000, 100);
+            distances.add_round_trip(ReplicaIndex(peer), 2'000'000, 100);
+        }
+    }
+    // Returns the requests of the first tick that has any, or none after 1.5 s, which is less than a round trip.
+    std::vector<FetchRequest> next_requests(std::uint64_t committed, std::uint64_t prepared) {
+        CatchUp::Position position = at(committed, committed, tick);
+        position.prepared = Height(prepared);
+        std::vector<FetchRequest> requests;
+        for (const auto end = tick + setup.ticks_of(1'500); requests.empty() && tick < end; ++tick) {
+            position.now.tick = tick;
+            requests = catch_up.due_requests(position);
+        }
+        return requests;
+    }
+    // The other peers have committed height 5 and voted for `height`, which this replica has to fetch from them.
+    void expect_fetch_from_a_voter(std::uint64_t height) {
+        for (std::uint16_t peer = 2; peer <= 3; ++peer) {
+            catch_up.observe(ReplicaIndex(peer), {View(0), View(0), Height(5), Height(height)});
+        }
+        const std::vector<FetchRequest> requests = next_requests(5, height - 1);
+        ASSERT_EQ(requests.size(), 1U);
+        EXPECT_NE(requests[0].to, ReplicaIndex(1));
+        EXPECT_EQ(requests[0].what.from, Height(height));
+        EXPECT_EQ(requests[0].what.blocks_max, 1U);
+    }
+    std::uint64_t tick = 100;
+};
+
+TEST_F(CatchUpSilentPeer, a_request_for_headers_does_not_block_the_body_that_replaces_a_dropped_proposal) {
+    hear(1, 7);
+    ASSERT_EQ(next_requests(5, 7).at(0).what.blocks_max, 0U);
+    expect_fetch_from_a_voter(7);
+}
+
+TEST_F(CatchUpSilentPeer, a_request_for_headers_does_not_block_the_request_behind_it) {
+    hear(1, 5);
+    ASSERT_EQ(next_requests(4, 4).size(), 1U);
+    // A useful response lets the peer have two outstanding requests.
+    catch_up.answered(ReplicaIndex(1), {}, at(5, 5, tick), [](const auto&) { return BlockPtr(); });
+    catch_up.observe(ReplicaIndex(1), {View(0), View(0), Height(6), Height(7)});
+    ASSERT_EQ(next_requests(5, 6).size(), 2U);
+    expect_fetch_from_a_voter(7);
+}
+
 TEST_F(CatchUpBlockFetcher, one_peer_that_streams_an_endless_response_cannot_suppress_retries_for_a_missing_block) {
     std::size_t asked = 0;
     for (std::uint64_t tick = 100; tick < 140; ++tick) {
