@@ -1,7 +1,8 @@
 # Defines the client library for applications: LoyalKV::client (shared) and LoyalKV::client_static. Both are built from
-# the same object files as the programs. The cold library comes last (see loyal_program).
+# the same object files as the programs. The cold objects come last (see loyal_program).
 set(objects)
-foreach(part loyal_base loyal_crypto loyal_consensus loyal_data loyal_wire_proto loyal_wire loyal_client loyal_config)
+foreach(part loyal_base loyal_crypto loyal_consensus loyal_data loyal_wire_proto loyal_wire loyal_client
+        loyal_data_cold loyal_client_cold loyal_config)
     list(APPEND objects $<TARGET_OBJECTS:${part}>)
 endforeach()
 
@@ -34,6 +35,10 @@ target_link_options(loyalkv PRIVATE LINKER:--version-script=${CMAKE_CURRENT_SOUR
 
 if(NOT PROJECT_IS_TOP_LEVEL)
     return()
+endif()
+if(NOT LOYAL_SANITIZE)  # Clang leaves a sanitizer's symbols to the program.
+    target_link_options(loyalkv PRIVATE LINKER:--no-undefined)
+    target_link_libraries(loyalkv PRIVATE ${CMAKE_DL_LIBS})
 endif()
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
