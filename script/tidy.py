@@ -2,9 +2,10 @@
 """clang-tidy on many files: all files of one CMake target at a time, since most of the time goes into the headers
 that they share. A batch that complains is looked at again in halves: only what is said of a file alone is a finding.
 
-    script/tidy.py --folder BUILD --tidy clang-tidy --jobs N [--analyzer PATTERN] < files
+    script/tidy.py --folder BUILD --tidy clang-tidy --jobs N [--analyzer PATTERN] [--seconds S] < files
 
 --analyzer: files whose path matches are read one by one, with the path-sensitive analyzer. Exit 1 with findings.
+--seconds: no batch starts later than that, and the exit code is 3 if one was left out. The latest changes go first.
 A batch without findings is remembered in the user's cache, by all that it includes, its flags and the checks.
 """
 import argparse
@@ -17,6 +18,7 @@ import re
 import shlex
 import subprocess
 import sys
+import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 CLEAN = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "loyalkv", "tidy")
@@ -36,12 +38,20 @@ def compiler_of(entry):
     return shlex.split(entry["command"])[0]
 
 
+def last_changed(names):
+    """Returns the time of the latest commit that changed one of the files."""
+    log = subprocess.run(["git", "-C", os.path.dirname(names[0]), "log", "-1", "--format=%ct", "--", *names],
+                         capture_output=True, text=True, check=False)
+    return int(log.stdout or 0)
+
+
 def batches_of(files, entries):
+    """Yields the flags and the files of each library. Its hot and cold files differ only in their optimization."""
     groups = collections.defaultdict(list)
     for name in files:
-        target = re.search(r"CMakeFiles/(.*?)\.dir/", entries[name]["command"])[1]
-        groups[(target, flags_of(entries[name]))].append(name)
-    for (_, flags), names in sorted(groups.items(), key=lambda group: -len(group[1])):
+        library = re.search(r"CMakeFiles/(.*?)(_cold)?\.dir/", entries[name]["command"])[1]
+        groups[(library, tuple(flag for flag in flags_of(entries[name]) if flag != "-Og"))].append(name)
+    for (_, flags), names in sorted(groups.items(), key=lambda group: (-last_changed(group[1]), -len(group[1]))):
         yield flags, names
 
 
@@ -50,6 +60,8 @@ class Tidy:
         self.options = options
         self.scratch = os.path.join(options.folder, "tidy")
         os.makedirs(self.scratch, exist_ok=True)
+        self.deadline = time.monotonic() + options.seconds
+        self.left_out = []
 
     def single(self, name, flags, checks):
         # With -p, clang-tidy would miss clang's configuration file, which may select the standard library.
@@ -74,6 +86,9 @@ class Tidy:
         return digest.hexdigest()
 
     def style_unless_known(self, number, compiler, flags, names):
+        if time.monotonic() >= self.deadline:
+            self.left_out.extend(names)
+            return ""
         key = self.fingerprint(compiler, flags, names)
         if key and os.path.exists(os.path.join(CLEAN, key)):
             return ""
@@ -109,6 +124,7 @@ def main():
     parser.add_argument("--tidy", required=True)
     parser.add_argument("--jobs", type=int, required=True)
     parser.add_argument("--analyzer")
+    parser.add_argument("--seconds", type=float, default=float("inf"))
     options = parser.parse_args()
 
     with open(os.path.join(options.folder, "compile_commands.json"), encoding="utf-8") as file:
@@ -128,7 +144,12 @@ def main():
             if item.result():
                 findings += 1
                 print(item.result(), end="", flush=True)
-    return 1 if findings else 0
+    if tidy.left_out:
+        directories = sorted({os.path.relpath(os.path.dirname(name)) for name in tidy.left_out})
+        print(f"  no time was left for {len(tidy.left_out)} files in {', '.join(directories)}")
+    if findings:
+        return 1
+    return 3 if tidy.left_out else 0
 
 
 if __name__ == "__main__":

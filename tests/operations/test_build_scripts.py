@@ -1,4 +1,5 @@
 """The scripts that choose packages and the number of compilers, on systems that stub programs imitate."""
+import json
 import os
 import re
 import shlex
@@ -282,3 +283,25 @@ def test_the_image_of_the_workflow_lets_bootstrap_install_the_driver_of_firefox(
         step = step.replace(old, new)
     system.run("bash", "-ec", f"mkdir conda; mv bin/mamba conda; {step}")
     assert "build/geckodriver geckodriver" in system.run("script/bootstrap")[1]
+
+
+@pytest.mark.parametrize(("limit", "code", "batches"), [([], 1, 2), (["--seconds=0"], 3, 0)])
+def test_clang_tidy_reads_hot_and_cold_files_together_and_names_what_it_had_no_time_for(tmp_path, limit, code, batches):
+    targets = {"a/hot.cpp": "a", "a/cold.cpp": "a_cold", "b/bad.cpp": "b"}
+    entries = []
+    for name, target in targets.items():
+        file = tmp_path / name
+        file.parent.mkdir(exist_ok=True)
+        file.touch()
+        flags = "-Og" if target.endswith("_cold") else ""
+        entries.append({"file": str(file), "command": f"false {flags} -o CMakeFiles/{target}.dir/x.o -c {file}"})
+    (tmp_path / "compile_commands.json").write_text(json.dumps(entries))
+    calls, tidy = tmp_path / "calls", tmp_path / "clang-tidy"
+    calls.touch()
+    tidy.write_text(f'#!/bin/sh\necho "$*" >> {calls}\ncase "$*" in *bad.cpp*) exit 1;; esac\n')
+    tidy.chmod(0o755)
+    done = subprocess.run([ROOT / "script/tidy.py", "--folder", tmp_path, "--tidy", tidy, "--jobs", "1", *limit],
+                          input="\n".join(entry["file"] for entry in entries), capture_output=True, text=True,
+                          cwd=tmp_path)
+    assert (done.returncode, len(calls.read_text().splitlines())) == (code, batches)
+    assert ("no time was left for 3 files in a, b" in done.stdout) == bool(limit)
