@@ -49,7 +49,8 @@ loyal_test(consensus_test
     LINK consensus_test_support rapidcheck rapidcheck_gtest
     LABELS unit
     LONG RandomConsensusSchedules.* RandomConsensusCheckpoints.* RandomConsensusMutantCheck.* SlowPrimaryPitfall15.*
-         PrepareCertificatePitfall16.a_prepare* ConsensusAccountability.no_evidence_can_be_built_*)
+         PrepareCertificatePitfall16.a_prepare* ConsensusAccountability.no_evidence_can_be_built_*
+         RandomConsensusDiskLoss.*)
 if(LOYAL_SANITIZE)
     # The part of consensus_test that decodes and verifies what peers send.
     loyal_test(verifier_test

@@ -13,7 +13,8 @@ loyal_test(node_test
         ${PROJECT_SOURCE_DIR}/sim/devices/sim_signer.cpp
     LINK loyal_client loyal_node loyal_wire rapidcheck rapidcheck_gtest
     LABELS unit memory
-    LONG WatchEndToEndDelivery.no_watch_event_is_lost_* WatchEndToEndDelivery.all_changes_arrive_*)
+    LONG WatchEndToEndDelivery.no_watch_event_is_lost_* WatchEndToEndDelivery.all_changes_arrive_*
+        ClusterClockSkewProperty.* ClusterClockSkewTest.undoing_a_backward_clock_step_*)
 # Tests of loyald's components that use sockets (on 127.0.0.1), threads or directories.
 loyal_test(replica_test
     SOURCES audit_test.cpp clock_test.cpp health_test.cpp disk/data_directory_test.cpp disk/disk_reserve_test.cpp

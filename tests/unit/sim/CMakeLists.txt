@@ -10,7 +10,8 @@ loyal_test(sim_test
     LINK loyal_sim loyal_backup loyal_client rapidcheck rapidcheck_gtest
     LABELS unit
     LONG SimulatorRunTest.a_seed_gives_the_same_run_to_the_last_event
-        SimulatorRunTest.an_observer_does_not_affect_the_run)
+        SimulatorRunTest.an_observer_does_not_affect_the_run SimAtMostFByzantineTest.two_byzantine_replicas_of_seven_*
+        SimByzantineReplicaTest.the_lease_checker_finds_* SimWanClusterTest.wan_regression_seeds_*)
 # Tests that run many seeds: the search for removed rules, the seeds that once found a bug, faults of the hosts and
 # disks, membership changes, the liveness checks, and the round-by-round schedules.
 loyal_test(sim_search_test
