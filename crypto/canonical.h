@@ -79,8 +79,9 @@ class CanonicalReader {
  public:
     explicit CanonicalReader(ByteView data) noexcept : rest_(data) {}
 
+    // GCC does not inline this by itself in the loops that parse tree nodes, where the calls take 3% of a read.
     template <std::unsigned_integral T>
-    [[nodiscard]] T number() noexcept {
+    [[nodiscard, gnu::always_inline]] T number() noexcept {
         const ByteView bytes = raw(sizeof(T));
         if (bytes.empty()) {
             return 0;
