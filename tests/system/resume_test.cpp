@@ -138,7 +138,7 @@ TEST_F(CliImportExportResumeTest, an_import_resumes_with_a_corrected_file_but_no
     changed[stored - 2] = 'X';
     write_text(input_, changed);
     refused("bytes already imported");
-    write_text(input_, changed.substr(0, stored / 2));
+    write_text(input_, changed.substr(0, changed.rfind('\n', stored / 2) + 1));
     refused("bytes already imported");
     EXPECT_EQ(read_text(state_), left);
     json foreign = state;
