@@ -122,11 +122,14 @@ std::string json_of(const Message& message) {
 
 std::string json_of(const Ending& ending, bool on_stream) {
     const int code = static_cast<int>(ending.code);
-    const json document =
-        on_stream
-            ? json{{"error",
-                    {{"grpc_code", code}, {"http_code", http_status_of(ending.code)}, {"message", ending.message}}}}
-            : json{{"error", ending.message}, {"message", ending.message}, {"code", code}};
+    json status{{"code", code}, {"message", ending.message}};  // As in etcd 3.6. The other fields are those of 3.5.
+    if (on_stream) {
+        status["grpc_code"] = code;
+        status["http_code"] = http_status_of(ending.code);
+    } else {
+        status["error"] = ending.message;
+    }
+    const json document = on_stream ? json{{"error", status}} : status;
     return document.dump(-1, ' ', false, json::error_handler_t::replace);
 }
 

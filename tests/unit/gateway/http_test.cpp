@@ -109,7 +109,8 @@ TEST_F(GatewayHttp, a_stream_responds_with_one_line_per_message_until_shutdown) 
         EXPECT_THAT(read(), EndsWith("{\"result\":{}}\n\r\n"));
     }
     server_->drain();
-    EXPECT_THAT(read(), AllOf(HasSubstr("\"grpc_code\":14"), EndsWith("0\r\n\r\n")));
+    EXPECT_THAT(read(), AllOf(HasSubstr(R"({"error":{"code":14,"grpc_code":14,"http_code":503,"message":")"),
+                              EndsWith("0\r\n\r\n")));
     EXPECT_TRUE(server_->is_over());
 }
 
