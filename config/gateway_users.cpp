@@ -42,29 +42,44 @@ GatewayUser read_user(const toml::table& table, const std::filesystem::path& dir
     return user;
 }
 
-}  // namespace
-
-Result<std::vector<GatewayUser>> load_gateway_users(const std::filesystem::path& file) {
-    Bytes buffer(users_file_bytes_max);
-    const std::size_t size = TRY(read_file(file, buffer, Secrecy::owner_only));
-    Problems problems;
+std::vector<GatewayUser> read_entries(const toml::table& root, const std::filesystem::path& directory,
+                                      Problems& problems) {
+    Fields known(root, "the file", problems, {"user"});
+    const toml::array* tables = root.get_as<toml::array>("user");
+    if (tables == nullptr || !tables->is_array_of_tables() || tables->size() > gateway_users_max) {
+        known.refuse("user", fmt::format("expected 1 to {} tables [[user]]", gateway_users_max));
+    }
     std::vector<GatewayUser> users;
-    if (const auto root = problems.parse(text_of(ByteView(buffer).first(size)))) {
-        Fields known(*root, "the file", problems, {"user"});
-        const toml::array* tables = root->get_as<toml::array>("user");
-        if (tables == nullptr || !tables->is_array_of_tables() || tables->size() > gateway_users_max) {
-            known.refuse("user", fmt::format("expected 1 to {} tables [[user]]", gateway_users_max));
-        } else {
-            for (const toml::node& table : *tables) {
-                users.push_back(read_user(*table.as_table(), file.parent_path(), users, problems));
-            }
+    for (std::size_t i = 0; tables != nullptr && i < tables->size(); ++i) {
+        if (const toml::table* table = tables->get_as<toml::table>(i)) {
+            users.push_back(read_user(*table, directory, users, problems));
         }
     }
-    if (!problems.all().empty()) {
-        const Problem& first = problems.all().front();
-        return fail(Errc::invalid_argument, fmt::format("{}:{}: {}", file.string(), first.line, first.text));
-    }
     return users;
+}
+
+}  // namespace
+
+GatewayUsersFile read_gateway_users(const std::filesystem::path& file) {
+    GatewayUsersFile found;
+    Bytes buffer(users_file_bytes_max);
+    Result<std::size_t> size = read_file(file, buffer, Secrecy::owner_only);
+    if (!size) {
+        found.validity = std::unexpected(size.error());
+        size = read_file(file, buffer, Secrecy::open_to_all);
+    }
+    if (!size) {
+        return found;
+    }
+    Problems problems;
+    if (const auto root = problems.parse(text_of(ByteView(buffer).first(*size)))) {
+        found.entries = read_entries(*root, file.parent_path(), problems);
+    }
+    if (found.validity && !problems.all().empty()) {
+        const Problem& first = problems.all().front();
+        found.validity = fail(Errc::invalid_argument, fmt::format("{}:{}: {}", file.string(), first.line, first.text));
+    }
+    return found;
 }
 
 }  // namespace loyal::config

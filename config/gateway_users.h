@@ -2,6 +2,7 @@
 #pragma once
 
 #include <filesystem>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -21,7 +22,13 @@ struct GatewayUser {
     bool proposals = false;  // True if the user may propose and approve changes of keys through the gateway.
 };
 
-// Returns at least one user. Fails if other users of the machine can read the file.
-[[nodiscard]] Result<std::vector<GatewayUser>> load_gateway_users(const std::filesystem::path& file);
+struct GatewayUsersFile {
+    // Every entry of the file, including invalid ones. Absent if the file cannot be read or is not TOML.
+    std::optional<std::vector<GatewayUser>> entries;
+    // Succeeds if the entries may grant access: there is at least one, all are valid, and the file is private.
+    Result<void> validity;
+};
+
+[[nodiscard]] GatewayUsersFile read_gateway_users(const std::filesystem::path& file);
 
 }  // namespace loyal::config

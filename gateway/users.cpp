@@ -53,6 +53,12 @@ auto fields_of(const config::GatewayUser& user) {
     return std::tie(name, password_hash, key, keyring, proposals);
 }
 
+// Returns true if `entry` grants everything that `before` granted, to the same password.
+bool still_grants(config::GatewayUser entry, const config::GatewayUser& before) {
+    entry.proposals = entry.proposals && before.proposals;
+    return fields_of(entry) == fields_of(before);
+}
+
 }  // namespace
 
 Users::Users(Backend& own, UsersOptions options)
@@ -66,13 +72,22 @@ Users::Users(Backend& own, UsersOptions options)
 
 Setup<void> Users::load() {
     seen_ = stamp_of(options_.file);
-    return apply(read_users());
+    return apply(users_of(config::read_gateway_users(options_.file)));
 }
 
 // ---- Reading the file and opening the clients
 
-Setup<Users::UserList> Users::read_users() {
-    const auto entries = TRY(with_exit_code(config::load_gateway_users(options_.file), FatalCode::config));
+Users::Reload Users::read_again() {
+    if (const Result<void> is_whole = check_no_writer(options_.file); !is_whole) {
+        return {std::unexpected(SetupError{FatalCode::config, is_whole.error()}), std::nullopt};
+    }
+    const config::GatewayUsersFile file = config::read_gateway_users(options_.file);
+    return {users_of(file), file.entries};
+}
+
+Setup<Users::UserList> Users::users_of(const config::GatewayUsersFile& file) {
+    TRY(with_exit_code(file.validity, FatalCode::config));
+    const std::vector<config::GatewayUser>& entries = *file.entries;
     UserList users;
     for (const config::GatewayUser& entry : entries) {
         if (entry.password_hash.empty() && !options_.accepts_certificates) {
@@ -136,6 +151,12 @@ Setup<void> Users::apply(Setup<UserList> loaded) {
     UserList next = TRY(std::move(loaded));
     const std::size_t connections = TRY(with_exit_code(options_.connections_for(next.size()), FatalCode::system));
     options_.limit_connections(connections);
+    switch_to(std::move(next));
+    spdlog::info("event=users_loaded file={:?} users={}", options_.file, users_.size());
+    return {};
+}
+
+void Users::switch_to(UserList next) {
     std::vector<Account> accounts;
     own_.shared.users.clear();
     for (const UserPtr& user : next) {
@@ -164,8 +185,17 @@ Setup<void> Users::apply(Setup<UserList> loaded) {
         retired_.push_back(user);
         spdlog::info("event=user_{} user={:?}", stays ? "changed" : "removed", user->entry.name);
     }
-    spdlog::info("event=users_loaded file={:?} users={}", options_.file, users_.size());
-    return {};
+}
+
+// A changed entry counts as a removal, because its old password may have leaked, and its new one cannot be trusted.
+void Users::remove_unlisted(const std::vector<config::GatewayUser>& entries) {
+    UserList listed = users_;
+    const std::size_t removed = std::erase_if(listed, [&](const UserPtr& user) {
+        return std::ranges::none_of(entries, [&](const auto& entry) { return still_grants(entry, user->entry); });
+    });
+    if (removed != 0) {
+        switch_to(std::move(listed));
+    }
 }
 
 void Users::follow_file() {
@@ -180,20 +210,20 @@ void Users::follow_file() {
         finish_reload(loading_.get());
     } else if (!loading_.valid() && reload_at_ && *reload_at_ <= Clock::now()) {
         reload_at_.reset();
-        std::promise<Setup<UserList>> result;
+        std::promise<Reload> result;
         loading_ = result.get_future();
-        loader_.add([this, result = std::move(result)]() mutable {
-            const Setup<void> is_whole = with_exit_code(check_no_writer(options_.file), FatalCode::config);
-            result.set_value(is_whole.and_then([this] { return read_users(); }));
-        });
+        loader_.add([this, result = std::move(result)]() mutable { result.set_value(read_again()); });
     }
 }
 
-void Users::finish_reload(Setup<UserList> loaded) {
-    const Setup<void> applied = apply(std::move(loaded));
+void Users::finish_reload(Reload reload) {
+    const Setup<void> applied = apply(std::move(reload.users));
     own_.shared.users_reload_failed = !applied;
     if (applied) {
         return;
+    }
+    if (reload.entries) {
+        remove_unlisted(*reload.entries);
     }
     const Error& error = applied.error().error;
     if (is_worth_retrying(error.code)) {

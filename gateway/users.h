@@ -1,5 +1,6 @@
-// Users keeps the gateway's users equal to its --users-file. A change takes effect as a whole or not at all. A user
-// whose entry or key has changed gets a new client and backend, so no stream or cached value outlives the old entry.
+// Users keeps the gateway's users equal to its --users-file. A file that cannot be loaded as a whole grants nothing,
+// but still ends the access that it no longer lists. A user whose entry or key has changed gets a new client and
+// backend, so no stream or cached value outlives the old entry.
 #pragma once
 
 #include <future>
@@ -42,15 +43,22 @@ class Users {
     };
     using UserPtr = std::shared_ptr<User>;
     using UserList = std::vector<UserPtr>;
+    struct Reload {
+        Setup<UserList> users;
+        std::optional<std::vector<config::GatewayUser>> entries;  // See config::GatewayUsersFile.
+    };
 
     // These run on `loader_`, during which `users_` does not change.
-    [[nodiscard]] Setup<UserList> read_users();
+    [[nodiscard]] Reload read_again();
+    [[nodiscard]] Setup<UserList> users_of(const config::GatewayUsersFile& file);
     [[nodiscard]] Setup<UserPtr> user_for(const config::GatewayUser& entry, std::size_t count);
     [[nodiscard]] Result<std::shared_ptr<client::EventLoop>> next_loop();
 
     [[nodiscard]] Setup<void> apply(Setup<UserList> loaded);
+    void switch_to(UserList next);
+    void remove_unlisted(const std::vector<config::GatewayUser>& entries);
     void follow_file();
-    void finish_reload(Setup<UserList> loaded);
+    void finish_reload(Reload reload);
     void release_retired();
 
     Backend& own_;
@@ -63,7 +71,7 @@ class Users {
     FileStamp seen_;
     std::optional<Clock::time_point> reload_at_;
     std::string logged_error_;
-    std::future<Setup<UserList>> loading_;
+    std::future<Reload> loading_;
     JobThread loader_{"users"};  // Last, so that it stops first.
 };
 

@@ -215,6 +215,45 @@ def test_a_broken_or_half_written_users_file_changes_nothing(cluster, start):
     assert Session(gateway, "carol").token
 
 
+def test_a_users_file_that_cannot_be_loaded_ends_the_access_that_it_drops_and_grants_none(start):
+    of_alice, of_bob = entry("alice"), entry("bob")
+    of_carol = entry("carol", 'key = "cluster/keys/client-alice.key"')
+    write_users(of_alice + of_bob)
+    gateway = start()
+    bob = Session(gateway, "bob")
+    kept = bob.watch("bob/k")
+
+    def replace_file(text, mode=0o600):
+        write_users(text, "users.new")
+        os.chmod("users.new", mode)
+        os.rename("users.new", "users.toml")
+
+    def can_log_in(name):
+        return "token" in gateway.post("auth/authenticate", name=name, password=f"{name}-secret")
+
+    for text, mode in [
+        (of_bob + "proposals = true\n" + of_carol, 0o644),
+        (of_bob + of_carol + entry("alice"), 0o644),  # A new hash, as after a change of the password.
+        (of_bob + of_carol + 'colour = "red"', 0o600),
+        (of_bob + of_carol + entry("without-key"), 0o600),
+    ]:
+        alice = Session(gateway, "alice")
+        ended = alice.watch("alice/k")
+        replace_file(text, mode)
+        soon(lambda: gateway.metric("loyal_gateway_users_reload_failed"))
+        assert alice.post("kv/range", key=b64("alice/k"))["http"] == 401 and DENIED in ended.readline().decode()
+        assert not can_log_in("alice") and not can_log_in("carol")
+        assert bob.post("kv/put", key=b64("bob/k"))["http"] == 200 and b"events" in kept.readline()
+        replace_file(of_alice + of_bob)
+        soon(lambda: not gateway.metric("loyal_gateway_users_reload_failed"))
+
+    replace_file("")
+    assert DENIED in kept.readline().decode() and not can_log_in("bob")
+    assert gateway.metric("loyal_gateway_users_reload_failed")
+    replace_file(of_bob)
+    soon(lambda: can_log_in("bob"))
+
+
 def test_gateway_users_share_a_pool_of_at_most_one_client_thread_per_two_cpu_cores(start):
     gateway = start()
     for name, _ in PAIRS:
