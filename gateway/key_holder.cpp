@@ -46,6 +46,7 @@ void KeyHolder::tick() {
         backend->feeds().drop_events();
         backend->keyring = keyring->in_use();
     }
+    backend->keyring_reload_failed = keyring && keyring->has_failed();
 }
 
 void KeyHolder::stop() {

@@ -23,6 +23,7 @@ bool KeyringReloader::tick() {
         return false;
     }
     const Result<void> loaded = load();
+    has_failed_ = !loaded;
     // An I/O error, such as a lack of file descriptors, can pass without a change to the file.
     must_retry_ = !loaded && loaded.error().code == Errc::io;
     if (!loaded && has_changed) {

@@ -17,6 +17,7 @@ class KeyringReloader {
     // Loads the file again if it has changed. If that fails, logs a warning, and the previous keyring stays in use.
     // Returns true if the client has a new keyring.
     [[nodiscard]] bool tick();
+    [[nodiscard]] bool has_failed() const { return has_failed_; }  // At the last attempt of tick().
     [[nodiscard]] const std::shared_ptr<const crypto::Keyring>& in_use() const { return in_use_; }
 
  private:
@@ -24,7 +25,7 @@ class KeyringReloader {
     std::string path_;
     std::shared_ptr<const crypto::Keyring> in_use_;
     FileStamp seen_;  // At the last attempt to load the file.
-    bool must_retry_ = false;
+    bool has_failed_ = false, must_retry_ = false;
 };
 
 }  // namespace loyal::gateway

@@ -213,6 +213,19 @@ groups:
           summary: "the cluster.toml of {{ $labels.instance }} differs from a peer's"
           runbook: settings-differ.md
 
+      # The delay covers files that are replaced one after the other.
+      - alert: LoyalReloadFailed
+        expr: >-
+          max by (job, instance) (loyal_reload_failed{job="loyalkv"}) == 1
+          or max by (job, instance) (loyal_gateway_users_reload_failed{job="loyalkv-gateway"}) == 1
+          or max by (job, instance) (loyal_gateway_keyring_reload_failed{job="loyalkv-gateway"}) == 1
+          or max by (job, instance) (loyal_gateway_tls_reload_failed{job="loyalkv-gateway"}) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot load its changed settings or credentials"
+          runbook: reload-failed.md
+
       - alert: LoyalCertificateEnds
         expr: >-
           min by (job, instance) (loyal_http_certificate_expiry_timestamp_seconds{job="loyalkv"}) - time() < 14 * 86400

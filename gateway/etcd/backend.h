@@ -218,6 +218,7 @@ class Backend {
     std::size_t pending_proofs = 0, proposal_calls = 0, record_calls = 0, pending_snapshots = 0;
     // The client's keyring, for the values inside proposals. It is null if the client passes raw values.
     std::shared_ptr<const crypto::Keyring> keyring;
+    bool keyring_reload_failed = false;
     // These serve this user's calls that block. Stop them after closing the client, while the server still exists.
     JobThread proof_thread{"proofs"}, proposal_thread{"proposals"}, record_thread{"records"};
 

@@ -60,6 +60,7 @@ std::uint64_t resident_bytes() {
 struct BackendTotals {
     ReadCache::Counters cache;
     std::size_t feeds = 0, cache_bytes = 0, cache_prefixes = 0, writes_pending = 0;
+    bool keyring_reload_failed = false;
 
     void add(Backend& backend, const client::SessionStatus& session) {
         const ReadCache::Counters& own = backend.cache().counters();
@@ -71,6 +72,7 @@ struct BackendTotals {
         cache_bytes += backend.cache().bytes();
         cache_prefixes += backend.cache().prefixes();
         writes_pending += session.in_flight + session.waiting;
+        keyring_reload_failed = keyring_reload_failed || backend.keyring_reload_failed;
     }
 };
 
@@ -120,6 +122,8 @@ std::string metrics_page(Backend& backend, std::span<Backend* const> users, cons
               transport.tls_reload_failed ? 1 : 0),
         gauge("loyal_gateway_users_reload_failed", "1 while a changed users file cannot be loaded, otherwise 0.",
               backend.shared.users_reload_failed ? 1 : 0),
+        gauge("loyal_gateway_keyring_reload_failed", "1 while a changed keyring cannot be loaded, otherwise 0.",
+              totals.keyring_reload_failed ? 1 : 0),
         gauge("etcd_server_has_leader", "1 while a quorum of replicas responds, otherwise 0.",
               backend.has_quorum() ? 1 : 0),
         gauge("process_resident_memory_bytes", "Resident memory of the gateway, in bytes.", resident_bytes())};

@@ -254,6 +254,15 @@ def test_a_users_file_that_cannot_be_loaded_ends_the_access_that_it_drops_and_gr
     soon(lambda: can_log_in("bob"))
 
 
+def test_a_metric_shows_a_keyring_of_the_gateway_or_of_a_user_that_cannot_be_reloaded(cluster, start):
+    cluster.loyal("keyring new alice/ --keyring app.keyring")
+    write_users(entry("alice", 'keyring = "app.keyring"') + entry("bob"))
+    gateways = start(), cluster.gateway("--keyring=app.keyring")
+    for mode, failed in (0o644, 1), (0o600, 0):
+        os.chmod("app.keyring", mode)
+        soon(lambda: all(each.metric("loyal_gateway_keyring_reload_failed") == failed for each in gateways))
+
+
 def test_gateway_users_share_a_pool_of_at_most_one_client_thread_per_two_cpu_cores(start):
     gateway = start()
     for name, _ in PAIRS:

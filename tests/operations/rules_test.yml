@@ -404,6 +404,68 @@ tests:
               summary: "the cluster.toml of a differs from a peer's"
               runbook: settings-differ.md
 
+  - name: a replica's failed reload fires after a minute
+    interval: 1m
+    input_series:
+      - {series: 'loyal_reload_failed{job="loyalkv", instance="a"}', values: 1 1 0}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: LoyalReloadFailed}
+      - {eval_time: 2m, alertname: LoyalReloadFailed}
+      - eval_time: 1m
+        alertname: LoyalReloadFailed
+        exp_alerts:
+          - exp_labels: {job: loyalkv, instance: a, severity: warning}
+            exp_annotations:
+              summary: "a cannot load its changed settings or credentials"
+              runbook: reload-failed.md
+
+  - name: failed reloads cover a gateway's users
+    interval: 1m
+    input_series:
+      - {series: 'loyal_gateway_users_reload_failed{job="loyalkv-gateway", instance="a"}', values: 1 1 0}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: LoyalReloadFailed}
+      - {eval_time: 2m, alertname: LoyalReloadFailed}
+      - eval_time: 1m
+        alertname: LoyalReloadFailed
+        exp_alerts:
+          - exp_labels: {job: loyalkv-gateway, instance: a, severity: warning}
+            exp_annotations:
+              summary: "a cannot load its changed settings or credentials"
+              runbook: reload-failed.md
+
+  - name: failed reloads cover a gateway's keyrings
+    interval: 1m
+    input_series:
+      - {series: 'loyal_gateway_keyring_reload_failed{job="loyalkv-gateway", instance="a"}', values: 1 1 0}
+      - {series: 'loyal_gateway_users_reload_failed{job="loyalkv-gateway", instance="a"}', values: 0 0 0}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: LoyalReloadFailed}
+      - {eval_time: 2m, alertname: LoyalReloadFailed}
+      - eval_time: 1m
+        alertname: LoyalReloadFailed
+        exp_alerts:
+          - exp_labels: {job: loyalkv-gateway, instance: a, severity: warning}
+            exp_annotations:
+              summary: "a cannot load its changed settings or credentials"
+              runbook: reload-failed.md
+
+  - name: failed reloads cover a gateway's TLS files
+    interval: 1m
+    input_series:
+      - {series: 'loyal_gateway_tls_reload_failed{job="loyalkv-gateway", instance="a"}', values: 1 1 0}
+      - {series: 'loyal_gateway_users_reload_failed{job="loyalkv-gateway", instance="a"}', values: 0 0 0}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: LoyalReloadFailed}
+      - {eval_time: 2m, alertname: LoyalReloadFailed}
+      - eval_time: 1m
+        alertname: LoyalReloadFailed
+        exp_alerts:
+          - exp_labels: {job: loyalkv-gateway, instance: a, severity: warning}
+            exp_annotations:
+              summary: "a cannot load its changed settings or credentials"
+              runbook: reload-failed.md
+
   - name: certificate expiry fires 14 days ahead
     interval: 1m
     input_series:

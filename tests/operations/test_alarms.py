@@ -468,6 +468,18 @@ def test_an_expiring_certificate_raises_an_alert_that_the_runbook_clears(cluster
     cluster.is_well()
 
 
+def test_a_failed_reload_raises_an_alert_that_the_runbook_clears(cluster):
+    file = cluster.own.folder / f"{cluster.own.name}.local.toml"
+    right = file.read_text()
+    file.write_text(right + "[misspelled]\n")
+    cluster.follow("reload-failed.md", "Clear the alert")
+    cluster.raises("LoyalReloadFailed")
+    cluster.own.running.says(commands("reload-failed.md", "Diagnose")[-1][1].split()[-1])
+    file.write_text(right)
+    cluster.follow("reload-failed.md", "Clear the alert")
+    cluster.is_well()
+
+
 def test_an_expiring_key_raises_an_alert_that_the_runbook_clears(cluster):
     made = time.time() - 360 * 86400
     os.utime(cluster.own.key, (made, made))
