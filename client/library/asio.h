@@ -4,16 +4,20 @@
 //     WriteResult put = co_await async_write(client, kvstore::Put{key, value}, {}, asio::use_awaitable);
 //
 // Each operation completes with one argument, which is what its blocking form returns, so a failure throws nothing. The
-// handler runs on its associated executor, and never before the initiating function has returned. A terminal
-// cancellation has the same effect as CallOptions::stop. Objects that are passed by reference, and the executor's
-// context, must outlive the operation.
+// handler runs on its associated executor, which the operation keeps busy, and never inside the initiating function. A
+// handler without an executor runs on a background thread. A terminal cancellation has the same effect
+// as CallOptions::stop. Objects that are passed by reference, and the executor's context, must outlive the operation.
+// Operations allocate on the library's threads, so they do not use the handler's allocator.
 #pragma once
 
 #include <boost/asio/associated_cancellation_slot.hpp>
 #include <boost/asio/async_result.hpp>
+#include <boost/asio/dispatch.hpp>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/prefer.hpp>
+#include <boost/asio/system_executor.hpp>
+#include <boost/asio/thread_pool.hpp>
 #include <utility>
 
 #include "client/recipes/lock.h"
@@ -25,21 +29,33 @@ namespace loyal::client {
 
 namespace asio_detail {
 
-// Holds a handler, and keeps its executor busy, while an operation runs in the library.
-template <class Handler>
-struct Operation {
-    struct Cancel {
-        std::stop_source source;
-        void operator()() { source.request_stop(); }
-        void operator()(boost::asio::cancellation_type type) {
-            if ((type & boost::asio::cancellation_type::terminal) != boost::asio::cancellation_type::none) {
-                source.request_stop();
-            }
-        }
-    };
+// Returns a copy of `executor` that its context outlives. A handler can finish before the call that submits it returns.
+template <class Executor>
+auto tracked(const Executor& executor) {
+    if constexpr (boost::asio::execution::is_executor<Executor>::value) {
+        return boost::asio::prefer(executor, boost::asio::execution::outstanding_work.tracked);
+    } else {
+        return executor;  // An executor of the Networking TS, such as io_context::strand, has no properties.
+    }
+}
 
-    Operation(Handler to_call, const std::stop_token& callers)
-        : handler(std::move(to_call)), on_stop(callers, Cancel{stop}) {
+struct Cancel {
+    std::stop_source source;
+    void operator()() { source.request_stop(); }
+    void operator()(boost::asio::cancellation_type type) {
+        if ((type & boost::asio::cancellation_type::terminal) != boost::asio::cancellation_type::none) {
+            source.request_stop();
+        }
+    }
+};
+
+// Holds a handler, and keeps its executor busy, while an operation runs in the library. The completion is posted to
+// `queue`, and dispatched from there to the handler's executor.
+template <class Handler, class Queue>
+struct Operation {
+    Operation(Handler to_call, Queue posts_to, const std::stop_token& callers)
+        : handler(std::move(to_call)), queue(std::move(posts_to)), on_stop(callers, Cancel{stop}) {
+        // Like Asio's own operations, this one never clears the slot. That could race with the thread that emits.
         if (auto slot = boost::asio::get_associated_cancellation_slot(handler); slot.is_connected()) {
             slot.assign(Cancel{stop});
         }
@@ -47,31 +63,67 @@ struct Operation {
 
     // Calls the handler, on its executor, with what `result` returns there. Any thread may call this, once.
     void complete(auto result) {
-        // The handler may finish before post() returns, and the context must outlive this copy of its executor.
-        auto executor = boost::asio::prefer(work.get_executor(), boost::asio::execution::outstanding_work.tracked);
-        boost::asio::post(executor,
-                          [to_call = std::move(handler), busy = std::move(work), result = std::move(result)]() mutable {
-                              boost::asio::get_associated_cancellation_slot(to_call).clear();
-                              std::move(to_call)(result());
-                          });
+        const auto first = tracked(Queue(std::move(queue)));
+        auto executor = tracked(work.get_executor());
+        auto call = [to_call = std::move(handler), busy = std::move(work), result = std::move(result)]() mutable {
+            std::move(to_call)(result());
+        };
+        boost::asio::post(first, [executor = std::move(executor), call = std::move(call)]() mutable {
+            boost::asio::dispatch(executor, std::move(call));
+        });
     }
 
     Handler handler;
-    boost::asio::executor_work_guard<boost::asio::associated_executor_t<Handler>> work{
-        boost::asio::get_associated_executor(handler)};
+    Queue queue;
+    boost::asio::executor_work_guard<boost::asio::associated_executor_t<Handler, Queue>> work{
+        boost::asio::get_associated_executor(handler, queue)};
     std::stop_source stop;
     std::stop_callback<Cancel> on_stop;
+};
+
+// Returns the handler's executor if it accepts post(), which Asio does not require of it, and otherwise
+// system_executor.
+auto queue_of(const auto& handler) {
+    auto executor = boost::asio::get_associated_executor(handler, boost::asio::system_executor());
+    if constexpr (boost::asio::can_require_v<decltype(executor), boost::asio::execution::blocking_t::never_t>) {
+        return executor;
+    } else {
+        return boost::asio::system_executor();
+    }
+}
+
+// A token such as cancel_after() asks for the operation's I/O executor, and runs a timer on it that must not finish
+// concurrently with the operation. Such an operation therefore completes through that executor's only thread. A strand
+// is not enough, because the timer of a handler such as use_future's bypasses it. Other operations avoid the detour.
+class Initiation {
+ public:
+    using executor_type = boost::asio::thread_pool::executor_type;
+
+    [[nodiscard]] executor_type get_executor() const {
+        static boost::asio::thread_pool one_thread(1);
+        shares_executor_ = true;
+        return one_thread.get_executor();
+    }
+
+    template <class Handler, class Start>
+    void operator()(Handler handler, CallOptions options, Start start) const {
+        const auto begin = [&]<class Queue>(Queue queue) {
+            const auto operation =
+                std::make_shared<Operation<Handler, Queue>>(std::move(handler), std::move(queue), options.stop);
+            options.stop = operation->stop.get_token();
+            start(operation, options);
+        };
+        shares_executor_ ? begin(get_executor()) : begin(queue_of(handler));
+    }
+
+ private:
+    mutable bool shares_executor_ = false;
 };
 
 // `start` receives the Operation, and the options that let it be canceled.
 template <class Value, class Token, class Start>
 auto initiate(CallOptions call, Token&& token, Start start) {
-    const auto initiation = []<class Handler>(Handler handler, CallOptions options, Start begin) {
-        const auto operation = std::make_shared<Operation<Handler>>(std::move(handler), options.stop);
-        options.stop = operation->stop.get_token();
-        begin(operation, options);
-    };
-    return boost::asio::async_initiate<Token, void(Value)>(initiation, token, std::move(call), std::move(start));
+    return boost::asio::async_initiate<Token, void(Value)>(Initiation(), token, std::move(call), std::move(start));
 }
 
 // `start` receives a callback for the result.

@@ -39,6 +39,13 @@ def test_the_code_of_every_task_compiles_and_runs(tmp_path):
     assert re.search(r"what\(\): .*loyal-cluster", failed.stderr), "value() on a failed open names the cause"
 
 
+def test_asio_operations_work_with_every_kind_of_completion_token(tmp_path):
+    call(*COMPILE, ROOT / "tests/docs/asio_tokens.cpp", "-o", "tokens", *SHARED, cwd=tmp_path)
+    with contextlib.ExitStack() as at_end:
+        Cluster(tmp_path / "loyal-cluster", at_end)
+        call("./tokens", cwd=tmp_path, env=environment())
+
+
 def declared_functions(node):
     """Yields the symbol of each function in an AST that the headers declare, and whether they define it."""
     if node.get("kind", "").endswith(("TemplateDecl", "SpecializationDecl")):
