@@ -20,7 +20,8 @@ class LocalParser {
     explicit LocalParser(std::filesystem::path directory) : directory_(std::move(directory)) {}
 
     [[nodiscard]] ExaminedLocal parse(std::string_view text) {
-        if (const auto root = problems_.parse(text)) {
+        const std::optional<toml::table> root = problems_.parse(text);
+        if (root) {
             const Fields known(*root, "the file", problems_,
                                {"log", "audit", "http", "key", "peers", "storage", "cpu"});
             read_log(problems_.section(*root, "log"));
@@ -31,7 +32,7 @@ class LocalParser {
             read_storage(problems_.section(*root, "storage"));
             read_cpu(problems_.section(*root, "cpu"));
         }
-        return {problems_.by_line(), std::move(settings_)};
+        return {problems_.by_line(), std::move(settings_), root.has_value()};
     }
 
  private:

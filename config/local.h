@@ -35,6 +35,7 @@ struct ExaminedLocal {
     std::vector<Problem> problems;  // All validation errors, sorted by line.
     // The parsed settings. A field that failed validation is treated as if it were absent from the file.
     LocalSettings settings;
+    bool is_toml = false;  // False if the file cannot be read or has a syntax error. `settings` is then empty.
 };
 [[nodiscard]] ExaminedLocal examine_local(std::string_view text, const std::filesystem::path& file);
 [[nodiscard]] ExaminedLocal examine_local(const std::filesystem::path& file);

@@ -17,6 +17,8 @@ namespace {
 
 constexpr long client_chain_bytes_max = 32L << 10U;
 constexpr std::uintmax_t pem_file_bytes_max = 16U << 20U;
+// A file that is rewritten in place is empty for a moment, which must not close the connections of all clients.
+constexpr std::chrono::seconds authorities_settle_time(1);
 
 std::unexpected<Error> unfit_file(const std::filesystem::path& file, const std::string& what) {
     const unsigned long error = ERR_get_error();
@@ -31,6 +33,12 @@ std::unexpected<Error> unfit_file(const std::filesystem::path& file, const std::
 std::int64_t end_of(const X509* certificate) {
     std::tm end{};
     return ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1 ? ::timegm(&end) : 0;
+}
+
+STACK_OF(X509) * chain_of(SSL_CTX* context) {
+    STACK_OF(X509)* chain = nullptr;
+    SSL_CTX_get0_chain_certs(context, &chain);  // NOLINT(bugprone-multi-level-*): OpenSSL's macro
+    return chain;
 }
 
 // Returns 0 if `file` is not a readable regular file.
@@ -104,10 +112,15 @@ Result<void> TlsContext::use_key(const std::filesystem::path& file) {
 
 Result<void> TlsContext::verify_clients(const std::filesystem::path& authorities, ClientCertificate wanted) {
     remember(authorities_file, authorities);
-    wanted_ = wanted;
+    demand_certificates(wanted);
     if (SSL_CTX_load_verify_locations(get(), authorities.c_str(), nullptr) != 1) {
         return unfit_file(authorities, "a CA certificate");
     }
+    return {};
+}
+
+void TlsContext::demand_certificates(ClientCertificate wanted) {
+    wanted_ = wanted;
     X509_STORE_set_flags(SSL_CTX_get_cert_store(get()), X509_V_FLAG_PARTIAL_CHAIN);
     // A resumed session lacks the client's chain, which trusts_client() needs after a reload.
     SSL_CTX_set_options(get(), SSL_OP_NO_TICKET);
@@ -115,13 +128,32 @@ Result<void> TlsContext::verify_clients(const std::filesystem::path& authorities
     SSL_CTX_set_session_cache_mode(get(), SSL_SESS_CACHE_OFF);
     const int strictly = wanted == ClientCertificate::required ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
     SSL_CTX_set_verify(get(), SSL_VERIFY_PEER | strictly, nullptr);
-    return {};
+}
+
+std::shared_ptr<const TlsContext> TlsContext::with_authorities(const std::filesystem::path& authorities,
+                                                               ClientCertificate wanted) const {
+    TlsContext tls;
+    tls.files_ = files_;
+    tls.checksums_ = checksums_;
+    tls.is_partial_ = true;
+    tls.remember(authorities_file, authorities);
+    tls.demand_certificates(wanted);
+    ERR_clear_error();
+    const auto load_authorities = [&] {
+        return tls.checksums_[authorities_file] != 0 &&  // OpenSSL would block on a named pipe.
+               (SSL_CTX_load_verify_locations(tls.get(), authorities.c_str(), nullptr) == 1 ||
+                ERR_GET_REASON(ERR_peek_error()) == X509_R_NO_CERTIFICATE_OR_CRL_FOUND);
+    };
+    const bool is_loaded = (authorities.empty() || load_authorities()) &&
+                           SSL_CTX_use_cert_and_key(tls.get(), SSL_CTX_get0_certificate(get()),
+                                                    SSL_CTX_get0_privatekey(get()), chain_of(get()), 1) == 1;
+    ERR_clear_error();
+    return is_loaded ? std::make_shared<const TlsContext>(std::move(tls)) : nullptr;
 }
 
 std::int64_t TlsContext::expiry() const {
     std::int64_t first = end_of(SSL_CTX_get0_certificate(get()));
-    STACK_OF(X509)* chain = nullptr;
-    SSL_CTX_get0_chain_certs(get(), &chain);  // NOLINT(bugprone-multi-level-*): OpenSSL's macro
+    const STACK_OF(X509)* const chain = chain_of(get());
     for (int i = 0; i < sk_X509_num(chain); ++i) {
         first = std::min(first, end_of(sk_X509_value(chain, i)));
     }
@@ -147,13 +179,13 @@ bool TlsContext::trusts_client(const ssl_st* session) const {
 
 std::shared_ptr<const TlsContext> TlsReloader::poll(const TlsContext* current) {
     const TlsContext::Checksums on_disk = current != nullptr ? current->checksums_on_disk() : TlsContext::Checksums{};
-    if (current == nullptr || on_disk == current->checksums_) {
+    if (current == nullptr || (on_disk == current->checksums_ && !current->is_partial_)) {
         refused_.reset();
         has_failed_ = false;
         return nullptr;
     }
     if (refused_ == on_disk) {
-        return nullptr;
+        return load_authorities_if_due(*current, on_disk[TlsContext::authorities_file]);
     }
     const auto& files = current->files_;
     const auto load = [&]() -> Result<std::shared_ptr<const TlsContext>> {
@@ -176,9 +208,25 @@ std::shared_ptr<const TlsContext> TlsReloader::poll(const TlsContext* current) {
         return *next;
     }
     refused_ = on_disk;
+    authorities_due_ = std::chrono::steady_clock::now() + authorities_settle_time;
     spdlog::warn("event=tls_reload_failed why={:?}",
-                 next.error().message + "; the previous certificate, key and authorities stay in use");
+                 next.error().message + "; the previous certificate and key stay in use");
     return nullptr;
+}
+
+std::shared_ptr<const TlsContext> TlsReloader::load_authorities_if_due(const TlsContext& current, std::size_t settled) {
+    constexpr TlsContext::File file = TlsContext::authorities_file;
+    if (settled == current.checksums_[file] || !authorities_due_ ||
+        std::chrono::steady_clock::now() < *authorities_due_) {
+        return nullptr;
+    }
+    authorities_due_.reset();
+    auto next = current.with_authorities(current.files_[file], current.wanted_);
+    if (!next || checksum_of(current.files_[file]) != settled) {
+        return nullptr;
+    }
+    spdlog::info("event=tls_authorities_reloaded file={:?}", current.files_[file].string());
+    return next;
 }
 
 }  // namespace loyal::net

@@ -3,6 +3,7 @@
 
 #include <array>
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <filesystem>
 #include <memory>
@@ -36,6 +37,12 @@ class TlsContext {
     // the CAs in the file `authorities`. An intermediate CA is trusted without its root. Sessions cannot be resumed.
     [[nodiscard]] Result<void> verify_clients(const std::filesystem::path& authorities, ClientCertificate wanted);
 
+    // Returns a context with the same certificate and key that trusts only the CAs in the file `authorities`. It trusts
+    // no client if that path is empty, or if the file has no certificate. Returns null if the file is unreadable or
+    // malformed.
+    [[nodiscard]] std::shared_ptr<const TlsContext> with_authorities(const std::filesystem::path& authorities,
+                                                                     ClientCertificate wanted) const;
+
     // Returns the earliest expiry time in the certificate chain, in seconds since 1970. A certificate must have been
     // loaded.
     [[nodiscard]] std::int64_t expiry() const;
@@ -49,6 +56,7 @@ class TlsContext {
     enum File : std::uint8_t { certificate_file, key_file, authorities_file, file_count };
     using Checksums = std::array<std::size_t, file_count>;
 
+    void demand_certificates(ClientCertificate wanted);
     void remember(File which, const std::filesystem::path& file);
     [[nodiscard]] Checksums checksums_on_disk() const;
 
@@ -56,6 +64,7 @@ class TlsContext {
     std::array<std::filesystem::path, file_count> files_;
     Checksums checksums_{};  // Of the files' contents just before they were loaded.
     ClientCertificate wanted_ = ClientCertificate::required;
+    bool is_partial_ = false;  // True if with_authorities() made it. Its files may then not be loadable as they are.
 };
 
 // Loads a context's files again when their contents change. It therefore does not matter whether a file is rewritten,
@@ -63,13 +72,19 @@ class TlsContext {
 class TlsReloader {
  public:
     // Returns the context that replaces `current`. Returns null if `current` is null, if its files are unchanged, or if
-    // they cannot be loaded. Logs each reload, and logs a failure once for each state of the files.
+    // they cannot be loaded. If that failure lasts, changed authorities are loaded alone, so that a removed CA does not
+    // stay trusted. Logs each reload, and logs a failure once for each state of the files.
     [[nodiscard]] std::shared_ptr<const TlsContext> poll(const TlsContext* current);
     // Returns true if the last poll() found changed files that it could not load. Callable from any thread.
     [[nodiscard]] bool has_failed() const { return has_failed_; }
 
  private:
+    // `settled` is the checksum that the file of the authorities has had since the failure.
+    [[nodiscard]] std::shared_ptr<const TlsContext> load_authorities_if_due(const TlsContext& current,
+                                                                            std::size_t settled);
+
     std::optional<TlsContext::Checksums> refused_;
+    std::optional<std::chrono::steady_clock::time_point> authorities_due_;  // Valid while `refused_` is set.
     std::atomic<bool> has_failed_{false};
 };
 

@@ -14,8 +14,9 @@ struct HttpAccess {
     // neither is configured, the HTTP port requires no authentication.
     bool takes_certificates = false;
     std::optional<crypto::Digest> token;
+    bool keeps_login = false;  // True after a refused reload, which may end every credential but never opens the port.
 
-    [[nodiscard]] bool has_login() const { return takes_certificates || token; }
+    [[nodiscard]] bool has_login() const { return takes_certificates || token || keeps_login; }
     [[nodiscard]] static crypto::Digest digest_of_token(std::string_view text) {
         return crypto::digest_of("http token", view_of(text));
     }

@@ -233,14 +233,17 @@ void HostServices::reload() {
     check_key_expiry(*next, whose_.key);
     std::vector<StartError> errors = next->errors;
     const bool is_taken = errors.empty();
-    for (StartError& error : put_in_force(is_taken ? next : old)) {
+    if (!is_taken) {
+        *next = with_current_credentials(*old, *next);
+    }
+    for (StartError& error : put_in_force(next)) {
         errors.push_back(std::move(error));
     }
     reload_failed_ = !errors.empty();
     for (const StartError& error : errors) {
         spdlog::error("event=reload_failed why={}", in_quotes(error.message));
     }
-    name_what_needs_restart(is_taken ? *next : *old);
+    name_what_needs_restart(*next);
     note_settings(is_taken ? "reloaded" : "reload_refused");
     log_always(is_taken ? "event=hangup settings=new" : "event=hangup settings=kept");
 }

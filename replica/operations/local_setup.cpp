@@ -21,10 +21,14 @@ namespace fs = std::filesystem;
 constexpr std::size_t token_bytes_min = 16, token_bytes_max = 1024;
 constexpr std::int64_t day_s = 86'400, warned_days = 14;
 
-Result<crypto::Digest> read_token(const fs::path& file) {
+Result<std::string> read_token_text(const fs::path& file, Secrecy secrecy) {
     std::array<std::uint8_t, 2 * token_bytes_max> buffer{};
-    const std::size_t size = TRY(read_file(file, buffer, Secrecy::owner_only));
-    const std::string_view token = without_outer_whitespace(text_of(ByteView(buffer).first(size)));
+    const std::size_t size = TRY(read_file(file, buffer, secrecy));
+    return std::string(without_outer_whitespace(text_of(ByteView(buffer).first(size))));
+}
+
+Result<crypto::Digest> read_token(const fs::path& file) {
+    const std::string token = TRY(read_token_text(file, Secrecy::owner_only));
     const auto invalid = [&file](const std::string& problem) {
         return fail(Errc::invalid_argument, fmt::format("the token in {} {}; generate one with `openssl rand -hex 32`",
                                                         file.string(), problem));
@@ -37,6 +41,19 @@ Result<crypto::Digest> read_token(const fs::path& file) {
         return invalid("must be a single word of printable ASCII characters");
     }
     return HttpAccess::digest_of_token(token);
+}
+
+// Returns the token that follows `previous`. A file that is invalid or not private grants nothing, but it ends the
+// previous token if it no longer holds it.
+std::optional<crypto::Digest> next_token(const config::NamedFile& file, const std::optional<crypto::Digest>& previous) {
+    if (!file.is_given()) {
+        return std::nullopt;
+    }
+    if (const Result<crypto::Digest> token = read_token(file.path)) {
+        return *token;
+    }
+    const Result<std::string> text = read_token_text(file.path, Secrecy::open_to_all);
+    return text && HttpAccess::digest_of_token(*text) != previous ? std::nullopt : previous;
 }
 
 // True if `path` is missing, and is `future_directory` or one of its parents.
@@ -140,6 +157,7 @@ LocalSetup read_local_setup(const LocalOptions& options, const fs::path& default
     if (setup.file_is_there || !options.file.empty()) {
         config::ExaminedLocal examined = config::examine_local(setup.file);
         setup.settings = std::move(examined.settings);
+        setup.file_is_toml = examined.is_toml;
         for (const config::Problem& problem : examined.problems) {
             setup.errors.push_back({FatalCode::config, problem_text(setup.file, problem)});
         }
@@ -160,6 +178,28 @@ LocalSetup read_local_setup(const LocalOptions& options, const fs::path& default
     files.use("[audit] file", settings.audit_file, FatalCode::config, appendable);
     setup.http = read_http_access(setup);
     return setup;
+}
+
+LocalSetup with_current_credentials(LocalSetup kept, const LocalSetup& refused) {
+    if (!kept.http->has_login()) {
+        return kept;
+    }
+    const config::LocalSettings named = refused.file_is_toml ? refused.settings : kept.settings;
+    auto access = std::make_shared<HttpAccess>(*kept.http);
+    access->keeps_login = true;
+    access->token = next_token(named.token_file, access->token);
+    kept.settings.token_file = named.token_file;
+    // net::TlsReloader follows the content of a file whose path stays the same.
+    if (access->tls && named.client_ca_file.path != kept.settings.client_ca_file.path) {
+        constexpr auto if_shown = net::TlsContext::ClientCertificate::if_shown;
+        if (auto tls = access->tls->with_authorities(named.client_ca_file.path, if_shown)) {
+            access->tls = std::move(tls);
+            access->takes_certificates = named.client_ca_file.is_given();
+            kept.settings.client_ca_file = named.client_ca_file;
+        }
+    }
+    kept.http = std::move(access);
+    return kept;
 }
 
 std::string http_host_of(const config::ReplicaEntry& own, const std::string& chosen) {

@@ -19,7 +19,7 @@ struct LocalOptions {
 
 struct LocalSetup {
     std::filesystem::path file;
-    bool file_is_there = false;
+    bool file_is_there = false, file_is_toml = false;
     config::LocalSettings settings;
     std::shared_ptr<const HttpAccess> http;
     // Problems that prevent using these settings. If there are any, the other fields are not valid.
@@ -30,6 +30,10 @@ struct LocalSetup {
 // `future_directory` is a directory that will have been created, with its parents, before the settings are used.
 [[nodiscard]] LocalSetup read_local_setup(const LocalOptions& options, const std::filesystem::path& default_file,
                                           const std::filesystem::path& future_directory = {});
+
+// Returns the setup that stays in effect after `refused` had errors. It is `kept`, except that a port which requires a
+// login takes its token and client CAs from their current files, so that no other error keeps a revoked one valid.
+[[nodiscard]] LocalSetup with_current_credentials(LocalSetup kept, const LocalSetup& refused);
 
 // Returns the address that the HTTP port binds. `chosen` is the `listen` value in the [http] table of the per-host
 // settings file, or empty if that is not set.

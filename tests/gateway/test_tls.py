@@ -47,6 +47,12 @@ class Client:
         lines = link.getresponse().read().decode().splitlines()
         return {line.split()[0].removeprefix("loyal_gateway_"): line.split()[1] for line in lines}
 
+    def is_closed(self, link):
+        try:
+            return not self.metrics(link)
+        except OSError:
+            return True
+
     def state(self):
         """Returns the days until the certificate expires, and whether the last reload failed."""
         metrics = self.metrics()
@@ -110,14 +116,39 @@ def test_clients_of_an_intermediate_ca_are_accepted_until_it_is_removed_from_the
 
     shutil.copy("ca-b.pem", "new.pem")
     os.rename("new.pem", "trusted.pem")
-
-    def is_closed(link):
-        try:
-            return not removed.metrics(link)
-        except OSError:
-            return True
-
-    soon(lambda: is_closed(old))  # Without any new connection that would trigger the reload.
-    assert is_closed(resumed) and staying.metrics(kept)
+    soon(lambda: removed.is_closed(old))  # Without any new connection that would trigger the reload.
+    assert removed.is_closed(resumed) and staying.metrics(kept)
     with pytest.raises(OSError):
         removed.metrics(removed.connect(session))
+
+
+def test_a_removed_ca_is_no_longer_trusted_even_if_the_tls_files_cannot_be_loaded(cluster):
+    issue("ca-server", "root")
+    issue("server", "ca-server")  # Its chain must survive too.
+    for name in ("a", "b"):
+        issue(f"ca-{name}", "root")
+        issue(name, f"ca-{name}")
+    trusted, key = Path("trusted.pem"), Path("server.key").read_text()
+    of_a, of_b = Path("ca-a.pem").read_text(), Path("ca-b.pem").read_text()
+    trusted.write_text(of_a + of_b)
+    gateway = cluster.gateway(*SERVER, "--trusted-ca-file=trusted.pem")
+    a, b = Client(gateway, "a"), Client(gateway, "b")
+    link_a, link_b = a.connect(), b.connect()
+    assert a.metrics(link_a) and b.metrics(link_b)
+
+    Path("server.key").write_text("half written")
+    trusted.write_text(of_b)
+    soon(lambda: a.is_closed(link_a))
+    assert b.metrics(link_b) and b.state() == (30, True)
+    with pytest.raises(OSError):
+        a.metrics()
+
+    trusted.write_text("")
+    Path("server.key").write_text(key)
+    soon(lambda: b.is_closed(link_b))
+    for client in b, Client(gateway):
+        with pytest.raises(OSError):
+            client.metrics()
+
+    trusted.write_text(of_a + of_b)
+    assert a.state() == (30, False)

@@ -1,4 +1,5 @@
 """Where HTTP listens, and whom it lets in."""
+import contextlib
 import http.client
 import os
 import socket
@@ -83,9 +84,37 @@ def test_http_accepts_a_token_or_a_certificate_and_sighup_reloads_both(down, at_
     (down.folder / "token").write_text(TOKEN)
     (down.folder / "server.key").write_text("half written")
     assert "settings=kept" in local.reload()
-    assert get(connect(down), NEXT_TOKEN)[0] == 200
+    assert [get(connect(down), token)[0] for token in (TOKEN, NEXT_TOKEN)] == [200, 401]
     local.reload("")
     assert "loyal_http_certificate_expiry_timestamp_seconds" not in down.metrics(0)
+
+
+def test_a_failed_reload_ends_revoked_credentials_and_never_opens_the_port(down, at_end):
+    token, of_token, of_ca = down.folder / "token", 'token_file = "token"\n', 'client_ca_file = "ca.pem"\n'
+    Local(down).file.write_text(TLS + of_token + of_ca)
+    local = start(down, at_end)
+
+    def admitted_after(settings=None):
+        assert "settings=kept" in local.reload(settings)
+        found = {each for each in ("", TOKEN, NEXT_TOKEN) if get(connect(down), each)[0] == 200}
+        with contextlib.suppress(OSError):  # An unknown CA fails the handshake.
+            if get(connect(down, "client"))[0] == 200:
+                found.add("certificate")
+        return found
+
+    token.chmod(0o644)
+    assert admitted_after() == {TOKEN, "certificate"}
+    token.write_text(NEXT_TOKEN)
+    assert admitted_after() == {"certificate"}
+    token.chmod(0o600)
+    assert admitted_after("not TOML") == {NEXT_TOKEN, "certificate"}
+    token.write_text("")
+    assert admitted_after() == {"certificate"}
+    token.write_text(TOKEN)
+    assert "settings=new" in local.reload(TLS + of_token + of_ca)
+    assert admitted_after(TLS + of_token + "[misspelled]\n") == {TOKEN}
+    assert admitted_after(TLS + "[misspelled]\n") == set()
+    assert admitted_after("not TOML") == set()
 
 
 def test_the_http_server_reloads_changed_tls_files_without_sighup_and_accepts_an_intermediate_client_ca(down, at_end):
