@@ -4,13 +4,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <atomic>
 #include <cerrno>
 #include <system_error>
 #include <utility>
 
 #include "base/disk_call.h"
-#include "base/rename.h"
+#include "base/output_file.h"
 
 namespace loyal {
 namespace {
@@ -29,70 +28,12 @@ Errc errc_of(int error) noexcept {
     }
 }
 
-std::filesystem::path temporary_path(const std::filesystem::path& path) {
-    static std::atomic<unsigned> counter{0};
-    std::filesystem::path temporary = path;
-    temporary += ".tmp-" + std::to_string(::getpid()) + "-" + std::to_string(counter.fetch_add(1));
-    return temporary;
+Result<void> commit_whole_file(Result<OutputFile> opened, ByteView content, mode_t mode) {
+    OutputFile output = TRY(std::move(opened));
+    TRY(output.set_mode(mode));
+    TRY(output.write(content));
+    return output.commit();
 }
-
-// Creates a temporary file, and removes it on destruction unless it was renamed.
-class TemporaryFile {
- public:
-    TemporaryFile() = default;
-    ~TemporaryFile() {
-        if (created_) {
-            ::unlink(path_.c_str());
-        }
-    }
-    TemporaryFile(const TemporaryFile&) = delete;
-    TemporaryFile& operator=(const TemporaryFile&) = delete;
-
-    [[nodiscard]] Result<void> create(const std::filesystem::path& target, ByteView content, mode_t mode) {
-        const DiskCall call;
-        // Process IDs repeat, and in a container it is always 1. So a name may be taken, by a killed process or by a
-        // live one in another container.
-        int descriptor = -1;
-        do {
-            path_ = temporary_path(target);
-            descriptor = ::open(path_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode);
-        } while (descriptor < 0 && errno == EEXIST);
-        const FileHandle file(descriptor);
-        if (!file.valid()) {
-            return fail_errno("cannot create", path_, errno);
-        }
-        created_ = true;
-        if (::fchmod(file.get(), mode) != 0) {
-            return fail_errno("cannot set the permissions of", path_, errno);
-        }
-        if (const int error = write_all(file.get(), content); error != 0) {
-            return fail_errno("cannot write", path_, error);
-        }
-        return sync_file(file.get(), path_);
-    }
-
-    [[nodiscard]] Result<void> rename_to(const std::filesystem::path& target) {
-        const DiskCall call;
-        if (const int error = rename_to_new(path_, target); error != 0) {
-            return fail_errno("cannot create", target, error);
-        }
-        created_ = false;
-        return {};
-    }
-
-    [[nodiscard]] Result<void> replace(const std::filesystem::path& target) {
-        const DiskCall call;
-        if (::rename(path_.c_str(), target.c_str()) != 0) {
-            return fail_errno("cannot replace", target, errno);
-        }
-        created_ = false;
-        return {};
-    }
-
- private:
-    std::filesystem::path path_;
-    bool created_ = false;
-};
 
 // True if the file's directory is shared with the file's group (setgid and group-writable). Kubernetes (fsGroup) sets a
 // volume up that way, and makes every file in it group-writable at each mount. The group gains nothing by that, because
@@ -211,21 +152,11 @@ int write_all(int descriptor, ByteView content) noexcept {
 }
 
 Result<void> write_new_file(const std::filesystem::path& path, ByteView content, mode_t mode) {
-    TemporaryFile temporary;
-    TRY(temporary.create(path, content, mode));
-    TRY(temporary.rename_to(path));
-    auto synced = sync_directory_of(path);
-    if (!synced) {
-        ::unlink(path.c_str());
-    }
-    return synced;
+    return commit_whole_file(OutputFile::create(path, mode), content, mode);
 }
 
 Result<void> replace_file(const std::filesystem::path& path, ByteView content, mode_t mode) {
-    TemporaryFile temporary;
-    TRY(temporary.create(path, content, mode));
-    TRY(temporary.replace(path));
-    return sync_directory_of(path);
+    return commit_whole_file(OutputFile::replace(path, mode), content, mode);
 }
 
 Result<void> make_private_file(const std::filesystem::path& path) {

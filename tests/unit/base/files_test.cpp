@@ -43,18 +43,6 @@ TEST(WriteNewFile, also_works_where_rename_flags_are_unsupported) {
     EXPECT_EQ(entries_in(directory.path()), 1U);
 }
 
-TEST(WriteNewFile, succeeds_despite_temporary_files_left_by_another_process_with_the_same_pid) {
-    const TemporaryDirectory directory;
-    const std::string stem = "a.tmp-" + std::to_string(::getpid()) + "-";
-    constexpr std::size_t taken = 500;  // More than the other tests in this process use.
-    for (std::size_t counter = 0; counter < taken; ++counter) {
-        write_text(directory / (stem + std::to_string(counter)), "");
-    }
-    ASSERT_TRUE(write_new_file(directory / "a", view_of("content"), 0600));
-    EXPECT_EQ(read_text(directory / "a"), "content");
-    EXPECT_EQ(entries_in(directory.path()), taken + 1);
-}
-
 TEST(WriteNewFile, the_error_names_the_missing_directory) {
     const TemporaryDirectory directory;
     const auto written = write_new_file(directory / "missing" / "a", view_of("x"), 0600);
