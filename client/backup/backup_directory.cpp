@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <cerrno>
 
-#include "client/backup/file_io.h"
+#include "base/output_file.h"
 
 namespace loyal::backup {
 namespace {
@@ -42,7 +42,7 @@ Result<BackupDirectory> BackupDirectory::open(const std::filesystem::path& path,
         return fail(Errc::conflict, "another backup into " + path.string() + " is running; wait until it has finished");
     }
     BackupDirectory directory(path, "loyalkv-" + cluster_id.short_hex() + "-", std::move(lock));
-    TRY(directory.list(partial_suffix).and_then(delete_backup_files));
+    remove_abandoned_files(path / directory.prefix_);
     return directory;
 }
 
@@ -51,14 +51,13 @@ std::filesystem::path BackupDirectory::path_at(std::uint64_t now_ms) const {
     return path_ / fmt::format("{}{:%Y%m%dT%H%M%S}.{:03}Z.lkv", prefix_, time, now_ms % 1000);
 }
 
-Result<std::vector<std::filesystem::path>> BackupDirectory::list(std::string_view suffix) const {
-    const std::string pattern = std::string(backup_name_pattern) + std::string(suffix);
+Result<std::vector<std::filesystem::path>> BackupDirectory::list() const {
     const auto fits = [](char wanted, char c) { return wanted == '0' ? c >= '0' && c <= '9' : c == wanted; };
     std::vector<std::filesystem::path> files;
     std::error_code error, ignored;
     for (std::filesystem::directory_iterator entry(path_, error), end; !error && entry != end; entry.increment(error)) {
         const std::string name = entry->path().filename().string();
-        if (name.starts_with(prefix_) && std::ranges::equal(pattern, name.substr(prefix_.size()), fits) &&
+        if (name.starts_with(prefix_) && std::ranges::equal(backup_name_pattern, name.substr(prefix_.size()), fits) &&
             std::filesystem::is_regular_file(entry->symlink_status(ignored))) {
             files.push_back(entry->path());
         }
@@ -72,7 +71,7 @@ Result<std::vector<std::filesystem::path>> BackupDirectory::list(std::string_vie
 
 Result<std::vector<std::filesystem::path>> BackupDirectory::prune(const std::filesystem::path& newest,
                                                                   std::size_t keep) const {
-    std::vector<std::filesystem::path> old = TRY(list(""));
+    std::vector<std::filesystem::path> old = TRY(list());
     std::erase_if(old, [&](const std::filesystem::path& file) { return file.filename() == newest.filename(); });
     const std::size_t others_kept = std::max<std::size_t>(keep, 1) - 1;
     old.resize(old.size() - std::min(old.size(), others_kept));

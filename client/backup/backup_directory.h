@@ -16,7 +16,7 @@ namespace loyal::backup {
 class BackupDirectory {
  public:
     // Creates the directory with mode 0700 if it is missing, locks it until the object is destroyed, and deletes the
-    // partial files of interrupted backups. Fails with Errc::conflict if another backup holds the lock.
+    // temporary files of interrupted backups. Fails with Errc::conflict if another backup holds the lock.
     [[nodiscard]] static Result<BackupDirectory> open(const std::filesystem::path& path,
                                                       const crypto::Digest& cluster_id);
 
@@ -30,8 +30,8 @@ class BackupDirectory {
  private:
     BackupDirectory(std::filesystem::path path, std::string prefix, FileHandle lock)
         : path_(std::move(path)), prefix_(std::move(prefix)), lock_(std::move(lock)) {}
-    // Returns the regular files whose names are those of a backup followed by `suffix`, oldest first.
-    [[nodiscard]] Result<std::vector<std::filesystem::path>> list(std::string_view suffix) const;
+    // Returns the regular files whose names are those of a backup, oldest first.
+    [[nodiscard]] Result<std::vector<std::filesystem::path>> list() const;
 
     std::filesystem::path path_;
     std::string prefix_;

@@ -57,12 +57,10 @@ struct Section {
 
 class BackupWriter {
  public:
-    // Creates the file, which is encrypted unless `encryption` is null. Fails with Errc::conflict if it exists.
-    // With `stream`, it writes to a duplicate of that descriptor instead, and `path` appears only in error messages.
-    // add() fails once `stop` is signalled.
-    [[nodiscard]] static Result<std::unique_ptr<BackupWriter>> create(const std::filesystem::path& path,
+    // Writes to a duplicate of `descriptor`, encrypted unless `encryption` is null. `path` appears only in error
+    // messages. add() fails once `stop` is signalled.
+    [[nodiscard]] static Result<std::unique_ptr<BackupWriter>> create(int descriptor, const std::filesystem::path& path,
                                                                       const Encryption* encryption = nullptr,
-                                                                      std::optional<int> stream = {},
                                                                       std::stop_token stop = {});
     ~BackupWriter();
     BackupWriter(const BackupWriter&) = delete;
@@ -70,7 +68,7 @@ class BackupWriter {
 
     // The section may be written in the background, so the next add() or finish() returns its error.
     [[nodiscard]] Result<void> add(SectionKind kind, ByteView payload);
-    // Writes the checksum, syncs the file and closes it. The caller must still sync the parent directory.
+    // Writes the checksum, syncs the file and closes the duplicate.
     [[nodiscard]] Result<void> finish();
     [[nodiscard]] std::uint64_t bytes() const;  // Returns the size of the file, after finish().
 

@@ -67,16 +67,14 @@ Result<void> BackupWriter::State::compress(ByteView bytes, ZSTD_EndDirective dir
 BackupWriter::BackupWriter(std::unique_ptr<State> state) : state_(std::move(state)) {}
 BackupWriter::~BackupWriter() = default;
 
-Result<std::unique_ptr<BackupWriter>> BackupWriter::create(const std::filesystem::path& path,
-                                                           const Encryption* encryption, std::optional<int> stream,
-                                                           std::stop_token stop) {
+Result<std::unique_ptr<BackupWriter>> BackupWriter::create(int descriptor, const std::filesystem::path& path,
+                                                           const Encryption* encryption, std::stop_token stop) {
     auto state = std::make_unique<State>();
     state->path = path;
     state->stop = std::move(stop);
-    state->file = FileHandle(stream ? ::fcntl(*stream, F_DUPFD_CLOEXEC, 0)
-                                    : ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600));
+    state->file = FileHandle(::fcntl(descriptor, F_DUPFD_CLOEXEC, 0));
     if (!state->file.valid()) {
-        return fail_errno("cannot create", path, errno);
+        return fail_errno("cannot write", path, errno);
     }
     if (encryption != nullptr) {
         state->encrypting = TRY(EncryptingWriter::begin(state->file.get(), path, *encryption));

@@ -20,8 +20,6 @@
 namespace loyal::backup {
 
 inline constexpr std::string_view digest_tag = "backup";
-// A backup has this suffix until it is complete.
-inline constexpr std::string_view partial_suffix = ".partial";
 
 // A large section is compressed or decompressed on another thread, if one can be started. A small one is not worth it.
 [[nodiscard]] inline std::launch launch_policy_for(std::size_t section_bytes) {

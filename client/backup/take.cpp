@@ -1,17 +1,12 @@
 #include "client/backup/take.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 
-#include <array>
-#include <cerrno>
-#include <cstdio>
 #include <optional>
 #include <utility>
 
-#include "base/files.h"
 #include "base/limits.h"
-#include "base/rename.h"
+#include "base/output_file.h"
 #include "client/backup/backup_file.h"
 #include "client/backup/download.h"
 #include "client/backup/file_io.h"
@@ -61,9 +56,7 @@ class Taking {
     [[nodiscard]] bool follow(kvstore::StateFetcher& fetch);
     void show(const kvstore::StateFetcher& fetch);
     [[nodiscard]] Result<void> take_to_file();
-    [[nodiscard]] Result<void> write_file(const std::filesystem::path& partial);
-    [[nodiscard]] Result<void> read_back(const std::filesystem::path& partial) const;
-    [[nodiscard]] Result<void> publish(const std::filesystem::path& partial) const;
+    [[nodiscard]] Result<void> write_backup(int descriptor, const std::filesystem::path& name);
 
     const TakeOptions& options_;
     Source& source_;
@@ -227,9 +220,8 @@ Result<bool> Taking::fetch_from_members() {
     return true;
 }
 
-Result<void> Taking::write_file(const std::filesystem::path& partial) {
-    auto made =
-        TRY(BackupWriter::create(partial, encryption_ ? &*encryption_ : nullptr, options_.stream, options_.stop));
+Result<void> Taking::write_backup(int descriptor, const std::filesystem::path& name) {
+    auto made = TRY(BackupWriter::create(descriptor, name, encryption_ ? &*encryption_ : nullptr, options_.stop));
     BackupWriter& writer = *made;
     TRY(writer.add(SectionKind::cluster, view_of(options_.cluster_text)));
     const consensus::Membership signers = roots_.membership().in(proof_.epoch);
@@ -247,76 +239,18 @@ Result<void> Taking::write_file(const std::filesystem::path& partial) {
     return finished;
 }
 
-Result<void> Taking::read_back(const std::filesystem::path& partial) const {
-    if (options_.read_back || encryption_) {
-        TRY(verify_backup(partial, {}, {}, {}, {.file_key = encryption_ ? &encryption_->file_key : nullptr}));
-    }
-    return {};
-}
-
-Result<void> Taking::publish(const std::filesystem::path& partial) const {
-    int error = 0;
-    if (!options_.force) {
-        error = rename_to_new(partial, options_.path);
-    } else if (::rename(partial.c_str(), options_.path.c_str()) != 0) {
-        error = errno;
-    }
-    if (error != 0) {
-        return fail_errno("cannot create", options_.path, error);
-    }
-    const std::filesystem::path directory = options_.path.parent_path();
-    return sync_directory(directory.empty() ? "." : directory);
-}
-
-// Deletes what an interrupted backup left under this name. Any other file is an error.
-Result<void> remove_interrupted_backup(const std::filesystem::path& partial) {
-    const FileHandle file(::open(partial.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
-    if (!file.valid() && errno == ENOENT) {
-        return {};
-    }
-    std::array<std::uint8_t, file_magic.size()> head{};
-    const auto size = read_some(file.get(), head, partial);
-    const std::string_view start = text_of(ByteView(head).first(size.value_or(0)));
-    if (!size || !(file_magic.starts_with(start) || encrypted_file_magic.starts_with(start))) {
-        return fail(
-            Errc::conflict,
-            partial.string() + " exists and is not an interrupted backup; move it, or choose another file name");
-    }
-    return ::unlink(partial.c_str()) == 0 ? Result<void>() : fail_errno("cannot remove", partial, errno);
-}
-
-// Returns true for a device, pipe or socket, and for a name of a descriptor, such as /dev/stdout. The descriptor may
-// refer to a regular file, so this function follows the links one at a time.
-bool is_device_or_descriptor(std::filesystem::path path) {
-    namespace fs = std::filesystem;
-    constexpr int links_max = 40;  // path_resolution(7)
-    std::error_code ignored;
-    path = fs::absolute(path, ignored);
-    for (int links = 0; links < links_max; ++links) {
-        const fs::path directory = fs::weakly_canonical(path.parent_path(), ignored);
-        if (directory.native().starts_with("/proc/") && directory.filename() == "fd") {
-            return true;
-        }
-        if (!fs::is_symlink(path, ignored)) {
-            break;
-        }
-        path = directory / fs::read_symlink(path, ignored);
-    }
-    return fs::is_other(path, ignored);
-}
-
 Result<void> Taking::take_to_file() {
-    const std::filesystem::path partial = options_.path.string() + std::string(partial_suffix);
-    TRY(remove_interrupted_backup(partial));
-    auto done = fetch_all()
-                    .and_then([&] { return write_file(partial); })
-                    .and_then([&] { return read_back(partial); })
-                    .and_then([&] { return publish(partial); });
-    if (!done) {
-        std::error_code ignored;
-        std::filesystem::remove(partial, ignored);
+    constexpr mode_t backup_mode = 0600;
+    remove_abandoned_files(options_.path);  // The download may need their space.
+    TRY(fetch_all());
+    OutputFile output = TRY(options_.force ? OutputFile::replace(options_.path, backup_mode)
+                                           : OutputFile::create(options_.path, backup_mode));
+    TRY(write_backup(output.descriptor(), options_.path));
+    if (options_.read_back || encryption_) {
+        TRY(verify_backup(output.temporary_path(), {}, {}, {},
+                          {.file_key = encryption_ ? &encryption_->file_key : nullptr}));
     }
-    return done;
+    return output.commit();
 }
 
 Result<TakeReport> Taking::run() {
@@ -338,7 +272,7 @@ Result<TakeReport> Taking::run() {
     proof_ = TRY(roots_.find());
     if (options_.stream) {
         TRY(fetch_all());
-        TRY(write_file("the backup stream"));
+        TRY(write_backup(*options_.stream, "the backup stream"));
     } else {
         TRY(take_to_file());
     }

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "base/files.h"
 #include "client/backup/backup_file.h"
 #include "client/backup/tree_sections.h"
 #include "client/backup/verify.h"
@@ -53,7 +54,8 @@ std::vector<Section> sections_in(ByteView bytes) {
 }
 
 void write_sections(const std::filesystem::path& path, ByteView bytes) {
-    auto writer = BackupWriter::create(path);
+    const FileHandle file(::creat(path.c_str(), 0600));
+    auto writer = BackupWriter::create(file.get(), path);
     require(writer.has_value());
     for (const Section& section : sections_in(bytes)) {
         require((*writer)->add(section.kind, section.payload).has_value());

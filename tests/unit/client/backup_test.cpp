@@ -467,18 +467,16 @@ TEST_P(SnapshotBackup, never_overwrites_a_fifo_or_a_symlink_to_a_file_descriptor
     EXPECT_TRUE(take_backup(forced, source)) << "a link to a regular file is replaced";
 }
 
-TEST_P(SnapshotBackup, replaces_an_existing_temporary_file_only_if_an_interrupted_backup_left_it) {
+TEST_P(SnapshotBackup, deletes_the_temporary_file_of_a_killed_backup_before_the_download_and_no_other_file) {
     everybody_has(interval, 10);
     write_text(directory / "backup.spool", "mine");
     write_text(directory / "backup.partial", "mine");
-    const auto refused = take_backup(options(), source);
-    ASSERT_FALSE(refused);
-    EXPECT_EQ(refused.error().code, Errc::conflict);
-    EXPECT_EQ(read_text(directory / "backup.partial"), "mine");
-    write_text(directory / "backup.partial", "LKVBACK1 of a backup that was killed");
+    write_text(directory / "backup.tmp-0-01234567890123456789", "LKVBACK1 of a backup that was killed");
+    source.before_part = [this](std::size_t) { EXPECT_EQ(entries_in(directory.path()), 2U); };
     ASSERT_TRUE(take_backup(options(), source));
     EXPECT_EQ(read_text(directory / "backup.spool"), "mine");
-    EXPECT_EQ(entries_in(directory.path()), 2U);
+    EXPECT_EQ(read_text(directory / "backup.partial"), "mine");
+    EXPECT_EQ(entries_in(directory.path()), 3U);
 }
 
 TEST_P(SnapshotBackup, of_the_crash_model_verifies_as_intact_but_unsigned) {
@@ -532,9 +530,8 @@ class ForgedBackupFile : public BackupRestoreContents {
     // Why it is refused; empty: it is not.
     std::string refusal_of(const Forged& forged) {
         const auto snapshot = std::make_shared<const Snapshot>(cluster, interval, sample_data(20));
-        std::error_code ignored;
-        std::filesystem::remove(path(), ignored);
-        auto writer = BackupWriter::create(path());
+        const FileHandle file(::creat(path().c_str(), 0600));
+        auto writer = BackupWriter::create(file.get(), path());
         EXPECT_TRUE((*writer)->add(SectionKind::cluster,
                                    view_of(forged.cluster_text.value_or(config::render_cluster(cluster)))));
         if (forged.snapshot) {
@@ -643,8 +640,8 @@ class ForgedMerkleTreeBackup : public BackupWorld {
     }
     // Returns the reason why a file of these sections is refused, or an empty string if it is accepted.
     std::string refusal_of(const Sections& sections) {
-        std::filesystem::remove(path());
-        auto writer = BackupWriter::create(path());
+        const FileHandle file(::creat(path().c_str(), 0600));
+        auto writer = BackupWriter::create(file.get(), path());
         for (const Section& section : sections) {
             EXPECT_TRUE((*writer)->add(section.kind, section.payload));
         }
@@ -748,7 +745,7 @@ TEST_F(MerkleTreeBackup, a_failed_write_of_a_large_section_is_reported_by_the_ne
     const FileHandle unread(ends[0]), stream(ends[1]);
     Bytes payload(section_bytes_max);
     crypto::fill_random(payload);
-    const auto writer = BackupWriter::create(path(), nullptr, stream.get()).value();
+    const auto writer = BackupWriter::create(stream.get(), path()).value();
     ASSERT_TRUE(writer->add(SectionKind::versions, payload));
     const auto next = writer->add(SectionKind::end, view_of("end"));
     ASSERT_FALSE(next);

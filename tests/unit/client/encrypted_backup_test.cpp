@@ -1,4 +1,5 @@
 // Encrypted backups, their temporary files, and the directory of scheduled backups.
+#include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -90,7 +91,8 @@ TEST(EncryptedBackupFile, is_corrupt_if_it_is_modified_truncated_or_reordered) {
         const crypto::Digest digest = crypto::digest_of("test", view_of(std::to_string(i)));
         incompressible.insert(incompressible.end(), digest.bytes.begin(), digest.bytes.end());
     }
-    const auto writer = BackupWriter::create(directory / "file", &encryption).value();
+    const FileHandle output(::creat((directory / "file").c_str(), 0600));
+    const auto writer = BackupWriter::create(output.get(), "file", &encryption).value();
     ASSERT_TRUE(writer->add(SectionKind::end, incompressible) && writer->finish());
     const std::string good = loyal::test::read_text(directory / "file");
     const auto read = [&](const std::string& content) {
@@ -136,7 +138,7 @@ TEST(BackupFileRetention, deletes_only_the_old_backups_of_its_cluster) {
     for (const std::string& name : foreign) {
         loyal::test::write_text(temporary / name, "x");
     }
-    loyal::test::write_text(temporary / "loyalkv-00000000-19700101T000000.000Z.lkv.partial", "x");
+    loyal::test::write_text(temporary / "loyalkv-00000000-19700101T000000.000Z.lkv.tmp-0-01234567890123456789", "x");
     const BackupDirectory directory = BackupDirectory::open(temporary.path(), {}).value();
     EXPECT_EQ(loyal::test::entries_in(temporary.path()), foreign.size());
     EXPECT_EQ(BackupDirectory::open(temporary.path(), {}).error().code, Errc::conflict);

@@ -1,7 +1,9 @@
 // From a backup file to the folder of a new cluster, on disk.
+#include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/files.h"
 #include "client/backup/backup_file.h"
 #include "client/backup/reproduction.h"
 #include "client/backup/restore.h"
@@ -192,7 +194,8 @@ TEST_P(RestoreFromBackupFile, fails_if_a_value_in_the_file_changes_after_the_ver
         }
         sections[sections.size() - 2].payload.back() ^= 1U;
         std::filesystem::remove(directory / "backup");
-        const auto writer = BackupWriter::create(directory / "backup").value();
+        const FileHandle output(::creat((directory / "backup").c_str(), 0600));
+        const auto writer = BackupWriter::create(output.get(), "backup").value();
         for (const Section& section : sections) {
             ASSERT_TRUE(writer->add(section.kind, section.payload));
         }
