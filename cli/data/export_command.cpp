@@ -58,13 +58,13 @@ struct ExportOptions {
 class Sink {
  public:
     [[nodiscard]] static Answer<Sink> open(const ExportOptions& options, FileFormat format, const Bytes& prefix,
-                                           const ExportRevision& saved) {
+                                           const ExportRevision& saved, std::optional<OutputFile> resumed) {
         Sink sink;
         if (options.path.empty()) {
             return sink;
         }
         ExportFile file =
-            TRY(options.resume ? ExportFile::resume(options.path, format, prefix) : ExportFile::create(options.path));
+            TRY(resumed ? ExportFile::resume(std::move(*resumed), format, prefix) : ExportFile::create(options.path));
         sink.file_.emplace(std::move(file));
         sink.saved_.emplace(saved);
         sink.new_path_ = options.resume ? "" : options.path;
@@ -317,11 +317,16 @@ Answer<Exit> export_records(const Globals& globals, ExportOptions options) {
         first.keys_only = true;
         TRY(check_result(client::read_page_sync(*connection.client, first)));
     }
+    // Take the lock before reading what an earlier export has saved, so that no other export can change that.
+    std::optional<OutputFile> resumed;
+    if (options.resume) {
+        resumed = TRY(ExportFile::lock(options.path));
+    }
     const ExportRevision saved(options.path, to_hex(connection.client->cluster().cluster_id.view()));
     if (options.resume && !options.no_snapshot) {
         range.revision = TRY(saved.to_resume(range.revision));
     }
-    Sink sink = TRY(Sink::open(options, format, prefix, saved));
+    Sink sink = TRY(Sink::open(options, format, prefix, saved, std::move(resumed)));
     if (const std::optional<Bytes> last = sink.last_key()) {
         range.begin = kvstore::key_after(*last);
         if (range.begin.empty()) {

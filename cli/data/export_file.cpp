@@ -1,24 +1,15 @@
 #include "cli/data/export_file.h"
 
-#include <fcntl.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 
 #include <fmt/format.h>
 
-#include "base/files.h"
 #include "cli/formats/export_format.h"
 #include "cli/formats/line_reader.h"
 
 namespace loyal::cli {
 
 namespace {
-
-constexpr mode_t export_mode = 0600;  // owner only, because the file holds all data unencrypted
 
 // Returns the next line, or the next row of CSV, in which a quoted field may span lines. Returns nullopt at the end.
 Answer<std::optional<std::string>> next_entry(LineReader& lines, FileFormat format) {
@@ -41,39 +32,36 @@ bool is_cut_short(const std::string& entry, const LineReader& lines, FileFormat 
     return !lines.terminated() || (format == FileFormat::csv && std::ranges::count(entry, '"') % 2 == 1);
 }
 
-}  // namespace
-
-std::unexpected<Failure> ExportFile::failed(int error) const {
-    return refuse(Exit::internal, error == ENOSPC ? "disk_full" : "io",
-                  fmt::format("cannot write {}: {}", path_.string(), std::strerror(error)));
+// Returns exit code 7 for every error of an open file.
+Failure export_write_failure(const Error& error) {
+    return {Exit::internal, error.code == Errc::disk_full ? "disk_full" : "io", error.message};
 }
 
+}  // namespace
+
 Answer<ExportFile> ExportFile::create(const std::filesystem::path& path) {
-    FileHandle file(::open(path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, export_mode));
-    if (!file.valid() && errno == EEXIST) {
+    Result<OutputFile> file = OutputFile::create_resumable(path);
+    if (!file && file.error().code == Errc::conflict) {
         return refuse(
             Exit::usage, "conflict",
             fmt::format("{} already exists; choose another file name, or use --resume to continue an earlier export",
                         path.string()));
     }
-    if (!file.valid()) {
-        return refuse_input(fmt::format("cannot create {}: {}", path.string(), std::strerror(errno)));
+    if (!file) {
+        return refuse_input(file.error().message);
     }
-    return ExportFile(path, std::move(file));
+    return ExportFile(std::move(*file));
 }
 
-Answer<ExportFile> ExportFile::resume(const std::filesystem::path& path, FileFormat format, ByteView prefix) {
-    FileHandle file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, export_mode));
-    struct stat status{};
-    if (!file.valid() || ::fstat(file.get(), &status) != 0) {
-        return refuse_input(fmt::format("cannot open {}: {}", path.string(), std::strerror(errno)));
-    }
-    if (!S_ISREG(status.st_mode)) {
-        return refuse_input(fmt::format("cannot resume an export to {}: it is not a regular file", path.string()));
-    }
-    ExportFile opened(path, std::move(file));
+Answer<OutputFile> ExportFile::lock(const std::filesystem::path& path) {
+    return OutputFile::resume(path).transform_error([](const Error& error) {
+        return Failure{Exit::usage, error.code == Errc::conflict ? "conflict" : "bad_input", error.message};
+    });
+}
+
+Answer<ExportFile> ExportFile::resume(OutputFile file, FileFormat format, ByteView prefix) {
+    ExportFile opened(std::move(file));
     TRY(opened.check(format, prefix));
-    TRY(make_private_file(path).transform_error(input_failure_of));
     return opened;
 }
 
@@ -91,7 +79,7 @@ Answer<void> ExportFile::check_record(std::string_view text, FileFormat format, 
 }
 
 Answer<void> ExportFile::check(FileFormat format, ByteView prefix) {
-    LineReader lines(file_.get());
+    LineReader lines(file_.descriptor());
     const auto wrong = [&](const std::string& why) {
         return refuse_input(
             fmt::format("{}: line {}: {}; cannot resume this export from that file, which was left unchanged",
@@ -141,24 +129,15 @@ Answer<void> ExportFile::check(FileFormat format, ByteView prefix) {
         }
         bytes_ = lines.offset() - separator;
     }
-    const auto end = static_cast<off_t>(bytes_);
-    if (::ftruncate(file_.get(), end) != 0 || ::lseek(file_.get(), end, SEEK_SET) != end) {
-        return failed(errno);
-    }
-    return {};
+    return file_.continue_after(bytes_).transform_error(export_write_failure);
 }
 
 Answer<void> ExportFile::append(std::string_view text) {
-    if (const int error = write_all(file_.get(), view_of(text)); error != 0) {
-        return failed(error);
-    }
-    return {};
+    return file_.write(view_of(text)).transform_error(export_write_failure);
 }
 
 Answer<void> ExportFile::sync() {
-    return sync_file(file_.get(), path_)
-        .and_then([this] { return sync_directory_of(path_); })
-        .transform_error(failure_of);
+    return file_.commit().transform_error(export_write_failure);
 }
 
 }  // namespace loyal::cli

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "base/bytes.h"
-#include "base/files.h"
+#include "base/output_file.h"
 #include "cli/formats/record.h"
 #include "cli/terminal/failure.h"
 
@@ -19,12 +19,14 @@ class ExportFile {
  public:
     // Creates a new file. Fails with exit code 2 if the file already exists.
     [[nodiscard]] static Answer<ExportFile> create(const std::filesystem::path& path);
-    // Opens the file of an interrupted export for appending, or creates the file if it is missing.
+    // Locks the file of an interrupted export, or creates the file if it is missing. Fails with exit code 2 if another
+    // export is writing it.
+    [[nodiscard]] static Answer<OutputFile> lock(const std::filesystem::path& path);
+    // Prepares the result of lock() for appending.
     // The existing lines are validated first: each must be a record in `format`, and the keys must start with `prefix`
     // and be in ascending order. An invalid line fails with exit code 2 and its line number, and the file is left
     // unchanged.
-    [[nodiscard]] static Answer<ExportFile> resume(const std::filesystem::path& path, FileFormat format,
-                                                   ByteView prefix);
+    [[nodiscard]] static Answer<ExportFile> resume(OutputFile file, FileFormat format, ByteView prefix);
 
     // Returns the number of records that the file already held when this export was resumed.
     [[nodiscard]] std::uint64_t records_before() const { return records_; }
@@ -35,17 +37,16 @@ class ExportFile {
 
     // Appends `text` to the file. On a write error it fails with exit code 7 and keeps the data written so far.
     [[nodiscard]] Answer<void> append(std::string_view text);
-    // Syncs the file and its directory entry to disk.
+    // Syncs the file and its directory entry to disk. Fails if the path no longer names this file.
     [[nodiscard]] Answer<void> sync();
 
  private:
-    ExportFile(std::filesystem::path path, FileHandle file) : path_(std::move(path)), file_(std::move(file)) {}
+    explicit ExportFile(OutputFile file) : path_(file.path()), file_(std::move(file)) {}
     [[nodiscard]] Answer<void> check(FileFormat format, ByteView prefix);
     [[nodiscard]] Answer<void> check_record(std::string_view text, FileFormat format, ByteView prefix);
-    [[nodiscard]] std::unexpected<Failure> failed(int error) const;
 
     std::filesystem::path path_;
-    FileHandle file_;
+    OutputFile file_;
     std::uint64_t records_ = 0;
     std::uint64_t bytes_ = 0;
     std::optional<Bytes> last_key_;

@@ -44,7 +44,7 @@ class CliImportExportResumePointTest : public ::testing::Test {
         return text.str();
     }
     [[nodiscard]] Answer<ExportFile> continued(const std::string& text, const std::string& prefix = "") const {
-        return ExportFile::resume(file(text), FileFormat::tsv, view_of(prefix));
+        return ExportFile::resume(ExportFile::lock(file(text)).value(), FileFormat::tsv, view_of(prefix));
     }
 
     fs::path directory_;
@@ -138,7 +138,8 @@ TEST_F(CliImportExportResumePointTest, an_export_resumes_after_the_last_complete
     ASSERT_TRUE(opened->append("c\t3 and more\n").has_value());
     ASSERT_TRUE(opened->sync().has_value());
     EXPECT_EQ(content(), "a\t1\nb\t2\nc\t3 and more\n");
-    const Answer<ExportFile> fresh = ExportFile::resume(directory_ / "fresh", FileFormat::tsv, {});
+    const Answer<ExportFile> fresh =
+        ExportFile::resume(ExportFile::lock(directory_ / "fresh").value(), FileFormat::tsv, {});
     ASSERT_TRUE(fresh.has_value());
     EXPECT_EQ(fresh->records_before(), 0U);
 }
@@ -169,13 +170,15 @@ TEST_F(CliImportExportResumePointTest, csv_and_json_exports_resume_from_any_byte
         };
         const std::string whole = std::string(export_opening(format)) + "\n" + from(0);
         for (std::size_t cut = whole.find('\n') + 1; cut <= whole.size(); ++cut) {
-            Answer<ExportFile> opened = ExportFile::resume(file(whole.substr(0, cut)), format, {});
+            Answer<ExportFile> opened =
+                ExportFile::resume(ExportFile::lock(file(whole.substr(0, cut))).value(), format, {});
             ASSERT_TRUE(opened.has_value()) << opened.error().message;
             EXPECT_FALSE(opened->began_empty());
             EXPECT_EQ(content() + from(opened->records_before()), whole) << cut;
         }
     }
-    EXPECT_THAT(ExportFile::resume(file("a\t1\n"), FileFormat::csv, {}).error().message, HasSubstr("--format tsv"));
+    EXPECT_THAT(ExportFile::resume(ExportFile::lock(file("a\t1\n")).value(), FileFormat::csv, {}).error().message,
+                HasSubstr("--format tsv"));
 }
 
 TEST_F(CliImportExportResumePointTest, an_export_does_not_overwrite_an_existing_file_by_default) {
