@@ -1,38 +1,40 @@
 #include "cli/bench/history.h"
 
-#include <cerrno>
-#include <cstring>
-
-#include <fmt/format.h>
-
-#include "base/files.h"
 #include "lab/verdict/history_line.h"
 
 namespace loyal::cli {
 
 Answer<std::unique_ptr<HistoryFile>> HistoryFile::create(const std::string& path) {
-    if (const Result<void> made = make_private_file(path); !made) {
-        return refuse_input("cannot create the history file: " + made.error().message);
+    Result<OutputFile> file = OutputFile::overwrite(path, Secrecy::owner_only);
+    // The file gets its name at once, so that it can be followed during the run.
+    if (const Result<void> named = file.and_then(&OutputFile::commit); !named) {
+        return refuse_input("cannot create the history file: " + named.error().message);
     }
-    File file(std::fopen(path.c_str(), "wbe"), std::fclose);
-    if (file == nullptr) {
-        return refuse_input(fmt::format("cannot create the history file {}: {}", path, std::strerror(errno)));
-    }
-    return std::unique_ptr<HistoryFile>(new HistoryFile(std::move(file), path));
+    return std::unique_ptr<HistoryFile>(new HistoryFile(std::move(*file)));
 }
 
 void HistoryFile::add(const lab::Operation& operation) {
+    constexpr std::size_t unwritten_bytes_max = 4096;
     const std::string line = lab::history_line(operation) + "\n";
     const std::lock_guard lock(mutex_);
-    (void)std::fwrite(line.data(), 1, line.size(), file_.get());
+    unwritten_ += line;
+    if (unwritten_.size() >= unwritten_bytes_max) {
+        flush();
+    }
+}
+
+void HistoryFile::flush() {
+    if (written_) {
+        written_ = file_.write(view_of(unwritten_));
+    }
+    unwritten_.clear();
 }
 
 Answer<void> HistoryFile::close() {
     const std::lock_guard lock(mutex_);
-    errno = 0;
-    if (std::fflush(file_.get()) != 0 || std::ferror(file_.get()) != 0) {
-        return refuse(Exit::internal, "io",
-                      fmt::format("history file {} is incomplete: {}", path_, std::strerror(errno)));
+    flush();
+    if (const Result<void> done = written_.and_then([this] { return file_.commit(); }); !done) {
+        return refuse(Exit::internal, "io", "cannot complete the history file: " + done.error().message);
     }
     return {};
 }

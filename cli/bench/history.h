@@ -2,11 +2,11 @@
 // object that describes one single-key operation. Times are nanoseconds of CLOCK_MONOTONIC. HistoryFile is thread-safe.
 #pragma once
 
-#include <cstdio>
 #include <memory>
 #include <mutex>
 #include <string>
 
+#include "base/output_file.h"
 #include "cli/terminal/failure.h"
 #include "lab/verdict/record.h"
 
@@ -16,16 +16,17 @@ class HistoryFile {
  public:
     [[nodiscard]] static Answer<std::unique_ptr<HistoryFile>> create(const std::string& path);
     void add(const lab::Operation& operation);
-    // Flushes the history file. Fails if any write to it has failed since it was created.
+    // Flushes the history file. Fails if any write to it has failed, or if another run has replaced it.
     [[nodiscard]] Answer<void> close();
 
  private:
-    using File = std::unique_ptr<std::FILE, int (*)(std::FILE*)>;
-    HistoryFile(File file, std::string path) : file_(std::move(file)), path_(std::move(path)) {}
+    explicit HistoryFile(OutputFile file) : file_(std::move(file)) {}
+    void flush();
 
     std::mutex mutex_;
-    File file_;
-    std::string path_;
+    OutputFile file_;
+    std::string unwritten_;
+    Result<void> written_;  // The first error, if any.
 };
 
 }  // namespace loyal::cli

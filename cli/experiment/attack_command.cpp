@@ -74,6 +74,7 @@ Result<lab::AttackReport> search_with_progress(const AttackArguments& arguments,
 Answer<void> save_attack(const lab::AttackReport& report, const std::filesystem::path& directory,
                          const AttackArguments& arguments) {
     TRY(make_out_directory(directory));
+    const FileHandle lock = lock_out_directory(directory);
     // The files of an earlier attack must not pass for those of this one.
     for (const char* name : {"story.txt", "player.html", "trace.txt", "messages.jsonl", "messages-2.jsonl",
                              "shiviz.log", "shiviz-2.log"}) {
@@ -81,7 +82,7 @@ Answer<void> save_attack(const lab::AttackReport& report, const std::filesystem:
         std::filesystem::remove(directory / name, ignored);
     }
     for (const auto& [name, content] : report.files) {
-        TRY(write_private_text(directory / name, content));
+        TRY(write_text(directory / name, content, Secrecy::owner_only));
     }
     for (std::size_t i = 0; i < report.runs.size() && (arguments.messages || arguments.shiviz); ++i) {
         const auto path_if = [&](bool is_wanted, const char* stem, const char* extension) {

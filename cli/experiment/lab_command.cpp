@@ -1,10 +1,13 @@
 // `loyal lab`: runs scripted fault-injection scenarios, checks the results and writes a report. This file defines the
 // command group and the subcommands list, rules, run, report and matrix.
+#include <fcntl.h>
+#include <sys/file.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
+#include <cerrno>
 #include <filesystem>
 #include <fstream>
 #include <memory>
@@ -15,7 +18,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/arguments/path_arguments.h"
-#include "base/files.h"
+#include "base/output_file.h"
 #include "cli/command.h"
 #include "cli/experiment/lab_commands.h"
 #include "cli/experiment/lab_text.h"
@@ -140,14 +143,16 @@ Answer<void> store(const fs::path& directory, const std::string& scenario_toml, 
         files.emplace_back(file_of(directory, "record", "json", i), lab::record_to_json(runs[i].record));
         files.emplace_back(file_of(directory, "history", "jsonl", i), lab::history_jsonl(runs[i].record.operations));
     }
+    const FileHandle lock = lock_out_directory(directory);
     for (const auto& [path, text] : files) {
-        TRY(write_private_text(path, text));
+        TRY(write_text(path, text, Secrecy::owner_only));
     }
     return {};
 }
 
 // Removes the files of an earlier run that the first variant of this one has not replaced.
 Answer<void> remove_earlier_run(const fs::path& directory, const LabRunArguments& arguments) {
+    const FileHandle lock = lock_out_directory(directory);
     for (std::size_t i = 0; i < lab::variants_max; ++i) {
         for (const auto& [stem, extension, is_written] :
              {std::tuple("record", "json", true), std::tuple("history", "jsonl", true),
@@ -311,6 +316,7 @@ Answer<std::string> read_text(const fs::path& path, std::uintmax_t bytes_max) {
 // Evaluates a saved run again and regenerates its report.
 Answer<Exit> report_again(const fs::path& directory) {
     constexpr std::uintmax_t scenario_bytes_max = 1U << 20U, record_bytes_max = 1U << 30U;
+    const FileHandle lock = lock_out_directory(directory);
     std::string text = TRY(read_text(directory / "scenario.toml", scenario_bytes_max));
     const lab::Scenario scenario =
         TRY(lab::parse_scenario(text, (directory / "scenario.toml").string()).transform_error(input_failure_of));
@@ -331,7 +337,7 @@ Answer<Exit> report_again(const fs::path& directory) {
         run.verdict = lab::evaluate_run(run.scenario, run.record);
         runs.push_back(std::move(run));
     }
-    TRY(write_private_text(directory / "report.html", lab::render_report(runs)));
+    TRY(write_text(directory / "report.html", lab::render_report(runs), Secrecy::owner_only));
     print(fmt::format("{}\n", (directory / "report.html").string()));
     return Exit::done;
 }
@@ -403,21 +409,18 @@ Answer<void> make_out_directory(const fs::path& directory) {
                  : Answer<void>();
 }
 
-Answer<void> write_text(const fs::path& path, const std::string& text) {
-    std::ofstream file(path, std::ios::binary | std::ios::trunc);
-    file << text;
-    file.close();
-    if (!file) {
-        return refuse(Exit::internal, "io", fmt::format("cannot write {}", path.string()));
+FileHandle lock_out_directory(const fs::path& directory) {
+    FileHandle lock(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    while (::flock(lock.get(), LOCK_EX) != 0 && errno == EINTR) {
     }
-    return {};
+    return lock;
 }
 
-Answer<void> write_private_text(const fs::path& path, const std::string& text) {
-    if (const Result<void> made = make_private_file(path); !made) {
-        return refuse(Exit::internal, "io", made.error().message);
+Answer<void> write_text(const fs::path& path, const std::string& text, Secrecy secrecy) {
+    if (const Result<void> written = overwrite_file(path, view_of(text), secrecy); !written) {
+        return refuse(Exit::internal, "io", written.error().message);
     }
-    return write_text(path, text);
+    return {};
 }
 
 CLI::Option* complete_scenarios(CLI::Option* option) {

@@ -3,6 +3,7 @@
 
 #include <filesystem>
 
+#include "base/files.h"
 #include "cli/command.h"
 
 namespace CLI {  // NOLINT(readability-identifier-naming): the name is CLI11's
@@ -12,9 +13,12 @@ class Option;
 namespace loyal::cli {
 
 [[nodiscard]] Answer<void> make_out_directory(const std::filesystem::path& directory);
-[[nodiscard]] Answer<void> write_text(const std::filesystem::path& path, const std::string& text);
-// Like write_text(), but with mode 0600, for a file that can hold values or requests.
-[[nodiscard]] Answer<void> write_private_text(const std::filesystem::path& path, const std::string& text);
+// Waits until no other run is saving its results in `directory`, and keeps the others out until the handle is closed.
+// A file system that cannot lock a directory goes without this protection.
+[[nodiscard]] FileHandle lock_out_directory(const std::filesystem::path& directory);
+// A file that can hold values or requests needs Secrecy::owner_only.
+[[nodiscard]] Answer<void> write_text(const std::filesystem::path& path, const std::string& text,
+                                      Secrecy secrecy = Secrecy::open_to_all);
 
 void add_attack_command(CLI::App& group, CommandContext& context);
 void add_live_command(CLI::App& group, CommandContext& context);

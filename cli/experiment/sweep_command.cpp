@@ -1,9 +1,9 @@
 // `loyal lab sweep`: runs one scenario for many parameter values and seeds, and summarizes the results.
 #include <strings.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
-#include <fstream>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -11,6 +11,7 @@
 
 #include "base/arguments/path_arguments.h"
 #include "base/duration.h"
+#include "base/output_file.h"
 #include "cli/experiment/fault_words.h"
 #include "cli/experiment/lab_commands.h"
 #include "cli/experiment/placement_options.h"
@@ -198,14 +199,16 @@ Result<lab::Sweep> sweep_with_progress(const std::string& text, const SweepArgum
 
 // Checks that an output file is writable before the possibly long sweep starts. An existing file is left unchanged.
 Answer<void> check_writable(const char* option, const std::string& path) {
+    if (path.empty()) {
+        return {};
+    }
     std::error_code ignored;
-    const bool is_new = !std::filesystem::exists(std::filesystem::symlink_status(path, ignored));
-    if (!path.empty() && !std::ofstream(path, std::ios::app)) {
+    const bool is_writable = std::filesystem::exists(path, ignored)
+                                 ? !std::filesystem::is_directory(path, ignored) && ::access(path.c_str(), W_OK) == 0
+                                 : OutputFile::overwrite(path, Secrecy::open_to_all).has_value();
+    if (!is_writable) {
         return refuse_input(
             fmt::format("{} {}: cannot write the file; check that its directory exists and is writable", option, path));
-    }
-    if (is_new) {
-        std::filesystem::remove(path, ignored);
     }
     return {};
 }

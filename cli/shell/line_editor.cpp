@@ -13,7 +13,7 @@
 #include <cstring>
 #include <iostream>
 
-#include "base/files.h"
+#include "base/output_file.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/terminal_text.h"
 #include "cli/terminal/words.h"
@@ -165,14 +165,12 @@ void LineEditor::State::save_history() {
     if (history_file.empty()) {
         return;
     }
-    std::string fresh = history_file.string() + ".XXXXXX";
-    const int descriptor = ::mkostemp(fresh.data(), O_CLOEXEC);
-    OpenFile file(descriptor < 0 ? nullptr : ::fdopen(descriptor, "w"));
+    Result<OutputFile> output = OutputFile::replace(history_file, 0600);
+    const OpenFile file(output ? ::fdopen(::fcntl(output->descriptor(), F_DUPFD_CLOEXEC, 0), "w") : nullptr);
     HistEvent event{};
     const bool written =
         file != nullptr && ::history(history.get(), &event, H_SAVE_FP, file.get()) >= 0 && std::fflush(file.get()) == 0;
-    if (!written || ::rename(fresh.c_str(), history_file.c_str()) != 0) {
-        (void)::unlink(fresh.c_str());
+    if (!written || !output->commit()) {
         history_file.clear();  // continue without a history file
     }
 }

@@ -151,6 +151,7 @@ Result<void> export_attack_messages(const sim::Scenario& run, const std::filesys
     sim::RunOptions options;
     options.observer = &log;
     (void)sim::run_scenario(run, options);
+    log.finish();
     return log.failure() ? Result<void>(fail(Errc::io, *log.failure())) : Result<void>();
 }
 

@@ -4,12 +4,12 @@
 #include <stdlib.h>
 
 #include <cstring>
-#include <fstream>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "base/fatal.h"
+#include "base/files.h"
 #include "config/init.h"
 #include "crypto/identity.h"
 #include "lab/run/placement.h"
@@ -40,12 +40,7 @@ Result<void> write_settings(config::Cluster& cluster, const ClusterShape& shape)
         cluster.checkpoint_interval = shape.checkpoint_interval;
     }
     const fs::path path = cluster.directory / "cluster.toml";
-    std::ofstream file(path, std::ios::binary | std::ios::trunc);
-    file << config::render_cluster(cluster);
-    file.close();
-    if (!file) {
-        return fail(Errc::io, fmt::format("cannot write {}", path.string()));
-    }
+    TRY(replace_file(path, view_of(config::render_cluster(cluster)), 0644));
     cluster = TRY(config::load_cluster(path));
     return {};
 }

@@ -59,6 +59,7 @@ class Recorder final : public sim::Observer {
     }
 
     [[nodiscard]] Record take() {
+        log_.finish();
         if (log_.failure()) {
             record_.failures.push_back(*log_.failure());
         }

@@ -3,11 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 #include <nlohmann/json.hpp>
 
-#include "base/files.h"
 #include "base/safe_text.h"
 #include "sim/cue.h"
 #include "wire/codec.h"
@@ -40,23 +37,32 @@ std::size_t encoded_size(const MessageSeen& seen) {
 
 }  // namespace
 
-MessageLog::MessageLog(const std::filesystem::path& json, const std::filesystem::path& shiviz)
-    : json_{json, {}}, shiviz_{shiviz, {}} {
-    for (File* file : {&json_, &shiviz_}) {
-        if (file->path.empty()) {
-            continue;
-        }
-        if (const Result<void> made = make_private_file(file->path); !made) {
-            failure_ = "cannot write the messages to a file: " + made.error().message;
-            return;
-        }
-        file->stream.open(file->path, std::ios::binary | std::ios::trunc);
-        note_failure(*file);
-    }
+MessageLog::MessageLog(const std::filesystem::path& json, const std::filesystem::path& shiviz) {
+    json_ = open(json);
+    shiviz_ = open(shiviz);
     if (std::error_code ignored; !failure_ && std::filesystem::equivalent(json, shiviz, ignored)) {
         failure_ = fmt::format("both formats would be written to {}; name two files", json.string());
-    } else if (shiviz_.stream.is_open()) {
-        write(shiviz_, shiviz_head);
+    } else if (shiviz_) {
+        note_failure(shiviz_->write(view_of(shiviz_head)));
+    }
+}
+
+// The file gets its name at once and is not buffered, so that a run that ends in a failed assertion leaves all of its
+// messages.
+std::optional<OutputFile> MessageLog::open(const std::filesystem::path& path) {
+    if (path.empty() || failure_) {
+        return std::nullopt;
+    }
+    Result<OutputFile> file = OutputFile::overwrite(path, Secrecy::owner_only);
+    note_failure(file.and_then(&OutputFile::commit));
+    return failure_ ? std::nullopt : std::optional(std::move(*file));
+}
+
+void MessageLog::finish() {
+    for (std::optional<OutputFile>* file : {&json_, &shiviz_}) {
+        if (*file) {
+            note_failure((*file)->commit());
+        }
     }
 }
 
@@ -100,14 +106,16 @@ void MessageLog::write_event(TimeUs now, const InFlight& message, bool is_send) 
     for (const auto& [party, events] : clocks_.at(is_send ? message.from : message.to)) {
         clock += fmt::format(R"({}"{}":{})", clock.empty() ? "" : ",", process_name(party), events);
     }
-    if (json_.stream.is_open()) {
-        write(json_, fmt::format(R"({{"event":"{}","time_us":{},"message":{},"from":"{}","to":"{}","kind":"{}",)"
-                                 R"("view":{},"height":{},"bytes":{},"detail":{},"content":{},"clock":{{{}}}}})"
-                                 "\n",
-                                 event, now, message.number, from, to, summary.kind, summary.view, summary.height,
-                                 message.bytes, json_string(summary.detail), json_string(summary.excerpt), clock));
+    if (json_) {
+        const std::string line =
+            fmt::format(R"({{"event":"{}","time_us":{},"message":{},"from":"{}","to":"{}","kind":"{}",)"
+                        R"("view":{},"height":{},"bytes":{},"detail":{},"content":{},"clock":{{{}}}}})"
+                        "\n",
+                        event, now, message.number, from, to, summary.kind, summary.view, summary.height, message.bytes,
+                        json_string(summary.detail), json_string(summary.excerpt), clock);
+        note_failure(json_->write(view_of(line)));
     }
-    if (shiviz_.stream.is_open()) {
+    if (shiviz_) {
         std::string text = fmt::format("{} {} #{} {} {}", event, summary.kind, message.number, is_send ? "to" : "from",
                                        is_send ? to : from);
         text += summary.view == 0 ? "" : fmt::format(", view {}", summary.view);
@@ -115,19 +123,13 @@ void MessageLog::write_event(TimeUs now, const InFlight& message, bool is_send) 
         for (const std::string& part : {summary.detail, summary.shown()}) {
             text += part.empty() ? "" : ", " + terminal_safe(part, Lines::escaped);
         }
-        write(shiviz_, fmt::format("{} {{{}}} {} {}\n", process, clock, now, text));
+        note_failure(shiviz_->write(view_of(fmt::format("{} {{{}}} {} {}\n", process, clock, now, text))));
     }
 }
 
-// Flushes each line, so that a run that ends in a failed assertion leaves all of its messages.
-void MessageLog::write(File& file, const std::string& text) {
-    file.stream << text << std::flush;
-    note_failure(file);
-}
-
-void MessageLog::note_failure(const File& file) {
-    if (!file.stream && !failure_) {
-        failure_ = fmt::format("cannot write the messages to {}: {}", file.path.string(), std::strerror(errno));
+void MessageLog::note_failure(const Result<void>& result) {
+    if (!result && !failure_) {
+        failure_ = "cannot write the messages to a file: " + result.error().message;
     }
 }
 

@@ -3,10 +3,11 @@
 #pragma once
 
 #include <filesystem>
-#include <fstream>
 #include <map>
+#include <optional>
 #include <unordered_map>
 
+#include "base/output_file.h"
 #include "sim/observer.h"
 
 namespace loyal::sim {
@@ -15,7 +16,9 @@ class MessageLog final : public Observer {
  public:
     // Creates the file of JSON lines and the file for ShiViz. An empty path leaves that format out.
     MessageLog(const std::filesystem::path& json, const std::filesystem::path& shiviz);
-    [[nodiscard]] bool is_open() const { return json_.stream.is_open() || shiviz_.stream.is_open(); }
+    [[nodiscard]] bool is_open() const { return json_ || shiviz_; }
+    // Makes the files durable, and checks that no other run has replaced them. Call it after the run.
+    void finish();
     // Returns the first failure to create or write a file, or nullopt.
     [[nodiscard]] const std::optional<std::string>& failure() const { return failure_; }
 
@@ -32,16 +35,12 @@ class MessageLog final : public Observer {
         replica::MessageSummary summary;
         std::vector<std::pair<std::uint16_t, std::uint64_t>> clock;  // The sender's.
     };
-    struct File {
-        std::filesystem::path path;
-        std::ofstream stream;
-    };
 
     void write_event(TimeUs now, const InFlight& message, bool is_send);
-    void write(File& file, const std::string& text);
-    void note_failure(const File& file);
+    [[nodiscard]] std::optional<OutputFile> open(const std::filesystem::path& path);
+    void note_failure(const Result<void>& result);
 
-    File json_, shiviz_;
+    std::optional<OutputFile> json_, shiviz_;
     std::optional<std::string> failure_;
     std::map<std::uint16_t, VectorClock> clocks_;
     std::unordered_map<std::uint64_t, InFlight> in_flight_;  // By MessageSeen::id. A lost message stays here.

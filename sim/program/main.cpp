@@ -129,6 +129,7 @@ int run(const Arguments& arguments) {
         };
     }
     const RunResult result = run_scenario(scenario, options);
+    log.finish();
     const RunNumbers& n = result.numbers;
     fmt::print("  {}\n", summary(n));
     if (scenario.geography) {
