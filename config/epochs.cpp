@@ -7,10 +7,10 @@
 #include <functional>
 
 #include "base/files.h"
+#include "base/output_file.h"
 #include "config/validate.h"
 #include "crypto/canonical.h"
 #include "crypto/identity.h"
-#include "crypto/random.h"
 #include "net/ports.h"
 
 namespace loyal::config {
@@ -181,10 +181,9 @@ Result<void> check_epoch_cache(const Cluster& cluster) {
         if (fs::is_directory(file, ignored)) {
             return fail_errno("cannot write", file, EISDIR);
         }
-        const fs::path probe = file.string() + ".probe-" + std::to_string(crypto::random_u64());
-        Result<void> written = replace_file(probe, view_of(epochs_magic), 0644);
-        fs::remove(probe, ignored);
-        return written;
+        OutputFile probe = TRY(OutputFile::replace(file, 0644));  // It is never committed.
+        TRY(probe.write(view_of(epochs_magic)));
+        return sync_file(probe.descriptor(), file);
     });
 }
 

@@ -15,6 +15,7 @@
 
 #include "base/assert.h"
 #include "base/files.h"
+#include "base/output_file.h"
 #include "base/text/numbers.h"
 #include "crypto/identity_secret.h"
 #include "crypto/key_text.h"
@@ -197,7 +198,7 @@ Result<FileHandle> lock_keyring_directory(const std::filesystem::path& directory
 
 // Gives the private file `to` the owner, group, ACL and mode of `from`, because a service may read the keyring through
 // any of them. If the group cannot be kept, the file stays private, so that another group does not gain access.
-Result<void> copy_keyring_access(const std::filesystem::path& from, const std::filesystem::path& to) {
+Result<void> copy_keyring_access(const std::filesystem::path& from, OutputFile& to) {
     constexpr const char* acl_name = "system.posix_acl_access";
     struct stat status{};
     if (::stat(from.c_str(), &status) != 0) {
@@ -208,40 +209,26 @@ Result<void> copy_keyring_access(const std::filesystem::path& from, const std::f
     if (acl_bytes < 0 && errno != ENODATA && errno != ENOTSUP) {
         return fail_errno("cannot read the ACL of", from, errno);
     }
-    const FileHandle file(::open(to.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC));
-    if (!file.valid()) {
-        return fail_errno("cannot open", to, errno);
-    }
-    if (::fchown(file.get(), status.st_uid, status.st_gid) != 0 &&
-        ::fchown(file.get(), static_cast<uid_t>(-1), status.st_gid) != 0) {
+    if (::fchown(to.descriptor(), status.st_uid, status.st_gid) != 0 &&
+        ::fchown(to.descriptor(), static_cast<uid_t>(-1), status.st_gid) != 0) {
         return {};
     }
     // With an ACL, the group bits of the mode are its mask. Copying only the mode would grant them to the file's group.
     if (acl_bytes <= 0) {
-        (void)::fremovexattr(file.get(), acl_name);  // The file may have inherited an ACL from its directory.
-    } else if (::fsetxattr(file.get(), acl_name, acl.data(), static_cast<std::size_t>(acl_bytes), 0) != 0) {
-        return fail_errno("cannot set the ACL of", to, errno);
+        (void)::fremovexattr(to.descriptor(), acl_name);  // The file may have inherited an ACL from its directory.
+    } else if (::fsetxattr(to.descriptor(), acl_name, acl.data(), static_cast<std::size_t>(acl_bytes), 0) != 0) {
+        return fail_errno("cannot set the ACL of", to.path(), errno);
     }
-    if (::fchmod(file.get(), status.st_mode & 0770U) != 0) {
-        return fail_errno("cannot set the permissions of", to, errno);
-    }
-    return sync_file(file.get(), to);
+    return to.set_mode(status.st_mode & 0770U);
 }
 
 // Sets the permissions before the rename, so that a service can read the file at all times, even after a crash. The
 // caller must hold the directory's lock.
 Result<void> replace_keyring_file(const std::filesystem::path& path, const Keyring& keyring) {
-    const std::filesystem::path next = path.string() + ".tmp-update";
-    TRY(replace_file(next, KeyringText(keyring).view(), 0600));
-    Result<void> replaced = copy_keyring_access(path, next);
-    if (replaced && ::rename(next.c_str(), path.c_str()) != 0) {
-        replaced = fail_errno("cannot replace", path, errno);
-    }
-    if (!replaced) {
-        (void)::unlink(next.c_str());
-        return replaced;
-    }
-    return sync_directory_of(path);
+    OutputFile output = TRY(OutputFile::replace(path, 0600));
+    TRY(output.write(KeyringText(keyring).view()));
+    TRY(copy_keyring_access(path, output));
+    return output.commit();
 }
 
 }  // namespace

@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
-#include <fstream>
 #include <iostream>
 #include <optional>
 #include <thread>
@@ -20,6 +19,7 @@
 #include "base/daemon/spare_memory.h"
 #include "base/descriptor_limit.h"
 #include "base/duration.h"
+#include "base/output_file.h"
 #include "base/signals.h"
 #include "config/address_overrides.h"
 #include "config/epochs.h"
@@ -239,8 +239,8 @@ void warn_of_cache(const Error& error) {
 // The file may be a pipe, such as /dev/stdout, whose reader must not hold up the server.
 void write_url_in_background(const std::string& file, const std::string& url) {
     std::thread([file, url] {
-        if (!(std::ofstream(file) << url << '\n' << std::flush)) {
-            fatal(FatalCode::io, "--url-file: " + file + " cannot be written");
+        if (const Result<void> written = overwrite_file(file, view_of(url + "\n"), Secrecy::open_to_all); !written) {
+            fatal(FatalCode::io, "--url-file: " + written.error().message);
         }
     }).detach();
 }
