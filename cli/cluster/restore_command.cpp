@@ -148,10 +148,12 @@ void warn_of(const Restored& restored) {
     for (const std::string& warning : restored.made.warnings) {
         print_error("warning: " + warning + "\n");
     }
-    if (age_ms(restored.meta.hlc) < 0) {
+    constexpr std::int64_t harmless_skew_ms = 60'000;  // The clocks of two machines always differ a little.
+    if (age_ms(restored.meta.hlc) < -harmless_skew_ms) {
         print_error(fmt::format(
-            "warning: this machine's clock is behind the time of the restored state ({}), so new writes would get "
-            "earlier timestamps than restored keys; correct the clock before you start the cluster\n",
+            "warning: this machine's clock is behind the time of the restored state ({}). The new cluster's "
+            "timestamps stand still until its clocks reach that time, which delays erasures and the expiry of client "
+            "sessions; if this clock is wrong, correct it before you start the cluster\n",
             rfc3339(restored.meta.hlc.wall_ms())));
     }
 }

@@ -109,3 +109,16 @@ def test_a_backup_from_an_earlier_release_restores_the_same_data_in_state_format
     assert items == [each for each in json.loads((tmp_path / "all.json").read_text())["items"]
                      if each["revision"] <= newest]
     assert new.json("history a")["versions"] == json.loads((tmp_path / "history-a.json").read_text())["versions"]
+
+
+def test_a_restore_of_a_state_from_the_future_warns_that_time_stands_still(cluster, tmp_path, at_end):
+    def timestamp_of_a_write(target):
+        return [int(part) for part in target.json("put k v")["timestamp"]["hlc"].split(".")]
+
+    cluster.loyal("clock all offset 30m")
+    before = timestamp_of_a_write(cluster)
+    cluster.loyal("backup b.lkv")
+    cluster.loyal("cluster down")
+    said = run("sh -c 'loyal restore b.lkv new --base-port 0 2>&1'", cwd=tmp_path)
+    assert timestamp_of_a_write(Cluster(tmp_path / "new", at_end)) > before
+    assert "timestamps stand still" in said and "earlier timestamps" not in said
