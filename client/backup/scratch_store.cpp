@@ -1,17 +1,44 @@
 #include "client/backup/scratch_store.h"
 
 #include <cerrno>
+#include <chrono>
 #include <cstdlib>
+#include <string_view>
 
 #include "base/files.h"
 #include "kvstore/state/machine/state_machine.h"
 #include "kvstore/store/lmdb_store.h"
 
 namespace loyal::backup {
+namespace {
+
+constexpr std::string_view scratch_prefix = ".loyal-scratch-";
+
+// A scratch directory exists only while its store is copied and opened. One that has not been written for an hour
+// therefore belongs to a killed process.
+void remove_abandoned_scratch_directories(const std::filesystem::path& parent) {
+    const auto is_recent = [](const std::filesystem::path& path) {
+        std::error_code missing;
+        const auto written = std::filesystem::last_write_time(path, missing);
+        return !missing && written > std::filesystem::file_time_type::clock::now() - std::chrono::hours(1);
+    };
+    std::error_code error, ignored;
+    for (std::filesystem::directory_iterator at(parent, error), end; !error && at != end; at.increment(error)) {
+        const std::filesystem::path& directory = at->path();
+        if (directory.filename().native().starts_with(scratch_prefix) &&
+            std::filesystem::is_directory(at->symlink_status(ignored)) && !is_recent(directory) &&
+            !is_recent(directory / "data.mdb")) {
+            std::filesystem::remove_all(directory, ignored);
+        }
+    }
+}
+
+}  // namespace
 
 Result<std::unique_ptr<ScratchStore>> ScratchStore::open(const std::filesystem::path& beside,
                                                          const std::filesystem::path& copy_of) {
-    std::string name = (beside / ".loyal-scratch-XXXXXX").string();
+    remove_abandoned_scratch_directories(beside);
+    std::string name = (beside / scratch_prefix).string() + "XXXXXX";
     if (::mkdtemp(name.data()) == nullptr) {
         return fail(Errc::io, fail_errno("cannot create a directory in", beside, errno).error().message);
     }
