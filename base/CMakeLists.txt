@@ -1,7 +1,7 @@
 # loyal_base: result types, byte strings, limits, assertions and file helpers. It is the lowest layer.
 loyal_library(loyal_base HOT assert.cpp bytes.cpp duration.cpp fast_paths.cpp fatal.cpp files.cpp rename.cpp result.cpp
     connection_estimate.cpp signals.cpp descriptor_limit.cpp last_line.cpp safe_text.cpp quoted_text.cpp
-    output_file.cpp daemon/usable_cores.cpp sync/condition_variable.cpp text/numbers.cpp text/phrases.cpp
+    files/output_file.cpp daemon/usable_cores.cpp sync/condition_variable.cpp text/numbers.cpp text/phrases.cpp
     PRIVATE Boost::headers PkgConfig::sodium)
 
 if(LOYAL_PROGRAMS)

@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "base/disk_call.h"
-#include "base/output_file.h"
 
 namespace loyal {
 namespace {
@@ -26,13 +25,6 @@ Errc errc_of(int error) noexcept {
         case EDQUOT: return Errc::disk_full;
         default: return Errc::io;
     }
-}
-
-Result<void> commit_whole_file(Result<OutputFile> opened, ByteView content, mode_t mode) {
-    OutputFile output = TRY(std::move(opened));
-    TRY(output.set_mode(mode));
-    TRY(output.write(content));
-    return output.commit();
 }
 
 // True if the file's directory is shared with the file's group (setgid and group-writable). Kubernetes (fsGroup) sets a
@@ -149,14 +141,6 @@ int write_all(int descriptor, ByteView content) noexcept {
         }
     }
     return 0;
-}
-
-Result<void> write_new_file(const std::filesystem::path& path, ByteView content, mode_t mode) {
-    return commit_whole_file(OutputFile::create(path, mode), content, mode);
-}
-
-Result<void> replace_file(const std::filesystem::path& path, ByteView content, mode_t mode) {
-    return commit_whole_file(OutputFile::replace(path, mode), content, mode);
 }
 
 Result<void> make_private_file(const std::filesystem::path& path) {

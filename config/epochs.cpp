@@ -7,7 +7,7 @@
 #include <functional>
 
 #include "base/files.h"
-#include "base/output_file.h"
+#include "base/files/output_file.h"
 #include "config/validate.h"
 #include "crypto/canonical.h"
 #include "crypto/identity.h"

@@ -15,7 +15,7 @@
 
 #include "base/assert.h"
 #include "base/files.h"
-#include "base/output_file.h"
+#include "base/files/output_file.h"
 #include "base/text/numbers.h"
 #include "crypto/identity_secret.h"
 #include "crypto/key_text.h"

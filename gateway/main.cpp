@@ -19,7 +19,7 @@
 #include "base/daemon/spare_memory.h"
 #include "base/descriptor_limit.h"
 #include "base/duration.h"
-#include "base/output_file.h"
+#include "base/files/output_file.h"
 #include "base/signals.h"
 #include "config/address_overrides.h"
 #include "config/epochs.h"

@@ -6,7 +6,7 @@
 #include <mutex>
 #include <string>
 
-#include "base/output_file.h"
+#include "base/files/output_file.h"
 #include "cli/terminal/failure.h"
 #include "lab/verdict/record.h"
 

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "base/bytes.h"
-#include "base/output_file.h"
+#include "base/files/output_file.h"
 #include "cli/formats/record.h"
 #include "cli/terminal/failure.h"
 

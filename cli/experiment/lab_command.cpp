@@ -18,7 +18,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/arguments/path_arguments.h"
-#include "base/output_file.h"
+#include "base/files/output_file.h"
 #include "cli/command.h"
 #include "cli/experiment/lab_commands.h"
 #include "cli/experiment/lab_text.h"

@@ -11,7 +11,7 @@
 
 #include "base/arguments/path_arguments.h"
 #include "base/duration.h"
-#include "base/output_file.h"
+#include "base/files/output_file.h"
 #include "cli/experiment/fault_words.h"
 #include "cli/experiment/lab_commands.h"
 #include "cli/experiment/placement_options.h"

@@ -13,7 +13,7 @@
 #include <cstring>
 #include <iostream>
 
-#include "base/output_file.h"
+#include "base/files/output_file.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/terminal_text.h"
 #include "cli/terminal/words.h"

@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <cerrno>
 
-#include "base/output_file.h"
+#include "base/files/output_file.h"
 
 namespace loyal::backup {
 namespace {

@@ -5,8 +5,8 @@
 #include <optional>
 #include <utility>
 
+#include "base/files/output_file.h"
 #include "base/limits.h"
-#include "base/output_file.h"
 #include "client/backup/backup_file.h"
 #include "client/backup/download.h"
 #include "client/backup/file_io.h"

@@ -63,7 +63,7 @@ struct TakeProgress {
 struct TakeOptions {
     config::Cluster cluster;
     std::string cluster_text;    // The text of cluster.toml, which is stored in the backup.
-    std::filesystem::path path;  // The backup file. It gets this name only when it is complete (base/output_file.h).
+    std::filesystem::path path;  // The backup file. It gets this name only when it is complete.
     bool force = false;          // If true, overwrite an existing file.
     // If true, back up the newest stable checkpoint instead of a fresh snapshot. That needs no write and no quorum.
     bool checkpoint = false;

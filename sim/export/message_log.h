@@ -7,7 +7,7 @@
 #include <optional>
 #include <unordered_map>
 
-#include "base/output_file.h"
+#include "base/files/output_file.h"
 #include "sim/observer.h"
 
 namespace loyal::sim {

@@ -1,4 +1,5 @@
-#include "base/output_file.h"
+// Also implements write_new_file() and replace_file() of base/files.h.
+#include "base/files/output_file.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -131,6 +132,13 @@ bool is_replaceable_by_rename(const fs::path& path, const struct stat& file, Sec
     const bool is_own = file.st_uid == ::geteuid() && (secrecy == Secrecy::owner_only || file.st_gid == ::getegid());
     return S_ISREG(file.st_mode) && !is_mounted && is_own && ::access(path.c_str(), W_OK) == 0 &&
            ::access(directory.c_str(), R_OK | W_OK) == 0;
+}
+
+Result<void> commit_whole_file(Result<OutputFile> opened, ByteView content, mode_t mode) {
+    OutputFile output = TRY(std::move(opened));
+    TRY(output.set_mode(mode));
+    TRY(output.write(content));
+    return output.commit();
 }
 
 }  // namespace
@@ -331,6 +339,14 @@ Result<void> OutputFile::commit() {
         (void)::unlink(path_.c_str());  // Otherwise a repeated command would fail because the file exists.
     }
     return synced;
+}
+
+Result<void> write_new_file(const std::filesystem::path& path, ByteView content, mode_t mode) {
+    return commit_whole_file(OutputFile::create(path, mode), content, mode);
+}
+
+Result<void> replace_file(const std::filesystem::path& path, ByteView content, mode_t mode) {
+    return commit_whole_file(OutputFile::replace(path, mode), content, mode);
 }
 
 Result<void> overwrite_file(const fs::path& path, ByteView content, Secrecy secrecy) {
