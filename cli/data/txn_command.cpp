@@ -276,7 +276,7 @@ void add_txn_command(CLI::App& app, CommandContext& context) {
         "  del K [END] [--prefix] [--to B]\n  del --all\n\n"
         "Words may be quoted: \"...\" with the escapes of Go strings, such as \\n, \\xHH and \\uHHHH, or '...'.\n"
         "A quoted word is never an option. In a put or a comparison, --value-file FILE stands for the contents of that "
-        "file. A value that is - or starts with @ needs quotes or --literal.");
+        "file.");
     add_path_option(command, "--file", options->file,
                     "Read the transaction script from this file (default: standard input)")
         ->type_name("FILE")

@@ -142,11 +142,11 @@ std::optional<ValueArgument> operand_of(RequestWords words, bool is_value) {
     if (words.all.size() == 2 && is_option(words.all[0], "--value-file") && !words.all[1].empty()) {
         return ValueArgument{std::nullopt, words.all[1]};
     }
-    const bool literal = std::erase_if(words.all, [&](const auto& word) { return is_option(word, "--literal"); }) > 0;
+    std::erase_if(words.all, [&](const auto& word) { return is_option(word, "--literal"); });
     if (words.all.size() != 1 || is_option(words.all[0], "--value-file")) {
         return std::nullopt;
     }
-    return ValueArgument{words.all[0], "", literal || words.quoted.contains(words.all[0])};
+    return ValueArgument{words.all[0], ""};
 }
 
 Answer<std::uint64_t> compared_number(const std::string& text, kvstore::CompareTarget target) {
@@ -367,7 +367,6 @@ Answer<kvstore::TxnOperation> parse_request(std::string_view line, TextForm form
         request.prefix = request.prefix || request.all;
         return range_or_delete_of(request, parser->del->parsed(), form);
     }
-    request.value.literal = request.value.literal || quoted.contains(request.value.text.value_or(""));
     return put_of_request(request, form);
 }
 

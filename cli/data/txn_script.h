@@ -10,7 +10,7 @@
 //     get user/1
 // A comparison has the form TARGET("key") OP "operand". TARGET is value, version, create, mod or lease, and OP is =,
 // !=, < or >. Double-quoted words may use the escapes of Go strings. Single-quoted words are literal.
-// Values are given as on the command line (cli/terminal/value_argument.h), and quotes imply --literal.
+// Values are given as on the command line (cli/terminal/value_argument.h).
 #pragma once
 
 #include <set>

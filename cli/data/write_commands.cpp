@@ -176,7 +176,6 @@ struct CasOptions {
     std::string fence;
     bool absent = false;
     bool remove = false;
-    bool literal = false;
     std::string proof;
     TextForm form = TextForm::plain;
 };
@@ -198,11 +197,11 @@ Answer<Exit> cas(const Globals& globals, const CasOptions& options) {
     operation.key = TRY(key_argument(options.key, options.form));
     operation.fence = TRY(optional_fence(options.fence));
     if (!options.absent) {
-        const ValueArgument old{needs_old ? options.values.front() : "", options.old_file, options.literal};
-        operation.expect = TRY(old.read(options.form, "--old-value-file"));
+        const ValueArgument old{needs_old ? options.values.front() : "", options.old_file};
+        operation.expect = TRY(old.read(options.form));
     }
     if (!options.remove) {
-        const ValueArgument value{needs_new ? options.values.back() : "", options.new_file, options.literal};
+        const ValueArgument value{needs_new ? options.values.back() : "", options.new_file};
         operation.value = TRY(value.read(options.form));
     }
     return write_one(globals, std::move(operation), "OK\n", options.proof);
@@ -217,7 +216,7 @@ void add_write_commands(CLI::App& app, CommandContext& context) {
                     "loyal put greeting hello\n  loyal put photo --value-file photo.jpg\n"
                     "  date | loyal put now --value-file -\n"
                     "  loyal put --hex 00ff 01\n  loyal put -- -key- -value-\n  loyal put session me --ttl 30s\n"
-                    "  loyal put --literal handle @anna\n  loyal put job done --fence worker=7");
+                    "  loyal put handle @anna\n  loyal put job done --fence worker=7");
     put_command->add_option("key", put_options->key, "Key to write, 1 to 4096 bytes")->required();
     put_options->value.add_to(put_command, "Value to store, at most 1.5 MiB");
     auto* ttl =
@@ -279,8 +278,7 @@ void add_write_commands(CLI::App& app, CommandContext& context) {
         cas_command->add_flag("--absent", cas_options->absent, "Succeed only if the key does not exist; omit OLD");
     CLI::Option* remove =
         cas_command->add_flag("--delete", cas_options->remove, "Delete the key if its value is OLD; omit NEW");
-    cas_command->add_flag("--literal", cas_options->literal,
-                          "Accept a value that is - or starts with @, as the text itself");
+    add_literal_flag(cas_command);
     add_path_option(cas_command, "--old-value-file", cas_options->old_file,
                     "Read the expected value from this file, or from standard input (-); omit OLD")
         ->type_name("FILE")

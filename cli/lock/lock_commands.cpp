@@ -362,7 +362,7 @@ void add_lock_commands(CLI::App& app, CommandContext& context) {
                                           "Print the fencing token and value of each new leader until Ctrl-C")
                                ->excludes(query);
     for (CLI::Option* read_only : {query, observe}) {
-        read_only->excludes("--ttl", "--wait", "--conflict-exit-code", "--quiet", "--literal");
+        read_only->excludes("--ttl", "--wait", "--conflict-exit-code", "--quiet");
     }
     when_chosen(elect_command, context, [&context, elect_options, value] {
         elect_options->command = context.program;

@@ -50,29 +50,26 @@ Answer<Bytes> read_value_file(const std::string& path) {
 
 }  // namespace
 
+void add_literal_flag(CLI::App* command) {
+    command->add_flag("--literal")->description("No effect: a value is always the text itself");
+}
+
 void ValueArgument::add_to(CLI::App* command, const std::string& description) {
     CLI::Option* value = command->add_option_function<std::string>(
         "value", [this](const std::string& given) { text = given; }, description);
-    CLI::Option* as_text =
-        command->add_flag("--literal", literal, "Accept a value that is - or starts with @, as the text itself");
+    add_literal_flag(command);
     add_path_option(command, "--value-file", file, "Read the value from this file, or from standard input (-)")
         ->type_name("FILE")
-        ->excludes(value, as_text)
+        ->excludes(value)
         ->check(standard_stream());
 }
 
-Answer<Bytes> ValueArgument::read(TextForm form, const std::string& file_option) const {
+Answer<Bytes> ValueArgument::read(TextForm form) const {
     if (!file.empty()) {
         return read_value_file(file);
     }
     if (!text) {
-        return refuse(Exit::usage, "bad_usage", fmt::format("the value is missing; give it, or {} FILE", file_option));
-    }
-    if (!literal && (*text == "-" || text->starts_with('@'))) {
-        return refuse_input(
-            fmt::format("a value that is - or starts with @ is ambiguous; add --literal for the text itself, or use "
-                        "`{0} FILE` for a file and `{0} -` for standard input",
-                        file_option));
+        return refuse(Exit::usage, "bad_usage", "the value is missing; give it, or --value-file FILE");
     }
     Bytes value = TRY(decode_text(*text, form, "value"));
     TRY(check_value(value));

@@ -1,5 +1,4 @@
-// The arguments that give a command a value: the value itself, --literal and --value-file. Other tools read a file for
-// `@FILE` and standard input for `-`, so such a value is refused until one of the two options says what is meant.
+// The arguments that give a command a value: the value itself, which is always text, or --value-file.
 #pragma once
 
 #include <optional>
@@ -15,17 +14,19 @@ class App;
 
 namespace loyal::cli {
 
+// Adds --literal, which has no effect, for the scripts that pass it.
+void add_literal_flag(CLI::App* command);
+
 struct ValueArgument {
     // Adds the positional `value` and both options. The parser writes into this object, which must outlive it.
     void add_to(CLI::App* command, const std::string& description);
     [[nodiscard]] bool is_given() const { return text || !file.empty(); }
-    // Returns the decoded text, or the raw bytes of the file. Fails with exit code 2 if the value is missing, ambiguous
-    // or too large. `file_option` is the option that sets `file`.
-    [[nodiscard]] Answer<Bytes> read(TextForm form, const std::string& file_option = "--value-file") const;
+    // Returns the decoded text, or the raw bytes of the file. Fails with exit code 2 if the value is missing or too
+    // large.
+    [[nodiscard]] Answer<Bytes> read(TextForm form) const;
 
     std::optional<std::string> text;
     std::string file;  // `-` is standard input.
-    bool literal = false;
 };
 
 // Fails if the option that asks for help follows the key of a command that takes a value. Otherwise `put KEY "$value"`

@@ -214,7 +214,7 @@ def test_a_padded_number_is_decimal_unless_it_is_a_lease_id_from_etcdctl(shared_
 
 # ---- Values
 
-def test_every_value_is_refused_if_it_could_name_a_file(tmp_path):
+def test_every_value_is_refused_if_it_could_be_an_option(tmp_path):
     (tmp_path / "x").write_text("secret")
     tried = set()
     for command, text in leaf_commands("loyal").items():
@@ -222,25 +222,30 @@ def test_every_value_is_refused_if_it_could_name_a_file(tmp_path):
             if name in ("value", "old", "new"):
                 option = "--old-value-file" if name == "old" else "--value-file"
                 assert {"--literal", option} <= arguments_in(text, "Options").keys(), command
-                for value, remedy in ("@x", "--literal"), ("-", "--literal"), (f"{option}=x", "put -- before it"):
-                    words = fullest_line(text)
-                    words[index] = value
-                    error = refusal(tmp_path, command, words)
-                    assert option in error and remedy in error, f"{command} {words}"
+                words = fullest_line(text)
+                words[index] = f"{option}=x"
+                error = refusal(tmp_path, command, words)
+                assert option in error and "put -- before it" in error, f"{command} {words}"
                 assert "put -- before the value" in refusal(tmp_path, command, ["k", "-h"])
                 tried.add(command)
     assert tried >= {"loyal put", "loyal cas", "loyal elect", "loyal propose put"}
 
 
 @pytest.mark.parametrize("value", ["@x", "-"])
-@pytest.mark.parametrize("command, script", [
-    ("txn", "\nput k {}"), ("txn", "value(k) = {}\n\nget k"), ("shell", "put k {}"), ("shell", "put k '{}'")])
-def test_such_a_value_is_refused_in_scripts_too(shared_cluster, command, script, value):
-    error = shared_cluster.loyal(command, 2, script.format(value))
-    assert "--literal" in error and "--value-file" in error
+def test_a_value_that_could_name_a_file_is_stored_as_text(shared_cluster, value):
+    loyal = shared_cluster.loyal
+    (shared_cluster.folder.parent / "x").write_text("file")
+    for line, script in ((f"put k {value}", "piped"), (f"cas k old {value}", "piped"), ("shell", f"put k {value}"),
+                         ("txn", f"\nput k {value}")):
+        loyal("put k old")
+        loyal(line, stdin=script)
+        assert loyal("get k") == value, line
+    assert "SUCCESS" in loyal("txn", stdin=f"value(k) = {value}\n\nget k")
+    loyal(f"cas k {value} new")
+    assert loyal(f"elect e {value} -- {shared_cluster.command} elect e --query").endswith(f"{value}\n")
 
 
-def test_options_and_quotes_say_what_such_a_value_means(shared_cluster):
+def test_values_come_from_files_and_literal_is_accepted(shared_cluster):
     loyal = shared_cluster.loyal
     (shared_cluster.folder.parent / "x").write_text("file")
     loyal("put v --literal @x")
