@@ -10,10 +10,11 @@ list(APPEND core_sources command.cpp
     cluster/gateway_control.cpp cluster/init_options.cpp cluster/peer_status.cpp cluster/ssh_cluster.cpp
     cluster/policy_text.cpp cluster/replica_control.cpp cluster/share_status.cpp
     cluster/status_command.cpp cluster/status_report.cpp cluster/upgrade_status.cpp
-    data/dialect_options.cpp data/export_command.cpp data/export_file.cpp data/export_revision.cpp
+    data/dialect_options.cpp data/export_command.cpp data/export_file.cpp data/export_state.cpp
     data/get_command.cpp data/import_command.cpp
     data/import_state.cpp data/item_text.cpp data/key_range.cpp data/proof_commands.cpp data/replica_responses.cpp
-    data/restore_note.cpp data/transfer_progress.cpp data/write_commands.cpp data/write_pipeline.cpp
+    data/restore_note.cpp data/transfer_progress.cpp data/transfer_settings.cpp
+    data/write_commands.cpp data/write_pipeline.cpp
     experiment/fault_command.cpp experiment/fault_warning.cpp experiment/operator.cpp)
 loyal_library(loyal_cli_core
     HOT ${core_sources} ../client/proof/journal_copy.cpp ../client/proof/journal_json.cpp

@@ -2,11 +2,18 @@
 
 #include <cctype>
 
+#include "base/safe_text.h"
 #include "cli/terminal/choice.h"
 
 namespace loyal::cli {
 
 namespace {
+
+std::map<std::string, FileFormat> import_format_names() {
+    return {{"tsv", FileFormat::tsv},      {"csv", FileFormat::csv},         {"jsonl", FileFormat::jsonl},
+            {"json", FileFormat::json},    {"etcdctl", FileFormat::etcdctl}, {"env", FileFormat::env},
+            {"consul", FileFormat::consul}};
+}
 
 char delimiter_in(const std::string& word) {
     if (word == "tab" || word == "\\t" || word == "\t") {
@@ -37,13 +44,7 @@ void add_dialect_options(CLI::App* command, Dialect& dialect) {
         ->add_option("--format", dialect.format,
                      "Format of the input (default: detected from the file name and contents)")
         ->type_name("FORMAT")
-        ->transform(choice(std::map<std::string, FileFormat>{{"tsv", FileFormat::tsv},
-                                                             {"csv", FileFormat::csv},
-                                                             {"jsonl", FileFormat::jsonl},
-                                                             {"json", FileFormat::json},
-                                                             {"etcdctl", FileFormat::etcdctl},
-                                                             {"env", FileFormat::env},
-                                                             {"consul", FileFormat::consul}}));
+        ->transform(choice(import_format_names()));
     command->add_flag("--exact", dialect.exact,
                       "Read the input as TSV written by `loyal export`, byte for byte, without format detection");
     command
@@ -113,6 +114,55 @@ Answer<void> check_dialect(const Dialect& dialect) {
             "--exact or those options");
     }
     return {};
+}
+
+TransferSettings dialect_settings(const Dialect& dialect) {
+    // This declaration stops compiling when Dialect gets a field, so that no option is forgotten.
+    const auto& [exact, format, encoding, skip, empty_values, partial, keep_variables, last_wins, leased, delimiter,
+                 header, quotes, escapes, trim, comments, apostrophes, columns] = dialect;
+    TransferSettings settings;
+    const auto add = [&settings](bool is_given, const std::string& option) {
+        if (is_given) {
+            settings.insert(terminal_safe(option, Lines::escaped));
+        }
+    };
+    const auto add_switch = [&add](std::optional<bool> value, const std::string& name) {
+        add(value.has_value(), (value.value_or(true) ? "--" : "--no-") + name);
+    };
+    add(exact, "--exact");
+    add(format.has_value(), "--format " + name_of_format(format.value_or(FileFormat::tsv)));
+    add(!encoding.empty(), "--encoding " + encoding);
+    add(skip > 0, fmt::format("--skip {}", skip));
+    add(empty_values, "--empty-values");
+    add(partial, "--partial");
+    add(keep_variables, "--keep-variables");
+    add(last_wins, "--last-wins");
+    add(leased != LeasedKeys::refuse, leased_option(leased));
+    add(delimiter.has_value(), fmt::format("--delimiter '{}'", delimiter.value_or(',')));
+    add_switch(header, "header");
+    add_switch(quotes, "quotes");
+    add_switch(escapes, "escapes");
+    add_switch(trim, "trim");
+    add_switch(comments, "comments");
+    add_switch(apostrophes, "apostrophes");
+    add(!columns.empty(), fmt::format("--columns {}", fmt::join(columns, ",")));
+    return settings;
+}
+
+std::string name_of_format(FileFormat format) {
+    for (const auto& [name, named] : import_format_names()) {
+        if (named == format) {
+            return name;
+        }
+    }
+    return "";
+}
+
+std::string leased_option(LeasedKeys leased) {
+    if (leased == LeasedKeys::refuse) {
+        return "";
+    }
+    return leased == LeasedKeys::skip ? "--skip-leased" : "--keep-leased";
 }
 
 }  // namespace loyal::cli

@@ -1,6 +1,6 @@
 // `loyal export`: writes a snapshot of all keys and values, or of those under a prefix, in key order and in a format
 // that `loyal import` reads. The output goes to standard output or to a file. An interrupted export to a file can be
-// resumed (cli/data/export_file.h, cli/data/export_revision.h).
+// resumed (cli/data/export_file.h, cli/data/export_state.h).
 #include <unistd.h>
 
 #include <algorithm>
@@ -20,7 +20,7 @@
 #include "cli/command.h"
 #include "cli/data/dialect_options.h"
 #include "cli/data/export_file.h"
-#include "cli/data/export_revision.h"
+#include "cli/data/export_state.h"
 #include "cli/data/transfer_progress.h"
 #include "cli/data/undecryptable_values.h"
 #include "cli/formats/csv_record.h"
@@ -47,7 +47,7 @@ struct ExportOptions {
     std::string path;  // empty: standard output
     bool resume = false;
     bool no_snapshot = false;
-    std::string prefix;
+    std::optional<std::string> prefix;
     std::string revision;  // empty: the current state
     std::optional<FileFormat> format;
     LeasedKeys leased = LeasedKeys::refuse;
@@ -57,17 +57,17 @@ struct ExportOptions {
 // The destination of the exported records: a file or standard output.
 class Sink {
  public:
-    [[nodiscard]] static Answer<Sink> open(const ExportOptions& options, FileFormat format, const Bytes& prefix,
-                                           const ExportRevision& saved, std::optional<OutputFile> resumed) {
+    [[nodiscard]] static Answer<Sink> open(const ExportOptions& options, const ExportState& state,
+                                           std::optional<OutputFile> resumed) {
         Sink sink;
         if (options.path.empty()) {
             return sink;
         }
-        ExportFile file =
-            TRY(resumed ? ExportFile::resume(std::move(*resumed), format, prefix) : ExportFile::create(options.path));
+        ExportFile file = TRY(resumed ? ExportFile::resume(std::move(*resumed), state.format, state.prefix)
+                                      : ExportFile::create(options.path));
         sink.file_.emplace(std::move(file));
-        sink.saved_.emplace(saved);
-        sink.new_path_ = options.resume ? "" : options.path;
+        sink.path_ = options.path;
+        sink.is_new_ = !options.resume;
         return sink;
     }
 
@@ -84,10 +84,15 @@ class Sink {
                           : refuse(Exit::internal, "io",
                                    fmt::format("cannot write to standard output: {}", std::strerror(error)));
     }
-    // Keeps the revision beside the file, or removes it if `revision` is nullopt.
-    [[nodiscard]] Answer<void> keep(std::optional<kvstore::Revision> revision) const {
-        return saved_ ? saved_->save(revision) : Answer<void>();
+    // Stores `state` beside the file, unless this run has already stored the same.
+    [[nodiscard]] Answer<void> keep(const ExportState& state) {
+        if (file_ && kept_ != state) {
+            TRY(write_export_state(path_, state));
+            kept_ = state;
+        }
+        return {};
     }
+    [[nodiscard]] Answer<void> remove_state() const { return file_ ? remove_export_state(path_) : Answer<void>(); }
     [[nodiscard]] Answer<void> sync() { return file_ ? file_->sync() : Answer<void>(); }
     [[nodiscard]] std::uint64_t records_before() const { return file_ ? file_->records_before() : 0; }
     [[nodiscard]] std::optional<Bytes> last_key() const { return file_ ? file_->last_key() : std::nullopt; }
@@ -95,13 +100,14 @@ class Sink {
     [[nodiscard]] bool is_file() const { return file_.has_value(); }
     // Deletes the file, unless it was opened with --resume. Returns true if it did.
     [[nodiscard]] bool remove_new_file() const {
-        return !new_path_.empty() && ::unlink(new_path_.c_str()) == 0 && keep(std::nullopt).has_value();
+        return is_new_ && ::unlink(path_.c_str()) == 0 && remove_state().has_value();
     }
 
  private:
     std::optional<ExportFile> file_;
-    std::optional<ExportRevision> saved_;
-    std::string new_path_;
+    std::optional<ExportState> kept_;
+    std::string path_;
+    bool is_new_ = false;
 };
 
 struct Exported {
@@ -115,9 +121,8 @@ struct Exported {
 // Reads a key range page by page and writes it to the sink, until the range is exhausted or an error occurs.
 class Exporter {
  public:
-    Exporter(client::Client& client, Sink& sink, FileFormat format, LeasedKeys leased,
-             UndecryptableValues& undecryptable)
-        : client_(client), sink_(sink), format_(format), leased_(leased), undecryptable_(undecryptable) {
+    Exporter(client::Client& client, Sink& sink, ExportState state, UndecryptableValues& undecryptable)
+        : client_(client), sink_(sink), state_(std::move(state)), undecryptable_(undecryptable) {
         if (sink_.is_file()) {  // On standard output, Ctrl-C simply terminates the process, as with any Unix filter.
             stop_ = &catch_interrupt(SecondInterrupt::ends_program);
         } else if (output_is_terminal()) {
@@ -125,11 +130,13 @@ class Exporter {
         }
     }
 
-    [[nodiscard]] Answer<Exported> run(const kvstore::Range& range, client::PageRevisions revisions,
-                                       bool with_system_keys) {
-        with_system_keys_ = with_system_keys;
-        count(range);
+    [[nodiscard]] Answer<Exported> run(const kvstore::Range& range) {
         Exported exported;
+        if (const Answer<void> kept = sink_.keep(state_); !kept) {
+            return incomplete(kept.error(), exported);
+        }
+        count(range);
+        const auto revisions = state_.is_snapshot ? client::PageRevisions::same : client::PageRevisions::latest;
         client::RangePages pages(client_, range, 0, std::nullopt, {}, revisions);
         for (const client::Answer<client::ReadResult>& page : pages) {
             if (stop_ != nullptr && *stop_) {
@@ -146,11 +153,11 @@ class Exporter {
                 progress_.show(transfer_text(progress_of(exported)));
             }
         }
-        const std::string closing(export_closing(format_, sink_.records_before() + exported.records == 0));
+        const std::string closing(export_closing(state_.format, sink_.records_before() + exported.records == 0));
         if (const Answer<void> synced = sink_.append(closing).and_then([this] { return sink_.sync(); }); !synced) {
             return incomplete(synced.error(), exported);
         }
-        TRY(sink_.keep(std::nullopt));
+        TRY(sink_.remove_state());
         return exported;
     }
 
@@ -171,7 +178,7 @@ class Exporter {
     // Returns true for a key that the replicas maintain. A client may have written a key with such a name, so the
     // function checks the version's `seal_system` flag, which only a history read returns.
     [[nodiscard]] Answer<bool> omits(const kvstore::Item& item, std::optional<kvstore::Revision> revision) {
-        if (with_system_keys_ || !client::has_system_key_form(item.key)) {
+        if (kvstore::is_system_key(state_.prefix) || !client::has_system_key_form(item.key)) {
             return false;
         }
         // Recognize journal records by their format, which no other data has. A history read for each of them would
@@ -195,9 +202,8 @@ class Exporter {
         std::string text;
         std::vector<Record> records;
         const bool is_first = !std::exchange(has_begun_, true);
-        TRY(is_first ? sink_.keep(exported.revision) : Answer<void>());
-        if (is_first && sink_.began_empty() && !export_opening(format_).empty()) {
-            text.append(export_opening(format_)).push_back('\n');
+        if (is_first && sink_.began_empty() && !export_opening(state_.format).empty()) {
+            text.append(export_opening(state_.format)).push_back('\n');
         }
         for (const kvstore::Item& item : page.range.items) {
             const bool is_omitted = TRY(omits(item, exported.revision));
@@ -206,14 +212,21 @@ class Exporter {
                 continue;
             }
             const bool is_copied =
-                TRY(item.lease.value == 0 ? Answer<bool>(true) : copies_leased_key(item.key, leased_));
-            if (!is_copied || undecryptable_.note(item.key, item.value)) {
+                TRY(item.lease.value == 0 ? Answer<bool>(true) : copies_leased_key(item.key, state_.leased));
+            if (!is_copied) {
                 continue;
             }
-            exported.marked += format_ == FileFormat::csv && (needs_mark(item.key) || needs_mark(item.value)) ? 1 : 0;
+            if (undecryptable_.note(item.key, item.value)) {
+                state_.lacks_keys = true;
+                continue;
+            }
+            exported.marked +=
+                state_.format == FileFormat::csv && (needs_mark(item.key) || needs_mark(item.value)) ? 1 : 0;
             records.push_back({item.key, item.value});
         }
-        text += export_entries(records, format_, sink_.records_before() + exported.records == 0, page.range.more);
+        text += export_entries(records, state_.format, sink_.records_before() + exported.records == 0, page.range.more);
+        state_.revision = exported.revision;
+        TRY(sink_.keep(state_));
         TRY(sink_.append(text));
         exported.records += records.size();
         exported.bytes += text.size();
@@ -260,10 +273,8 @@ class Exporter {
 
     client::Client& client_;
     Sink& sink_;
-    FileFormat format_;
-    LeasedKeys leased_;
+    ExportState state_;
     UndecryptableValues& undecryptable_;
-    bool with_system_keys_ = false;
     bool has_begun_ = false;
     bool is_compacted_ = false;
     const std::atomic<bool>* stop_ = nullptr;
@@ -290,6 +301,19 @@ void note_reading(const Exported& exported, const std::string& path, FileFormat 
     }
 }
 
+// Returns what the command's own options ask for.
+Answer<ExportState> requested_export(const Globals& globals, const ExportOptions& options) {
+    const bool prints_json = options.path.empty() && globals.format == OutputFormat::json;
+    const std::optional<FileFormat> chosen = options.format || !prints_json ? options.format : FileFormat::jsonl;
+    ExportState state;
+    state.prefix = TRY(decode_text(options.prefix.value_or(""), options.form, "prefix"));
+    state.format = TRY(chosen ? Answer<FileFormat>(*chosen) : export_format_of(options.path));
+    state.leased = options.leased;
+    state.is_snapshot = !options.no_snapshot;
+    state.revision = TRY(optional_revision(options.revision));
+    return state;
+}
+
 Answer<Exit> export_records(const Globals& globals, ExportOptions options) {
     // Without an argument, SIGPIPE ends the command quietly, which suits `loyal export | head`.
     std::optional<BrokenPipeAsError> broken_pipe;
@@ -300,33 +324,30 @@ Answer<Exit> export_records(const Globals& globals, ExportOptions options) {
     if (options.resume && options.path.empty()) {
         return refuse_input("--resume requires the name of the export file to continue");
     }
-    const Bytes prefix = TRY(decode_text(options.prefix, options.form, "prefix"));
-    const bool prints_json = options.path.empty() && globals.format == OutputFormat::json;
-    const std::optional<FileFormat> chosen = options.format || !prints_json ? options.format : FileFormat::jsonl;
-    const FileFormat format = TRY(chosen ? Answer<FileFormat>(*chosen) : export_format_of(options.path));
-    kvstore::Range range;
-    range.begin = prefix;
-    range.end = kvstore::end_of_prefix(prefix);
-    range.revision = TRY(optional_revision(options.revision));
+    ExportState state = TRY(requested_export(globals, options));
     // Check the cluster file, the client key and the revision first, so that an error leaves no output file behind.
     Connection connection =
         TRY(connect(globals, {.fallback_key = "default", .timeout_ms = page_timeout_ms, .fail_fast = true}));
-    if (range.revision) {
+    state.cluster_id = connection.cluster.cluster_id.hex();
+    state.settings = TRY(transfer_settings_of(globals, connection.cluster));
+    std::optional<OutputFile> resumed;
+    if (std::error_code ignored; options.resume && std::filesystem::exists(options.path, ignored)) {
+        // Take the lock before reading what an earlier export has saved, so that no other export can change that.
+        resumed = TRY(ExportFile::lock(options.path));
+        state = TRY(resumed_export_state(options.path, state,
+                                         {.prefix = options.prefix.has_value(), .format = options.format.has_value()}));
+    }
+    kvstore::Range range;
+    range.begin = state.prefix;
+    range.end = kvstore::end_of_prefix(state.prefix);
+    range.revision = state.revision;
+    if (!options.revision.empty()) {
         kvstore::Range first = range;
         first.limit = 1;
         first.keys_only = true;
         TRY(check_result(client::read_page_sync(*connection.client, first)));
     }
-    // Take the lock before reading what an earlier export has saved, so that no other export can change that.
-    std::optional<OutputFile> resumed;
-    if (options.resume) {
-        resumed = TRY(ExportFile::lock(options.path));
-    }
-    const ExportRevision saved(options.path, to_hex(connection.client->cluster().cluster_id.view()));
-    if (options.resume && !options.no_snapshot) {
-        range.revision = TRY(saved.to_resume(range.revision));
-    }
-    Sink sink = TRY(Sink::open(options, format, prefix, saved, std::move(resumed)));
+    Sink sink = TRY(Sink::open(options, state, std::move(resumed)));
     if (const std::optional<Bytes> last = sink.last_key()) {
         range.begin = kvstore::key_after(*last);
         if (range.begin.empty()) {
@@ -334,11 +355,14 @@ Answer<Exit> export_records(const Globals& globals, ExportOptions options) {
         }
     }
     UndecryptableValues undecryptable(globals);
-    const auto revisions = options.no_snapshot ? client::PageRevisions::latest : client::PageRevisions::same;
-    const Exported exported = TRY(Exporter(*connection.client, sink, format, options.leased, undecryptable)
-                                      .run(range, revisions, kvstore::is_system_key(prefix)));
-    note_reading(exported, options.path, format);
+    const Exported exported = TRY(Exporter(*connection.client, sink, state, undecryptable).run(range));
+    note_reading(exported, options.path, state.format);
     TRY(undecryptable.check());
+    if (state.lacks_keys) {
+        return refuse(Exit::integrity, "cannot_decrypt",
+                      "the output lacks the keys whose values could not be decrypted before the export was resumed; "
+                      "export again with their keyring (--keyring), or read the stored bytes (--raw-values)");
+    }
     if (sink.is_file() && globals.format == OutputFormat::json) {
         print_json(Json{{"file", options.path},
                         {"records", sink.records_before() + exported.records},
@@ -364,11 +388,12 @@ void add_export_command(CLI::App& app, CommandContext& context) {
     add_path_option(command, "file", options->path,
                     "Output file, which must not exist unless --resume is given (default: -, standard output)")
         ->check(standard_stream());
-    command->add_flag(
-        "--resume", options->resume,
-        "Continue an interrupted export at the same revision, after the last complete record in the file");
-    command->add_option("--prefix", options->prefix,
-                        "Export only the keys with this prefix (default: all keys except rules and proposals)");
+    command->add_flag("--resume", options->resume,
+                      "Continue an interrupted export with its prefix, format and revision, after the last complete "
+                      "record in the file");
+    command->add_option_function<std::string>(
+        "--prefix", [options](const std::string& given) { options->prefix = given; },
+        "Export only the keys with this prefix (default: all keys except rules and proposals)");
     command
         ->add_option("--rev", options->revision,
                      "Export the keys as they were at this revision, which must not be compacted (default: the latest)")

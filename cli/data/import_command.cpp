@@ -135,16 +135,17 @@ Answer<Input> open_input(const ImportOptions& options) {
 // Maintains the state file of a resumable import, and tracks the submitted lines that it does not cover yet.
 class Resumption {
  public:
-    Resumption(std::string path, const Input& input, std::string cluster_id)
+    Resumption(std::string path, const Input& input, std::string cluster_id, TransferSettings settings)
         : path_(std::move(path)), digest_(input.source.text.descriptor) {
         state_.cluster_id = std::move(cluster_id);
+        state_.settings = std::move(settings);
         state_.input = input.name;
         state_.format = input.source.format;
         descriptor_ = input.source.text.descriptor;
     }
 
     // If the state file exists, moves the start of `input` to the saved position. Fails with exit code 2 if the state
-    // belongs to a different cluster or input file.
+    // belongs to a different cluster or input file, or to other settings.
     [[nodiscard]] Answer<void> take_up(Input& input);
     void submitted(std::uint64_t line, std::uint64_t offset) { submitted_.push_back({line, offset}); }
     [[nodiscard]] bool due() const { return std::chrono::steady_clock::now() - written_ >= state_interval; }
@@ -183,6 +184,13 @@ Answer<void> Resumption::take_up(Input& input) {
     };
     if (state.cluster_id != state_.cluster_id) {
         return differs("it was written for a different cluster");
+    }
+    // An import that has stored nothing starts over, for example with the keyring that its first run lacked.
+    if (const auto difference = settings_difference(state.settings, state_.settings); difference && state.line > 0) {
+        return refuse_input(
+            fmt::format("cannot resume the import in {}: {}; repeat the original command, or delete that file to "
+                        "start over",
+                        path_, *difference));
     }
     if (state.format != state_.format) {
         return differs("it was written for a different input format");
@@ -403,7 +411,9 @@ Answer<Exit> import_records(const Globals& globals, const ImportOptions& options
     std::optional<Resumption> resumption;
     if (!options.resume.empty()) {
         const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
-        resumption.emplace(options.resume, input, cluster.cluster_id.hex());
+        TransferSettings settings = TRY(transfer_settings_of(globals, cluster));
+        settings.merge(dialect_settings(options.dialect));
+        resumption.emplace(options.resume, input, cluster.cluster_id.hex(), std::move(settings));
         TRY(resumption->take_up(input));
     }
     if (input.source.size || options.dry_run) {

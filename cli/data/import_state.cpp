@@ -19,7 +19,7 @@ namespace loyal::cli {
 
 namespace {
 
-constexpr int import_state_version = 1;
+constexpr int import_state_version = 2;  // Version 1 lacks the settings.
 constexpr std::size_t import_state_bytes_max = 64U << 10U;
 
 std::unexpected<Failure> refuse_state(const std::string& path, const std::string& why) {
@@ -59,7 +59,8 @@ std::string encode(const ImportState& state) {
                            {"format", state.format == RecordFormat::tsv ? "tsv" : "jsonl"},
                            {"offset", state.offset},
                            {"line", state.line},
-                           {"prefix_digest", state.prefix.hex()}};
+                           {"prefix_digest", state.prefix.hex()},
+                           {"settings", state.settings}};
     return document.dump(-1, ' ', true, Json::error_handler_t::replace) + "\n";
 }
 
@@ -81,7 +82,8 @@ Answer<ImportState> decode_import_state(std::string_view text, const std::string
     const bool has_time = document.contains("modified_ns") && document["modified_ns"].is_number_integer();
     const auto prefix = prefix_hex ? digest_from(*prefix_hex) : std::nullopt;
     const bool known_format = format && (*format == "tsv" || *format == "jsonl");
-    if (!cluster_id || !input || !known_format || !prefix || !size || !offset || !line || !has_time) {
+    const auto settings = transfer_settings_in(document);
+    if (!settings || !cluster_id || !input || !known_format || !prefix || !size || !offset || !line || !has_time) {
         return refuse_state(path, "a field is missing or invalid");
     }
     ImportState state;
@@ -93,6 +95,7 @@ Answer<ImportState> decode_import_state(std::string_view text, const std::string
     state.offset = *offset;
     state.line = *line;
     state.prefix = *prefix;
+    state.settings = *settings;
     return state;
 }
 

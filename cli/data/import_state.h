@@ -1,5 +1,5 @@
 // The state file that lets `loyal import --resume` continue an interrupted import. It records:
-// - the ID of the destination cluster;
+// - the ID of the destination cluster, and the settings that affect the result;
 // - the position in the input (byte offset and line number) up to which all records have been imported;
 // - a digest of the input before that position.
 // The user may edit the input after that position, but an earlier edit changes the digest and is rejected. The saved
@@ -12,6 +12,7 @@
 #include <optional>
 #include <string>
 
+#include "cli/data/transfer_settings.h"
 #include "cli/formats/record_format.h"
 #include "cli/terminal/failure.h"
 #include "crypto/digest.h"
@@ -27,6 +28,7 @@ struct ImportState {
     std::uint64_t offset = 0;  // Byte offset in the input file up to which all records have been imported.
     std::uint64_t line = 0;    // number of input lines that have been imported
     crypto::Digest prefix;     // Hash of the beginning of the input file, up to the point that the import has reached.
+    TransferSettings settings;
     friend bool operator==(const ImportState&, const ImportState&) = default;
 };
 

@@ -169,6 +169,31 @@ def test_a_stream_stops_before_a_line_that_contradicts_its_start(jobs):
     assert stored(jobs.cluster) == {b"a/1": b"1"}
 
 
+def test_an_import_is_not_resumed_with_other_options(shared_cluster, tmp_path):
+    replace_all(shared_cluster, {})
+    shared_cluster.loyal("auth add-client loader --rights read,write --prefix a/")
+    shared_cluster.loyal(f"keyring new unused/ --keyring {tmp_path}/app.keyring")
+    (tmp_path / "in.tsv").write_text("a/1\t1\nb/1\tCORP\\tom\n")
+    state = tmp_path / "state"
+    line = f"import {tmp_path}/in.tsv --resume {state}"
+    first = f"--as loader --no-escapes --keyring {tmp_path}/app.keyring"
+    shared_cluster.loyal(f"{line} {first}", 4)
+    shared_cluster.loyal("auth grant loader write --prefix b/")
+    for options, cause in ((first.replace("--no-escapes", "--escapes"), "--no-escapes"),
+                           (first.replace("loader", "default"), "--as"), ("--as loader --no-escapes", "--keyring"),
+                           (f"{first} --last-wins", "--last-wins")):
+        error = shared_cluster.loyal(f"{line} {options}", 2)
+        assert "it was begun with" in error and cause in error
+    left = json.loads(state.read_text())
+    of_0_7_0 = {name: value for name, value in left.items() if name != "settings"} | {"loyal_import_state": 1}
+    state.write_text(json.dumps(of_0_7_0))
+    assert "another version" in shared_cluster.loyal(f"{line} {first}", 2)
+    assert stored(shared_cluster) == {b"a/1": b"1"}
+    state.write_text(json.dumps(left))
+    assert "resumed after" in shared_cluster.loyal(f"{line} {first}")
+    assert stored(shared_cluster) == {b"a/1": b"1", b"b/1": rb"CORP\tom"}
+
+
 def test_a_shell_script_does_not_delete_after_its_export_has_failed(shared_cluster, tmp_path):
     replace_all(shared_cluster, {b"orders/1": b"paid"})
     (tmp_path / "orders.tsv").touch()

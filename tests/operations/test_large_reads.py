@@ -76,17 +76,54 @@ def test_a_resumed_export_whose_revision_is_compacted_continues_only_without_a_s
     assert file.read_text() == RECORDS.replace("z\t0", "z\t100") and list(tmp_path.iterdir()) == [file]
 
 
-def test_an_export_without_a_revision_of_this_cluster_is_not_resumed_as_a_snapshot(accounts, tmp_path):
-    file, saved = tmp_path / "all.json", tmp_path / "all.json.loyal-resume"
-    export_a_part(accounts, file, "--no-snapshot")
+@pytest.mark.parametrize("name, options", [("part.tsv", "--prefix m/"), ("part", "--prefix 6d2f --hex --format csv"),
+                                           ("part.json", "--prefix m/ --no-snapshot"), ("part.tsv", "--keep-leased")])
+def test_a_resumed_export_keeps_the_options_that_it_began_with(accounts, tmp_path, name, options):
+    file, whole = tmp_path / name, tmp_path / f"whole-{name}"
+    accounts.loyal("put y leased --ttl 1h")
+    accounts.loyal(f"export {whole} {options}")
+    export_a_part(accounts, file, *options.split())
+    accounts.loyal(f"export {file} --resume")
+    assert file.read_text() == whole.read_text()
+
+
+def test_an_export_is_not_resumed_with_other_options(accounts, tmp_path):
+    file = tmp_path / "part.tsv"
+    export_a_part(accounts, file, "--prefix", "m/", "--skip-leased", "--no-snapshot")
     part = file.read_bytes()
-    assert f"{saved} is missing" in accounts.loyal(f"export {file} --resume", 2)
-    saved.write_text(f"{'0' * 64} 1\n")
-    assert "no revision of this cluster" in accounts.loyal(f"export {file} --resume", 2)
+    accounts.loyal(f"keyring new unused/ --no-record --keyring {tmp_path}/app.keyring")
+    for options, cause in (("--prefix ''", "--prefix"), ("--prefix m", "--prefix"), ("--format jsonl", "--format tsv"),
+                           ("--keep-leased", "--skip-leased"), ("--rev 1", "--no-snapshot"),
+                           ("--raw-values", "--raw-values"), ("--as admin", "--as"),
+                           (f"--keyring {tmp_path}/app.keyring", "--keyring")):
+        error = accounts.loyal(f"export {file} --resume {options}", 2)
+        assert "it was begun with" in error and cause in error and file.read_bytes() == part
+
+
+def test_an_export_is_not_resumed_if_its_options_are_unknown(accounts, tmp_path):
+    file, saved = tmp_path / "all.json", tmp_path / "all.json.loyal-resume"
+    export_a_part(accounts, file, "--prefix", "m/")
+    part, state = file.read_bytes(), json.loads(saved.read_text())
+    for text, cause in ((f"{state['cluster_id']} {state['revision']}\n", "another version"),  # as 0.7.0 writes it
+                        (json.dumps(state | {"prefix_hex": "m/"}), "corrupt"),
+                        (json.dumps(state | {"cluster_id": "0" * 64}), "another cluster")):
+        saved.write_text(text)
+        assert cause in accounts.loyal(f"export {file} --resume", 2)
+    saved.unlink()
+    for options in "", "--no-snapshot", f"--rev {state['revision']}":
+        assert f"{saved} is missing" in accounts.loyal(f"export {file} --resume {options}", 2)
     assert file.read_bytes() == part
     file.unlink()
     accounts.loyal(f"export {file} --resume")
     assert len(json.loads(file.read_text())) == RECORDS.count("\n") and not saved.exists()
+
+
+def test_a_resumed_export_fails_if_its_first_part_lacks_an_encrypted_value(accounts, tmp_path):
+    file = tmp_path / "all.tsv"
+    accounts.loyal(f"put --raw-values --hex {b'b/token'.hex()} 894c4b56454e43")  # the start of a ciphertext
+    export_a_part(accounts, file)
+    assert "could not be decrypted" in accounts.loyal(f"export {file} --resume", 6)
+    assert file.read_text() == RECORDS
 
 
 def test_a_transaction_prints_every_key_that_it_then_deletes(accounts):

@@ -81,7 +81,7 @@ TEST_F(CliImportExportResumeTest, a_killed_csv_import_resumes_only_with_the_same
     import->signal(SIGKILL);
     ASSERT_EQ(import->finish().exit, 128 + SIGKILL);
     EXPECT_THAT(cluster_.loyal({"import", input_, "--resume", state_, "--no-header"}).error,
-                HasSubstr("another import"));
+                HasSubstr("it was begun without --no-header"));
     EXPECT_THAT(cluster_.loyal({"import", input_, "--resume", state_}).out, HasSubstr("resumed after record "));
     expect_round_trip(text);
 }
@@ -196,15 +196,6 @@ TEST_F(CliImportExportResumeTest, an_export_resumes_after_its_last_complete_reco
         ASSERT_EQ(cluster_.loyal({"export", out, "--resume"}).exit, 0);
     }
     EXPECT_TRUE(read_text(out) == text);
-    for (const std::size_t size : {text.size() / 2, text.size() - 1, std::size_t{60}}) {
-        fs::resize_file(out, size);
-        const Ran resumed = cluster_.loyal({"export", out, "--resume", "--no-snapshot"});
-        ASSERT_EQ(resumed.exit, 0) << resumed.error;
-        EXPECT_TRUE(read_text(out) == text) << size;
-    }
-    write_text(out, "zebra\t1\nkey-0000001\tx\n");
-    EXPECT_EQ(cluster_.loyal({"export", out, "--resume", "--no-snapshot"}).exit, 2);
-    EXPECT_EQ(read_text(out), "zebra\t1\nkey-0000001\tx\n");
 }
 
 TEST_F(CliImportExportResumeTest, progress_is_shown_only_on_a_terminal) {

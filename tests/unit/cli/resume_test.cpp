@@ -60,6 +60,7 @@ ImportState some_state() {
     state.offset = 7;
     state.line = 2;
     state.prefix = crypto::digest_of("import-input", view_of("1234567"));
+    state.settings = {"--no-header", "--raw-values"};
     return state;
 }
 
@@ -91,8 +92,9 @@ TEST_F(CliImportExportResumePointTest, a_truncated_or_invalid_import_progress_fi
         text.replace(text.find(from), from.size(), to);
         return decode_import_state(text, "S");
     };
-    EXPECT_THAT(changed("state\":1", "state\":2").error().message, HasSubstr("another version"));
+    EXPECT_THAT(changed("state\":2", "state\":1").error().message, HasSubstr("another version"));
     EXPECT_FALSE(changed("\"offset\":7", "\"offset\":-7").has_value());
+    EXPECT_FALSE(changed("settings", "other").has_value());
     EXPECT_FALSE(changed("jsonl", "csv").has_value());
     EXPECT_FALSE(changed("prefix_digest\":\"", "prefix_digest\":\"0").has_value());
 }
